@@ -133,12 +133,14 @@ static uint64_t run_command(struct store *s, struct family *f, uint32_t position
     if (f->node == 0 || users_admit(f, &s->command))
         family_run(f, &s->command);
     set_feed_position(f, 0);
+    store_note_writer(s, &f->caller);
     if (op_is(s->command.op, TRAIT_USERS))
         store_checkpoint_calmly(s); /* A node that starts goes by its file until it has heard from a leader. */
     *bytes += rows_footprint(f->rows) + f->out->len - at;
     if (wait_has_ready(&s->ready)) {
         footprint_begin(f, len);
         wait_serve(f);
+        store_note_writer(s, &(struct caller){0});
         *bytes += rows_footprint(f->rows);
     }
     work_add(&f->work, (f->out->len - at) / WORK_BYTES_A_UNIT);
@@ -289,6 +291,7 @@ static int run_commands(struct store *s, struct batch_run *b, struct bytes batch
     struct family *f = &b->family;
     b->has_budget = h->work_budget != 0 && h->node != 0 && f->level >= LEVEL_THIRD;
     b->is_paused = b->has_budget && s->clock_ms < heavy_pause_end_ms(s);
+    s->noted_bytes = s->wants_size ? store_data_bytes(s) : 0;
     size_t at = BATCH_HEADER_BYTES, original_at = BATCH_HEADER_BYTES, used;
     for (uint32_t i = 0; i < h->n; i++, at += used) {
         s->effects.original = next_original(s, &original_at);

@@ -108,6 +108,8 @@ struct store {
     bool polled;
     uint64_t file_bytes;
     bool wants_size;
+    struct buf writers;             /* store_writers.c */
+    uint64_t noted_bytes;           /* store_data_bytes() after the last command; 0 without a quota. */
     uint64_t merged_bytes[SPACE_N]; /* rows_total.bytes as it was at `merged`. */
     struct store_outages outages;
 
@@ -186,3 +188,6 @@ int store_note_window(struct store *s, bool all);
 void store_retry_named(struct store *s, uint64_t clock_ms);
 /* Forget the named row that is first. */
 void store_named_pop(struct store *s);
+
+/* store_writers.c: after each command. */
+void store_note_writer(struct store *s, const struct caller *caller);

@@ -209,6 +209,7 @@ static void unload(struct store *s)
     forget_runs(s);
     rows_close(s->rows);
     versions_release(&s->versions);
+    buf_release(&s->writers);
     free(s->origins);
     free(s->conf);
     s->rows = NULL;

@@ -325,6 +325,14 @@ const uint8_t *command_first_arg(const uint8_t *at, size_t len, size_t *ret_len)
     return at + head;
 }
 
+struct bytes command_stamp_at(const uint8_t *at)
+{
+    struct bytes arg = bytes_at(at + COMMAND_HEAD_BYTES + 8 * (size_t)n_nums_at(at), 0);
+    for (uint32_t left = (little_u16(at + 2) & CMD_STAMPED) != 0 ? little_u32(at + 4) : 0; left > 0; left--)
+        arg = bytes_at(arg.base + arg.len + 4, little_u32(arg.base + arg.len));
+    return arg;
+}
+
 /* The args fill the rest of the body exactly, else the command is malformed. */
 static int command_decode_args(const uint8_t *at, const uint8_t *end, struct command *c)
 {

@@ -196,7 +196,8 @@ void reply_failure(struct buf *b, const struct requests *q, enum request_failure
     };
     struct exceeded_quota e = requests_exceeded_quota(q);
     if (why == REQUEST_NO_SPACE && e.quota_bytes != 0)
-        resp_errorf(b, REPLY_OVER_QUOTA, (unsigned long long)e.data_bytes, (unsigned long long)e.quota_bytes);
+        resp_errorf(b, e.data_bytes > e.quota_bytes ? REPLY_OVER_QUOTA : REPLY_OVER_SHARE,
+                    (unsigned long long)e.data_bytes, (unsigned long long)e.quota_bytes);
     else
         resp_error(b, texts[why]);
 }
