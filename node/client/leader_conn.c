@@ -64,6 +64,11 @@ int leader_conn_ask(struct leader_conn *s, int node, struct channel *ch, int arg
     buf_release(&out);
     if (rc == 0)
         rc = channel_receive(ch, deadline_ms, ret);
+    struct resp_value *details; /* A node that rejects only this user sends them with the error. */
+    if (rc == 0 && cause_from_reply(*ret) == CAUSE_MAX_CLIENTS && channel_receive(ch, 0, &details) == 0) {
+        resp_value_free(*ret);
+        *ret = details;
+    }
     return rc == 0 ? 0 : leader_conn_from_channel(s, node, ch, rc);
 }
 
