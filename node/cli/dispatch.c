@@ -58,6 +58,8 @@ static enum ctl_exit run_with_client(const struct ctl_command *command, struct c
 {
     unsigned session_ttl_ms = writes_once(command, ctl->options) ? WRITE_SESSION_TTL_MS : 0;
     int rc = open_client(ctl->options, command->timeout_ms, session_ttl_ms, &ctl->client);
+    if (rc == 0) /* An administrator must be able to clean up while all sessions are in use. */
+        client_make_session_optional(ctl->client);
     enum ctl_exit status = rc == 0 ? command->run(ctl) : ctl_failed(ctl, rc);
     client_close(ctl->client);
     return status;

@@ -99,7 +99,7 @@ enum attempt call_judge(const struct resp_value *reply, struct call *call)
 {
     static const char *const not_now[] = {"CLUSTERDOWN", "TRYAGAIN", "OVERLOADED", "LOADING", "UNBLOCKED", NULL};
     static const char *const denied[] = {"NOAUTH", "WRONGPASS", "NOPERM", NULL};
-    if (reply->type != RESP_ERROR)
+    if (reply->type != RESP_ERROR || (call->accepts_overloaded && leader_conn_reply_is(reply, "OVERLOADED")))
         return ATTEMPT_DONE;
     call->is_logged_out = leader_conn_reply_is(reply, "NOAUTH");
     call->lacks_permission = leader_conn_reply_is(reply, "NOPERM");

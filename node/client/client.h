@@ -116,6 +116,8 @@ int client_call_wait(struct client *c, bool is_write, unsigned wait_ms, int argc
 /* Call this after a write that got no reply, and then send that write again: the retry has the same serial number, so
  * the cluster runs it at most once in this session. */
 void client_repeat_write(struct client *c);
+/* If the cluster has no room for a session, a write is sent without one, and may end as CLIENT_EUNKNOWN. */
+void client_make_session_optional(struct client *c);
 /* The id of the session, for comparing: 0 when there is none (yet, or any more). */
 uint64_t client_session(const struct client *c);
 /* How many sessions of this client a write has found expired or closed. */

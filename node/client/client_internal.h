@@ -7,6 +7,7 @@
 
 struct session {
     unsigned ttl_ms;       /* 0: there are no sessions. */
+    bool is_optional;      /* See client_make_session_optional(). */
     char *name;            /* NULL: the host and the process. */
     uint64_t serial;       /* Of the last write. */
     uint64_t outer_serial; /* Of the write in progress, which a nested write must not acknowledge; 0: none. */
@@ -56,6 +57,7 @@ struct call {
     int64_t sent_ms;             /* When the request was first sent; 0: not yet. */
     unsigned wait_ms;            /* How long the server may take on purpose. */
     bool is_once;                /* A write that may be sent again. */
+    bool accepts_overloaded;     /* OVERLOADED is a reply, and no reason to retry. */
     uint64_t session, serial;    /* Of such a write, once it has them. */
     bool maybe;                  /* It may have been done. */
     bool is_logged_out;          /* The last error reply was NOAUTH. */

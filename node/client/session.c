@@ -68,15 +68,22 @@ static int run_encoded(struct client *c, struct call *call)
     return rc;
 }
 
-/* An opening whose answer is lost leaves a session behind that nobody renews. So it may be sent again like a read. */
+void client_make_session_optional(struct client *c)
+{
+    c->own_session.is_optional = true;
+}
+
+/* An opening whose answer is lost leaves a session behind that nobody renews. So it may be sent again like a read.
+ * Also returns 0 if an optional session was rejected. */
 static int open_session(struct client *c, int64_t deadline_ms)
 {
     struct resp_value *reply = NULL;
-    struct call call = {.deadline_ms = deadline_ms, .n = 1, .replies = &reply};
+    struct call call = {
+        .deadline_ms = deadline_ms, .accepts_overloaded = c->session->is_optional, .n = 1, .replies = &reply};
     call_begin(c, 0, NULL);
     session_encode_open(c);
     int rc = run_encoded(c, &call);
-    if (rc == 0)
+    if (rc == 0 && !leader_conn_reply_is(reply, "OVERLOADED"))
         rc = session_adopt(c, reply, call.sent_ms);
     if (rc == CLIENT_EDENIED && call.lacks_permission) /* The reply names a command that the caller has not sent. */
         snprintf(c->message, sizeof c->message,
@@ -243,6 +250,10 @@ int call_once(struct client *c, struct call *call, const struct client_request *
         int64_t lookup_ms = c->lookup_ms;
         rc = c->session->id == 0 ? open_session(c, call->deadline_ms - call->wait_ms) : 0;
         call->deadline_ms += c->lookup_ms - lookup_ms;
+        if (rc == 0 && c->session->id == 0 && c->session->is_optional) {
+            call->is_once = false;
+            return call_many(c, call, request);
+        }
         if (rc == 0)
             rc = run_once(c, call, request);
         if (rc != 0 && wait_was_revoked(c, call))

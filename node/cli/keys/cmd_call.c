@@ -115,6 +115,7 @@ static enum ctl_exit route_and_send(struct ctl *ctl, const struct client_request
     enum ctl_exit status = route_check(request);
     if (status != CTL_OK || (ctl->client = ctl_open(ctl, SESSION_TTL_MS, 0, &status)) == NULL)
         return status;
+    client_make_session_optional(ctl->client);
     status = route_find(ctl, request, &kind);
     if (status == CTL_OK && (kind == ROUTE_ADMIN || kind == ROUTE_UNKNOWN)) {
         client_close(ctl->client);
