@@ -146,17 +146,23 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.job }} uses {{ $value | humanizePercentage }} of its limit on {{ $labels.limit }}."
+          summary: >-
+            {{ $labels.job }} uses {{ $value | humanizePercentage }} of its limit on {{ $labels.limit }}.
+            {{- range printf "topk(1, holdfast_limit_held{job=%q, limit=%q})" $labels.job $labels.limit | query }}
+            The user {{ .Labels.user }} holds most.{{ end }}
           runbook: docs/operating/runbook.md#a-limit-is-nearly-reached
 
-      - alert: HoldfastNearItsLimits  # over 90% of `max_clients` or open files are in use
+      - alert: HoldfastNearItsLimits  # 80% of `max_clients`, or over 90% of the open files, are in use
         expr: |
-          holdfast_clients / holdfast_max_clients > 0.9
+          holdfast_clients / holdfast_max_clients >= 0.8
           or process_open_fds / process_max_fds > 0.9 and holdfast_max_clients
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its connection or open-file limit."
+          summary: >-
+            {{ $labels.instance }} uses {{ $value | humanizePercentage }} of its connection or open-file limit.
+            {{- range printf "topk(1, holdfast_limit_held{instance=%q, limit='connections'})" $labels.instance | query }}
+            The user {{ .Labels.user }} holds most connections.{{ end }}
           runbook: docs/operating/runbook.md#too-many-connections
 
       - alert: HoldfastCertificateEnds  # a certificate expires within 14 days

@@ -536,7 +536,7 @@ def cases(size, session, token):
     yield from (one("ECHO", big), one("PING", big), one("SCRUB", "START"), one("BACKUP", "START"), one("BGSAVE"), one("SAVE"))
     yield from (one("EXPORT", "START"), one("AUDIT", *many[:100]))
     yield "monitor", [("MONITOR",), ("RESET",)] * 100
-    local = ("ACL LIST", "CLIENT LIST", "CLUSTER KEYSLOT x", "COMMAND DOCS", "CONFIG GET *", "HELLO", "INFO everything", "LASTSAVE", "LOLWUT",
+    local = ("ACL LIST", "ACL USAGE", "CLIENT LIST", "CLUSTER KEYSLOT x", "COMMAND DOCS", "CONFIG GET *", "HELLO", "INFO everything", "LASTSAVE", "LOLWUT",
              "LATENCY HISTOGRAM", "RESET", "ROLE", "SELECT 0", "SENTINEL MASTERS", "SLOWLOG GET 128", "TIME", "WAIT 1 1", "WAITAOF 1 1 1",
              "STAGED RESET", "SWAPDB 2 3")
     yield from ((words.split()[0].lower(), [words.split()] * (size.args // 100)) for words in local)

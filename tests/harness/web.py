@@ -7,7 +7,7 @@ from cluster import PATIENCE, Cluster, Node, expect, free_ports
 
 MARKUP = "<img/src=x/onerror=alert(1)>"
 PASSWORD = "the-password"
-SAMPLE = re.compile(r'^[a-z_]+(\{[a-z]+="[^"]*"(,[a-z]+="[^"]*")*\})? [0-9.]+$')
+SAMPLE = re.compile(r'^[a-z_]+(\{[a-z]+="([^"\\]|\\["\\n])*"(,[a-z]+="([^"\\]|\\["\\n])*")*\})? [0-9.]+$')
 
 
 def get(port: int, path: str, method: str = "GET", body: str | None = None) -> tuple[int, str]:

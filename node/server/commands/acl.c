@@ -4,6 +4,7 @@
 #include "node/server/conn/login.h"
 #include "node/server/dispatch/rules.h"
 #include "node/server/member/node.h"
+#include "node/server/monitor/cluster_limits.h"
 #include "store/base/clock.h"
 #include "store/base/hex.h"
 #include <stdio.h>
@@ -299,12 +300,47 @@ static void run_acl_dryrun(struct call *call)
         put_verdict(call, rights_judge(u.rights, row, args, call->n - 3));
 }
 
-/* ---- LOG, GENPASS ---- */
+/* ---- USAGE, LOG, GENPASS ---- */
 
 static void put_number(struct call *call, const char *name, int64_t n)
 {
     resp_text(call->out, name);
     resp_int(call->out, n);
+}
+
+static void put_limit(struct call *call, const struct cluster_limit *l)
+{
+    resp_map(call->out, call->proto, 4);
+    put_field(call, "limit", bytes_of_text(l->name));
+    put_number(call, "used", (int64_t)l->used);
+    put_number(call, "max", (int64_t)l->max);
+    resp_text(call->out, "users");
+    resp_array(call->out, l->n_holders);
+    for (size_t i = 0; i < l->n_holders; i++) {
+        resp_map(call->out, call->proto, 2);
+        put_field(call, "user", bytes_of_text(l->holders[i].user));
+        put_number(call, "held", (int64_t)l->holders[i].held);
+    }
+}
+
+static void run_acl_usage(struct call *call)
+{
+    struct node_status status;
+    struct cluster_limits limits;
+    const struct bytes caller = bytes_of_text(login_user(call->conn));
+    bool sees_others = rights_allow_any(login_rights(call->conn), "acl|users acl|list");
+    if (!has_one_at_most(call))
+        return;
+    if (call->n == 3 && !sees_others && !bytes_equal(call->args[2], caller)) {
+        resp_error(call->out, "NOPERM the usage of another user needs the permission to run ACL USERS");
+        return;
+    }
+    node_status(call->node, &status);
+    cluster_limits_read(call->server, &status, &limits);
+    cluster_limits_add_holders(call->server, call->n == 3 ? &call->args[2] : sees_others ? NULL : &caller, &limits);
+    resp_array(call->out, limits.n);
+    for (size_t i = 0; i < limits.n; i++)
+        put_limit(call, &limits.all[i]);
 }
 
 static void put_entry(struct call *call, const struct denials_entry *e)
@@ -420,6 +456,9 @@ const struct command_row acl_commands[] = {
      "Do nothing, because changes to users are always durable", .level = LEVEL_DATABASES},
     {"acl|setuser", -3, CHANGE, NO_KEYS, DATA(encode_acl_setuser), "server", "6.0.0", "O(1)",
      "Create or change a user on every node", "username [rule...]", .level = LEVEL_DATABASES},
+    {"acl|usage", -2, ANYBODY, NO_KEYS, LOCAL(run_acl_usage), "server", "7.2.0", "O(N) in the number of users",
+     "Show the shared limits, and the users who hold most of each", "[username]", .level = LEVEL_FIFTH,
+     .view = VIEW_USERS, .permitted_as = "info"},
     {"acl|users", 2, ADMIN | ANYTIME, NO_KEYS, LOCAL(run_acl_users), "server", "6.0.0", "O(N) in the number of users",
      "List the names of all users", .level = LEVEL_DATABASES, .view = VIEW_USERS},
     {"acl|whoami", 2, ANYBODY, NO_KEYS, LOCAL(run_acl_whoami), "server", "6.0.0", "O(1)",

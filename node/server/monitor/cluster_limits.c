@@ -1,4 +1,4 @@
-/* cluster_limits.c - each count takes a few lookups, and none a walk. */
+/* cluster_limits.c - each count takes a few lookups. Only the holders need a walk, over the users. */
 #include "node/server/monitor/cluster_limits.h"
 #include "node/server/conn/server.h"
 #include "node/server/member/status/onlooker.h"
@@ -24,4 +24,56 @@ void cluster_limits_read(struct server *server, const struct node_status *status
         add(ret, "data_bytes", status->data_bytes, status->data_quota_bytes);
     if (!node_inspect(server_node(server), add_from_state, ret))
         ret->n = 0;
+}
+
+/* ---- Holders ---- */
+
+struct search {
+    struct cluster_limits *limits;
+    const struct bytes *user;
+};
+
+static bool ranks_before(const struct limit_holder *a, const struct limit_holder *b)
+{
+    return a->held != b->held ? a->held > b->held : strcmp(a->user, b->user) < 0;
+}
+
+static void rank(struct cluster_limit *l, struct bytes user, uint64_t held)
+{
+    struct limit_holder holder = {.held = held};
+    size_t at = l->n_holders;
+    memcpy(holder.user, user.base, user.len < USER_NAME_BYTES_MAX ? user.len : USER_NAME_BYTES_MAX);
+    while (at > 0 && ranks_before(&holder, &l->holders[at - 1]))
+        at--;
+    if (at == LIMIT_HOLDERS_MAX)
+        return;
+    l->n_holders += l->n_holders < LIMIT_HOLDERS_MAX;
+    memmove(l->holders + at + 1, l->holders + at, (l->n_holders - 1 - at) * sizeof holder);
+    l->holders[at] = holder;
+}
+
+static void add_holder(void *ctx, const char *limit, struct bytes user, uint64_t held)
+{
+    const struct search *s = ctx;
+    if (s->user != NULL && !bytes_equal(*s->user, user))
+        return;
+    for (size_t i = 0; i < s->limits->n; i++)
+        if (strcmp(s->limits->all[i].name, limit) == 0)
+            rank(&s->limits->all[i], user, held);
+}
+
+static void add_holders_from_state(struct family *f, void *search)
+{
+    store_each_holder(f, add_holder, search);
+}
+
+void cluster_limits_add_holders(struct server *server, const struct bytes *user, struct cluster_limits *limits)
+{
+    struct search search = {limits, user};
+    if (node_inspect(server_node(server), add_holders_from_state, &search))
+        node_each_writer(server_node(server), add_holder, &search);
+    else
+        limits->n = 0;
+    add(limits, "connections", server_n_clients(server), server_config(server)->max_clients);
+    server_each_holder(server, add_holder, &search);
 }

@@ -16,6 +16,7 @@
 #include "node/server/monitor/job_census.h"
 #include "node/server/tls/trust.h"
 #include "node/settings/memory.h"
+#include "store/base/escape.h"
 #include <dirent.h>
 #include <inttypes.h>
 #include <stdarg.h>
@@ -428,6 +429,19 @@ static void put_process(struct buf *text, const struct server *s)
             "Log lines that were dropped because the output was blocked or failed.", log_lines_dropped());
 }
 
+/* A byte that is not printable UTF-8 becomes \xNN. So does a backslash before an x, which keeps names distinct. */
+static void say_label_value(struct buf *text, struct bytes value)
+{
+    for (size_t at = 0, len; at < value.len; at += len > 0 ? len : 1) {
+        struct bytes rest = bytes_at(value.base + at, value.len - at);
+        len = bytes_begin(rest, "\\x") ? 0 : escape_plain_len(rest, ESCAPE_LINE);
+        if (len == 0)
+            say(text, "\\\\x%02x", rest.base[0]);
+        else
+            say(text, "%s%.*s", rest.base[0] == '"' || rest.base[0] == '\\' ? "\\" : "", (int)len, rest.base);
+    }
+}
+
 /** Limits */
 static void put_limits(struct buf *text, struct server *s, const struct node_status *status)
 {
@@ -441,6 +455,17 @@ static void put_limits(struct buf *text, struct server *s, const struct node_sta
     head(text, "holdfast_limit_max", "gauge", "The value of a cluster-wide limit.");
     for (size_t i = 0; i < limits.n; i++)
         say(text, "holdfast_limit_max{limit=\"%s\"} %" PRIu64 "\n", limits.all[i].name, limits.all[i].max);
+    cluster_limits_add_holders(s, NULL, &limits);
+    /** limit: The name of the limit, or `connections` for this node's `max_clients`. */
+    /** user: The user's name. An unprintable byte appears as `\xNN`. */
+    head(text, "holdfast_limit_held", "gauge", "How much of a limit a user holds, for the five largest holders.");
+    for (const struct cluster_limit *l = limits.all; l < limits.all + limits.n; l++) {
+        for (size_t i = 0; i < l->n_holders; i++) {
+            say(text, "holdfast_limit_held{limit=\"%s\",user=\"", l->name);
+            say_label_value(text, bytes_of_text(l->holders[i].user));
+            say(text, "\"} %" PRIu64 "\n", l->holders[i].held);
+        }
+    }
 }
 
 void metrics_write(struct server *s, struct buf *text)

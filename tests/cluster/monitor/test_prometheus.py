@@ -199,9 +199,30 @@ def promtool_test_without_targets():
     return dict(interval="1m", input_series=[made_up("postgres", "up", 1)], promql_expr_test=[check])
 
 
-def test_alerts_fire_when_they_should_and_only_then():
+def expect_rules_pass(*tests):
     with tempfile.NamedTemporaryFile("w", suffix=".yml") as f:
-        json.dump(dict(rule_files=[str(ALERTS)], evaluation_interval="1m", tests=[promtool_test(), promtool_test_without_targets()]), f)
+        json.dump(dict(rule_files=[str(ALERTS)], evaluation_interval="1m", tests=tests), f)
         f.flush()
         done = subprocess.run([program("promtool"), "test", "rules", f.name], capture_output=True, text=True)
     expect(done.returncode == 0, "%s", done.stdout + done.stderr)
+
+
+def test_alerts_fire_when_they_should_and_only_then():
+    expect_rules_pass(promtool_test(), promtool_test_without_targets())
+
+
+def test_alerts_on_limits_name_the_largest_holder():
+    series = replicated({'holdfast_limit_used{limit="sessions"}': 90, 'holdfast_limit_max{limit="sessions"}': 100,
+                         'holdfast_limit_held{limit="sessions",user="a"}': 89, 'holdfast_limit_held{limit="sessions",user="b"}': 1,
+                         'holdfast_limit_held{limit="connections",user="c"}': 90, "holdfast_clients": 90, "holdfast_max_clients": 100})
+
+    def fires(alert, labels, summary, section):
+        return dict(eval_time="10m", alertname=alert, exp_alerts=[dict(
+            exp_labels=dict(labels, job="holdfast", severity="warning"),
+            exp_annotations=dict(summary=summary, runbook="docs/operating/runbook.md#" + section))])
+
+    expect_rules_pass(dict(interval="1m", input_series=[made_up("holdfast", *s) for s in series.items()], alert_rule_test=[
+        fires("HoldfastClusterLimitNear", dict(limit="sessions"),
+              "holdfast uses 90% of its limit on sessions. The user a holds most.", "a-limit-is-nearly-reached"),
+        fires("HoldfastNearItsLimits", dict(instance="a"),
+              "a uses 90% of its connection or open-file limit. The user c holds most connections.", "too-many-connections")]))
