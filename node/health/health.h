@@ -68,12 +68,13 @@ struct report {
     bool serves;                          /* A ready leader has a majority, or a node follows one we cannot ask. */
     bool is_denied;                       /* A node runs, and will not tell this user. */
     bool is_undetermined;                 /* It may serve through the nodes that have an obstacle. */
+    bool has_near_limit;                  /* Some limit of near_limits.h is nearly reached. */
     struct finding findings[REPORT_FINDINGS_MAX];
     int n_findings;
 };
 
-/* Reads a node's reply to INFO server holdfast, which node->info then points to. The request was sent at sent_us, and
- * the reply came at came_us, on this machine's wall clock. */
+/* Reads a node's reply to INFO server clients holdfast, which node->info then points to. The request was sent at
+ * sent_us, and the reply came at came_us, on this machine's wall clock. */
 void report_read_info(struct report *r, struct report_node *node, struct resp_value *info, int64_t sent_us,
                       int64_t came_us);
 /* After all nodes were read: finds the leader, measures lag, and judges. */

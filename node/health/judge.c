@@ -549,7 +549,7 @@ static void judge_disk(struct report *r, const struct report_node *node)
                   can_delete ? ", or delete keys with: holdfast del --prefix TEXT" : "");
 }
 
-/* A client notices these faults by being rejected. The web UI reads INFO over the peer links, so it would not. */
+/* Most clients notice these faults by being rejected, but the web UI and an administrator may not. */
 static void judge_admission(struct report *r, const struct report_node *node)
 {
     char setting[40];

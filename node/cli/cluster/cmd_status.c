@@ -3,7 +3,7 @@
 #include "node/cli/base/json.h"
 #include "node/cli/cluster/job_notes.h"
 #include "node/cli/cluster/members.h"
-#include "node/cli/cluster/report.h"
+#include "node/cli/cluster/usage.h"
 #include "node/cli/base/progress.h"
 #include "node/cli/base/screen.h"
 #include "store/base/clock.h"
@@ -174,7 +174,7 @@ static json_t *json_nodes(const struct report *r)
     return nodes;
 }
 
-static enum ctl_exit print_json(const struct ctl *ctl, const struct report *r)
+static enum ctl_exit print_json(const struct ctl *ctl, const struct report *r, json_t *holders)
 {
     char summary[REPORT_SUMMARY_MAX];
     const struct report_node *leader = r->leader >= 0 ? &r->nodes[r->leader] : NULL;
@@ -190,6 +190,7 @@ static enum ctl_exit print_json(const struct ctl *ctl, const struct report *r)
     json_object_set_new(json, "voters_ready", json_integer(r->n_ready));
     json_object_set_new(json, "nodes_unknown", json_integer(r->n_unknown));
     json_object_set_new(json, "next", report_json_advice(r));
+    json_object_set(json, "limit_holders", holders);
     return repeated ? ctl_print_json(json) : ctl_print_json_indented(json);
 }
 
@@ -238,6 +239,7 @@ static enum ctl_exit look(struct ctl *ctl)
     enum ctl_exit status = CTL_OK;
     bool waits = option_given(ctl->options, "wait");
     int rc = gather_settled(ctl, option_number(ctl->options, "wait", 0), &report);
+    json_t *holders = rc == 0 ? usage_add_notes(ctl, &report) : NULL;
     int64_t learner = rc == 0 && waits ? learner_to_promote(&report) : 0;
     if (learner != 0) {
         report_find(&report, FINDING_WRONG, "timed out waiting for %s to become a voter",
@@ -251,11 +253,12 @@ static enum ctl_exit look(struct ctl *ctl)
     if (rc != 0)
         status = ctl_failed(ctl, rc);
     else if (ctl->options->json)
-        status = print_json(ctl, &report);
+        status = print_json(ctl, &report, holders);
     else
         status = print_report(&report);
     if (status == CTL_OK)
         status = report_status(&report);
+    json_decref(holders);
     report_release(&report);
     return status;
 }
@@ -288,7 +291,8 @@ const struct ctl_command status_command = {
         .details = "Queries the nodes in --nodes and all other members in parallel, and works without a leader. The "
                    "output has a summary, problems (marked '!'), notes (marked '-'), a table of nodes, and advice. "
                    "Notes do not affect the exit status. They include missing backups, and the jobs, workflows and "
-                   "schedules that need attention and that your user may read.\n"
+                   "schedules that need attention and that your user may read. If a limit is nearly reached, a note "
+                   "names the user who holds most of it, provided that you may list users or are that user.\n"
                    "The table includes these columns:\n"
                    "ID\tThe node ID, which is not a host name.\n"
                    "LAG\tCommitted log entries that the node has not applied yet.\n"

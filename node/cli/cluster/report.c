@@ -30,7 +30,7 @@ static void read_reply(struct report *r, struct report_node *node, struct ask *a
     ask->reply = NULL;
 }
 
-static const char *const argv[] = {"INFO", "server", "holdfast"};
+static const char *const argv[] = {"INFO", "server", "clients", "holdfast"};
 
 /* Those of the client's list from r->n_nodes on. */
 static int ask_nodes(const struct ctl *ctl, struct report *r)
@@ -41,7 +41,7 @@ static int ask_nodes(const struct ctl *ctl, struct report *r)
     size_t n = (size_t)(r->n_nodes - first);
     for (size_t i = 0; i < n; i++)
         asks[i].address = client_node_name(ctl->client, first + (int)i);
-    int rc = ask_all(ctl, asks, n, 3, argv);
+    int rc = ask_all(ctl, asks, n, 4, argv);
     for (size_t i = 0; rc == 0 && i < n; i++) {
         struct report_node *node = &r->nodes[first + (int)i];
         node->address = asks[i].address;
@@ -91,7 +91,7 @@ static int ask_again(const struct ctl *ctl, struct report *r)
         nodes[n] = &r->nodes[i];
         asks[n++].address = r->nodes[i].address;
     }
-    int rc = ask_all(ctl, asks, n, 3, argv);
+    int rc = ask_all(ctl, asks, n, 4, argv);
     for (size_t i = 0; rc == 0 && i < n; i++) {
         if (asks[i].reply == NULL || asks[i].reply->type != nodes[i]->info->type)
             continue;

@@ -2,12 +2,23 @@
 #include "node/cli/base/json.h"
 #include "node/cli/base/operator.h"
 #include "node/cli/base/show.h"
+#include "node/cli/cluster/usage.h"
+#include <inttypes.h>
 #include <stdio.h>
+
+static enum ctl_exit demand_level(const struct ctl *ctl)
+{
+    if (usage_count_sessions(ctl, ctl->argv[1]) != USAGE_UNSUPPORTED)
+        return CTL_OK;
+    return ctl_say(CTL_REFUSED, "'session %s USER' needs feature level 5; upgrade all nodes first", ctl->argv[0]);
+}
 
 static enum ctl_exit session_list(struct ctl *ctl)
 {
-    static const char *const argv[] = {"SESSION", "LIST"};
-    return show_listing(ctl, 2, argv, "no sessions");
+    const char *user = ctl->argc > 1 ? ctl->argv[1] : NULL;
+    const char *const argv[] = {"SESSION", "LIST", "USER", user};
+    enum ctl_exit status = user != NULL ? demand_level(ctl) : CTL_OK;
+    return status == CTL_OK ? show_listing(ctl, user != NULL ? 4 : 2, argv, "no sessions") : status;
 }
 
 static enum ctl_exit session_info(struct ctl *ctl)
@@ -38,13 +49,38 @@ static enum ctl_exit session_close(struct ctl *ctl)
     return CTL_OK;
 }
 
+static enum ctl_exit session_kill(struct ctl *ctl)
+{
+    const char *user = ctl->argv[1];
+    struct resp_value *reply;
+    operator_sign(ctl->client);
+    enum ctl_exit status = demand_level(ctl);
+    if (status == CTL_OK)
+        status = ctl_ask(ctl, true, 3, (const char *const[]){"SESSION", "KILL", user}, NULL, &reply);
+    if (status != CTL_OK)
+        return status;
+    int64_t n = reply->n;
+    resp_value_free(reply);
+    status = n > 0 ? usage_await_no_sessions(ctl, user) : CTL_OK;
+    if (status != CTL_OK)
+        return status;
+    if (ctl->options->json)
+        return ctl_print_json(json_pack("{s:I}", "ended", (json_int_t)n));
+    printf("Ended %" PRId64 " session%s of the user %s.\n", n, n == 1 ? "" : "s", user);
+    if (n > 0)
+        puts(USAGE_LOCKS_WARNING);
+    return CTL_OK;
+}
+
 // clang-format off
 static const struct ctl_verb list_verb = {
-    .name = "list", .usage = "", .run = session_list,
+    .name = "list", .usage = "[USER]", .args_max = 1, .run = session_list,
     .help = {
-        .summary = "List all sessions",
-        .details = "The columns 'ttl', 'left' (the time until the session expires) and 'age' are in milliseconds.",
-        .examples = "holdfast session list"}};
+        .summary = "List all sessions, or those of one user",
+        .details = "The columns 'ttl', 'left' (the time until the session expires) and 'age' are in milliseconds. "
+                   "USER and the column 'user' need feature level 5. The option --user only selects your login.",
+        .examples = "holdfast session list\n"
+                    "holdfast session list default"}};
 
 static const struct ctl_verb info_verb = {
     .name = "info", .usage = "ID", .args_min = 1, .args_max = 1, .run = session_info,
@@ -59,10 +95,22 @@ static const struct ctl_verb close_verb = {
         .summary = "Close a session, release its locks and delete its keys",
         .examples = "holdfast session close 42"}};
 
+static const struct ctl_verb kill_verb = {
+    .name = "kill", .usage = "USER", .args_min = 1, .args_max = 1, .run = session_kill,
+    .help = {
+        .summary = "End all sessions of a user, and wait until they are gone",
+        .details = "This frees their locks, jobs and ephemeral keys, and needs feature level 5. Stop the user's programs "
+                   "or disable the user first, or they open new sessions. " USAGE_LOCKS_WARNING,
+        .examples = "holdfast session kill default",
+        .exits = "0\tThe user has no sessions now.\n"
+                 "1\tThe user still has sessions, for example new ones.\n"
+                 "4\tThe outcome is unknown. Repeat the command.\n"
+                 "5\tThe cluster rejected the request."}};
+
 const struct ctl_command session_command = {
     .name = "session", .group = GROUP_COORDINATION, .run = ctl_run_verb, .args_min = 1, .args_max = 2,
     .has_json = true,
-    .verbs = VERBS(&list_verb, &info_verb, &close_verb),
+    .verbs = VERBS(&list_verb, &info_verb, &close_verb, &kill_verb),
     .help = {
         .summary = "List, inspect and close client sessions",
         .exits = "0\tSuccess.\n"

@@ -1,7 +1,10 @@
 /* cmd_user.c - `holdfast user`: its definition, and the verbs that create, change and remove users. */
 #include "node/cli/base/operator.h"
+#include "node/cli/cluster/usage.h"
+#include "node/cli/setup/repeat.h"
 #include "node/cli/users/role.h"
-#include "node/cli/users/user.h"
+#include "node/cli/users/user_compare.h"
+#include <inttypes.h>
 
 static enum ctl_exit add(struct user_call *call);
 
@@ -243,6 +246,10 @@ static enum ctl_exit disable(struct user_call *call)
     if (status != CTL_OK)
         return status;
     printf("Disabled the user %s. Its clients are logged out.\n", call->name);
+    int64_t n = usage_count_sessions(call->ctl, call->name);
+    if (n > 0)
+        printf("It has %" PRId64 " session%s. To end its sessions before they expire, run: holdfast session kill %s\n",
+               n, n == 1 ? "" : "s", path_quote(call->name).text);
     if (strcmp(call->name, BUNDLE_USER_DEFAULT) == 0)
         puts("The backups and the CLI on the nodes need another login; see "
              "docs/operating/users.md#disable-the-user-default.");
@@ -261,6 +268,7 @@ static enum ctl_exit remove_user(struct user_call *call)
             printf("Deleted the files of %s from %s.\n", call->name, call->files.dir.text);
         return account_demand(call->users, call->name, &a);
     }
+    int64_t n = usage_count_sessions(call->ctl, call->name);
     enum ctl_exit status = demand_other_caller(call, &caller);
     if (status == CTL_OK)
         status = account_change(call->ctl, (const char *const[]){"ACL", "DELUSER", call->name, NULL}, &(struct buf){0},
@@ -268,9 +276,13 @@ static enum ctl_exit remove_user(struct user_call *call)
     resp_value_free(reply);
     if (status != CTL_OK)
         return status;
-    printf("Removed the user %s%s. Its keys and jobs remain, and its sessions will expire.\n", call->name,
-           user_files_delete(&call->files, call->name) ? " and its bundle" : "");
-    return user_files_hand_over(&call->files, call->name, caller.text);
+    printf("Removed the user %s%s. Its keys and jobs remain%s.\n", call->name,
+           user_files_delete(&call->files, call->name) ? " and its bundle" : "",
+           n == USAGE_UNSUPPORTED ? ", and its sessions will expire" : "");
+    status = user_files_hand_over(&call->files, call->name, caller.text);
+    if (status == CTL_OK && n > 0 && (status = usage_await_no_sessions(call->ctl, call->name)) == CTL_OK)
+        printf("Ended its %" PRId64 " session%s.\n" USAGE_LOCKS_WARNING "\n", n, n == 1 ? "" : "s");
+    return status;
 }
 
 static enum ctl_exit run(struct ctl *ctl)
@@ -310,8 +322,8 @@ static bool is_role(const char *text)
                             "working directory)."}
 
 static const struct ctl_verb add_verb = {
-    .name = "add", .usage = "NAME", .args_min = 1, .args_max = 1, .run = run,
-    .options = OPTIONS(OPTIONS_PERMISSIONS(" (default: worker)"), OPTIONS_PASSWORD, OPTION_DIR),
+    .name = "add", .usage = "NAME", .args_min = 1, .args_max = 1, .run = run_add,
+    .options = OPTIONS(OPTIONS_PERMISSIONS(" (default: worker)"), OPTIONS_PASSWORD, OPTION_DIR, OPTIONS_REPEAT),
     .help = {
         .summary = "Create a user with a password and a client bundle",
         .details = "Install the bundle with 'holdfast setup install'. The roles are:\n"
@@ -333,9 +345,10 @@ static const struct ctl_verb show_verb = {
     .name = "show", .usage = "NAME", .args_min = 1, .args_max = 1, .run = run,
     .options = OPTIONS(OPTION_JSON, OPTION_DIR),
     .help = {
-        .summary = "Show a user, its password file and its hosts",
+        .summary = "Show a user, its usage, its password file and its hosts",
         .details = "It marks files that have an outdated password. During a rotation, it shows which hosts still have "
-                   "the old password.",
+                   "the old password. From feature level 5, 'holds' is the user's part of the shared limits, with its "
+                   "connections to all nodes that respond.",
         .examples = "holdfast user show billing"}};
 
 static const struct ctl_verb change_verb = {
@@ -369,7 +382,8 @@ static const struct ctl_verb disable_verb = {
     .name = "disable", .usage = "NAME", .args_min = 1, .args_max = 1, .run = run, .options = OPTIONS(OPTION_DIR),
     .help = {
         .summary = "Log a user out, and reject its logins",
-        .details = "To disable the user default, log in as another administrator with --user. The profile in the "
+        .details = "The user's sessions last until they expire, or until 'holdfast session kill' ends them.\n"
+                   "To disable the user default, log in as another administrator with --user. The profile in the "
                    "cluster's directory then switches to that administrator.",
         .omits_output = true,
         .examples = "holdfast user disable ann"}};
@@ -385,7 +399,8 @@ static const struct ctl_verb remove_verb = {
     .name = "remove", .usage = "NAME", .args_min = 1, .args_max = 1, .run = run, .options = OPTIONS(OPTION_DIR),
     .help = {
         .summary = "Remove a user, and its files in the cluster's directory",
-        .details = "The user's keys and jobs remain.",
+        .details = "The user's keys and jobs remain. From feature level 5, its sessions end, which frees their locks. "
+                   USAGE_LOCKS_WARNING,
         .omits_output = true,
         .examples = "holdfast user remove ann"}};
 

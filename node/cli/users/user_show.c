@@ -2,6 +2,7 @@
 #include "node/cli/base/json.h"
 #include "node/cli/base/text.h"
 #include "node/cli/base/view.h"
+#include "node/cli/cluster/usage.h"
 #include "node/cli/users/role.h"
 #include "node/cli/users/user.h"
 #include "node/settings/settings_file.h"
@@ -100,7 +101,8 @@ static json_t *path_json(bool exists, struct path path)
     return exists ? json_of(bytes_of_text(path.text)) : json_null();
 }
 
-static enum ctl_exit print_json(const struct user_files *u, const struct account *a, const struct resp_value *hosts)
+static enum ctl_exit print_json(const struct user_files *u, const struct account *a, const struct resp_value *hosts,
+                                json_t *holdings)
 {
     struct buf prefixes = {0};
     enum role role = role_of(a->rules, &prefixes);
@@ -124,6 +126,8 @@ static enum ctl_exit print_json(const struct user_files *u, const struct account
         path_json(bundle != FILE_MISSING, user_files_bundle(u, a->name)), "bundle_state", file_state_names[bundle],
         "rotation_left_ms", left_ms >= 0 ? json_integer(left_ms) : json_null(), "hosts", list);
     buf_release(&prefixes);
+    if (holdings != NULL)
+        json_object_set(json, "holds", holdings);
     return ctl_print_json(json);
 }
 
@@ -187,7 +191,20 @@ enum ctl_exit user_print_hosts(const struct resp_value *hosts)
     return table_flush(&t);
 }
 
-static enum ctl_exit print_text(const struct user_files *u, const struct account *a, const struct resp_value *hosts)
+static void print_holdings(json_t *holdings)
+{
+    size_t n = 0;
+    fputs("holds     ", stdout);
+    for (void *it = json_object_iter(holdings); it != NULL; it = json_object_iter_next(holdings, it)) {
+        json_int_t held = json_integer_value(json_object_iter_value(it));
+        if (held > 0)
+            printf("%s%s: %" JSON_INTEGER_FORMAT, n++ > 0 ? ", " : "", json_object_iter_key(it), held);
+    }
+    puts(n > 0 ? "" : "nothing");
+}
+
+static enum ctl_exit print_text(const struct user_files *u, const struct account *a, const struct resp_value *hosts,
+                                json_t *holdings)
 {
     char left[TEXT_DURATION_BYTES];
     fputs("name      ", stdout);
@@ -202,6 +219,8 @@ static enum ctl_exit print_text(const struct user_files *u, const struct account
         printf(": the old password is valid until all hosts have the new one, for at most %s",
                text_duration((rotation_left_ms(hosts) + 999) / 1000 * 1000, left));
     putchar('\n');
+    if (holdings != NULL)
+        print_holdings(holdings);
     print_files(u, a, hosts);
     if (host_list(hosts)->n > 0)
         putchar('\n');
@@ -217,8 +236,10 @@ enum ctl_exit user_show(struct user_call *call)
     enum ctl_exit status = account_demand(call->users, call->name, &a);
     if (status == CTL_OK)
         status = account_hosts(call->ctl, a.name, &hosts);
+    json_t *holdings = status == CTL_OK ? usage_of_user(call->ctl, a.name) : NULL;
     if (status == CTL_OK)
-        status = (wants_json(call->ctl) ? print_json : print_text)(&call->files, &a, hosts);
+        status = (wants_json(call->ctl) ? print_json : print_text)(&call->files, &a, hosts, holdings);
+    json_decref(holdings);
     resp_value_free(hosts);
     return status;
 }
@@ -246,7 +267,7 @@ enum ctl_exit user_list(struct user_call *call)
         if (is_json || a.n_passwords > 1)
             status = account_hosts(call->ctl, a.name, &hosts);
         if (status == CTL_OK && is_json)
-            status = print_json(&call->files, &a, hosts);
+            status = print_json(&call->files, &a, hosts, NULL);
         else if (status == CTL_OK)
             add_row(&t, &a, hosts);
         resp_value_free(hosts);
