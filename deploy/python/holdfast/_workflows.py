@@ -33,7 +33,8 @@ _MISUSE = ("ERR", "TOOLARGE", "REFUSED", "LOCKPERMITS")  # The server rejects th
 class RunInfo:
     """A run as the cluster has recorded it. `step` is the name of its current step.
 
-    `bug` is true if the run has stopped until its code is corrected. `deadline_in` is in seconds."""
+    `bug` is true if the run has stopped until its code is corrected. `deadline_in` is in seconds. `user` has
+    created the run, and is None if the cluster has not recorded that."""
 
     state: str
     input: Any
@@ -44,6 +45,7 @@ class RunInfo:
     deadline_in: float | None = None
     locks: tuple[Key, ...] = ()
     awaited_lock: Key | None = None
+    user: Key | None = None
 
 
 class Run:
@@ -66,7 +68,7 @@ class Run:
         return RunInfo(run["state"], decode_field(run, "input"), decode_field(run, "result"), run["error"],
                        as_dict(run["step"]).get("name"), bool(run.get("bug")), left and left / 1000,
                        tuple(map(self._lock_name, run.get("locks") or ())),
-                       awaited and self._lock_name(awaited)) if run else None
+                       awaited and self._lock_name(awaited), run.get("user")) if run else None
 
     def _lock_name(self, full_name: Key) -> Key:
         return as_text(as_bytes(full_name).removeprefix(as_bytes(self._backend.settings.prefix)))

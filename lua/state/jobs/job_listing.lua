@@ -122,12 +122,13 @@ end
 ---@field total_done integer jobs completed since then
 ---@field total_dead integer jobs that have become dead since then
 ---@field total_failed integer attempts that have failed since then
+---@field user? string the user who created the queue, if the cluster has recorded one
 
 ---@param reply any[]? of QUEUE INFO
 ---@return holdfast.QueueCounts
 function job_listing.counts(reply)
   local info = job_link.fields(reply or {})
-  local counts = { oldest = seconds(info.oldest or 0), paused = info.paused == 1 }
+  local counts = { oldest = seconds(info.oldest or 0), paused = info.paused == 1, user = info.user }
   for _, name in ipairs({ "waiting", "delayed", "active", "done", "dead", "canceled" }) do
     counts[name] = info[name] or 0
   end

@@ -31,6 +31,7 @@ local CRON_BYTES_MAX = 255
 ---@field total_missed integer slots that the `missed` policy dropped
 ---@field total_overlapped integer slots that were skipped because of `overlap = false`
 ---@field error? string why the slot at `next_at` is waiting, such as a full queue
+---@field user? string the user who created it, if the cluster has recorded one
 
 ---@param conn table
 ---@param full string
@@ -63,6 +64,7 @@ local function describe(conn, reply)
     total_missed = fields["total-missed"],
     total_overlapped = fields["total-overlapped"],
     error = fields.error,
+    user = fields.user,
   }
 end
 

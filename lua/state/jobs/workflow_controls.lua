@@ -82,6 +82,7 @@ end
 ---@field created_at number when the run was created, in seconds since the Unix epoch
 ---@field changed_at number when the run last changed
 ---@field finished_at? number when the run finished
+---@field user? string the user who created the run, if the cluster has recorded one
 
 ---@param conn table
 ---@param run table<string, any>
@@ -92,7 +93,7 @@ local function describe(conn, run)
     locks[i] = name:sub(#conn.prefix + 1)
   end
   return { name = run.name:sub(#conn.prefix + 1), state = run.state, result = value(run.result, run["result-type"]),
-    error = run.error, worker = run.worker, starts = run.starts, step = run.step and describe_step(run.step),
+    error = run.error, worker = run.worker, user = run.user, starts = run.starts, step = run.step and describe_step(run.step),
     signals = run.signals, created_at = seconds(run["created-at"]) or 0, changed_at = seconds(run["changed-at"]) or 0,
     finished_at = seconds(run["finished-at"]), input = value(run.input, run["input-type"]), ending = run.ending,
     bug = run.bug == 1, deadline_in = seconds(run["deadline-in"]), locks = locks, awaited_lock = awaited and awaited:sub(#conn.prefix + 1),

@@ -6,8 +6,8 @@
 static enum ctl_exit queue_list(struct ctl *ctl)
 {
     static const struct view_column columns[] = {
-        {"queue", "name"}, {"waiting"},  {"delayed"}, {"active"}, {"done"},
-        {"dead"},          {"canceled"}, {"oldest"},  {"paused"}, {NULL},
+        {"queue", "name"}, {"waiting"}, {"delayed"}, {"active"}, {"done"}, {"dead"},
+        {"canceled"},      {"oldest"},  {"paused"},  {"user"},   {NULL},
     };
     struct job_call call;
     job_call_init(&call, "QUEUE", "LIST", NULL);

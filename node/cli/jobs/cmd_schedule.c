@@ -17,7 +17,7 @@ static enum ctl_exit schedule_show(struct ctl *ctl)
         "paused",     "next-at",  "error",   "last-at",   "last-job",     "succeeded-at",
         "overdue-at", "missed",   "overlap", "delay",     "priority",     "group",
         "batch",      "attempts", "timeout", "total-put", "total-missed", "total-overlapped",
-        "skipped-at", NULL};
+        "skipped-at", "user",     NULL};
     struct job_call call;
     job_call_init(&call, "SCHEDULE", "GET", ctl->argv[1]);
     return job_call_show(ctl, &call, "schedule", ctl->argv[1], fields);
@@ -82,6 +82,7 @@ static enum ctl_exit schedule_list(struct ctl *ctl)
         {"last", "last-at"},
         {"error", .width_max = 60, .is_whole_in_pipe = true},
         {"succeeded", .print = print_success},
+        {"user"},
         {NULL},
     };
     struct job_call call;

@@ -111,6 +111,7 @@ static enum ctl_exit workflow_list(struct ctl *ctl)
         {"error", .width_max = 60, .is_whole_in_pipe = true},
         {"waits for", .print = print_waits_for},
         {"locks"},
+        {"user"},
         {NULL},
     };
     bool is_recent = option_given(ctl->options, "recent");

@@ -41,7 +41,7 @@ static enum ctl_exit queue_show(struct ctl *ctl)
 {
     static const char *const of_queue[] = {"name",       "paused",       "waiting",    "delayed", "active",
                                            "done",       "dead",         "canceled",   "oldest",  "total-put",
-                                           "total-done", "total-failed", "total-dead", NULL};
+                                           "total-done", "total-failed", "total-dead", "user",    NULL};
     const char *batch = option_text(ctl->options, "batch");
     if (batch != NULL && ctl->argc > 2)
         return ctl_say(CTL_USAGE, "give a job ID or --batch, but not both");
