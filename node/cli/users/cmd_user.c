@@ -1,9 +1,8 @@
 /* cmd_user.c - `holdfast user`: its definition, and the verbs that create, change and remove users. */
 #include "node/cli/base/operator.h"
 #include "node/cli/cluster/usage.h"
-#include "node/cli/setup/repeat.h"
 #include "node/cli/users/role.h"
-#include "node/cli/users/user_compare.h"
+#include "node/cli/users/user.h"
 #include <inttypes.h>
 
 static enum ctl_exit add(struct user_call *call);
@@ -322,8 +321,8 @@ static bool is_role(const char *text)
                             "working directory)."}
 
 static const struct ctl_verb add_verb = {
-    .name = "add", .usage = "NAME", .args_min = 1, .args_max = 1, .run = run_add,
-    .options = OPTIONS(OPTIONS_PERMISSIONS(" (default: worker)"), OPTIONS_PASSWORD, OPTION_DIR, OPTIONS_REPEAT),
+    .name = "add", .usage = "NAME", .args_min = 1, .args_max = 1, .run = run,
+    .options = OPTIONS(OPTIONS_PERMISSIONS(" (default: worker)"), OPTIONS_PASSWORD, OPTION_DIR),
     .help = {
         .summary = "Create a user with a password and a client bundle",
         .details = "Install the bundle with 'holdfast setup install'. The roles are:\n"
