@@ -4,6 +4,7 @@
 #include "node/server/dispatch/table.h"
 #include "node/server/member/status/onlooker.h"
 #include "node/server/web/panels.h"
+#include <inttypes.h>
 
 #define CLIENTS_RANKED 10
 
@@ -64,10 +65,10 @@ static void count(struct census *all, struct conn *c)
 static json_t *client_json(const struct ranked *one, uint64_t now_ms)
 {
     const struct conn_facts *f = conn_facts(one->conn);
-    return json_pack("{so so sI ss? sI ss? sI}", "address", panel_text(bytes_of_text(f->address)), "name",
-                     panel_text(bytes_of_text(f->name)), "commands", (json_int_t)f->commands, "last",
-                     f->last_inner_row != NULL ? f->last_inner_row->name : NULL, "age_ms",
-                     panel_age(f->created_ms, now_ms), "waits", one->waits, "quiet_ms",
+    return json_pack("{so so so sI ss? sI ss? sI}", "id", json_sprintf("%" PRIu64, f->id), "address",
+                     panel_text(bytes_of_text(f->address)), "name", panel_text(bytes_of_text(f->name)), "commands",
+                     (json_int_t)f->commands, "last", f->last_inner_row != NULL ? f->last_inner_row->name : NULL,
+                     "age_ms", panel_age(f->created_ms, now_ms), "waits", one->waits, "quiet_ms",
                      one->waits != NULL ? (json_int_t)(one->score / 1000) : panel_age(f->last_ms, now_ms));
 }
 

@@ -14,6 +14,8 @@ typedef const char *form[FORM_WORDS_MAX + 1];
 
 static const form read_forms[] = {
     {"dbsize"},
+    {"acl", "usage"},
+    {"client", "list", "local", "id", "..."},
     {"vlist", "*", "from", "*", "count", "#", "keysonly"},
     {"scan", "*", "match", "*", "count", "#"},
     {"history", "*", "from", "*", "count", "#"},

@@ -9,6 +9,7 @@ import { ReplyError } from "./base/resp.js";
 import { currentRoute, href, link } from "./base/route.js";
 import { label } from "./base/text.js";
 import { showOwnLocks } from "./cluster/own_locks.js";
+import { showUsage } from "./cluster/usage.js";
 import { DATA_VIEWS } from "./data/views.js";
 import { showAttention } from "./jobs/overview.js";
 import { JOB_VIEWS } from "./jobs/views.js";
@@ -56,6 +57,7 @@ function onLogin() {
   attentionDueMs = 0;
   main.replaceChildren();
   for (const id of ["attention", "locks"]) document.getElementById(id).replaceChildren();
+  patch(document.getElementById("limits"), !login && note(html("a", { href: "#queues" }, "Log in"), " to see the limits."));
   patch(document.getElementById("account"),
     login ? [name(login.user), button("Log out", logOut, { id: "logout" })] : html("a", { href: "#queues" }, "Log in"));
   refreshNow();
@@ -118,7 +120,8 @@ async function refreshPanels(route, isCurrent) {
 /** @param {() => boolean} isCurrent */
 async function refreshAsUser(isCurrent) {
   const showIfCurrent = (...content) => isCurrent() && show(...content);
-  await (browseView() ? refreshPanels(currentRoute(), isCurrent) : showOwnLocks(showIfCurrent));
+  if (browseView()) await refreshPanels(currentRoute(), isCurrent);
+  else for (const panel of [showUsage, showOwnLocks]) await panel(showIfCurrent);
   if (!isCurrent() || performance.now() < attentionDueMs) return;
   await showAttention(showIfCurrent);
   attentionDueMs = isCurrent() ? performance.now() + ATTENTION_EVERY_MS : 0;

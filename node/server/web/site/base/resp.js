@@ -44,6 +44,7 @@ export function decode(bytes) {
       case "*": case "~": return many(Number(line));
       case "%": return Object.fromEntries(pairs(many(2 * Number(line))));
       case "$": at += Number(line) + 2; return bytes.slice(end + 2, at - 2);
+      case "=": at += Number(line) + 2; return bytes.slice(end + 2 + "txt:".length, at - 2);
       default: throw new Error("the response is not RESP");
     }
   }

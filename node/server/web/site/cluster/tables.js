@@ -1,5 +1,7 @@
 // tables.js - waiting requests, locks, slow requests and clients.
 import { PHASE_TONES, badge, bar, code, count, faint, html, micros, millis, name, nodeLabel, nodeList, note, several, show, table, when } from "../base/draw.js";
+import { label } from "../base/text.js";
+import { clientUsers } from "./usage.js";
 
 const QUEUES = {
   writes: "Writes in flight", reads: "Reads in flight", list: "Blocked on lists or jobs", key: "Waiting for keys", lock: "Waiting for locks",
@@ -69,10 +71,11 @@ function showSlow({ slow, members, node }) {
 function showClients({ clients }) {
   const state = (c) => (c.waits ? [badge("warn", `blocked on a ${c.waits === "list" ? "list or job" : c.waits}`), ` ${millis(c.quiet_ms)}`]
     : c.quiet_ms < 2000 ? badge("good", "active") : [badge("grey", "idle"), ` ${millis(c.quiet_ms)}`]);
-  const row = (c) => [who(c), state(c), command(c.last), count(c.commands), millis(c.age_ms)];
+  const users = clientUsers(clients.top.map((c) => c.id));
+  const row = (c) => [who(c), state(c), command(c.last), count(c.commands), millis(c.age_ms), ...(users.size > 0 ? [label(users.get(c.id) ?? "")] : [])];
   show("clients",
     note(`${count(clients.n)} connected (limit: ${count(clients.max)}).`, clients.n > clients.top.length && " Showing the busiest clients and the longest-blocked clients."),
-    table(["client", "state", "last command", "commands", "connected for"], clients.top.map(row)));
+    table(["client", "state", "last command", "commands", "connected for", ...(users.size > 0 ? ["user"] : [])], clients.top.map(row)));
 }
 
 export function showTables(now) {

@@ -68,10 +68,10 @@ export async function lockDetails(route) {
 export async function sessionList(route) {
   const all = await read(0, "SESSION", "LIST").catch(nullIfDenied);
   if (!all) return [note("You may not list sessions. That needs the permission ", code("+session|list"), ".")];
-  const sessions = all.filter((s) => s.name.startsWith(route.prefix) || String(s.id) === route.prefix);
+  const sessions = all.filter((s) => s.name.startsWith(route.prefix) || s.user === route.prefix || String(s.id) === route.prefix);
   if (sessions.length === 0) return [note(`No sessions that you may see are open${route.prefix ? " with this prefix" : ""}.`)];
-  return pagedTable(route, "from", sessions.sort(byName), ["session", "ID", "locks", "expires in"],
-    (s) => [itemLink(route, "id", String(s.id), sessionName(s.id, s.name)), String(s.id), count(s.locks), duration(s.left)]);
+  return pagedTable(route, "from", sessions.sort(byName), ["session", "ID", "locks", "expires in", "user"],
+    (s) => [itemLink(route, "id", String(s.id), sessionName(s.id, s.name)), String(s.id), count(s.locks), duration(s.left), s.user && label(s.user)]);
 }
 
 /** @param {Route} route @returns {Promise<any[]>} */
@@ -80,7 +80,7 @@ export async function sessionDetails(route) {
   const s = await read(0, "SESSION", "INFO", route.id).catch((error) => (error.code === "NOSESSION" ? null : Promise.reject(error)));
   if (!s) return [note("This session has expired or was closed.")];
   return [html("h3", {}, sessionName(s.id, s.name)),
-    factList([["ID", String(s.id)], ["TTL", duration(s.ttl)], ["expires in", duration(s.left)], ["open for", duration(s.age)],
+    factList([["ID", String(s.id)], s.user && ["user", label(s.user)], ["TTL", duration(s.ttl)], ["expires in", duration(s.left)], ["open for", duration(s.age)],
       s.keys !== undefined && ["ephemeral keys", count(s.keys)]]),
     table(["lock that it holds or waits for"], s.locks.map((name) => [lockLink(name)])) || note("It holds no locks.")];
 }

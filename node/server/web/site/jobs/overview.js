@@ -109,9 +109,9 @@ function queueTable(route, queues) {
     : link({ tab: "queue", name: queue.name, state }, state === "dead" ? badge("bad", count(queue.dead)) : count(queue[state])));
   const row = (queue) => [[queueLink(queue.name, ["dead", "waiting", "active", "delayed", "done"].find((state) => queue[state] > 0)), queue.paused > 0 && [" ", badge("warn", "paused")]],
     jobs(queue, "dead"), jobs(queue, "waiting"), queue.waiting > 0 && duration(queue.oldest), jobs(queue, "delayed"), jobs(queue, "active"), jobs(queue, "done"),
-    rate(queue, "total-put"), rate(queue, "total-done"), rate(queue, "total-failed")];
+    rate(queue, "total-put"), rate(queue, "total-done"), rate(queue, "total-failed"), queue.user && label(queue.user)];
   return pagedTable(route, "at", [...queues].sort((a, b) => urgency(b) - urgency(a)),
-    ["queue", "dead", "waiting", "oldest", "delayed", "active", "done", "put/s", "done/s", "failed/s"], row);
+    ["queue", "dead", "waiting", "oldest", "delayed", "active", "done", "put/s", "done/s", "failed/s", "user"], row);
 }
 
 /** @param {Route} route @returns {Promise<any>} */

@@ -43,7 +43,8 @@ export async function queueHeading(route) {
   return heading(path, [label(name, 512), info.paused > 0 && [" ", badge("warn", "paused")]], await buttons([toggle]), factList([
     info.waiting > 0 && ["oldest waiting job", duration(info.oldest)], ["jobs put", count(info["total-put"])], ["done", count(info["total-done"])],
     ["failed attempts", count(info["total-failed"])], ["attempts for each job", count(info.attempts)],
-    info.timeout > 0 && ["timeout", duration(info.timeout)], info.rate > 0 && ["rate limit", `${count(info.rate)} per ${duration(info["rate-period"])}`]]));
+    info.timeout > 0 && ["timeout", duration(info.timeout)], info.rate > 0 && ["rate limit", `${count(info.rate)} per ${duration(info["rate-period"])}`],
+    info.user && ["user", label(info.user)]]));
 }
 
 // ---- Actions on many jobs ----

@@ -133,7 +133,7 @@ function eventList(events) {
 /** @param {any} run @returns {HTMLElement} */
 const facts = (run) => factList([
   run["created-at"] && ["created", moment(run["created-at"])], run["finished-at"] && ["finished", moment(run["finished-at"])],
-  run["created-at"] && ["duration", took(run["created-at"], run["finished-at"])], run.worker && ["worker", label(run.worker)],
+  run["created-at"] && ["duration", took(run["created-at"], run["finished-at"])], run.worker && ["worker", label(run.worker)], run.user && ["user", label(run.user)],
   run.job && ["job", [queueLink(run.queue), faint(" / "), jobLink(run.queue, run.job)]], run.parent && ["parent run", runLink(run.parent)],
   run.locks?.length > 0 && ["locks", run.locks.map((name) => [lockLink(name), " "])], typeof run["deadline-in"] === "bigint" && ["deadline in", duration(run["deadline-in"])],
   run.signals.length > 0 && ["stored signals", [run.signals.slice(0, 10).map((signal) => [label(signal), " "]), run.signals.length > 10 && "…"]]]);

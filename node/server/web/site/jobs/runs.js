@@ -100,7 +100,7 @@ const actionsOnAll = ({ state, search }, example, total, drawnMs = nowMs()) => V
 // ---- The page ----
 
 const cells = (run) => [runLink(run.name), runBadge(run), run.step && (OPEN_STATES.includes(run.state) || isCause(run, run.step)) && stepName(run.step), run.state !== "done" && errorLine(run.error),
-  run["created-at"] && took(run["created-at"], run["finished-at"]), ago(run["changed-at"])];
+  run["created-at"] && took(run["created-at"], run["finished-at"]), ago(run["changed-at"]), run.user && label(run.user)];
 
 /** @param {Route} route @returns {Promise<any>} */
 export async function runsPage(route) {
@@ -112,7 +112,7 @@ export async function runsPage(route) {
   return section("Runs", "of workflows, from the one that changed last", filterTabs(Object.entries(FILTERS).map(tab)),
     html("div", { class: "tools" }, canSearch && searchForm(first, "search", "Name or error"),
       await buttons(selected.size > 0 ? actionsOnSelection(items.filter((run) => selected.has(run.name))) : canSearch && items.length > 0 ? actionsOnAll({ state, search }, items[0], counts?.[state]) : [])),
-    selectableTable(canSelect ? selected : null, ["run", "state", "step", "error", "duration", "changed"], items, (run) => run.name, cells) ||
+    selectableTable(canSelect ? selected : null, ["run", "state", "step", "error", "duration", "changed", "user"], items, (run) => run.name, cells) ||
       note(next ? "No run has matched so far. The search continues on the next page." : state || search ? "No run matches." : "No runs yet."),
     pager(items.length > 0 && `${several(items.length, "run")} shown`, { First: route.cursor !== undefined && first, Next: next && { ...first, cursor: next } }));
 }

@@ -1,0 +1,133 @@
+"""The CLI, the metrics and the web UI name the user behind each kind of usage, and an administrator can clean up."""
+import contextlib
+import json
+
+import cli
+from browser import Browser
+from cluster import Cluster, Node, expect, wait_for
+from logins import PASSWORD, LockedCluster, new_user
+from web import PASSWORD as WEB_PASSWORD
+from web import Protected, get, samples
+from web_pages import click, expect_no_harm, go, log_in, look_with_devices
+from wire import ReplyError, Wire
+
+TEAM = "hide-names ~%s:* +@all -@admin"
+OPEN = ("SESSION", "OPEN", "TTL", 3600000)
+
+
+def team(c: Cluster, node: Node, name: str) -> Wire:
+    w: Wire = new_user(c, node, name, TEAM % name)
+    return w
+
+
+def run(c: Cluster, *words: object, status: int = 0, says: str = "", user: str = "") -> str:
+    env = {"HOLDFAST_USER": user, "HOLDFAST_PASSWORD": "hush-" + user} if user else {"HOLDFAST_PASSWORD": PASSWORD}
+    return str(cli.holdfast(c, *words, status=status, says=says, env=env))
+
+
+def leak_sessions(w: Wire) -> int:
+    """Opens sessions until one is rejected, and returns their number."""
+    n = 0
+    while True:
+        replies = w.pipeline([OPEN] * 5000)
+        n += sum(isinstance(reply, int) for reply in replies)
+        if isinstance(replies[-1], ReplyError):
+            return n
+
+
+def create_jobs(w: Wire, prefix: str) -> None:
+    w.call("SCHEDULE", "SET", prefix + ":nightly", "0 0 1 1 *", prefix + ":q")
+    w.call("QUEUE", "PUT", prefix + ":q", "x")
+    w.call("WORKFLOW", "SIGNAL", prefix + ":run", "go")
+
+
+def test_a_leak_is_named_and_ended() -> None:
+    with LockedCluster(1) as c, team(c, c.nodes[0], "leaky") as leaky, team(c, c.nodes[0], "tidy") as tidy:
+        tidy.call(*OPEN)
+        n = leak_sessions(leaky)
+        run(c, "status", says=f"the user leaky holds {n} of the {n + 1} sessions in use")
+        run(c, "status", user="leaky", says="holdfast session kill leaky")
+        expect("leaky" not in run(c, "status", user="tidy", says="limit on sessions"), "a team sees another's name")
+        holders = json.loads(run(c, "status", "--output", "json"))["limit_holders"]
+        expect(holders == [dict(limit="sessions", node=None, used=n + 1, max=200000, user="leaky", held=n)], "%s", holders)
+        run(c, "user", "disable", "leaky", says="holdfast session kill leaky")
+        run(c, "session", "kill", "leaky", says=f"Ended {n} sessions")
+        listed = json.loads(run(c, "session", "list", "--output", "json"))
+        expect([s["user"] for s in listed] == ["tidy"], "%s", listed[:3])
+        run(c, "session", "list", "leaky", says="no sessions")
+        run(c, "session", "list", "tidy", says="tidy")
+        run(c, "user", "remove", "tidy", says="Ended its 1 session.")
+        run(c, "session", "list", says="no sessions")
+
+
+def test_cleaning_up_needs_no_session_at_level_4() -> None:
+    with LockedCluster(1, feature_level_max=4) as c, team(c, c.nodes[0], "a") as a:
+        create_jobs(a, "a")
+        a.call("WORKFLOW", "CREATE", "a:w", "ID", "1")
+        expect(leak_sessions(a) == 200000, "the limit is not used up")
+        run(c, "status", status=1, says="has reached its limit on sessions")
+        expect("holds" not in run(c, "user", "show", "a"), "usage without feature level 5")
+        for verb in ("list", "kill"):
+            run(c, "session", verb, "a", status=5, says="needs feature level 5")
+        run(c, "user", "disable", "a")
+        run(c, "schedule", "delete", "a:nightly")
+        run(c, "workflow", "cancel", "a:w:1")
+        run(c, "workflow", "delete", "a:run", "--force")
+        run(c, "queue", "delete", "a:q", "--force")
+        run(c, "call", "SCRIPT", "FLUSH")
+        run(c, "user", "remove", "a", says="its sessions will expire")
+
+
+def test_connections_and_jobs() -> None:
+    with LockedCluster(3, max_clients=50) as c, contextlib.ExitStack() as stack:
+        create_jobs(stack.enter_context(team(c, c.nodes[0], "billing")), "billing")
+        for _ in range(40):
+            stack.enter_context(c.nodes[1].wire()).call("AUTH", "billing", "hush-billing")
+        said = run(c, "status", says=f"connections in use on {cli.name(c.nodes[1])}")
+        expect("the user billing holds 40 of" in said and "is close to max_clients" in said, "%s", said)
+        holds = json.loads(run(c, "user", "show", "billing", "--json"))["holds"]
+        expect((holds["connections"], holds["schedules"], holds["sessions"]) == (41, 1, 0), "%s", holds)
+        run(c, "user", "show", "billing", says="connections: 41")
+        for kind, name in (("queue", "billing:q"), ("schedule", "billing:nightly"), ("workflow", "billing:run")):
+            expect([line.split()[-1] for line in run(c, kind, "list").splitlines()] == ["USER", "billing"], "%s list", kind)
+            expect(["user", "billing"] in [line.split() for line in run(c, kind, "show", name).splitlines()], "%s show", kind)
+
+
+def test_metrics_escape_names_and_list_five_users() -> None:
+    labels = {b'q"uote': r'q\"uote', b"back\\slash": r"back\\slash", b"\xff": r"\\xff", b"\\xff": r"\\x5cxff", "é".encode(): "é"}
+    with Protected() as c, c.nodes[0].wire() as w:
+        for name in [*labels, b"small"]:
+            w.call("AUTH", "default", WEB_PASSWORD)
+            w.call("ACL", "SETUSER", name, "on", "nopass", "+@all")
+            w.call("AUTH", name, "x")
+            w.pipeline([OPEN] * (2 if name in labels else 1))
+        held = {key: n for key, n in samples(c.nodes[0].http).items() if key.startswith('holdfast_limit_held{limit="sessions"')}
+        expect(held == {'holdfast_limit_held{limit="sessions",user="%s"}' % label: 2 for label in labels.values()}, "%s", held)
+        expect(b"small" not in w.call("INFO", "everything"), "INFO names a user")
+
+
+def test_the_web_ui_names_users_only_to_those_who_may_list_them() -> None:
+    with Protected() as c, Browser() as b, team(c, c.nodes[0], "leaky") as leaky, team(c, c.nodes[0], "tidy") as tidy:
+        for w in (leaky, tidy):
+            w.call(*OPEN)
+        create_jobs(leaky, "leaky")
+        b.open("http://127.0.0.1:%d/" % c.nodes[0].http)
+        b.wait_text("limits", "Log in")
+        expect("leaky" not in get(c.nodes[0].http, "/page/now.json")[1], "the public data names a user")
+        go(b, "sessions")
+        log_in(b, "default", WEB_PASSWORD)
+        for tab in ("sessions", "jobs", "runs", "schedules"):
+            go(b, tab)
+            b.wait("[...document.querySelectorAll('#browse-view td[data-column=user]')].some(td => td.textContent === 'leaky')")
+        go(b, "cluster")
+        b.wait_text("limits", "2 of 200,000", "leaky 1", "tidy 1")
+        b.wait_text("clients", "leaky", "tidy")
+        look_with_devices(b, "limits")
+        click(b, "Log out", "button")
+        wait_for(lambda: "leaky" not in b.value("document.body.textContent"), 20, "the logout to remove the names")
+        go(b, "sessions")
+        log_in(b, "tidy", "hush-tidy")
+        go(b, "cluster")
+        b.wait_text("limits", "2 of 200,000", "tidy 1")
+        expect("leaky" not in b.value("document.body.textContent"), "a team sees another's name")
+        expect_no_harm(b)
