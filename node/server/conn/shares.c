@@ -106,12 +106,13 @@ static void reject_user(struct conn *c, size_t held)
 {
     struct server *s = c->server;
     char why[USER_NAME_BYTES_MAX + 160];
-    snprintf(why, sizeof why,
-             "user '%s' has %zu of this node's %zu connections (max_clients: %u), and the rest is kept for other users",
-             login_user(c), held, n_assigned(s), s->config.max_clients);
+    snprintf(
+        why, sizeof why,
+        "user '%s' has %zu of this node's %zu connections; max_clients is %u, and the rest is kept for other users",
+        login_user(c), held, n_assigned(s), s->config.max_clients);
     s->stats.rejected_connections++;
     shares_reject(c);
-    resp_errorf(&c->out, "%s %s", c->owner != NULL ? "OVERLOADED" : REPLY_MAXCLIENTS ":", why);
+    resp_errorf(&c->out, c->owner != NULL ? "OVERLOADED %s" : REPLY_MAXCLIENTS " (%s)", why);
     if (s->shares.warned_ms != 0 && conn_now_ms(c) - s->shares.warned_ms < WARN_MS)
         return;
     s->shares.warned_ms = conn_now_ms(c);
@@ -124,6 +125,7 @@ bool shares_admit(struct conn *c)
     struct server *s = c->server;
     if (c->share.user != NULL)
         return true;
+    c->pipeline.user_slot = hash_of(bytes_of_text(login_user(c))) % REQUEST_USER_SLOTS;
     struct user_share *user = find_user(&s->shares, login_user(c));
     size_t held = user != NULL ? user->n_conns : 0;
     bool fits = !node_has_several_users(c->node) || share_allows(held, n_assigned(s), s->config.max_clients);

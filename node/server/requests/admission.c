@@ -1,5 +1,7 @@
 /* admission.c - see admission.h */
 #include "node/server/requests/requests_internal.h"
+#include "store/base/share.h"
+#include "store/codec/user.h"
 #include "store/ops/op_table.h"
 
 #define SCRIPT_BYTES_MAX (64u << 10) /* With its arguments. A script takes space in the log even if it is undone. */
@@ -8,6 +10,15 @@
 #define STUCK_MS 2000
 #define RENEWAL_BYTES (1u << 20) /* Renewals may exceed the limit of the queue, so that an overload ends no session. */
 #define COMMAND_BYTES_MAX (LOG_ENTRY_BYTES_MAX - BATCH_BYTES_MAX) /* It must fit into an entry with a whole batch. */
+
+static bool fits_queue(const struct requests *q, const struct request *r)
+{
+    size_t used = q->admission.pending_bytes + r->command_len, max = q->owner->queue_bytes_max;
+    if (r->op == OP_SESSION_KEEPALIVE)
+        return used <= max + RENEWAL_BYTES;
+    return share_allows(q->admission.user_bytes[r->user_slot], used, max) ||
+           (used <= max && !store_has_several_users(q->store));
+}
 
 enum request_failure admission_judge_node(const struct requests *q)
 {
@@ -19,7 +30,6 @@ enum request_failure admission_judge_node(const struct requests *q)
 enum request_failure admission_judge(struct requests *q, const struct request *r)
 {
     struct shortage shortage;
-    size_t bytes_max = q->owner->queue_bytes_max + (r->op == OP_SESSION_KEEPALIVE ? RENEWAL_BYTES : 0);
     enum request_failure of_node = admission_judge_node(q);
     if (r->path == PATH_STALE_READ)
         return of_node;
@@ -32,8 +42,7 @@ enum request_failure admission_judge(struct requests *q, const struct request *r
         return REQUEST_STOPPING;
     if (r->command_len > COMMAND_BYTES_MAX)
         return REQUEST_TOO_LARGE;
-    return of_node == REQUEST_OK && q->admission.pending_bytes + r->command_len > bytes_max ? REQUEST_QUEUE_FULL
-                                                                                            : of_node;
+    return of_node == REQUEST_OK && !fits_queue(q, r) ? REQUEST_QUEUE_FULL : of_node;
 }
 
 bool admission_is_flooded(const struct requests *q)

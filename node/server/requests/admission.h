@@ -19,6 +19,8 @@ struct admission {
     bool was_short;       /* At the last tick or batch. A batch is checked anyway, so a request rarely needs to be. */
     uint64_t lacks_space_since_ms; /* Since when the state file has been waiting for space; 0: it is not. */
     struct shortage shortage;      /* Why a write was last rejected for lack of space. */
+
+    size_t user_bytes[REQUEST_USER_SLOTS]; /* Each user's part of pending_bytes. */
 };
 
 /* Why a client's new request is rejected, or REQUEST_OK. */

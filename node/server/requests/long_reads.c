@@ -84,27 +84,42 @@ static bool is_ready(const struct requests *q, const struct long_read *l, uint64
            (l->scan != NULL || all->n_scans < SCANS_MAX || !runs_in_slices(l));
 }
 
+static struct long_read *first_ready(const struct requests *q, uint64_t at_us)
+{
+    struct long_read *l = TAILQ_FIRST(&q->long_reads.list);
+    while (l != NULL && !is_ready(q, l, at_us))
+        l = TAILQ_NEXT(l, link);
+    return l;
+}
+
 bool long_reads_are_ready(const struct requests *q)
 {
-    uint64_t at_us = q->long_reads.n > 0 ? now_us(q) : 0;
-    for (const struct long_read *l = TAILQ_FIRST(&q->long_reads.list); l != NULL; l = TAILQ_NEXT(l, link))
-        if (is_ready(q, l, at_us))
-            return true;
-    return false;
+    return q->long_reads.n > 0 && first_ready(q, now_us(q)) != NULL;
+}
+
+/* The other reads of its user move back too, so that users take turns however many reads each has. */
+static void move_to_end(struct long_reads *all, struct long_read *last)
+{
+    TAILQ_REMOVE(&all->list, last, link);
+    struct long_read *l = TAILQ_FIRST(&all->list);
+    for (size_t left = all->n - 1; left > 0; left--) {
+        struct long_read *next = TAILQ_NEXT(l, link);
+        if (l->request->user_slot == last->request->user_slot) {
+            TAILQ_REMOVE(&all->list, l, link);
+            TAILQ_INSERT_TAIL(&all->list, l, link);
+        }
+        l = next;
+    }
+    TAILQ_INSERT_TAIL(&all->list, last, link);
 }
 
 void long_reads_run(struct requests *q)
 {
     struct long_reads *all = &q->long_reads;
-    struct long_read *next = TAILQ_FIRST(&all->list);
+    struct long_read *l;
     uint64_t at_us = all->n > 0 ? now_us(q) : 0, until_us = at_us + RUN_US;
-    for (size_t left = all->n; left > 0 && next != NULL && at_us < until_us; left--) {
-        struct long_read *l = next;
-        next = TAILQ_NEXT(l, link);
-        if (!is_ready(q, l, at_us))
-            continue;
-        TAILQ_REMOVE(&all->list, l, link);
-        TAILQ_INSERT_TAIL(&all->list, l, link);
+    for (size_t left = all->n; left > 0 && at_us < until_us && (l = first_ready(q, at_us)) != NULL; left--) {
+        move_to_end(all, l);
         uint64_t begun_us = at_us;
         (runs_in_slices(l) ? run_slice : run_whole)(q, l);
         at_us = now_us(q);

@@ -13,6 +13,7 @@ static void append(struct pipeline *p, struct request *r)
     p->last = r;
     p->n++;
     r->pipeline = p;
+    r->user_slot = p->user_slot;
     r->serial = ++p->n_submitted;
 }
 

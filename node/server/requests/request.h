@@ -43,6 +43,9 @@ enum request_path {
 
 enum request_wait { WAITS_FOR_NOTHING, WAITS_FOR_LOCK, WAITS_FOR_ELEMENT, WAITS_FOR_KEY };
 
+/* Requests are counted by a hash of their user's name. Two users with the same slot count as one. */
+#define REQUEST_USER_SLOTS 1024
+
 struct request {
     /* The connection sets these fields before it submits the request. */
     struct buf bytes; /* The encoded command, followed by the note: the arguments for the slow log. */
@@ -55,6 +58,7 @@ struct request {
 
     enum request_state state;
     enum command_op op; /* The op inside any ONCE or GUARD. */
+    unsigned user_slot; /* That of its pipeline on its arrival. */
     struct pipeline *pipeline;
     struct request *next; /* In the pipeline. */
     uint64_t serial;      /* Its position among all requests of the pipeline, from 1. */
