@@ -150,6 +150,8 @@ static bool add_prefixes(struct call *call, const struct tracking_options *o, st
         err = tracking_watch_prefix(tracking, &t->client, o->prefixes[i]);
     if (o->bcast && o->n_prefixes == 0)
         err = tracking_watch_all(tracking, &t->client);
+    if (err == 0 && t->client.n_prefixes > n_old && !tracker_prefixes_fit_share(call->conn))
+        err = TRACKING_EFULL;
     if (err == 0)
         return true;
     tracking_truncate_prefixes(tracking, &t->client, n_old);

@@ -1,7 +1,9 @@
-/* buffer_budget.c - only growth is tracked. The buffers are counted again when the sum reaches the limit. */
+/* buffer_budget.c - only growth is tracked. The buffers are counted again when the sum nears the limit. */
 #include "node/server/conn/buffer_budget.h"
 #include "node/server/conn/conn_internal.h"
 #include "node/server/conn/server.h"
+#include "node/server/member/node.h"
+#include "store/base/share.h"
 #include <stdio.h>
 
 #define STEP_BYTES (256u << 10)
@@ -11,17 +13,18 @@ static size_t whole_steps(size_t bytes)
     return bytes - bytes % STEP_BYTES;
 }
 
-static size_t used_by(const struct conn *c)
+/* Up to this much, share_allows() rejects nobody. */
+static size_t unreserved_bytes(const struct buffer_budget *b)
 {
-    return whole_steps(c->input.bytes.cap) + whole_steps(conn_output_bytes(c)) + whole_steps(c->tx.bytes);
+    return b->limit_bytes / 10 * 9;
 }
 
-static size_t used_by_all(const struct server *s)
+/* A single client may exceed the limit. It then must not use up the part that is kept for other users. */
+static size_t used_by(const struct conn *c)
 {
-    size_t bytes = 0;
-    for (const struct conn *c = server_first_conn(s); c != NULL; c = server_next_conn(c))
-        bytes += used_by(c);
-    return bytes;
+    size_t bytes = whole_steps(c->input.bytes.cap) + whole_steps(conn_output_bytes(c)) + whole_steps(c->tx.bytes);
+    size_t most = unreserved_bytes(&c->server->buffer_budget);
+    return bytes > most && node_has_several_users(c->node) ? most : bytes;
 }
 
 bool buffer_budget_admit(struct conn *c, size_t len, size_t more)
@@ -30,10 +33,12 @@ bool buffer_budget_admit(struct conn *c, size_t len, size_t more)
     if (growth == 0)
         return true;
     struct buffer_budget *b = &c->server->buffer_budget;
-    if (b->used_bytes + growth > b->limit_bytes)
-        b->used_bytes = used_by_all(c->server);
-    if (b->used_bytes + growth > b->limit_bytes && b->used_bytes > used_by(c))
-        return false;
+    if (b->used_bytes + growth > unreserved_bytes(b)) {
+        struct share_count count = shares_count(c, used_by);
+        b->used_bytes = count.used;
+        if (count.used > used_by(c) && !share_allows(count.held, count.used + growth - 1, b->limit_bytes))
+            return false;
+    }
     b->used_bytes += growth;
     return true;
 }

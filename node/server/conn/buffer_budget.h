@@ -1,7 +1,8 @@
 /* buffer_budget.h - the limit on the input and output buffers and queued transactions of all clients. Loop thread.
  *
  * Each buffer counts in whole steps of 256 KiB, so clients with small requests and replies are never affected. A client
- * that is the only one with large buffers is bound only by max_request_bytes and max_output_bytes. */
+ * that is the only one with large buffers is bound only by max_request_bytes and max_output_bytes. Users share
+ * the limit by share_allows(). */
 #pragma once
 #include <stdbool.h>
 #include <stddef.h>

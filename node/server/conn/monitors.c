@@ -7,6 +7,7 @@
 #include "store/base/clock.h"
 #include "store/base/hex.h"
 #include "store/base/pulse.h"
+#include "store/base/share.h"
 #include <stdio.h>
 
 #define REDACTED "(redacted)"
@@ -21,10 +22,15 @@ struct report {
     char head[128];                  /* The time, the database and the client's address. */
 };
 
+static size_t count_monitor(const struct conn *c)
+{
+    return c->facts.is_monitor;
+}
+
 bool monitors_add(struct conn *c)
 {
     struct monitors *m = &c->server->monitors;
-    if (!c->facts.is_monitor && m->n < MONITORS_MAX) {
+    if (!c->facts.is_monitor && share_allows(shares_count(c, count_monitor).held, m->n, MONITORS_MAX)) {
         m->conns[m->n++] = c;
         c->facts.is_monitor = true;
     }

@@ -12,7 +12,7 @@ struct monitors {
     size_t n;
 };
 
-/* False: the node already has MONITORS_MAX. */
+/* False: the node already has MONITORS_MAX, or the user has its share of them. */
 bool monitors_add(struct conn *c);
 /* Does nothing for a connection that is not a monitor. */
 void monitors_remove(struct conn *c);

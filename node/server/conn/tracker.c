@@ -13,6 +13,7 @@
 #include "node/server/events/listeners.h"
 #include "node/server/member/node.h"
 #include "store/base/pulse.h"
+#include "store/base/share.h"
 #include "store/codec/sort_options.h"
 #include <assert.h>
 #include <stdlib.h>
@@ -25,6 +26,17 @@ static struct tracking *tracking_of(const struct conn *c)
 }
 
 /* ---- On and off ---- */
+
+static size_t prefixes_bytes(const struct conn *c)
+{
+    return c->tracker != NULL ? c->tracker->client.prefixes_bytes : 0;
+}
+
+bool tracker_prefixes_fit_share(struct conn *c)
+{
+    size_t used = node_listeners(c->node)->tracking.prefixes_bytes - 1, max = TRACKING_PREFIXES_BYTES_MAX;
+    return share_allows(used, used, max) || share_allows(shares_count(c, prefixes_bytes).held, used, max);
+}
 
 struct tracker *conn_tracker(const struct conn *c)
 {

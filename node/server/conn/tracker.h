@@ -29,6 +29,8 @@ struct tracker *conn_tracker(const struct conn *c);
 struct tracker *tracker_open(struct conn *c);
 /* Turns tracking off, and drops the invalidations that were not sent. */
 void tracker_close(struct conn *c);
+/* Call after adding prefixes. False: its user now has more than its share of TRACKING_PREFIXES_BYTES_MAX. */
+bool tracker_prefixes_fit_share(struct conn *c);
 /* target: NULL for the connection itself. */
 void tracker_redirect(struct tracker *t, struct conn *target);
 /* As CLIENT GETREDIR reports it: -1 if tracking is off, and 0 without REDIRECT. */

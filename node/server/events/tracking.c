@@ -302,6 +302,7 @@ int tracking_watch_prefix(struct tracking *t, struct tracking_client *c, struct 
         memcpy(prefix->name, name.base, name.len);
     hashtable_add(&t->prefixes, &prefix->by_name, hash_of(name));
     c->prefixes[c->n_prefixes++] = prefix;
+    c->prefixes_bytes += bytes_of_prefix(name.len);
     t->prefixes_bytes += bytes_of_prefix(name.len);
     if (name.len > t->prefix_len_max)
         t->prefix_len_max = name.len;
@@ -328,6 +329,7 @@ void tracking_truncate_prefixes(struct tracking *t, struct tracking_client *c, s
         struct tracking_prefix *prefix = c->prefixes[--c->n_prefixes];
         pulse_add(PULSE_LOOKUP);
         hashtable_remove(&t->prefixes, &prefix->by_name);
+        c->prefixes_bytes -= bytes_of_prefix(prefix->len);
         t->prefixes_bytes -= bytes_of_prefix(prefix->len);
         free(prefix);
     }

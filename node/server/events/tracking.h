@@ -37,7 +37,7 @@ struct tracking_client {
     LIST_ENTRY(tracking_client) link;
     LIST_HEAD(, tracking_read) reads;
     struct tracking_prefix **prefixes;
-    size_t n_prefixes, prefixes_cap;
+    size_t n_prefixes, prefixes_cap, prefixes_bytes;
     struct buf queue;
     size_t newest_at; /* The offset of the last invalidation in `queue`. */
     bool has_urgent;  /* An invalidation that waits for no reply was queued since the last tracking_take(). */

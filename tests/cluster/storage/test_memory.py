@@ -146,6 +146,19 @@ def test_subscribers_and_unfinished_requests_share_that_limit() -> None:
         expect_peak_below(node, 200, "messages and requests")
 
 
+def test_a_user_who_does_not_read_leaves_buffers_to_other_users() -> None:
+    with with_small_nodes(1, 1) as c, contextlib.ExitStack() as stack:
+        node = wait_level(c)
+        node.call("ACL", "SETUSER", "reader", "on", ">pw", "~*", "+@read")
+        node.call("SET", "k", b"v" * 8 * MIB)
+        for _ in range(10):
+            w = stack.enter_context(node.wire(60))
+            w.call("AUTH", "reader", "pw")
+            w.send("GET", "k")
+            w.sock.recv(1)
+        expect(node.call("SET", "other", b"v" * MIB) == "OK", "a large write failed")
+
+
 def script(body: str) -> tuple[Any, ...]:
     return ("EVAL", "for i = 0, 31 do %s end" % body, 0)
 
