@@ -5,6 +5,7 @@
 #include "node/server/web/access.h"
 #include "node/resp/value.h"
 #include "store/base/entropy.h"
+#include "store/base/share.h"
 #include <assert.h>
 #include <openssl/crypto.h>
 #include <openssl/rand.h>
@@ -13,15 +14,14 @@
 
 #define TOKEN_BYTES 32
 #define TOKEN_CHARS ((size_t)2 * TOKEN_BYTES)
-#define OF_USER_MAX 16 /* A further login of the user replaces the one that has been idle for longest. */
-#define AUTHENTICATING_MAX 12
+#define OF_USER_MAX 16               /* A further login of the user replaces the one that has been idle for longest. */
 #define AUTHENTICATING_OF_HOST_MAX 4 /* So that one host that guesses passwords does not lock out the others. */
 #define RUNNING_MAX 8
 #define SWEEP_MS 1000
 #define ERROR_ENDED "NOAUTH the login has ended: log in again"
 #define ERROR_ENDED_IN_ACTION "UNKNOWN the login has ended while the action was in progress"
 
-static_assert(AUTHENTICATING_MAX + RUNNING_MAX < HTTP_CONNECTIONS_MIN, "probes always find a connection");
+static_assert(LOGINS_AUTHENTICATING_MAX + RUNNING_MAX < HTTP_CONNECTIONS_MIN, "probes always find a connection");
 
 enum login_state { AUTHENTICATING, IDLE, SELECTING, RUNNING };
 
@@ -135,43 +135,57 @@ static bool make_token(char token[TOKEN_CHARS + 1])
            OPENSSL_buf2hexstr_ex(token, TOKEN_CHARS + 1, NULL, random, sizeof random, '\0') == 1;
 }
 
-/* Call while `fresh` is still AUTHENTICATING. */
-static void limit_logins_of_user(const struct web_login *fresh)
+/* Call while `fresh` is still AUTHENTICATING. Beyond its user's share, it replaces the user's longest idle login. The
+ * first login of an administrator may replace that of any user. False: there is no room. */
+static bool make_room_for(const struct web_login *fresh)
 {
-    struct web_login *oldest = NULL;
-    size_t n = 0;
+    struct web_login *oldest = NULL, *oldest_own = NULL;
+    size_t used = 0, held = 0;
     for (size_t i = 0; i < fresh->all->n; i++) {
         struct web_login *l = fresh->all->all[i];
-        if (l->state == AUTHENTICATING || strcmp(login_user(l->conn), login_user(fresh->conn)) != 0)
+        if (l->state == AUTHENTICATING)
             continue;
-        n++;
+        bool is_own = strcmp(login_user(l->conn), login_user(fresh->conn)) == 0;
+        used++;
+        held += is_own;
         if (oldest == NULL || l->used_ms < oldest->used_ms)
             oldest = l;
+        if (is_own && (oldest_own == NULL || l->used_ms < oldest_own->used_ms))
+            oldest_own = l;
     }
-    if (n >= OF_USER_MAX)
-        logins_end(oldest);
+    if (held < OF_USER_MAX && share_allows(held, used, LOGINS_MAX))
+        return true;
+    if (held == 0 && !login_is_administrator(fresh->conn))
+        return false;
+    logins_end(held > 0 ? oldest_own : oldest);
+    return true;
 }
 
 static void on_hello(struct web_login *l, struct bytes reply)
 {
     struct buf body = {0};
+    bool is_full = bytes_begin(reply, "-OVERLOADED "); /* The password was right. */
+    if (reply.base[0] != '-' || is_full)
+        throttle_succeed(&l->all->throttle, l->source);
     if (reply.base[0] == '-') {
-        respond_with(l, MHD_HTTP_FORBIDDEN, reply);
+        respond_with(l, is_full ? MHD_HTTP_TOO_MANY_REQUESTS : MHD_HTTP_FORBIDDEN, reply);
         logins_end(l);
         return;
     }
-    throttle_succeed(&l->all->throttle, l->source);
     const char *error = login_needed_password(l->conn) ? NULL : access_check_passwordless(l->all->server, l->request);
     if (error == NULL && !make_token(l->token))
         error = "ERR the random number generator failed";
     if (error != NULL) {
         http_post_fail(take_request(l), MHD_HTTP_FORBIDDEN, error);
         logins_end(l);
-        return;
+    } else if (!make_room_for(l)) {
+        http_post_fail(take_request(l), MHD_HTTP_TOO_MANY_REQUESTS,
+                       "OVERLOADED this node has too many web UI logins (limit: 128); use another node");
+        logins_end(l);
+    } else {
+        resp_text(&body, l->token);
+        http_post_respond(take_request(l), MHD_HTTP_OK, &body);
     }
-    limit_logins_of_user(l);
-    resp_text(&body, l->token);
-    http_post_respond(take_request(l), MHD_HTTP_OK, &body);
 }
 
 static void on_selected(struct web_login *l, struct bytes reply)
@@ -226,9 +240,7 @@ static size_t count_logins(const struct logins *all, enum login_state state, con
 static const char *connect_login(struct logins *all, struct web_login *l)
 {
     uv_ip_name((const struct sockaddr *)&l->request->remote, l->host, sizeof l->host);
-    if (all->n == LOGINS_MAX)
-        return "OVERLOADED this node has too many web UI logins (limit: 128); use another node";
-    if (count_logins(all, AUTHENTICATING, NULL) >= AUTHENTICATING_MAX ||
+    if (count_logins(all, AUTHENTICATING, NULL) >= LOGINS_AUTHENTICATING_MAX ||
         count_logins(all, AUTHENTICATING, l->host) >= AUTHENTICATING_OF_HOST_MAX)
         return "OVERLOADED too many logins are in progress (limit: 12, and 4 from one host); retry later";
     l->conn = conn_open_owned(all->server, &l->request->remote, &l->request->local, &l->owner);

@@ -18,13 +18,14 @@
 #include "node/server/web/throttle.h"
 
 #define LOGINS_MAX 128
+#define LOGINS_AUTHENTICATING_MAX 12 /* In addition. */
 
 struct web_login;
 
 struct logins {
     struct server *server;
     uv_timer_t timer; /* Active while there are logins. */
-    struct web_login *all[LOGINS_MAX];
+    struct web_login *all[LOGINS_MAX + LOGINS_AUTHENTICATING_MAX];
     size_t n;
     struct throttle throttle;
 };

@@ -184,11 +184,18 @@ def test_a_login_ends():
 def test_the_number_of_logins_is_limited():
     with Protected() as c, c.nodes[0].wire() as w:
         node = c.nodes[0]
-        w.pipeline([("ACL", "SETUSER", "u%d" % i, "on", ">pw") for i in range(8)])
+        w.pipeline([("ACL", "SETUSER", "u%d" % i, "on", ">pw") for i in range(20)])
         w.call("CONFIG", "SET", "max_clients", 1)
-        same(Tab(node.http).try_login(), "OVERLOADED")
+        same([Tab(node.http).try_login("u0", "pw") for _ in range(6)], ["OVERLOADED"] * 6)
+        Tab(node.http).login().post("logout")  # An administrator always gets in.
         w.call("CONFIG", "SET", "max_clients", 500)
-        same([Tab(node.http).try_login("u%d" % (i % 8), "pw") for i in range(129)], [None] * 128 + ["OVERLOADED"])
+        same([Tab(node.http).try_login("u%d" % (i // 16), "pw") for i in range(128)], [None] * 128)
+        kept = 128 - n_logins(node)
+        expect(kept > 0, "eight users have taken all logins")
+        errors = [Tab(node.http).try_login("u%d" % i, "pw") for i in range(8, 9 + kept)]
+        same(errors, [None] * kept + ["OVERLOADED"])
+        Tab(node.http).login()
+        same(n_logins(node), 128)
 
 
 def test_unread_responses_are_limited():
