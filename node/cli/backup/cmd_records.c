@@ -259,6 +259,8 @@ static enum ctl_exit load(struct ctl *ctl, bool (*how)(struct carry *c, struct l
     status = end(&c);
     if (ok)
         status = summary_print_loaded(ctl, &l);
+    summary_warn_about_users(&l);
+    buf_release(&l.users.names);
     if (ok && l.pauses && l.jobs.n_written > 0)
         paused_advise(&c.paused);
     paused_release(&c.paused);

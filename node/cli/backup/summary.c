@@ -49,6 +49,18 @@ static struct contents count_written(const struct loader *l)
                               [CONTENT_VERSIONS] = l->versions.n_written}};
 }
 
+void summary_warn_about_users(const struct loader *l)
+{
+    if (l->users.names.len == 0)
+        return;
+    fflush(stdout);
+    fputs("These users have come back with their old passwords and permissions:", stderr);
+    text_print(stderr, l->users.names.text, l->users.names.len, TEXT_UNLIMITED);
+    fputs("\nRepeat later removals and password changes now. Where the cluster's directory is, 'holdfast user list' "
+          "shows the differences.\n",
+          stderr);
+}
+
 static uint64_t count_kept_jobs(const struct loader *l)
 {
     return l->is_dry ? 0 : l->jobs.n - l->jobs.n_written;

@@ -26,7 +26,8 @@ struct loader_jobs {
 
 struct loader_users {
     uint64_t n_written;
-    bool has_begun; /* All keys and jobs are written, and a user has been sent. */
+    struct buf names; /* Of the written users, each after a blank. The caller releases it. */
+    bool has_begun;   /* All keys and jobs are written, and a user has been sent. */
 
     char own_name[USER_NAME_BYTES_MAX + 1];
     struct resp_value *existing; /* The reply to ACL USERS. */

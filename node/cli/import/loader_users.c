@@ -175,6 +175,8 @@ bool loader_users_write(struct loader *l)
         job_tell(l->job, "%" PRIu64 " users written", u->n_written);
         if (!write_user(l, name, &at))
             return false;
+        buf_append(&u->names, " ", 1);
+        buf_append(&u->names, name.base, name.len);
     }
     return true;
 }
