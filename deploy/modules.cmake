@@ -203,9 +203,10 @@ module(node/cli node/settings node/client node/cli/bridge node/cli/base node/cli
   node/cli/users node/cli/backup node/cli/jobs node/cli/keys node/cli/test)
 
 # `main()` of the full `holdfast`; installing and starting this machine's node; `recover`
-module(node/cli/full store/rows store/files store/salvage store raft/io raft/log raft/net raft node/resp node/settings
-  node/client node/health node/server/joining node/server/guards node/cli/spawn node/cli/recover node/cli/base
-  node/cli/cluster node/cli/setup node/cli/backup node/cli lib_uv lib_jansson lib_sockets)
+module(node/cli/full store/codec store/rows store/files store/salvage store raft/io raft/log raft/net raft node/resp
+  node/settings node/client node/health node/server/joining node/server/guards node/server/member node/cli/spawn
+  node/cli/recover node/cli/base node/cli/cluster node/cli/setup node/cli/backup node/cli lib_uv lib_jansson
+  lib_sockets)
 
 # `state.core`, the C part of the Lua client
 module(lua/native node/resp node/client lib_lua lib_jansson lib_sockets)

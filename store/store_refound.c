@@ -4,6 +4,8 @@
 #include "store/store_refound.h"
 #include "store/store_internal.h"
 #include "store/base/little.h"
+#include "store/coordination/session_row.h"
+#include "store/coordination/users.h"
 #include "store/jobs/schedule.h"
 #include "store/jobs/workflow_job.h"
 #include "store/jobs/workflow_locks.h"
@@ -135,6 +137,40 @@ static int refound_jobs(struct store *s, const struct refound *r)
     if (r->pauses)
         each_name(&f, JOB_KIND_SCHEDULE, r, pause_schedule);
     return store_check_run(s, &unused);
+}
+
+static bool note_lock_ttl(void *ctx, const struct row *row)
+{
+    uint64_t *longest_ms = ctx;
+    if (session_parse(row).n_locks > 0 && (uint64_t)row->wall_ms > *longest_ms)
+        *longest_ms = (uint64_t)row->wall_ms;
+    return true;
+}
+
+uint64_t store_longest_lock_ttl_ms(struct store *s)
+{
+    uint64_t longest_ms = 0;
+    rows_walk_in(s->rows, SPACE_SESSIONS, 0, note_lock_ttl, &longest_ms);
+    return longest_ms;
+}
+
+int store_refound_user(struct store *s, struct bytes name, const struct bytes *text)
+{
+    struct outcome_buf unused = {0};
+    struct family f = store_family(s, &unused, s->clock_ms);
+    struct user u = {0};
+    uint64_t version = s->revision + 2; /* As for ACL SETUSER. */
+    if (!users_find(s->rows, name, &u) && f.level >= LEVEL_THIRD)
+        u.created = version;
+    if (text != NULL) {
+        u.text = *text;
+        u.narrowed = version;
+        users_put(&f, name, &u);
+    } else {
+        rows_delete_in(s->rows, SPACE_USERS, name.base, name.len);
+    }
+    int rc = store_check_run(s, &unused); /* Only a state with a higher index is flushed. */
+    return rc != 0 ? rc : store_configure(s, s->applied + 1, s->applied_term, s->conf, s->conf_len);
 }
 
 int store_refound(struct store *s, const struct refound *r)

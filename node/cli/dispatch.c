@@ -1,8 +1,10 @@
 /* dispatch.c - dispatches a command line, and turns errors into exit statuses. */
 #include "node/cli/dispatch.h"
 #include "node/cli/base/namespace.h"
+#include "node/cli/cluster/cmd_status.h"
 #include "node/cli/help.h"
 #include "node/cli/suggest.h"
+#include "node/cli/users/user_compare.h"
 #include "store/base/terminal.h"
 #include <stdio.h>
 #include <string.h>
@@ -81,6 +83,7 @@ static enum ctl_exit run_command(const struct command_line *o, const struct serv
                       .argv = o->argv + 1,
                       .server = server};
     enum ctl_exit status = CTL_USAGE;
+    status_note_users = user_note_differences;
     if (check_usage(command, o)) {
         if (ctl_accepts(command, find_verb(command, o->argv[1]), "namespace"))
             namespace_select(o);

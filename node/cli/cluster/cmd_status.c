@@ -1,4 +1,5 @@
 /* cmd_status.c - the report for people, as a table, and for programs, as JSON whose names stay. */
+#include "node/cli/cluster/cmd_status.h"
 #include "node/cli/base/ctl.h"
 #include "node/cli/base/json.h"
 #include "node/cli/cluster/job_notes.h"
@@ -16,6 +17,8 @@
 
 #define WAIT_POLL_MS 200
 #define WATCH_MS_DEFAULT 2000
+
+void (*status_note_users)(const struct ctl *ctl, struct report *r);
 
 /* ---- For people ---- */
 
@@ -247,8 +250,10 @@ static enum ctl_exit look(struct ctl *ctl)
         report_advise(&report, "check that %s is running and catches up, and read its log",
                       report_name(&report, learner).text);
     }
-    if (rc == 0)
+    if (rc == 0) {
+        status_note_users(ctl, &report);
         job_notes_add(ctl, &report);
+    }
     screen_picture();
     if (rc != 0)
         status = ctl_failed(ctl, rc);

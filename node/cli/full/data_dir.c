@@ -1,7 +1,10 @@
 /* data_dir.c - the node's user controls the directory's contents, so root changes them only as that user. Otherwise, a
  * symbolic link there could make root overwrite any file. */
 #include "node/cli/full/data_dir.h"
+#include "node/cli/full/recovered_users.h"
+#include "node/cli/recover/handoff.h"
 #include "node/server/joining/bootstrap.h"
+#include "node/server/member/identity/predecessors.h"
 #include "raft/io_uv.h"
 #include "raft/replica.h"
 #include "store/base/file.h"
@@ -155,6 +158,33 @@ enum ctl_exit data_dir_set_aside(const struct layout *l)
         return ctl_say(CTL_OUTPUT, "cannot move the old data to %s: %s", aside.text, strerror(error));
     printf("Moved the old data to %s. Delete it when you no longer need it.\n", aside.text);
     return CTL_OK;
+}
+
+/* The file `join` marks recovered data as complete, so it comes last. */
+enum ctl_exit data_dir_adopt(const struct layout *l, const char *draft)
+{
+    static const char *const names[] = {STORE_FILE, PREDECESSORS_FILE, HANDOFF_FILE, JOIN_FILE};
+    const size_t n = sizeof names / sizeof *names;
+    bool ok = act_as_user(l);
+    for (size_t i = 0; ok && i < n; i++) {
+        struct path to = path_format("%s/%s", l->data_dir.text, names[i]);
+        ok = link(path_format("%s/%s", draft, names[i]).text, to.text) == 0 && file_sync_parent(to.text);
+    }
+    int error = errno;
+    for (size_t i = n; ok && i-- > 0;)
+        unlink(path_format("%s/%s", draft, names[i]).text);
+    unlink(path_format("%s/lock", draft).text);
+    rmdir(draft);
+    act_as_self(l);
+    return ok ? CTL_OK : ctl_say(CTL_OUTPUT, "cannot move the recovered data out of %s: %s", draft, strerror(error));
+}
+
+enum ctl_exit data_dir_apply_users(const struct layout *l, const struct bundle *b, bool *ret_default_is_disabled)
+{
+    enum ctl_exit status = act_as_user(l) ? recovered_users_apply(l->data_dir.text, b, ret_default_is_disabled)
+                                          : ctl_say(CTL_OUTPUT, "cannot act as the user " LAYOUT_USER);
+    act_as_self(l);
+    return status;
 }
 
 enum ctl_exit data_dir_permit_bootstrap(const struct layout *l)

@@ -5,6 +5,9 @@
  *   write   stops a node that must restart, moves old data aside, and writes the node's files
  *   start   starts or reloads the node, waits for it, and verifies that it uses the certificate and the password
  *
+ * Between the second and the third step, a bundle with an order of `setup recover` recovers the data, and recovered data
+ * gets the users of the bundle.
+ *
  * The cluster admits a new node before the old one is stopped, so its quorum checks protect a running cluster. The
  * receipt, a copy of the installed bundle, shows which node the machine has. It is written after the old data has been
  * moved and before any new data exists, so an interrupted installation can be repeated. A receipt with neither data nor
@@ -17,6 +20,7 @@
 #include "node/cli/setup/client_files.h"
 #include "node/cli/setup/client_login.h"
 #include "node/cli/full/data_dir.h"
+#include "node/cli/full/install_recovery.h"
 #include "node/cli/full/loaded.h"
 #include "node/cli/full/network.h"
 #include "node/cli/full/node_settings.h"
@@ -24,10 +28,12 @@
 #include "node/cli/full/startup.h"
 #include "node/cli/full/rollback.h"
 #include "node/cli/setup/credentials.h"
+#include "node/cli/setup/setup_recover.h"
 #include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <time.h>
 
 #define FORCE_ADVICE                                                                                                   \
     "nothing was changed; use --into DIR to install elsewhere, or --force to stop that node and move its data aside"
@@ -70,6 +76,13 @@ static bool succeeds_previous(const struct install *in)
            (has_same_address(in) || has_same_id(in) || machine_succeeds(in->bundle->node, in->previous->node->id));
 }
 
+/* True from the check until the receipt is written, unless the bundle's node has run on this machine. */
+static bool has_open_order(const struct install *in)
+{
+    return in->bundle->recovery != NULL && !has_same_id(in) &&
+           (in->data.is_recovered || in->data.id != in->bundle->node->id);
+}
+
 static enum ctl_exit read_receipt(struct install *in)
 {
     if (!file_exists(in->layout.receipt.text))
@@ -99,7 +112,7 @@ static enum ctl_exit check_recovered_data(struct install *in)
 {
     const struct machine *m = in->bundle->node;
     in->keeps_data = in->data.id == m->id;
-    if (in->keeps_data || in->is_forced)
+    if (in->keeps_data || in->is_forced || (has_open_order(in) && in->data.id < m->id))
         return CTL_OK;
     return ctl_say(CTL_INPUT,
                    "%s was recovered as node %" PRId64 ", but this bundle is for node %" PRId64
@@ -156,6 +169,11 @@ static enum ctl_exit check(struct install *in)
     in->listen_host = network_listen_host(in->bundle);
     in->is_running = service_pid(&in->service) != 0;
     status = check_data(in);
+    if (status == CTL_OK && has_open_order(in) && !in->keeps_data &&
+        json_integer_value(json_object_get(in->bundle->recovery, "expires")) < time(NULL))
+        return ctl_say(CTL_INPUT,
+                       "this bundle's order to recover is older than 24 hours, and nothing was changed; run 'holdfast "
+                       "setup recover' again if the cluster is lost, or 'holdfast setup replace' if only this node is");
     if (status == CTL_OK && !in->is_forced)
         status = check_files(in);
     if (status == CTL_OK)
@@ -183,6 +201,10 @@ static enum ctl_exit admit(struct install *in)
     if (status == CTL_OK)
         status = client_files_install(&in->layout, in->bundle);
     startup_use_profile(&in->layout);
+    if (status == CTL_OK && in->bundle->login != NULL && loaded_cluster_has_disabled_default(in->bundle))
+        status = client_files_install_login(&in->layout, in->bundle);
+    if (status == CTL_OK && has_open_order(in))
+        return setup_recover_check(in->ctl, &in->bundle->roster, in->bundle->node, in->bundle->recovery, true);
     if (status != CTL_OK || in->keeps_data)
         return status;
     if (in->bundle->bootstraps)
@@ -190,6 +212,26 @@ static enum ctl_exit admit(struct install *in)
     if (status == CTL_OK && !joins(in) && has_same_id(in) && !in->data.has_permit)
         return admission_reject_used_id(in->bundle->node);
     return status == CTL_OK && joins(in) ? admission_join(in->ctl, in->bundle, &in->join) : status;
+}
+
+/* ---- Recover ---- */
+
+static enum ctl_exit recover(struct install *in)
+{
+    enum ctl_exit status = install_recovery_run(&in->service, in->bundle);
+    in->keeps_data = true;
+    return status == CTL_OK ? data_dir_inspect(&in->layout, &in->data) : status;
+}
+
+static enum ctl_exit complete_recovery(const struct install *in, bool waits)
+{
+    bool default_is_disabled = false;
+    enum ctl_exit status = data_dir_prepare(&in->layout);
+    if (status == CTL_OK)
+        status = data_dir_apply_users(&in->layout, in->bundle, &default_is_disabled);
+    if (status == CTL_OK && default_is_disabled)
+        status = client_files_install_login(&in->layout, in->bundle);
+    return status == CTL_OK && waits ? install_recovery_await_locks(in->ctl, &in->layout) : status;
 }
 
 /* ---- Write ---- */
@@ -332,6 +374,12 @@ static enum ctl_exit apply(struct install *in)
     enum ctl_exit status = admit(in);
     if (status != CTL_OK && in->previous != NULL)
         rollback_apply(&in->rollback, ROLLBACK_ALL);
+    /* The first attempt may need --force for another reason, so only a repeated one can skip the wait. */
+    bool waits = has_open_order(in) && !(in->is_forced && in->keeps_data);
+    if (status == CTL_OK && has_open_order(in) && !in->keeps_data)
+        status = recover(in);
+    if (status == CTL_OK && in->keeps_data && in->data.is_recovered && !in->data.is_locked)
+        status = complete_recovery(in, waits);
     if (status == CTL_OK)
         status = write_node(in, !only_refreshes(in));
     fflush(stdout);

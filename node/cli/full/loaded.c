@@ -69,6 +69,15 @@ bool loaded_default_is_disabled(const struct machine *m)
     return is_disabled;
 }
 
+bool loaded_cluster_has_disabled_default(const struct bundle *b)
+{
+    const struct machines *list = &b->roster.machines;
+    for (const struct machine *m = list->all; m < list->all + list->n; m++)
+        if (loaded_default_is_disabled(m))
+            return true;
+    return false;
+}
+
 bool loaded_has_other_login(const struct ctl *ctl, const struct layout *l)
 {
     struct path in_profile = settings_value(path_format("%s/" CLIENT_PROFILE_FILE, l->dir.text).text, "user");
@@ -86,7 +95,7 @@ enum ctl_exit loaded_report_password(const struct service *s, const struct machi
               stderr);
     fputs("A password that is stored in the cluster overrides that file: see "
           "docs/operating/authentication.md#change-the-password\n"
-          "A recovered cluster has the passwords of its backup: see docs/operating/runbook.md#all-nodes-are-lost\n",
+          "If the cluster was recovered with the passwords of its backup, stop it and use 'holdfast setup recover'.\n",
           stderr);
     return CTL_REFUSED;
 }

@@ -4,8 +4,6 @@
 #include "node/cli/setup/client_profile.h"
 #include <string.h>
 
-#define WITHOUT_DEFAULT_PAGE "docs/operating/users.md#install-a-node-without-the-user-default"
-
 /* Prints advice and returns true if this command's login comes from the profile of a user. */
 static bool advise_bundle(FILE *to, const struct ctl *ctl)
 {
@@ -32,17 +30,8 @@ bool login_advise_profile(const struct layout *l, const struct machine *m)
 void login_advise_node(const struct ctl *ctl, const struct layout *l, const struct machine *m)
 {
     if (!advise_bundle(stdout, ctl) && !login_advise_profile(l, m))
-        puts("Next: run 'holdfast status' with a valid login. If the cluster was recovered, it has the passwords of "
-             "its backup: see docs/operating/runbook.md#all-nodes-are-lost");
-}
-
-static bool cluster_has_disabled_default(const struct bundle *b)
-{
-    const struct machines *list = &b->roster.machines;
-    for (const struct machine *m = list->all; m < list->all + list->n; m++)
-        if (m != b->node && loaded_default_is_disabled(m))
-            return true;
-    return false;
+        puts("Next: run 'holdfast status' with a valid login. If the cluster was recovered with the passwords of its "
+             "backup, stop it and use 'holdfast setup recover'.");
 }
 
 void login_advise_join(const struct ctl *ctl, const struct bundle *b)
@@ -50,9 +39,10 @@ void login_advise_join(const struct ctl *ctl, const struct bundle *b)
     fputs("The node was not started.\n", stderr);
     if (client_cause(ctl->client) == CAUSE_WRONG_PASSWORD && advise_bundle(stderr, ctl))
         return;
-    if (cluster_has_disabled_default(b))
-        fputs("The bundle's password cannot log in, because the user default is disabled. Set HOLDFAST_USER and "
-              "HOLDFAST_PASSWORD_FILE to an administrator's login: see " WITHOUT_DEFAULT_PAGE "\n",
+    if (loaded_cluster_has_disabled_default(b))
+        fputs("The user default is disabled, and the bundle has no other login. Run 'holdfast user disable default "
+              "--user ADMIN' where the cluster's directory is, and install the bundle again. Or set HOLDFAST_USER and "
+              "HOLDFAST_PASSWORD_FILE.\n",
               stderr);
     else
         fputs("If the password has changed, write it to DIR/password, run 'holdfast setup renew DIR', and install the "

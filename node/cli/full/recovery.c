@@ -1,6 +1,7 @@
 /* recovery.c - recover plan and apply: what node/cli/recover finds and does, for people and programs. */
 #include "node/cli/full/recovery.h"
 #include "node/cli/backup/paused.h"
+#include "node/cli/full/install_recovery.h"
 #include "node/cli/full/replay_guard.h"
 #include "node/cli/full/salvage_report.h"
 #include "node/cli/base/json.h"
@@ -12,6 +13,8 @@
 #include "node/cli/recover/joined.h"
 #include "node/cli/recover/rebuild.h"
 #include "node/cli/recover/timeline.h"
+#include "store/base/clock.h"
+#include <glob.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -30,6 +33,7 @@ struct recovery {
     struct rebuild rebuild;
     struct progress progress;
     struct paused paused;
+    json_t *users; /* The names of the recovered users that can log in with a password of their own. */
 };
 
 /* ---- For people ---- */
@@ -149,17 +153,67 @@ static void print_join(const char *id, const char *address)
            id, address);
 }
 
+static bool is_run_by_install(const struct rebuild *b)
+{
+    return strncmp(basename(b->into), INSTALL_RECOVERY_DRAFT, strlen(INSTALL_RECOVERY_DRAFT)) == 0;
+}
+
+/* `setup install` keeps its receipt alongside the data directory with --into, and otherwise with the settings. */
+static bool is_on_setup_machine(const struct rebuild *b)
+{
+    glob_t found;
+    bool is_system = strncmp(b->into, "/var/lib/holdfast", strlen("/var/lib/holdfast")) == 0;
+    struct path pattern =
+        path_format("%s%s/.node*.installed", is_system ? "/etc/holdfast" : b->into, is_system ? "" : "/..");
+    bool has_receipt = glob(pattern.text, 0, NULL, &found) == 0;
+    globfree(&found);
+    return has_receipt;
+}
+
+static void print_setup_steps(const struct rebuild *b)
+{
+    printf("\nWhat to do next, where the directory of 'holdfast setup' is:\n"
+           "  1. install this machine's current bundle, which applies the directory's users and starts the node\n"
+           "  2. for each other machine, run 'holdfast setup replace DIR HOST', and install its new bundle\n"
+           "  3. restart the clients, and take a backup\n"
+           "Do not start the node in %s in another way, which would keep the recovered users.\n",
+           path_quote(b->into).text);
+}
+
+/* On standard error, so that JSON output does not hide it. */
+static void print_users(const struct recovery *v)
+{
+    fflush(stdout);
+    fputs("These users have come back with their old passwords and permissions:", stderr);
+    for (size_t i = 0; i < json_array_size(v->users); i++)
+        fprintf(stderr, " %s", json_string_value(json_array_get(v->users, i)));
+    fputs("\nLater removals and password changes are undone. Unless 'holdfast setup install' starts this node, keep "
+          "the clients away until you have repeated them with 'holdfast user remove' and 'holdfast user rotate NAME "
+          "--now --password-file FILE'. If no old password is left, recover with --forget-users.\n",
+          stderr);
+}
+
 static void print_rebuilt(const struct rebuild *b)
 {
     const struct join *j = &b->join;
     char id[40], contents[SHOW_CONTENTS_BYTES];
     printf("\n%s is node %" PRIu64 " of the new cluster %s, with %s. Sessions closed and their locks released: %" PRIu64
            ".\n",
-           b->into, j->node_id, j->cluster_id, show_contents(b->keys, &b->jobs, contents), b->sessions);
+           is_run_by_install(b) ? "This" : b->into, j->node_id, j->cluster_id,
+           show_contents(b->keys, &b->jobs, contents), b->sessions);
+    if (is_run_by_install(b))
+        return;
     if (b->successor != SUCCESSOR_CLONE)
-        puts("Starting this node can stop the old cluster. For a rehearsal, recover with --clone instead.");
-    printf("\nWhat to do next (with systemd, TLS or 'holdfast setup', follow\n"
-           "docs/operating/runbook.md#most-nodes-are-lost instead):\n"
+        printf("Starting this node can stop the old cluster. For a rehearsal, recover with --clone instead.\n"
+               "Old clients may rely on their locks for another %" PRId64 " s, so do not start it earlier.\n",
+               b->handoff.locks_free_ms > clock_wall_ms() ? (b->handoff.locks_free_ms - clock_wall_ms()) / 1000 + 1
+                                                          : 0);
+    if (b->successor != SUCCESSOR_CLONE && is_on_setup_machine(b)) {
+        print_setup_steps(b);
+        return;
+    }
+    printf("\nIf 'holdfast setup' made this cluster, use 'holdfast setup recover' instead of these steps.\n"
+           "What to do next (with systemd or TLS, see docs/operating/manual-configuration.md#recover-a-cluster):\n"
            "  1. start this node, which serves requests on its own. FIRST is its client address (HOST:PORT):\n"
            "       holdfastd --data-dir %s --listen FIRST\n"
            "  2. join the other nodes. Without --join, they would bootstrap a second, empty cluster:\n",
@@ -220,6 +274,7 @@ static enum ctl_exit print_json(const struct recovery *v)
     json_t *made = b->into == NULL ? json_null()
                                    : json_pack("{s:s, s:I, s:I}", "cluster_id", b->join.cluster_id, "id",
                                                (json_int_t)b->join.node_id, "keys", (json_int_t)b->keys);
+    json_object_set(made, "users", v->users);
     json_t *time = planned_time_ms(v) != 0 ? json_integer(planned_time_ms(v)) : json_null();
     return ctl_print_json(json_pack("{s:o, s:o, s:o, s:o, s:b, s:I, s:I, s:b, s:o, s:o, s:o, s:o}", "copies", copies,
                                     "salvaged", salvage_report_json(&v->salvaged), "state_from", json_path(p->state),
@@ -446,6 +501,13 @@ static void on_was_paused(void *ctx, bool is_schedule, struct bytes name)
     paused_add(&v->paused, is_schedule, name);
 }
 
+static void on_user(void *ctx, struct bytes name, const struct user *u)
+{
+    struct recovery *v = ctx;
+    if (u->on && !(u->nopass && bytes_is_word(name, USER_DEFAULT)))
+        json_array_append_new(v->users, report_json_text(path_format("%.*s", (int)name.len, name.base).text));
+}
+
 static enum ctl_exit read_skips(const char *text, const struct plan *p, struct skips *ret)
 {
     if (text != NULL && !skips_parse(text, ret))
@@ -483,6 +545,7 @@ static enum ctl_exit apply(struct recovery *v)
         return ctl_say(CTL_INPUT, "the user 'default' may be lost, which could leave the cluster without a password: "
                                   "add a backup to the copies, or use --forget-users and create the users again");
     v->rebuild.successor = choose_successor(v);
+    v->rebuild.handoff.has_old_users = !plan_source(&v->plan)->is_directory || option_given(v->options, "until");
     bool ok = rebuild_run(&v->rebuild);
     progress_end(&v->progress);
     if (!ok)
@@ -494,6 +557,10 @@ static enum ctl_exit apply(struct recovery *v)
                path_quote(v->rebuild.into).text);
     else if (!v->options->json)
         print_rebuilt(&v->rebuild);
+    bool is_for_keys = option_given(v->options, "until") && members == NULL;
+    if (v->rebuild.handoff.has_old_users && json_array_size(v->users) > 0 && !is_for_keys &&
+        !is_run_by_install(&v->rebuild))
+        print_users(v);
     if (v->rebuild.pauses && v->rebuild.jobs.queues + v->rebuild.jobs.schedules > 0)
         paused_advise(&v->paused);
     return CTL_OK;
@@ -517,7 +584,9 @@ static enum ctl_exit recover(struct ctl *ctl, struct apply_mark *mark)
     v.rebuild.forgets_users = option_given(o, "forget-users");
     v.rebuild.pauses = option_given(o, "paused");
     v.rebuild.was_paused = on_was_paused;
+    v.rebuild.has_user = on_user;
     v.rebuild.mark = mark;
+    v.users = json_array();
     v.all = calloc((size_t)ctl->argc, sizeof *v.all); /* The copies, and the joined log. */
     progress_begin(&v.progress);
     enum ctl_exit status = v.all != NULL ? make_plan(&v, ctl->argc - 1, ctl->argv + 1) : ctl_failed(ctl, CLIENT_ENOMEM);
@@ -527,12 +596,13 @@ static enum ctl_exit recover(struct ctl *ctl, struct apply_mark *mark)
         status = print_json(&v);
     else if (status == CTL_OK && !option_given(o, "into"))
         puts("\nWhat to do next: run 'holdfast recover apply' with the same copies, --into DIR and --members "
-             "HOST:PORT,...");
+             "HOST:PORT,...\nIf 'holdfast setup' made this cluster, run 'holdfast setup recover' instead.");
     while (v.n > 0)
         remains_close(&v.all[--v.n]);
     free(v.all);
     salvaged_release(&v.salvaged);
     paused_release(&v.paused);
+    json_decref(v.users);
     return status;
 }
 

@@ -21,6 +21,7 @@
 
 #define REBUILD_CACHE_BYTES (256u << 20)
 #define REBUILD_PROGRESS_ENTRIES 1000
+#define LOCK_TTL_MS_MIN 10000 /* The default of the clients. The copies may lack the last holders. */
 #define SERVICE_USER "holdfast"
 #define PATH_BYTES (PATH_MAX + 300)
 
@@ -63,6 +64,7 @@ static bool is_no_obstacle(struct rebuild *b, const char *dir, const char *name)
     char path[PATH_BYTES];
     bool is_ours = strcmp(name, JOIN_RECOVERING) == 0 || strcmp(name, STORE_FILE) == 0 ||
                    strncmp(name, JOIN_FILE, strlen(JOIN_FILE)) == 0 ||
+                   strncmp(name, HANDOFF_FILE, strlen(HANDOFF_FILE)) == 0 ||
                    strncmp(name, PREDECESSORS_FILE, strlen(PREDECESSORS_FILE)) == 0;
     if (strcmp(name, "lock") == 0 || strcmp(name, "lost+found") == 0 ||
         (is_ours && access(work_path(b, "", path), F_OK) == 0))
@@ -201,6 +203,8 @@ static bool refound(struct rebuild *b, struct store *s)
     if (member_list_encode(members, b->join.n_members, b->error, &conf) != 0)
         return false;
     b->sessions = store_sessions(s);
+    uint64_t ttl_ms = store_longest_lock_ttl_ms(s);
+    b->handoff.locks_free_ms = clock_wall_ms() + (int64_t)(ttl_ms > LOCK_TTL_MS_MIN ? ttl_ms : LOCK_TTL_MS_MIN);
     const struct remains *source = plan_source(b->plan);
     int64_t made_ms = copy_made_ms(source->has_state ? source->state_path : source->path, &source->copy);
     const struct refound r = {.revision = revision_after_restore(store_revision(s), made_ms, clock_wall_ms()),
@@ -213,6 +217,8 @@ static bool refound(struct rebuild *b, struct store *s)
                               .ctx = b->ctx};
     int rc = store_refound(s, &r);
     blob_unref(conf);
+    if (rc == 0)
+        store_each_user(s, b->has_user, b->ctx);
     return store_ok(b, s, rc == 0 ? store_flush_now(s) : rc);
 }
 
@@ -244,6 +250,8 @@ static bool put_in_place(struct rebuild *b)
     b->jobs = info.jobs;
     if (rename(made, path_in(b->into, STORE_FILE, path)) != 0)
         return failed(b, "cannot write", path);
+    if (!handoff_write(b->into, b->handoff))
+        return failed(b, "cannot write", path_in(b->into, HANDOFF_FILE, path));
     return join_store(b->into, &b->join, b->error) == 0 && each_name(b, b->into, give_to_owner);
 }
 
@@ -272,7 +280,8 @@ static bool build(struct rebuild *b, struct io *io)
               b->disk_failure[0] == '\0';
     if (!ok && !(remove_file(b, b->into, STORE_FILE) && remove_file(b, b->into, JOIN_FILE) &&
                  remove_file(b, b->into, JOIN_FILE ".new") && remove_file(b, b->into, PREDECESSORS_FILE) &&
-                 remove_file(b, b->into, PREDECESSORS_FILE ".new")))
+                 remove_file(b, b->into, PREDECESSORS_FILE ".new") && remove_file(b, b->into, HANDOFF_FILE) &&
+                 remove_file(b, b->into, HANDOFF_FILE ".new")))
         return false;
     return each_name(b, work, remove_file) && (rmdir(work) == 0 || failed(b, "cannot remove", work)) &&
            sync_directory(b, io) && ok;

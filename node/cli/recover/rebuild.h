@@ -1,6 +1,7 @@
 /* rebuild.h - carry out a plan: the data directory of the first node of a new cluster. */
 #pragma once
 #include "node/server/joining/join.h"
+#include "node/cli/recover/handoff.h"
 #include "node/cli/recover/plan.h"
 #include "node/cli/recover/skips.h"
 #include "node/cli/recover/successor.h"
@@ -15,6 +16,8 @@ struct rebuild {
     bool forgets_users;
     bool pauses;                                                        /* All queues and schedules. */
     void (*was_paused)(void *ctx, bool is_schedule, struct bytes name); /* As in struct refound. */
+    void (*has_user)(void *ctx, struct bytes name, const struct user *u);
+    struct handoff handoff; /* locks_free_ms is filled in. */
     void (*progress)(void *ctx, uint64_t index);
     void *ctx;
 

@@ -13,7 +13,8 @@
 
 #define FORMAT_FIELD "holdfast_setup"
 #define FORMAT 1
-#define FORMAT_USER 2 /* A reader of format 1 would ignore the user, and install its password as that of default. */
+#define FORMAT_USER 2     /* A reader of format 1 would ignore the user, and install its password as that of default. */
+#define FORMAT_RECOVERY 3 /* An older reader would ignore the order, and try to join the lost cluster. */
 #define CLUSTER_CHARACTERS "abcdefghijklmnopqrstuvwxyz0123456789-"
 #define CHECKSUM_BYTES 16
 
@@ -94,6 +95,10 @@ enum ctl_exit bundle_write(const struct bundle *b, const char *path)
     if (b->node != NULL)
         rc |= json_object_update_new(json, json_pack("{s:I, s:b, s:s, s:s}", "node", (json_int_t)b->node->id,
                                                      "bootstraps", b->bootstraps, "cert", b->cert, "key", b->key));
+    rc |= json_object_update_new(
+        json, json_pack("{s:O*, s:O*, s:O*}", "users", b->users, "login", b->login, "recovery", b->recovery));
+    if (b->recovery != NULL)
+        rc |= json_object_set_new(json, FORMAT_FIELD, json_integer(FORMAT_RECOVERY));
     if (rc != 0 || json_object_set_new(json, "checksum", json_string(checksum_of(json).hex)) != 0) {
         json_decref(json);
         json = NULL;
@@ -159,6 +164,9 @@ static bool bundle_from_json(struct bundle *b)
     if (b->user != NULL)
         return id == 0 && bundle_allows_user(b->user);
     b->bootstraps = bootstraps != 0;
+    b->users = json_object_get(b->json, "users");
+    b->login = json_object_get(b->json, "login");
+    b->recovery = json_object_get(b->json, "recovery");
     for (size_t i = 0; i < b->roster.machines.n; i++)
         if (b->roster.machines.all[i].id == id)
             b->node = &b->roster.machines.all[i];
@@ -174,9 +182,9 @@ static enum ctl_exit read_json(const char *path, const char *name, json_t **ret)
     *ret = text != NULL ? json_loads(text, 0, NULL) : NULL;
     free(text);
     json_int_t format = json_integer_value(json_object_get(*ret, FORMAT_FIELD));
-    if (format > FORMAT_USER)
+    if (format > FORMAT_RECOVERY)
         return ctl_say(CTL_INPUT, "%s has format %lld, but this version of holdfast reads format %d; upgrade it", name,
-                       format, FORMAT_USER);
+                       format, FORMAT_RECOVERY);
     return CTL_OK;
 }
 

@@ -25,7 +25,10 @@ struct bundle {
     const struct machine *node; /* An element of the roster, or NULL in the bundle for clients. */
     const char *cert, *key;
     bool bootstraps; /* With an empty data directory, the node is an initial member. Otherwise it joins. */
-    json_t *json;    /* Owns the strings of a bundle that was read. NULL: nothing was read. */
+    /* Only for a node, and each may be NULL: the directory's users, the login that stands in for the user default, and
+     * the order of `holdfast setup recover`. */
+    json_t *users, *login, *recovery;
+    json_t *json; /* Owns the strings of a bundle that was read. NULL: nothing was read. */
 };
 
 const char *bundle_user(const struct bundle *b);

@@ -33,6 +33,12 @@ static struct path receipt_path(const struct layout *l, const struct bundle *b)
     return path_in(l, is_for(b, BUNDLE_USER_DEFAULT) ? DEFAULT_RECEIPT : USER_RECEIPT);
 }
 
+static const char *login_user(const struct bundle *b)
+{
+    const char *user = json_string_value(json_object_get(b->login, "user"));
+    return user != NULL && bundle_allows_user(user) ? user : BUNDLE_USER_DEFAULT;
+}
+
 static bool has_profile(const struct layout *l)
 {
     return file_exists(client_profile_path(l->dir.text).text);
@@ -105,7 +111,7 @@ static bool may_keep_user(const struct client_plan *p, const struct layout *l, c
     struct path user = client_profile_user(l->dir.text);
     if (!is_for(b, BUNDLE_USER_DEFAULT) || is_for(b, user.text) || p->previous == NULL)
         return false;
-    if (has_node(l))
+    if (has_node(l) || (b->login != NULL && p->receipts.of_user.json != NULL && strcmp(user.text, login_user(b)) == 0))
         return true;
     return b->node == NULL && (p->receipts.of_user.json == NULL || !is_for(&p->receipts.of_user, user.text));
 }
@@ -131,7 +137,7 @@ enum ctl_exit client_plan_init(struct client_plan *p, const struct layout *l, co
         keep_newer_parts(p, b);
     p->keeps_user = !is_forced && may_keep_user(p, l, b);
     bool is_in_use = strcmp(client_profile_file(l->dir.text, "password_file").text, password_path(l, b).text) == 0;
-    p->writes_password = !p->keeps_user || (has_node(l) && !is_in_use);
+    p->writes_password = !p->keeps_user || ((b->node != NULL || has_node(l)) && !is_in_use);
     return CTL_OK;
 }
 
@@ -232,7 +238,8 @@ static enum ctl_exit write_profile(const struct layout *l, const struct client_p
         return status;
     printf("The profile now logs in as %s instead of %s. Restart the programs that use it.\n", bundle_user(b),
            user.text);
-    remove_other_login(l, &p->receipts.of_default, b);
+    if (!p->is_for_node)
+        remove_other_login(l, &p->receipts.of_default, b);
     remove_other_login(l, &p->receipts.of_user, b);
     return CTL_OK;
 }
@@ -281,6 +288,22 @@ enum ctl_exit client_files_install(const struct layout *l, const struct bundle *
 {
     struct client_plan p;
     enum ctl_exit status = client_plan_init(&p, l, b, false);
+    if (status == CTL_OK)
+        status = client_files_write(l, &p);
+    client_plan_release(&p);
+    return status;
+}
+
+enum ctl_exit client_files_install_login(const struct layout *l, const struct bundle *b)
+{
+    struct client_plan p;
+    struct path user = client_profile_user(l->dir.text);
+    const struct bundle login = {b->roster, b->ca, login_user(b),
+                                 json_string_value(json_object_get(b->login, "password"))};
+    if (login.password == NULL || (!is_for(&login, user.text) && !is_for(b, user.text)))
+        return CTL_OK;
+    enum ctl_exit status = client_plan_init(&p, l, &login, false);
+    p.is_for_node = true;
     if (status == CTL_OK)
         status = client_files_write(l, &p);
     client_plan_release(&p);

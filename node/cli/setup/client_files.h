@@ -19,6 +19,7 @@ struct client_plan {
     int64_t replaced_node; /* A node that the given bundle lists although it has been replaced, or 0. */
     bool keeps_user;       /* The profile logs in as another user than the bundle's, and continues to. */
     bool writes_password;
+    bool is_for_node; /* The password of default stays, even if no node is installed yet. */
 };
 
 /* Fails if the layout holds the client files of another cluster or another user. */
@@ -31,5 +32,7 @@ void client_plan_release(struct client_plan *p);
 enum ctl_exit client_files_write(const struct layout *l, const struct client_plan *p);
 /* The three functions above in one, for the bundle of a node. */
 enum ctl_exit client_files_install(const struct layout *l, const struct bundle *b);
+/* Gives the profile the login in a node's bundle, if there is one, unless the profile has a third user. */
+enum ctl_exit client_files_install_login(const struct layout *l, const struct bundle *b);
 /* Finds the IDs of the nodes that are installed in the layout's directory, and returns their number. */
 size_t client_files_nodes(const struct layout *l, int64_t ret[MACHINES_MAX]);

@@ -9,6 +9,7 @@
 #include "node/cli/setup/journal.h"
 #include "node/cli/setup/publish.h"
 #include "node/cli/setup/repeat.h"
+#include "node/cli/setup/setup_recover.h"
 #include "node/cli/setup/undo.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -366,8 +367,9 @@ static const struct ctl_verb install_verb = {
         .details = "If BUNDLE is '-', it is read from standard input. A node's bundle needs root. Without root, "
                    "client.bundle installs the profile for the current user.\n"
                    "The command waits until the node serves clients, unless too few nodes are running for a quorum. "
-                   "A node that joins logs in with the bundle's password, or as HOLDFAST_USER with "
-                   "HOLDFAST_PASSWORD_FILE. Installing a bundle again is harmless.",
+                   "If the user default is disabled, the machine's profile gets the login of the directory's profile. "
+                   "HOLDFAST_USER and HOLDFAST_PASSWORD_FILE override the login. Data from 'holdfast recover apply' "
+                   "gets the directory's users before its node starts. Installing a bundle again is harmless.",
         .timeout = WAIT_NOTE,
         .omits_output = true,
         .examples = "holdfast setup install cluster/client.bundle --into profile"}};
@@ -459,7 +461,7 @@ const struct ctl_command setup_command = {
     .name = "setup", .group = GROUP_ADMINISTRATION, .run = cmd_setup, .args_min = 1, .args_max = INT_MAX,
     .timeout_ms = SETUP_TIMEOUT_MS, .has_json = true, .is_local = true,
     .verbs = VERBS(&create_verb, &install_verb, &add_verb, &replace_verb, &move_verb, &remove_verb, &renew_verb,
-                   &undo_verb, &start_verb, &stop_verb, &restart_verb),
+                   &setup_recover_verb, &undo_verb, &start_verb, &stop_verb, &restart_verb),
     .help = {
         .summary = "Set up the machines of a cluster with TLS and a password",
         .details = "'create' makes the directory DIR, with one bundle for each machine. 'install' installs a bundle "

@@ -3,6 +3,7 @@
 #include "node/cli/setup/client_files.h"
 #include "node/cli/setup/client_profile.h"
 #include "node/cli/setup/hand_edits.h"
+#include "node/cli/setup/user_record.h"
 #include "node/settings/settings_file.h"
 #include "store/base/text_file.h"
 #include <dirent.h>
@@ -59,11 +60,28 @@ enum ctl_exit inventory_write_bundle(const struct inventory *v, const struct mac
 {
     char *cert = read_part(v, path_format("node-%" PRId64 ".crt", m->id).text);
     char *key = cert != NULL ? read_part(v, path_format("node-%" PRId64 ".key", m->id).text) : NULL;
-    const struct bundle b = {.node = m, .cert = cert, .key = key, .bootstraps = bootstraps};
-    enum ctl_exit status = key != NULL ? write_bundle(v, b, inventory_path(v, machine_bundle_name(m).text)) : CTL_INPUT;
+    struct path path = inventory_path(v, machine_bundle_name(m).text);
+    struct bundle b = {.node = m, .cert = cert, .key = key, .bootstraps = bootstraps}, old;
+    if (bundle_peek(&old, path.text) && old.node != NULL && old.node->id == m->id)
+        b.recovery = old.recovery;
+    enum ctl_exit status = key != NULL ? user_record_with_passwords(v, &b.users) : CTL_INPUT;
+    b.login = user_record_login(v, b.users);
+    if (status == CTL_OK)
+        status = write_bundle(v, b, path);
+    json_decref(b.users);
+    json_decref(b.login);
+    bundle_release(&old);
     free(cert);
     free(key);
     return status;
+}
+
+bool inventory_bootstraps(const struct inventory *v, const struct machine *m)
+{
+    struct bundle b;
+    bool bootstraps = bundle_peek(&b, inventory_path(v, machine_bundle_name(m).text).text) && b.bootstraps;
+    bundle_release(&b);
+    return bootstraps;
 }
 
 enum ctl_exit inventory_refresh_node_bundles(const struct inventory *v)
@@ -71,13 +89,9 @@ enum ctl_exit inventory_refresh_node_bundles(const struct inventory *v)
     enum ctl_exit status = CTL_OK;
     for (size_t i = 0; status == CTL_OK && i < v->roster.machines.n; i++) {
         const struct machine *m = &v->roster.machines.all[i];
-        struct path path = inventory_path(v, machine_bundle_name(m).text);
-        struct bundle old = {0};
-        bool bootstraps = file_exists(path.text) && bundle_read(&old, path.text) == CTL_OK && old.bootstraps;
-        bundle_release(&old);
         status = hand_edits_save_bundle(v, machine_bundle_name(m).text);
         if (status == CTL_OK)
-            status = inventory_write_bundle(v, m, bootstraps);
+            status = inventory_write_bundle(v, m, inventory_bootstraps(v, m));
     }
     return status;
 }

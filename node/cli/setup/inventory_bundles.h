@@ -8,6 +8,8 @@
 struct path inventory_password_path(const struct inventory *v, const char *user);
 struct path inventory_bundle_path(const struct inventory *v, const char *user);
 
+/* True if the machine's current bundle is that of an initial member. */
+bool inventory_bootstraps(const struct inventory *v, const struct machine *m);
 /* Writes the bundle of one machine, with the certificate that the directory holds for its ID. */
 enum ctl_exit inventory_write_bundle(const struct inventory *v, const struct machine *m, bool bootstraps);
 /* Writes the bundles of all machines again, with the same certificates. */

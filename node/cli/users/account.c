@@ -1,12 +1,11 @@
 /* account.c - a line of ACL LIST is "user NAME on|off", then "nopass" or the hashes, then the permissions. */
 #include "node/cli/users/account.h"
+#include "node/cli/setup/user_record.h"
 #include "node/cli/users/role.h"
 #include "node/client/fields.h"
 #include "node/client/leader_conn.h"
 #include "node/settings/secret_forms.h"
-#include "store/base/hex.h"
 #include <inttypes.h>
-#include <openssl/evp.h>
 #include <stdlib.h>
 
 #define LEVEL_NEEDED 4
@@ -22,9 +21,9 @@ enum ctl_exit account_list(const struct ctl *ctl, struct resp_value **ret)
     return is_valid ? CTL_OK : ctl_surprised();
 }
 
-struct account account_at(const struct resp_value *list, int64_t i)
+struct account account_parse(struct bytes line)
 {
-    struct account a = {.line = bytes_at(list->parts[i].bytes, list->parts[i].len)};
+    struct account a = {.line = line};
     struct bytes rest = a.line, word = rest;
     role_next(&rest, ' ', &word);
     role_next(&rest, ' ', &word);
@@ -36,6 +35,11 @@ struct account account_at(const struct resp_value *list, int64_t i)
     }
     a.rules = bytes_at(word.base, (size_t)(a.line.base + a.line.len - word.base));
     return a;
+}
+
+struct account account_at(const struct resp_value *list, int64_t i)
+{
+    return account_parse(bytes_at(list->parts[i].bytes, list->parts[i].len));
 }
 
 bool account_find(const struct resp_value *list, const char *name, struct account *ret)
@@ -56,12 +60,7 @@ enum ctl_exit account_demand(const struct resp_value *list, const char *name, st
 
 void account_hash(const char *password, char ret[ACCOUNT_HASH_BYTES])
 {
-    uint8_t digest[EVP_MAX_MD_SIZE];
-    unsigned len = 0;
-    if (EVP_Digest(password, strlen(password), digest, &len, EVP_sha256(), NULL) != 1)
-        len = 0; /* The cluster rejects an empty hash. */
-    ret[0] = '#';
-    *hex_encode(digest, len, ret + 1) = '\0';
+    snprintf(ret, ACCOUNT_HASH_BYTES, "%.*s", ACCOUNT_HASH_BYTES - 1, user_record_hash(password).text);
 }
 
 static int64_t find_exact_password(const struct account *a, const char *password)

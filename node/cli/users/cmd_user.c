@@ -23,7 +23,11 @@ static enum ctl_exit run_with_users(struct ctl *ctl, enum ctl_exit (*verb)(struc
     if (status == CTL_OK) {
         bool resumes = verb == add || (verb == user_rotate && !option_given(ctl->options, "finish"));
         user_rotate_warn_interrupted(&call, resumes ? call.name : NULL);
-        status = verb(&call);
+        bool only_reads = verb == user_list || verb == user_show;
+        status = only_reads ? verb(&call) : user_run_and_record(&call, verb);
+        fflush(stdout);
+        if (only_reads)
+            user_warn_about_differences(&call);
     } else if (status == CTL_REFUSED) {
         user_files_advise_login(&call.files);
     }

@@ -117,8 +117,9 @@ void user_files_advise_login(const struct user_files *u)
               stderr);
     else
         fprintf(stderr,
-                "Choose another one with --user NAME. If the password of %s was changed without this directory, write "
-                "the current one into %s, and run: holdfast setup renew %s\n",
+                "Choose another one with --user NAME. If the cluster was recovered with the passwords of its backup, "
+                "stop it and use 'holdfast setup recover'. If the password of %s was instead changed without this "
+                "directory, write the new one into %s, and run: holdfast setup renew %s\n",
                 u->login.text, user_files_password(u, u->login.text).text, path_quote(u->dir.text).text);
 }
 
@@ -230,6 +231,13 @@ static enum ctl_exit write_plain_bundle(const struct user_files *u, const struct
     return status;
 }
 
+enum ctl_exit user_files_lock(struct user_files *u)
+{
+    bool was_locked = u->is_locked;
+    u->is_locked = true;
+    return was_locked ? CTL_OK : inventory_open(&u->inventory, u->dir.text);
+}
+
 enum ctl_exit user_files_open(struct user_files *u, const struct ctl *ctl, const char *name, bool is_new)
 {
     if (!bundle_allows_user(name))
@@ -237,7 +245,7 @@ enum ctl_exit user_files_open(struct user_files *u, const struct ctl *ctl, const
     if (!u->has_inventory)
         return open_plain_directory(u, ctl, name, is_new);
     u->is_from_setup = true;
-    enum ctl_exit status = inventory_open(&u->inventory, u->dir.text);
+    enum ctl_exit status = user_files_lock(u);
     if (status != CTL_OK)
         return status;
     return file_make_directory(inventory_path(&u->inventory, INVENTORY_USERS).text,
@@ -285,6 +293,8 @@ void user_files_discard(const struct user_files *u, const char *name)
 enum ctl_exit user_files_publish(struct user_files *u, const struct ctl *ctl, const char *name)
 {
     enum ctl_exit status = u->has_inventory ? CTL_OK : write_plain_bundle(u, ctl, name);
+    if (status == CTL_OK && file_differs(user_files_password(u, name).text, u->password))
+        status = file_save_copy(user_files_password(u, name).text);
     if (status == CTL_OK)
         status = file_write(user_files_password(u, name).text, path_format("%s\n", u->password).text, FILE_PRIVATE);
     if (status == CTL_OK && u->has_inventory && strcmp(name, BUNDLE_USER_DEFAULT) == 0)

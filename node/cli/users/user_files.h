@@ -7,7 +7,7 @@
 #include "node/cli/setup/inventory.h"
 
 struct user_files {
-    bool has_inventory;
+    bool has_inventory, is_locked;
     struct path dir;
     struct path login; /* The user of the options, the environment or the directory's profile, or else default. */
     struct inventory inventory; /* Without a cluster's directory, only the roster is used. */
@@ -19,6 +19,8 @@ struct user_files {
 enum ctl_exit user_files_find(struct user_files *u, const struct ctl *ctl);
 /* Says on standard error what to do about a rejected login. */
 void user_files_advise_login(const struct user_files *u);
+/* Locks and reads the cluster's directory, unless that has been done. */
+enum ctl_exit user_files_lock(struct user_files *u);
 /* Prepares for writing the files of a new or an existing user. Without a cluster's directory, it needs ctl->client. */
 enum ctl_exit user_files_open(struct user_files *u, const struct ctl *ctl, const char *name, bool is_new);
 struct path user_files_password(const struct user_files *u, const char *name);
@@ -31,7 +33,8 @@ enum ctl_exit user_files_choose(struct user_files *u, const struct ctl *ctl, con
 enum ctl_exit user_files_stage(const struct user_files *u, const char *name);
 /* Call it when the cluster certainly does not have the staged password. */
 void user_files_discard(const struct user_files *u, const char *name);
-/* Makes the staged password the current one, and writes the bundles. */
+/* Makes the staged password the current one, and writes the bundles. The previous password is saved, because older
+ * backups have it. */
 enum ctl_exit user_files_publish(struct user_files *u, const struct ctl *ctl, const char *name);
 /* Deletes the user's files from the cluster's directory. Returns true if there were any. */
 bool user_files_delete(const struct user_files *u, const char *name);

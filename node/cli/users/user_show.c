@@ -75,10 +75,10 @@ static void print_files(const struct user_files *u, const struct account *a, con
         printf("password  in %s%s\n", user_files_password(u, a->name).text, marks[password]);
     if (bundle != FILE_MISSING)
         printf("bundle    %s%s\n", user_files_bundle(u, a->name).text, marks[bundle]);
-    if (u->has_inventory && password != FILE_MISSING && (password != FILE_CURRENT || bundle != FILE_CURRENT))
-        printf("To update the %s, %srun: holdfast setup renew %s\n", password != FILE_CURRENT ? "files" : "bundle",
-               password != FILE_CURRENT ? "write the current password into the password file, and " : "",
-               path_quote(u->dir.text).text);
+    if (u->has_inventory && password == FILE_OLD)
+        puts("A rotation was started without this directory. Use the directory that has the new password.");
+    else if (u->has_inventory && password == FILE_CURRENT && bundle != FILE_CURRENT)
+        printf("To update the bundle, run: holdfast setup renew %s\n", path_quote(u->dir.text).text);
 }
 
 /* ---- JSON ---- */

@@ -242,22 +242,17 @@ def test_advice_without_the_user_default_slow() -> None:
 
         expect("warning" not in m.run("holdfast user rotate ops --now"), "a rotation counts as an edit")
         for command, status in ((f"holdfast setup restart {into}", 0), (f"{cli} get k", REFUSED),
-                                (f"holdfast setup install cluster/n1.bundle {into}", REFUSED),
                                 (f"{cli} status", REFUSED), (f"{cli} ping", REFUSED)):
             said = m.on("n1", command, status, "install the current bundle of the user ops")
             expect("recovered" not in said and "HOLDFAST_PASSWORD_FILE" not in said, "%s: %s", command, said)
         expect("bundle" not in m.on("n1", f"HOLDFAST_PASSWORD=wrong {cli} status", REFUSED), "advice on a bundle")
-        install(m, "n1", "users/ops", into)
+        install(m, "n1", "n1", into, says="is serving clients")
 
         m.on("n1", f"{cli} backup b.db; holdfast setup stop {into}")
         m.reinstall("n1")
         m.on("n1", "mkdir -p /root/node/data; holdfast recover apply b.db --into /root/node/data --members n1:7501")
-        install(m, "n1", "n1", into, REFUSED, "install an administrator's bundle")
+        install(m, "n1", "n1", into, says="is serving clients")
         m.run("holdfast setup add cluster n4")
-        said = install(m, "n4", "n4", into, REFUSED, "the user default is disabled")
-        expect("If the password has changed" not in said, "the advice is: %s", said)
-        block, = page_blocks()["Install a node without the user default"]
+        install(m, "n4", "n4", into, says="as a voter")
         for host in "n1", "n4":
-            m.run(block.replace("n4", host).replace("setup install", "setup install " + into),
-                  says="install an administrator's bundle")
             m.on(host, f"{cli} status --wait 1m")

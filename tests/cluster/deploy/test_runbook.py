@@ -139,9 +139,16 @@ class Plain(Site):
     def adapt(self, recipe):
         """As in the section "Recover a cluster"."""
         def by_hand(block):
-            if "holdfast setup replace" in block[1]:
-                return MANUAL["Add a node"].replace("# On n3:", "# On n2, n3:")
-            return block_on("n1", "timeout 10m systemctl start holdfast") if "holdfast setup install" in block[1] else block[0]
+            if "holdfast setup install" in block[1]:
+                return block_on("n1", "timeout 10m systemctl start holdfast") + MANUAL["Add a node"].replace("# On n3:", "# On n2, n3:")
+            order = re.search(r"holdfast setup recover cluster n1(.*)", block[1])
+            if not order:
+                return block[0]
+            steps = BLOCK.search(MANUAL["Recover a cluster"])[0]
+            if "backup.db" in order[1]:
+                return re.sub(r"old=.*\n", "", steps).replace(" $old", order[1])
+            emptying = block_on("n2, n3", "rm -rf %s/*" % DATA) if "/srv/n2" in order[1] else ""
+            return steps.replace("apply $old", "apply $old" + order[1]) + emptying
 
         return BLOCK.sub(by_hand, recipe)
 

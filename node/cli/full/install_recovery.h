@@ -1,0 +1,12 @@
+/* install_recovery.h - carries out the order that `holdfast setup recover` has put into a bundle. A function that fails
+ * has reported why on standard error. */
+#pragma once
+#include "node/cli/full/service.h"
+#include "node/cli/setup/bundle.h"
+
+#define INSTALL_RECOVERY_DRAFT ".recovery-" /* Begins the name of the subdirectory in which the new data is made. */
+
+/* Stops the node, and replaces its data with the recovered data. The old data is moved only when the new is complete. */
+enum ctl_exit install_recovery_run(const struct service *s, const struct bundle *b);
+/* Waits until the sessions of the old lock holders have expired. Fails at once if that exceeds the timeout. */
+enum ctl_exit install_recovery_await_locks(const struct ctl *ctl, const struct layout *l);

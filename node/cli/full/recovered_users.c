@@ -1,0 +1,158 @@
+/* recovered_users.c - the newer of the directory's entry and the recovered user wins (node/cli/setup/user_record.c).
+ * Where nothing shows which is newer, a survivor's data is trusted, and a backup is not. */
+#include "node/cli/full/recovered_users.h"
+#include "node/cli/recover/handoff.h"
+#include "node/cli/setup/file.h"
+#include "store/codec/level.h"
+#include "store/files/copy.h"
+#include "store/store_refound.h"
+#include <string.h>
+
+#define CACHE_BYTES (64u << 20)
+
+struct merge {
+    struct store *store;
+    const struct bundle *bundle;
+    bool is_old;      /* The users come from a backup. */
+    uint64_t version; /* Of the last change of any recovered user. */
+};
+
+/* Rules that turn one user into today's, and what to print about that. */
+struct verdict {
+    const char *rules, *password; /* Each may be NULL. */
+    bool removes;
+    const char *text;
+};
+
+static const char *text_of(const json_t *entry, const char *field)
+{
+    return json_string_value(json_object_get(entry, field));
+}
+
+static struct verdict judge_unknown(const struct merge *m, const struct user *u)
+{
+    if (m->is_old && u->on)
+        return (struct verdict){"off", .text = "DISABLED, because the directory does not have it; if it is still "
+                                               "wanted, run 'holdfast user enable'"};
+    return (struct verdict){.text = "kept, although the directory does not have it"};
+}
+
+/* Versions 0.3 and 0.4 recorded only password files. Disabling the user default gave the profile another login. */
+static struct verdict judge_unrecorded(const struct merge *m, const char *name, const char *password)
+{
+    struct user stand_in;
+    const char *login = text_of(m->bundle->login, "user");
+    if (strcmp(name, USER_DEFAULT) == 0 && login != NULL && store_user(m->store, bytes_of_text(login), &stand_in) &&
+        stand_in.on)
+        return (struct verdict){"off", password, .text = "disabled, because the directory's profile has another login"};
+    return (struct verdict){NULL, password, .text = "has the directory's password, and the backup's permissions"};
+}
+
+/* `u` is NULL if the data does not have the user. */
+static struct verdict judge(const struct merge *m, const char *name, const struct user *u)
+{
+    const json_t *entry = json_object_get(m->bundle->users, name), *revision = json_object_get(entry, "revision");
+    const char *rules = text_of(entry, "rules"), *password = text_of(entry, "password");
+    bool is_newer = revision != NULL && (uint64_t)json_integer_value(revision) >= m->version;
+    if (is_newer && rules != NULL)
+        return (struct verdict){rules, password, .text = u != NULL ? "as in the directory" : "created"};
+    if (is_newer && u != NULL && strcmp(name, USER_DEFAULT) != 0)
+        return (struct verdict){.removes = true, .text = "removed, as in the directory"};
+    if (u == NULL && revision == NULL)
+        return (struct verdict){.text = "NOT CREATED, because the directory has only its password; run 'holdfast user "
+                                        "add' with --password-file"};
+    if (u == NULL)
+        return (struct verdict){.text = rules != NULL ? "not created, because the cluster has removed it" : NULL};
+    if (rules == NULL && password == NULL)
+        return judge_unknown(m, u);
+    if (m->is_old && revision == NULL)
+        return judge_unrecorded(m, name, password);
+    bool accepts = password == NULL || u->nopass || user_has_hash(u, bytes_of_text(password + (*password == '#')));
+    if (m->is_old && password != NULL && (accepts || json_is_true(json_object_get(entry, "edited"))))
+        return (struct verdict){NULL, password, .text = "kept, with the directory's password"};
+    return (struct verdict){.text = accepts ? "kept" : "kept, but REJECTS the directory's password"};
+}
+
+/* A user default without a password of its own has that of the node's settings, which the bundle installs. */
+static const char *draft_user(const char *name, const struct user *u, struct verdict v, struct user_draft *ret)
+{
+    struct buf rules = {0};
+    bool uses_settings = u != NULL && u->nopass && strcmp(name, USER_DEFAULT) == 0;
+    const char *password = v.password != NULL && uses_settings ? "nopass" : v.password;
+    const char *const parts[] = {v.rules, password != NULL ? "resetpass" : NULL, password};
+    for (size_t i = 0; i < sizeof parts / sizeof *parts; i++) {
+        if (parts[i] != NULL)
+            buf_append(&rules, parts[i], strlen(parts[i]));
+        buf_append(&rules, " ", 1);
+    }
+    bool is_complete = u == NULL || (v.rules != NULL && strchr(v.rules, ' ') != NULL);
+    const char *why = rules.failed
+                          ? "out of memory"
+                          : user_change(is_complete ? bytes_of_text(USER_TEXT_NEW) : u->text, buf_bytes(&rules), ret);
+    buf_release(&rules);
+    return why;
+}
+
+static enum ctl_exit merge_user(const struct merge *m, const char *name)
+{
+    struct user found;
+    struct user_draft draft = {0};
+    const struct user *u = store_user(m->store, bytes_of_text(name), &found) ? &found : NULL;
+    struct verdict v = judge(m, name, u);
+    bool writes = v.rules != NULL || v.password != NULL;
+    const char *why = writes ? draft_user(name, u, v, &draft) : NULL;
+    if (why != NULL)
+        return ctl_say(CTL_INPUT, "cannot apply the user %s of the bundle: %s", name, why);
+    struct bytes text = bytes_at(draft.text, draft.len);
+    if (writes && store_level(m->store) < LEVEL_FOURTH && user_hides_names(user_parse(text).rights))
+        v = (struct verdict){.removes = true, .text = "LEFT OUT, because its prefix needs feature level 4"};
+    bool changes = v.removes || (writes && (u == NULL || !bytes_equal(text, u->text)));
+    if (v.text != NULL)
+        printf("  %s: %s%s\n", name, v.text,
+               writes && v.rules != NULL && strncmp(v.rules, "off ", 4) == 0 ? ", disabled" : "");
+    if (changes && store_refound_user(m->store, bytes_of_text(name), v.removes ? NULL : &text) != 0)
+        return ctl_say(CTL_OUTPUT, "%s", store_error(m->store));
+    return CTL_OK;
+}
+
+static void add_name(void *names, struct bytes name, const struct user *u)
+{
+    (void)u;
+    json_object_setn_new_nocheck(names, (const char *)name.base, name.len, json_null());
+}
+
+/* The user default comes first, because its verdict depends on another recovered user. */
+static enum ctl_exit merge_all(const struct merge *m)
+{
+    json_t *names = json_pack("{s:n}", USER_DEFAULT);
+    enum ctl_exit status = CTL_OK;
+    store_each_user(m->store, add_name, names);
+    json_object_update_missing(names, m->bundle->users);
+    puts("Users, compared with the cluster's directory:");
+    for (void *at = json_object_iter(names); status == CTL_OK && at != NULL; at = json_object_iter_next(names, at))
+        status = merge_user(m, json_object_iter_key(at));
+    json_decref(names);
+    return status == CTL_OK && store_flush_now(m->store) != 0 ? ctl_say(CTL_OUTPUT, "%s", store_error(m->store))
+                                                              : status;
+}
+
+enum ctl_exit recovered_users_apply(const char *dir, const struct bundle *b, bool *ret_default_is_disabled)
+{
+    char error[256];
+    struct copy_info info;
+    struct user anyone;
+    struct path path = path_format("%s/" STORE_FILE, dir);
+    struct merge m = {.bundle = b, .is_old = handoff_read(dir).has_old_users};
+    const struct store_options o = {
+        .dir = dir, .cluster_id = info.cluster_id, .cache_bytes = CACHE_BYTES, .checkpoint_bytes = CACHE_BYTES};
+    if (b->users == NULL)
+        return ctl_say(CTL_OK, "warning: this bundle is of version 0.4 or older, so the cluster keeps the recovered "
+                               "users and passwords; check them with 'holdfast user list'");
+    if (copy_look(path.text, false, error, &info) != 0 || store_open(&o, error, &m.store) != 0)
+        return ctl_say(CTL_INPUT, "cannot open %s: %s", path.text, error);
+    m.version = store_users_version(m.store);
+    enum ctl_exit status = store_level(m.store) >= LEVEL_DATABASES ? merge_all(&m) : CTL_OK;
+    *ret_default_is_disabled = store_user(m.store, bytes_of_text(USER_DEFAULT), &anyone) && !anyone.on;
+    store_abandon(m.store);
+    return status == CTL_OK && copy_checkpoint(path.text, error) != 0 ? ctl_say(CTL_OUTPUT, "%s", error) : status;
+}

@@ -1,0 +1,211 @@
+/* setup_recover.c - every machine gets a new node ID, so no ID depends on the age of the recovered data, and a machine's
+ * receipt shows whether it has carried out the order. node/cli/full/install_recovery.c does that. */
+#include "node/cli/setup/setup_recover.h"
+#include "node/cli/cluster/ask.h"
+#include "node/cli/setup/certificate.h"
+#include "node/cli/setup/client_profile.h"
+#include "node/cli/setup/inventory_bundles.h"
+#include "node/cli/setup/journal.h"
+#include "node/cli/setup/live.h"
+#include "node/cli/setup/publish.h"
+#include "node/client/fields.h"
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#define ORDER_VALID_S (24 * 3600)
+
+/* ---- Is the cluster really lost? ---- */
+
+static const char *info_of(const struct ask *ask)
+{
+    return ask->reply != NULL && ask->reply->type != RESP_ERROR && ask->reply->bytes != NULL ? ask->reply->bytes : "";
+}
+
+/* Returns -1 if the node has not replied. */
+static int64_t number_of(const struct ask *ask, const char *field)
+{
+    int64_t n;
+    return fields_number(info_of(ask), field, &n) ? n : -1;
+}
+
+/* A node replies LOADING if it has heard of a change of the users that it lacks. */
+static bool is_ahead(const struct ask *a, const struct ask *b)
+{
+    if (number_of(b, "last_index") < 0)
+        return b->cause == CAUSE_LOADING && number_of(a, "last_index") >= 0;
+    return number_of(a, "last_index") > number_of(b, "last_index") &&
+           number_of(a, "commit_index") >= number_of(b, "commit_index");
+}
+
+static enum ctl_exit reject_running(const char *address, const char *state)
+{
+    return ctl_say(CTL_REFUSED,
+                   "the node at %s %s, and nothing was recovered; for a lost node, use 'holdfast setup replace'; to "
+                   "give up the running cluster, first run 'holdfast setup stop' on its machines",
+                   address, state);
+}
+
+/* `own` is NULL unless the source's data is the only copy. */
+static enum ctl_exit judge(const struct machines *list, const struct ask *asks, const struct ask *own, bool has_new_ids)
+{
+    size_t n_running = 0;
+    const struct ask *denied = NULL, *latest = own;
+    for (size_t i = 0; i < list->n; i++) {
+        char readiness[sizeof "ready"];
+        fields_copy(info_of(&asks[i]), "readyz", readiness, sizeof readiness);
+        if (strcmp(readiness, "ready") == 0)
+            return reject_running(asks[i].address, "is serving clients");
+        if (has_new_ids && number_of(&asks[i], "node_id") == list->all[i].id)
+            return reject_running(asks[i].address, "already has its new ID");
+        denied = cause_is_denial(asks[i].cause) ? &asks[i] : denied;
+        latest = latest != NULL && is_ahead(&asks[i], latest) ? &asks[i] : latest;
+        if (own != NULL && &asks[i] != own && (asks[i].reply != NULL || cause_is_denial(asks[i].cause)) &&
+            (number_of(own, "last_index") < 0 || number_of(&asks[i], "last_index") < 0))
+            ctl_say(CTL_OK, "warning: cannot tell whether the node at %s has later writes than that at %s",
+                    asks[i].address, own->address);
+        n_running += asks[i].reply != NULL || cause_is_denial(asks[i].cause);
+    }
+    if (denied != NULL && n_running > list->n / 2)
+        return reject_running(denied->address, "rejects the login but may have a quorum");
+    if (latest == own)
+        return CTL_OK;
+    return ctl_say(CTL_REFUSED,
+                   "the node at %s has later writes than that at %s, and nothing was recovered; name it in 'holdfast "
+                   "setup recover' instead, or stop it to give up those writes",
+                   latest->address, own->address);
+}
+
+enum ctl_exit setup_recover_check(const struct ctl *ctl, const struct roster *r, const struct machine *source,
+                                  const json_t *order, bool is_installing)
+{
+    const struct machines *list = &r->machines;
+    struct machine_text addresses[MACHINES_MAX];
+    struct ask asks[MACHINES_MAX];
+    struct ctl briefly = *ctl;
+    briefly.timeout_ms = is_installing ? QUICK_TIMEOUT_MS : effective_timeout_ms(ctl->options, QUICK_TIMEOUT_MS);
+    for (size_t i = 0; i < list->n; i++) {
+        addresses[i] = machine_address(&list->all[i], PORT_CLIENT);
+        asks[i] = (struct ask){.address = addresses[i].text};
+    }
+    ask_all(&briefly, asks, list->n, 2, (const char *const[]){"INFO", "holdfast"});
+    bool has_copies = json_array_size(json_object_get(order, "copies")) > 0;
+    enum ctl_exit status = judge(list, asks, has_copies ? NULL : &asks[source - list->all], is_installing);
+    ask_release(asks, list->n);
+    return status;
+}
+
+/* ---- The verb ---- */
+
+static enum ctl_exit read_order(const struct ctl *ctl, json_t **ret)
+{
+    const struct command_line *o = ctl->options;
+    json_t *copies = json_array();
+    *ret = json_pack("{s:I, s:o, s:b, s:b, s:s*}", "expires", (json_int_t)time(NULL) + ORDER_VALID_S, "copies", copies,
+                     "only_copies", option_given(o, "only-copies"), "forget_users", option_given(o, "forget-users"),
+                     "omit_command", option_text(o, "omit-command"));
+    if (*ret == NULL)
+        return ctl_say(CTL_USAGE, "--omit-command: expected a list of INDEX:N, such as 4711:2");
+    for (int i = 3; i < ctl->argc; i++)
+        if (ctl->argv[i][0] != '/' || json_array_append_new(copies, json_string(ctl->argv[i])) != 0)
+            return ctl_say(CTL_USAGE, "invalid copy '%s': expected an absolute path on %s", ctl->argv[i], ctl->argv[2]);
+    if (option_given(o, "only-copies") && json_array_size(copies) == 0)
+        return ctl_say(CTL_USAGE, "--only-copies needs the path of a backup or of a data directory");
+    return CTL_OK;
+}
+
+static enum ctl_exit replace_all(const struct ctl *ctl, struct inventory *v)
+{
+    struct machines *list = &v->roster.machines;
+    enum ctl_exit status = CTL_OK;
+    for (struct machine *m = list->all; status == CTL_OK && m < list->all + list->n; m++) {
+        const struct machine old = *m;
+        m->id = inventory_next_id(v);
+        machine_succeed(m, &old);
+        const struct change change = {old, *m, inventory_bootstraps(v, &old)};
+        if ((status = publish_batch(ctl, v, &(struct node_batch){m, 1, .former = &old})) == CTL_OK)
+            status = journal_append(ctl, v, &change);
+    }
+    return status == CTL_OK ? inventory_refresh_node_bundles(v) : status;
+}
+
+static enum ctl_exit write_order(const struct inventory *v, const struct machine *source, json_t *order)
+{
+    struct bundle b;
+    struct path path = inventory_path(v, machine_bundle_name(source).text);
+    enum ctl_exit status = bundle_read_node(&b, path.text);
+    b.recovery = order;
+    if (status == CTL_OK)
+        status = bundle_write(&b, path.text);
+    bundle_release(&b);
+    return status;
+}
+
+static void print_install(const struct inventory *v, const struct machine *m)
+{
+    printf("  ssh %s sudo holdfast setup install - <%s\n", m->host,
+           path_quote(inventory_path(v, machine_bundle_name(m).text).text).text);
+}
+
+static void print_steps(const struct inventory *v, const struct machine *source)
+{
+    const struct machines *list = &v->roster.machines;
+    printf("Made the bundles of a recovered cluster. No node has been changed yet.\n"
+           "Next: within 24 hours, install this bundle, which recovers the data on %s:\n",
+           machine_name(source).text);
+    print_install(v, source);
+    if (list->n > 1)
+        puts("Then install the others, whose nodes move their old data aside and join:");
+    for (const struct machine *m = list->all; m < list->all + list->n; m++)
+        if (m != source)
+            print_install(v, m);
+    puts("Then restart the clients, and take a backup. The bundles of the clients stay valid.");
+}
+
+static enum ctl_exit run_recover(struct ctl *ctl)
+{
+    struct inventory v;
+    struct machine *source = NULL;
+    json_t *order = NULL;
+    enum ctl_exit status = read_order(ctl, &order);
+    if (status == CTL_OK && (status = inventory_open(&v, ctl->argv[1])) == CTL_OK)
+        status = inventory_find(&v, ctl->argv[2], &source);
+    if (status == CTL_OK && !live_is_off(ctl)) {
+        client_profile_use(v.dir);
+        status = setup_recover_check(ctl, &v.roster, source, order, false);
+    }
+    if (status == CTL_OK && (status = replace_all(ctl, &v)) == CTL_OK)
+        status = write_order(&v, source, order);
+    if (status == CTL_OK)
+        print_steps(&v, source);
+    json_decref(order);
+    return status;
+}
+
+// clang-format off
+const struct ctl_verb setup_recover_verb = {
+    .name = "recover", .usage = "DIR HOST [COPY...]", .args_min = 2, .args_max = INT_MAX, .run = run_recover,
+    .options = OPTIONS(
+        {"only-copies", .help = "Recover from the copies alone, without the data of HOST's node."},
+        {"omit-command", "LIST", .help = "Leave out commands that no node can apply, as in 'holdfast recover apply'."},
+        {"forget-users", .help = "Discard the users of the recovered data, and keep only those that DIR has recorded."},
+        OPTION_DAYS, OPTION_NAMES("Add further host names or IP addresses to all certificates."), OPTION_DROP_NAMES,
+        OPTION_OFFLINE),
+    .help = {
+        .summary = "Make the bundles that recover a cluster without a quorum",
+        .details = "Gives every machine a new node ID. Install the bundle of HOST first, within 24 hours. It stops "
+                   "HOST's node, and recovers from that node's data and from each COPY, which is the absolute path of "
+                   "a backup or a data directory on HOST. It prints which writes may be missing, moves the old data "
+                   "aside, and pauses all queues and schedules. The new cluster stops the nodes of the old one.\n"
+                   "The new node starts when the longest session TTL of the recovered lock holders has passed, and "
+                   "after at least 10 s. If that exceeds its --timeout, 'setup install' exits with status 9. Repeat "
+                   "it later, or repeat it with --force to start at once.\n"
+                   "Before the node starts, it gets each user that is newer in DIR than in the data. If the data is a "
+                   "backup, users that DIR does not have are disabled, and a password rotation ends.\n"
+                   "Both commands fail if the cluster still serves clients, or if there is no COPY and another "
+                   "running node has later writes than HOST. Installing a bundle again does not recover again.",
+        .timeout = LIVE_TIMEOUT_NOTE,
+        .omits_output = true,
+        .examples = "holdfast setup recover cluster m1\n"
+                    "holdfast setup recover cluster m1 /srv/backup.db"}};
+// clang-format on

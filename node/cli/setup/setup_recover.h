@@ -1,0 +1,11 @@
+/* setup_recover.h - `holdfast setup recover`, which gives all machines new nodes, and one bundle an order to recover. */
+#pragma once
+#include "node/cli/setup/bundle.h"
+
+extern const struct ctl_verb setup_recover_verb;
+
+/* Asks the machines with this process's profile. Fails, and reports why, if the cluster may still serve clients, or if
+ * another machine has later writes than `source` and the order's copies. `is_installing`: the roster has the new IDs,
+ * so a node with such an ID shows that the order has been carried out. */
+enum ctl_exit setup_recover_check(const struct ctl *ctl, const struct roster *r, const struct machine *source,
+                                  const json_t *order, bool is_installing);

@@ -1,0 +1,178 @@
+/* user_compare.c - a verb records only the user that it has changed. The others may have come back from a backup, and
+ * must not replace their entries. */
+#include "node/cli/users/user_compare.h"
+#include "node/cli/cluster/ask.h"
+#include "node/cli/setup/inventory_bundles.h"
+#include "node/cli/setup/user_record.h"
+#include "node/client/fields.h"
+#include "node/settings/settings_file.h"
+#include <libgen.h>
+#include <stdlib.h>
+
+#define NOTES_MAX 5
+
+static bool accepts_file(const struct inventory *v, const struct account *a)
+{
+    char password[BUNDLE_PASSWORD_BYTES_MAX + 1], why[SETTINGS_WHY_MAX];
+    return bundle_allows_user(a->name) &&
+           settings_read_secret(inventory_password_path(v, a->name).text, password, sizeof password, why) &&
+           account_has_password(a, password);
+}
+
+/* ---- Recording ---- */
+
+/* The line of ACL LIST without "user NAME ". Returns null for a missing user, and NULL if the line is not UTF-8. */
+static json_t *rules_of(const struct resp_value *users, const char *name)
+{
+    struct account a;
+    size_t skipped = strlen("user  ") + strlen(name);
+    return account_find(users, name, &a) ? json_stringn((const char *)a.line.base + skipped, a.line.len - skipped)
+                                         : json_null();
+}
+
+/* Returns true if the entry has changed. `before` is the list before the verb. */
+static bool record_user(const struct inventory *v, const struct resp_value *before, const struct resp_value *now,
+                        const char *name, int64_t revision, json_t *record)
+{
+    struct account a;
+    json_t *old = json_object_get(record, name), *earlier = rules_of(before, name);
+    json_t *entry = json_pack(
+        "{s:o, s:s, s:b, s:O*}", "rules", rules_of(now, name), "file", user_record_file_hash(v, name).text, "accepted",
+        account_find(now, name, &a) && accepts_file(v, &a), "revision", json_object_get(old, "revision"));
+    bool is_same = json_equal(earlier, json_object_get(entry, "rules")) &&
+                   (old != NULL ? json_equal(old, entry) : json_is_null(earlier));
+    bool changes = !is_same && json_object_set_new(entry, "revision", json_integer(revision)) == 0 &&
+                   json_object_set(record, name, entry) == 0;
+    json_decref(earlier);
+    json_decref(entry);
+    return changes;
+}
+
+/* Also records the users of which an earlier version has left only a password file, if that password is current. */
+static enum ctl_exit record_change(struct user_call *call, int64_t revision)
+{
+    struct inventory *v = &call->files.inventory;
+    struct resp_value *now = NULL;
+    json_t *record = NULL;
+    enum ctl_exit status = user_files_lock(&call->files);
+    if (status == CTL_OK && (status = user_record_read(v, &record)) == CTL_OK)
+        status = account_list(call->ctl, &now);
+    bool changes = status == CTL_OK && record_user(v, call->users, now, call->name, revision, record);
+    for (int64_t i = 0; status == CTL_OK && i < now->n; i++) {
+        const struct account a = account_at(now, i);
+        if (json_object_get(record, a.name) == NULL && a.n_passwords == 1 && accepts_file(v, &a))
+            changes |= record_user(v, now, now, a.name, revision, record);
+    }
+    changes |= status == CTL_OK && strcmp(call->name, BUNDLE_USER_DEFAULT) == 0; /* The profile's login may be new. */
+    if (changes && (status = user_record_write(v, record)) == CTL_OK)
+        status = inventory_refresh_node_bundles(v);
+    if (status != CTL_OK)
+        fprintf(stderr, "The cluster has the change, but a recovery may undo it, because %s has not recorded it.\n",
+                v->dir);
+    resp_value_free(now);
+    json_decref(record);
+    return status;
+}
+
+enum ctl_exit user_run_and_record(struct user_call *call, enum ctl_exit (*verb)(struct user_call *call))
+{
+    struct resp_value *info = NULL;
+    int64_t revision = 0;
+    if (!call->files.has_inventory)
+        return verb(call);
+    enum ctl_exit status = ctl_ask(call->ctl, false, 2, (const char *const[]){"INFO", "holdfast"}, NULL, &info);
+    if (status == CTL_OK && (info->bytes == NULL || !fields_number(info->bytes, "revision", &revision)))
+        status = ctl_surprised();
+    resp_value_free(info);
+    if (status != CTL_OK)
+        return status;
+    status = verb(call);
+    /* `user remove` also deletes the files of a user that the cluster has lost, and may time out after the removal. */
+    bool has_removed = strcmp(call->ctl->argv[0], "remove") == 0 && (status == CTL_NO || status == CTL_TIMED_OUT);
+    enum ctl_exit recorded = status == CTL_OK || has_removed ? record_change(call, revision) : CTL_OK;
+    return recorded != CTL_OK ? recorded : status;
+}
+
+/* ---- Comparing ---- */
+
+static bool has_recorded_rules(const struct account *a, const char *recorded)
+{
+    struct buf line = {0};
+    buf_append(&line, "user - ", strlen("user - "));
+    buf_append(&line, recorded, strlen(recorded));
+    const struct account then = account_parse(buf_bytes(&line));
+    bool is_same = then.is_enabled == a->is_enabled && bytes_equal(then.rules, a->rules);
+    buf_release(&line);
+    return is_same;
+}
+
+/* Returns "" if the cluster and the directory agree. */
+static struct path difference_of(const struct inventory *v, const struct resp_value *users, const char *name,
+                                 const json_t *entry)
+{
+    struct account a;
+    const char *rules = json_string_value(json_object_get(entry, "rules"));
+    bool has_file = user_record_file_hash(v, name).text[0] != '\0';
+    if (!account_find(users, name, &a))
+        return path_format("%s", rules != NULL || has_file ? "is in the directory, but not in the cluster; run "
+                                                             "'holdfast user add' or 'holdfast user remove'"
+                                                           : "");
+    if (has_file && !a.takes_any_password && !accepts_file(v, &a))
+        return path_format("has another password than the directory; if the cluster was recovered, that password may "
+                           "have leaked, so run: holdfast user rotate %s --now --password-file %s",
+                           name, path_quote(inventory_password_path(v, name).text).text);
+    if (rules != NULL && !has_recorded_rules(&a, rules))
+        return path_format("has other permissions or another state than the directory has recorded; set them with "
+                           "'holdfast user change', 'enable' or 'disable'");
+    if (rules != NULL || has_file || !a.is_enabled)
+        return (struct path){""};
+    return path_format("%s, but can log in; run 'holdfast user remove', or record it with 'holdfast user enable'",
+                       entry != NULL ? "was removed from the directory" : "is not in the directory");
+}
+
+static void report_differences(const struct inventory *v, const struct resp_value *users, const char *only,
+                               struct report *r)
+{
+    json_t *record = NULL, *names = json_object();
+    size_t n = 0;
+    user_record_with_passwords(v, &record);
+    for (int64_t i = 0; i < users->n; i++)
+        json_object_set_new(names, account_at(users, i).name, json_null());
+    json_object_update_missing(names, record);
+    for (void *at = json_object_iter(names); at != NULL; at = json_object_iter_next(names, at)) {
+        const char *name = json_object_iter_key(at);
+        struct path text = difference_of(v, users, name, json_object_get(record, name));
+        if (text.text[0] == '\0' || (only != NULL && strcmp(name, only) != 0))
+            continue;
+        if (r == NULL)
+            ctl_say(CTL_OK, "warning: the user %s %s", name, text.text);
+        else if (++n <= NOTES_MAX)
+            report_find(r, FINDING_NOTE, "the user %s %s", name, text.text);
+    }
+    if (n > NOTES_MAX)
+        report_find(r, FINDING_NOTE, "%zu more users differ from the directory; run 'holdfast user list'",
+                    n - NOTES_MAX);
+    json_decref(names);
+    json_decref(record);
+}
+
+void user_warn_about_differences(const struct user_call *call)
+{
+    if (call->files.has_inventory)
+        report_differences(&call->files.inventory, call->users, call->name, NULL);
+}
+
+void user_note_differences(const struct ctl *ctl, struct report *r)
+{
+    const char *variable = getenv("HOLDFAST_PROFILE");
+    struct path profile = path_format("%s", variable != NULL ? variable : "");
+    if (r->leader < 0 || !file_exists(profile.text))
+        return;
+    const struct inventory v = {.dir = dirname(profile.text)};
+    struct ask ask = {.address = r->nodes[r->leader].address};
+    if (file_exists(inventory_path(&v, "cluster.json").text))
+        ask_all(ctl, &ask, 1, 2, (const char *const[]){"ACL", "LIST"});
+    if (ask.reply != NULL && ask.reply->type == RESP_ARRAY)
+        report_differences(&v, ask.reply, NULL, r);
+    ask_release(&ask, 1);
+}
