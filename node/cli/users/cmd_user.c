@@ -2,7 +2,7 @@
 #include "node/cli/base/operator.h"
 #include "node/cli/cluster/usage.h"
 #include "node/cli/users/role.h"
-#include "node/cli/users/user.h"
+#include "node/cli/users/user_compare.h"
 #include <inttypes.h>
 
 static enum ctl_exit add(struct user_call *call);
