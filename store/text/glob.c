@@ -124,6 +124,29 @@ bool glob_has_prefix(struct bytes pattern)
     return pattern.len > 0 && !is_wildcard(pattern.base[0]);
 }
 
+bool glob_may_begin(struct bytes pattern, struct bytes prefix)
+{
+    const uint8_t *p = pattern.base, *end = pattern.base + pattern.len;
+    bool fits = true;
+    for (size_t i = 0; fits && i < prefix.len && (p == end || *p != '*'); i++)
+        fits = p < end && glob_one(&p, end, prefix.base[i]);
+    pulse_add((uint64_t)(p - pattern.base));
+    return fits;
+}
+
+static struct bytes plain_head(struct bytes pattern)
+{
+    size_t len = 0;
+    while (len < pattern.len && !is_wildcard(pattern.base[len]) && pattern.base[len] != '\\')
+        len++;
+    return bytes_at(pattern.base, len);
+}
+
+bool glob_may_overlap(struct bytes a, struct bytes b)
+{
+    return glob_may_begin(a, plain_head(b)) && glob_may_begin(b, plain_head(a));
+}
+
 size_t glob_prefix(struct bytes pattern, uint8_t *ret)
 {
     size_t len = 0;

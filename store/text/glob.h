@@ -18,5 +18,9 @@ bool glob_match_metered(struct bytes pattern, struct bytes text, const struct gl
 
 /* Does the pattern start with a byte that matches only itself? */
 bool glob_has_prefix(struct bytes pattern);
+/* Can the pattern match some text that starts with the prefix? */
+bool glob_may_begin(struct bytes pattern, struct bytes prefix);
+/* Can some text match both patterns? Only their beginnings are compared, so the answer is true in case of doubt. */
+bool glob_may_overlap(struct bytes a, struct bytes b);
 /* Writes the bytes with which every match starts, at most pattern.len. Returns their number. */
 size_t glob_prefix(struct bytes pattern, uint8_t *ret);

@@ -109,13 +109,14 @@ static void rules(struct family *f, const struct command *c)
 {
     size_t at = f->out->len;
     uint32_t n = 0;
-    (void)c;
+    struct bytes prefix = c->n_args > 0 ? c->args[0] : bytes_of_text("");
     if (!versions_have_level(f))
         return;
     outcome_array(f->out, 0);
     for (size_t i = 0; i < f->versions->n_rules; i++) {
         const struct version_rule *rule = &f->versions->rules[i].rule;
-        if (rule->database == f->database && concerns_caller(f, rule->prefix)) {
+        if (rule->database == f->database && bytes_have_prefix(rule->prefix, prefix) &&
+            concerns_caller(f, rule->prefix)) {
             reply_rule(f, rule);
             n++;
         }
@@ -126,6 +127,6 @@ static void rules(struct family *f, const struct command *c)
 const struct op_row version_rule_ops[] = {
     {OP_VERSIONS_KEEP, keep, 1, 1, KEEP_NUMS, ANY_KIND, TRAIT_NO_SCRIPT | TRAIT_NO_EXEC | TRAIT_FREES_SPACE},
     {OP_VERSIONS_STOP, stop, 1, 1, 0, ANY_KIND, TRAIT_NO_SCRIPT | TRAIT_NO_EXEC | TRAIT_FREES_SPACE},
-    {OP_VERSIONS_RULES, rules, 0, 0, 0, ANY_KIND, TRAIT_READS},
+    {OP_VERSIONS_RULES, rules, 0, 1, 0, ANY_KIND, TRAIT_READS},
     {0},
 };

@@ -89,9 +89,11 @@ static bool may_back_up(struct bytes rights)
 static void run_export_start(struct call *call)
 {
     struct saver *s = node_exporter(call->node);
-    if (call->n > 3 || (call->n == 3 && !arg_is(&call->args[2], "iflimited"))) {
+    bool if_limited = call->n > 2 && arg_is(&call->args[2], "iflimited");
+    size_t at = if_limited ? 3 : 2; /* The permission check has handled IFREADABLE. */
+    if (call->n != at && (call->n != at + 2 || !arg_is(&call->args[at], "ifreadable"))) {
         resp_error(call->out, REPLY_SYNTAX);
-    } else if (call->n == 3 && may_back_up(login_rights(call->conn))) {
+    } else if (if_limited && may_back_up(login_rights(call->conn))) {
         resp_nil(call->out, call->proto);
     } else if (node_saver(call->node)->state == SAVER_IDLE && saver_begin(s, SAVER_EXPORT, node_now_ms(call->node))) {
         snprintf(s->user, sizeof s->user, "%s", login_user(call->conn));
@@ -238,8 +240,8 @@ const struct command_row backup_commands[] = {
     {"export|size", 3, EXPORT_FLAGS, NO_KEYS, LOCAL(run_backup_size), "server", "7.2.0", "O(1)",
      "Return the size of an export, or 0 while it is being prepared", "id:int", .level = LEVEL_FIFTH},
     {"export|start", -2, EXPORT_FLAGS | ROW_AUDITED, NO_KEYS, LOCAL(run_export_start), "server", "7.2.0",
-     "O(N) in the size of all data, in the background", "Start preparing an export and return its ID", "[IFLIMITED]",
-     .level = LEVEL_FIFTH},
+     "O(N) in the size of all data, in the background", "Start preparing an export and return its ID",
+     "[IFLIMITED] [IFREADABLE pattern]", .level = LEVEL_FIFTH},
     {"staged", -2, WRITE | ADMIN | KEYSPACE | ROW_AUDITED, NO_KEYS, DATA(encode_staged), "server", "7.2.0",
      "O(N) in the number of keys discarded", "Activate or discard the databases that a restore has filled",
      "(RESET [revision:int] | ADOPT)", .level = LEVEL_DATABASES, .reach = REACH_ALL_KEYS},

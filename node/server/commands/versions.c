@@ -109,6 +109,13 @@ static int encode_arguments(struct encoding *e)
     return encode_args(e, e->row->op, 2, e->argc - 2);
 }
 
+static int encode_rules(struct encoding *e)
+{
+    if (e->argc != 2 && (e->argc != 4 || !arg_is(&e->argv[2], "prefix")))
+        return encode_refuse(e, REPLY_SYNTAX);
+    return encode_args(e, OP_VERSIONS_RULES, e->argc - 1, e->argc == 4);
+}
+
 static int encode_listing(struct encoding *e)
 {
     struct options o;
@@ -179,8 +186,9 @@ const struct command_row versions_commands[] = {
     {"versions|stop", 3, MANAGES, OF_PREFIX(encode_arguments), "O(N) in the number of rules",
      "Remove a rule, and delete the versions that it has kept", "prefix", VERSIONS_OP(OP_VERSIONS_STOP),
      .reach = REACH_PREFIX},
-    {"versions|rules", 2, READ | KEYSPACE, OF_PREFIX(encode_arguments), "O(N) in the number of rules",
-     "List the prefixes whose versions are kept", VERSIONS_OP(OP_VERSIONS_RULES), .permitted_as = "vget"},
+    {"versions|rules", -2, READ | KEYSPACE, OF_PREFIX(encode_rules), "O(N) in the number of rules",
+     "List the prefixes whose versions are kept", "[PREFIX prefix]", VERSIONS_OP(OP_VERSIONS_RULES),
+     .permitted_as = "vget"},
     {"versions|list", -3, READ | STRING, OF_KEY(KEYS_RO_ACCESS, encode_listing), "O(N) in the returned versions",
      "Return the versions of a key, newest first", "key [BEFORE revision:int] [COUNT count:int]",
      VERSIONS_OP(OP_VERSIONS_LIST), .permitted_as = "vget"},

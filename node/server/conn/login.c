@@ -6,6 +6,7 @@
 #include "node/server/conn/password_forms.h"
 #include "node/server/dispatch/reply.h"
 #include "node/server/dispatch/rules.h"
+#include "node/server/dispatch/server_channels.h"
 #include "node/server/logging/log.h"
 #include "node/server/member/node.h"
 #include "store/base/little.h"
@@ -271,20 +272,12 @@ bool login_may_monitor(struct conn *c, struct user *ret)
     return user_may_all(ret) || rights_judge(ret->rights, commands_match(&name, 1), &name, 1).reason == DENIED_NOTHING;
 }
 
-static bool begins_with(struct bytes text, const char *prefix)
+bool login_sees_message(struct conn *c, enum topic_kind kind, struct bytes channel, struct bytes message)
 {
-    return text.len >= strlen(prefix) && memcmp(text.base, prefix, strlen(prefix)) == 0;
-}
-
-bool login_sees_message(struct conn *c, struct bytes channel, struct bytes message)
-{
-    struct bytes key = message;
-    const uint8_t *colon = begins_with(channel, "__keyspace@") ? memchr(channel.base, ':', channel.len) : NULL;
-    if (colon != NULL)
-        key = bytes_at(colon + 1, (size_t)(channel.base + channel.len - colon - 1));
-    else if (!begins_with(channel, "__keyevent@"))
-        return true;
-    return login_reads_key(c, key);
+    struct bytes key;
+    if (server_channels_find_key(channel, message, &key))
+        return login_reads_key(c, key);
+    return kind != TOPIC_PATTERN || rights_allow_subscription(login_rights(c), channel, false);
 }
 
 bool login_reads_key(struct conn *c, struct bytes key)

@@ -48,8 +48,8 @@ bool login_rights_hear(struct bytes rights, enum topic_kind kind, struct bytes n
 bool login_hears(struct conn *c, enum topic_kind kind, struct bytes name);
 /* Is it still logged in as a user who may run MONITOR? If so, *ret is that user. */
 bool login_may_monitor(struct conn *c, struct user *ret);
-/* False for a keyspace notification about a key that the user may not read. */
-bool login_sees_message(struct conn *c, struct bytes channel, struct bytes message);
+/* False for a message on a channel, or about a key, that the user may not read. */
+bool login_sees_message(struct conn *c, enum topic_kind kind, struct bytes channel, struct bytes message);
 bool login_reads_key(struct conn *c, struct bytes key);
 bool login_reads_all_keys(struct conn *c);
 /* Valid until the users change. A deleted user has no rights, and sees no names. */

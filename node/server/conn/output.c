@@ -82,7 +82,7 @@ void conn_message(struct conn *c, enum topic_kind kind, struct bytes topic, stru
         conn_cut_off(c, "its user lost permission for a subscribed channel");
         return;
     }
-    if (!login_sees_message(c, channel, message))
+    if (!login_sees_message(c, kind, channel, message))
         return;
     if (!buffer_budget_require(c, conn_output_bytes(c), topic.len + channel.len + message.len))
         return;

@@ -1,6 +1,7 @@
 /* rights.c - of the words about commands the last that fits decides; of those about keys and channels any. */
 #include "node/server/dispatch/rights.h"
 #include "node/server/dispatch/reply.h"
+#include "node/server/dispatch/server_channels.h"
 #include "store/base/escape.h"
 #include "store/codec/bitfield.h"
 #include "store/text/glob.h"
@@ -155,6 +156,20 @@ static bool allows_command(struct bytes rights, const struct command_row *row)
             (names_row(word, older) || (older != row && word.base[1] != '@' && names_row(word, row))))
             allowed = !allowed;
     return allowed || (row->flags & (ROW_NO_AUTH | ROW_ANY_USER)) != 0;
+}
+
+/* Redis has ROLE in @admin, but its Sentinel clients need it. Every role of `holdfast user` has one of these two rules,
+ * and no user who was made for Redis has. */
+static bool implies_role(struct bytes rights, const struct command_row *row)
+{
+    bool allowed = false;
+    if (strcmp(row->name, "role") != 0)
+        return false;
+    for (struct bytes word; user_next_word(&rights, &word);)
+        if (allowed ? word.base[0] == '-' && names_row(word, row)
+                    : arg_is(&word, "+member|list") || arg_is(&word, "+session|list"))
+            allowed = !allowed;
+    return allowed;
 }
 
 bool rights_allow_any(struct bytes rights, const char *commands)
@@ -343,11 +358,91 @@ static bool rights_allow_channel(struct bytes rights, struct bytes channel, bool
     return false;
 }
 
-static struct denial judge_channels(struct bytes rights, const struct bytes *channels, size_t n, bool are_patterns)
+bool rights_allow_subscription(struct bytes rights, struct bytes name, bool is_pattern)
+{
+    return rights_allow_channel(rights, name, is_pattern) ||
+           (user_hides_names(rights) && server_channels_allow(rights, name, is_pattern));
+}
+
+static struct denial judge_subscriptions(struct bytes rights, const struct bytes *names, size_t n, bool are_patterns)
 {
     for (size_t i = 0; i < n; i++)
-        if (!rights_allow_channel(rights, channels[i], are_patterns))
-            return (struct denial){DENIED_CHANNEL, channels[i]};
+        if (!rights_allow_subscription(rights, names[i], are_patterns))
+            return (struct denial){DENIED_CHANNEL, names[i]};
+    return (struct denial){DENIED_NOTHING};
+}
+
+/* ---- Listings ---- */
+
+/* sign: '~' for the names that the user may read, or '&' for its channels. */
+static bool allows_some(struct bytes rights, char sign, struct bytes selection, bool is_pattern)
+{
+    for (struct bytes word; user_next_word(&rights, &word);) {
+        size_t head = bytes_begin(word, "%R~") ? strlen("%R~") : 1;
+        struct bytes own = bytes_at(word.base + head, word.len - head);
+        if (word.base[head - 1] == sign && (is_pattern ? glob_may_overlap : glob_may_begin)(own, selection))
+            return true;
+    }
+    return selection.len == 0 || (is_pattern && arg_is(&selection, "*"));
+}
+
+bool rights_read_some(struct bytes rights, struct bytes selection, bool is_pattern)
+{
+    return allows_some(rights, '~', selection, is_pattern);
+}
+
+/* The commands that filter their results by the user's names. */
+static const struct selector {
+    const char *command;
+    const char *option; /* Precedes the selection. NULL: the selection is the last argument. */
+    bool is_pattern;
+    bool is_of_redis; /* Keeps Redis's behavior, unless the user has hide-names. */
+} selectors[] = {
+    {"keys", NULL, true, true},
+    {"scan", "match", true, true},
+    {"pubsub|channels", NULL, true, true},
+    {"pubsub|shardchannels", NULL, true, true},
+    {"client|tracking", "prefix", false, true},
+    {"lock|list", "match", true},
+    {"export|start", "ifreadable", true},
+    {"queue|list", "prefix"},
+    {"workflow|list", "prefix"},
+    {"schedule|list", "prefix"},
+    {"versions|rules", "prefix"},
+};
+
+/* The value of another option may be any word, so it is skipped. */
+static bool has_value(const struct bytes *option)
+{
+    static const char *const options[] = {"prefix", "match", "from", "search", "type"};
+    for (size_t i = 0; i < sizeof options / sizeof *options; i++)
+        if (arg_is(option, options[i]))
+            return true;
+    return false;
+}
+
+static struct denial judge_selector(struct bytes rights, const struct command_row *row, const struct selector *s,
+                                    const struct bytes *args, size_t n)
+{
+    bool of_channels = strcmp(row->group, "pubsub") == 0;
+    for (size_t i = command_row_is_sub(row) ? 2 : 1; i < n; i += 1 + has_value(&args[i])) {
+        if (s->option != NULL && (i + 1 == n || !arg_is(&args[i], s->option)))
+            continue;
+        struct bytes selection = args[i + (s->option != NULL)];
+        if (!allows_some(rights, of_channels ? '&' : '~', selection, s->is_pattern) &&
+            !(of_channels && server_channels_allow(rights, selection, true)))
+            return (struct denial){of_channels ? DENIED_CHANNEL : DENIED_KEY, selection};
+    }
+    return (struct denial){DENIED_NOTHING};
+}
+
+/* A listing that could only be empty is denied, because an empty result would claim that there are no such names. */
+static struct denial judge_selection(struct bytes rights, const struct command_row *row, const struct bytes *args,
+                                     size_t n)
+{
+    for (size_t i = 0; row->first_key == 0 && i < sizeof selectors / sizeof *selectors; i++)
+        if (strcmp(row->name, selectors[i].command) == 0 && (!selectors[i].is_of_redis || user_hides_names(rights)))
+            return judge_selector(rights, row, &selectors[i], args, n);
     return (struct denial){DENIED_NOTHING};
 }
 
@@ -369,10 +464,10 @@ static struct denial judge_reach(struct bytes rights, const struct command_row *
     case REACH_JOB:
         return judge_job_command(rights, row, args, n);
     case REACH_CHANNEL:
-        return judge_channels(rights, args + 1, 1, false);
+        return (struct denial){rights_allow_channel(rights, args[1], false) ? DENIED_NOTHING : DENIED_CHANNEL, args[1]};
     case REACH_CHANNELS:
     case REACH_PATTERNS:
-        return judge_channels(rights, args + 1, n - 1, row->reach == REACH_PATTERNS);
+        return judge_subscriptions(rights, args + 1, n - 1, row->reach == REACH_PATTERNS);
     default:
         return row->streams_from > 0 ? judge_stream_keys(rights, row, args, n) : judge_keys(rights, row, args, n);
     }
@@ -454,17 +549,20 @@ static bool is_dry_run_of_revert(const struct command_row *row, const struct byt
     return false;
 }
 
-/* Scripts in the log must replay as before, so below level 3 they run without the checks that it added. */
+/* Scripts in the log must replay as before, so they run without the changes of later levels. */
 static struct denial judge(struct bytes rights, const struct command_row *row, const struct bytes *args, size_t n,
-                           bool has_level_3_checks)
+                           unsigned level)
 {
+    const bool has_level_3_checks = level >= LEVEL_THIRD;
     for (; row != NULL; row = commands_match(args, n)) {
         if (is_dry_run_of_revert(row, args, n))
             row = commands_find("versions|get", strlen("versions|get"));
-        if (!allows_command(rights, row))
+        if (!allows_command(rights, row) && (level < LEVEL_FIFTH || !implies_role(rights, row)))
             return (struct denial){DENIED_COMMAND, bytes_of_text(row->name)};
         if ((row->flags & ROW_FRAMED) == 0) {
             struct denial d = judge_reach(rights, row, args, n);
+            if (d.reason == DENIED_NOTHING && level >= LEVEL_FIFTH)
+                d = judge_selection(rights, row, args, n);
             if (d.reason == DENIED_NOTHING && strcmp(row->name, "history") == 0)
                 return judge_history_values(rights, args, n);
             if (d.reason == DENIED_NOTHING && strcmp(row->name, "vlist") == 0)
@@ -489,13 +587,13 @@ static struct denial judge(struct bytes rights, const struct command_row *row, c
 
 struct denial rights_judge(struct bytes rights, const struct command_row *row, const struct bytes *args, size_t n)
 {
-    return judge(rights, row, args, n, true);
+    return judge(rights, row, args, n, LEVEL_NEWEST);
 }
 
 struct denial rights_judge_script(struct bytes rights, const struct command_row *row, const struct bytes *args,
                                   size_t n, unsigned level)
 {
-    return judge(rights, row, args, n, level >= LEVEL_THIRD);
+    return judge(rights, row, args, n, level);
 }
 
 /* The request is judged as if the user could run every command, and write exactly the keys that the user may read. */
@@ -514,5 +612,6 @@ bool rights_may_observe(struct bytes rights, const struct command_row *row, cons
         derived[len++] = ' ';
     }
     memcpy(derived + len, all_commands, sizeof all_commands);
-    return rights_judge(bytes_at(derived, len + strlen(all_commands)), row, args, n).reason == DENIED_NOTHING;
+    /* That level does not judge the selection of a listing, which MONITOR omits anyway. */
+    return judge(bytes_at(derived, len + strlen(all_commands)), row, args, n, LEVEL_FOURTH).reason == DENIED_NOTHING;
 }

@@ -22,6 +22,10 @@ void denial_reply(const struct denial *d, const char *user, struct bytes rights,
 
 /* Do the rights allow one of these commands, such as "get queue|info", whatever its keys are? */
 bool rights_allow_any(struct bytes rights, const char *commands);
+/* Do they allow reading some name that has this prefix, or that matches this pattern? */
+bool rights_read_some(struct bytes rights, struct bytes selection, bool is_pattern);
+/* Do they allow receiving from this channel or pattern, whatever commands they allow? */
+bool rights_allow_subscription(struct bytes rights, struct bytes name, bool is_pattern);
 /* Of a request that has the arguments its row demands; of what stands in its frames, too. */
 struct denial rights_judge(struct bytes rights, const struct command_row *row, const struct bytes *args, size_t n);
 /* The same inside a script, where the result must be that of the versions at this feature level. */
