@@ -98,9 +98,9 @@ class VersionCalls:
 
     def version_rules(self) -> list[VersionRule]:
         """Return the rules whose prefix is inside the client's namespace."""
+        rules = self._send_versions("RULES", "PREFIX", self._full_prefix(""))
         return [VersionRule(self._without_namespace(f["prefix"]), f["last"], f["for"] / 1000, f["since-revision"],
-                            f["since-time"] / 1000) for f in map(as_dict, self._send_versions("RULES"))
-                if as_bytes(f["prefix"]).startswith(self._full_prefix(""))]
+                            f["since-time"] / 1000) for f in map(as_dict, rules)]
 
     def versions(self, key: Key, limit: int = _LAST_MAX) -> list[Version]:
         """Return the versions of a key, newest first."""

@@ -155,17 +155,15 @@ local function bind_versions(state, conn)
   ---@return string? message
   ---@return holdfast.Code? code
   function s.version_rules()
-    local reply, message, code = send(conn, "read", "RULES")
+    local reply, message, code = send(conn, "read", "RULES", "PREFIX", conn.prefix)
     if code then
       return nil, message, code
     end
     local found = {}
     for _, flat in ipairs(reply) do
       local f = fields(flat)
-      if f.prefix:sub(1, #conn.prefix) == conn.prefix then
-        found[#found + 1] = { prefix = f.prefix:sub(#conn.prefix + 1), last = f.last, max_age = seconds(f["for"]),
-          since_revision = f["since-revision"], since_time = seconds(f["since-time"]) }
-      end
+      found[#found + 1] = { prefix = f.prefix:sub(#conn.prefix + 1), last = f.last, max_age = seconds(f["for"]),
+        since_revision = f["since-revision"], since_time = seconds(f["since-time"]) }
     end
     return found
   end

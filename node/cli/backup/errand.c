@@ -1,5 +1,6 @@
 /* errand.c - a node that fails, or dies half-way, costs only time: the next one is asked. */
 #include "node/cli/backup/errand.h"
+#include "node/cli/base/namespace.h"
 #include "node/cli/base/operator.h"
 #include "node/cli/backup/bare_state.h"
 #include "node/cli/sql/database.h"
@@ -74,6 +75,7 @@ enum ctl_exit errand_start(struct errand *e, const struct ctl *ctl, unsigned ses
                          .database = (int)database,
                          .skips = option_given(o, "skip"),
                          .wants_only_users = option_given(o, "only-users")};
+    e->pattern = ret->match != NULL ? ret->match : namespace_pattern(ret->prefix != NULL ? ret->prefix : "", "*");
     return option_given(o, "backup") ? begin_offline(e, o) : errand_connect(e, session_ttl_ms);
 }
 
@@ -124,6 +126,7 @@ static size_t list_sources(struct errand *e, const struct report_node *ret[CLIEN
 static bool fetch_from(struct errand *e, const struct report_node *node, struct draft *into)
 {
     struct fetch f = {.client = e->ctl.client,
+                      .pattern = e->pattern,
                       .timeout_ms = e->ctl.timeout_ms,
                       .may_be_stale = option_given(e->ctl.options, "force") && !e->report.serves,
                       .into = into};

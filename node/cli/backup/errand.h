@@ -10,6 +10,7 @@ struct errand {
     struct ctl ctl; /* With a client of its own once errand_connect() was called. */
     struct job job;
     struct progress progress;
+    const char *pattern;  /* Of the names that errand_start() has selected. */
     struct report report; /* Of errand_fetch(). */
     const char *from;
     struct copy_info info;

@@ -72,10 +72,15 @@ static void print_state(FILE *to, const struct resp_value *run)
         fputs(" (ending)", to);
 }
 
-/* RECENT accepts no PREFIX, so the runs of other namespaces are skipped here. */
+/* RECENT accepts no PREFIX, so another listing checks the permission, and other namespaces are skipped here. */
 static enum ctl_exit print_recent_in_namespace(const struct ctl *ctl, struct job_call *call, struct view_table *table)
 {
-    enum ctl_exit status;
+    const char *const check[] = {"WORKFLOW", "LIST", "PREFIX", namespace_prefix(), "COUNT", "1"};
+    struct resp_value *reply = NULL;
+    enum ctl_exit status = ctl_ask(ctl, false, 6, check, NULL, &reply);
+    resp_value_free(reply);
+    if (status != CTL_OK)
+        return status;
     int64_t cursor = 0, n_left = JOB_CALL_PAGE;
     job_call_text(call, "COUNT");
     job_call_int(call, JOB_CALL_PAGE);

@@ -24,10 +24,10 @@ static bool start_backup(struct dialog *d, bool may_be_stale)
 /* The node chooses, because a denied BACKUP would be recorded in the ACL log. Older nodes reply with an error. */
 static bool start(struct dialog *d, struct fetch *f)
 {
-    char refusal[300] = "";
+    char refusal[400] = "";
     bool is_too_old = false;
     if (f->into->is_temporary) {
-        dialog_add(d, "EXPORT START IFLIMITED", DIALOG_NO_ARG);
+        dialog_add(d, "EXPORT START IFLIMITED IFREADABLE ?", bytes_of_text(f->pattern));
         if (!dialog_next(d))
             return false;
         f->is_export = d->reply->type == RESP_INT || leader_conn_reply_is(d->reply, "INPROGRESS");
@@ -35,8 +35,7 @@ static bool start(struct dialog *d, struct fetch *f)
             return dialog_is(d, RESP_INT);
         is_too_old = leader_conn_reply_is(d->reply, "ERR"); /* The command is unknown, or needs a higher level. */
         if (d->reply->type == RESP_ERROR)
-            snprintf(refusal, sizeof refusal, "without BACKUP, a user needs EXPORT and feature level 5 (%.200s)",
-                     d->reply->bytes);
+            snprintf(refusal, sizeof refusal, "%s", d->reply->bytes);
     }
     if (start_backup(d, f->may_be_stale))
         return true;
@@ -45,7 +44,9 @@ static bool start(struct dialog *d, struct fetch *f)
         snprintf(d->job->why, sizeof d->job->why,
                  "%s: a user who may not run BACKUP needs feature level 5: upgrade all nodes, or use an administrator",
                  d->name);
-    return is_denied && !is_too_old && refusal[0] != '\0' && job_add_advice(d->job, refusal);
+    else if (is_denied && refusal[0] != '\0') /* BACKUP was only the fallback. */
+        snprintf(d->job->why, sizeof d->job->why, "%s: %s", d->name, refusal);
+    return false;
 }
 
 static bool await_size(struct dialog *d, const char *command, int64_t id)

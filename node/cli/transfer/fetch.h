@@ -8,6 +8,7 @@ struct fetch {
     int node; /* Its place in the client's list. */
     unsigned timeout_ms;
     bool may_be_stale;
+    const char *pattern;   /* An export fails unless the user may read some name that matches. */
     struct draft *into;    /* Whatever is in it is replaced. */
     struct copy_info info; /* Only of a backup. */
     bool is_export;

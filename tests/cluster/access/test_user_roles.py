@@ -48,11 +48,31 @@ run = flow.start("r1", None)
 client.work(flow, (queue, lambda job: job.payload), until_empty=True)
 assert run.result() == [1, 2]
 """
-LISTINGS = ("KEYS *", "KEYS b*", "SCAN 0 COUNT 1000", "SCAN 0 MATCH b:* COUNT 1000", "RANDOMKEY", "LOCK LIST",
+LISTINGS = ("KEYS *", "KEYS [ab]*", "SCAN 0 COUNT 1000", "SCAN 0 MATCH ?:* COUNT 1000", "RANDOMKEY", "LOCK LIST",
             "SESSION LIST", "QUEUE LIST", "WORKFLOW LIST", "SCHEDULE LIST", "PUBSUB CHANNELS", "PUBSUB NUMPAT",
             "INFO everything", "DBSIZE")
 DENIED = ("GET b:secret", "VLIST b:", "CLIENT LIST", "SLOWLOG GET", "MONITOR", "ACL LIST", "ACL LOG", "CONFIG GET *",
           "SCRIPT FLUSH", "FLUSHDB", "SUBSCRIBE b:secret", "PSUBSCRIBE *", "QUEUE INFO b:secret", "LOCK BREAK b:secret")
+
+FOREIGN = ("keys b:*", "keys --namespace b", "get --prefix b:", "del --prefix b:", "del --match [b]*", "lock list b:*",
+           "queue list b:", "queue resume --all --namespace b", "queue retry b:q --dead", "workflow list b:",
+           "workflow list --recent --namespace b", "workflow retry --state failed b:", "schedule list b:",
+           "schedule resume --all --namespace b", "versions list --prefix b:", "revert --prefix b: --to 0s", "watch b:",
+           "export --prefix b:", "export --match b:*", "export --sqlite out.db --prefix b:")
+FOREIGN_LUA = """
+local s = require("state").connect({ namespace = "b" })
+for _, name in ipairs({ "keys", "list", "clear", "workflows", "schedules", "version_rules" }) do
+  local result, message = s[name]()
+  assert(not result and message:find("NOPERM"), name)
+end
+"""
+FOREIGN_PYTHON = """
+import holdfast
+try:
+    print("listed", holdfast.Client(namespace="b").version_rules())
+except holdfast.Error as error:
+    print(error)
+"""
 
 
 def add(c: LockedCluster, name: str, *options: str) -> Wire:
@@ -118,6 +138,34 @@ def test_roles_work_and_confine() -> None:
         says(reader, "PSUBSCRIBE c:news.*", "")
         expect(worker.call("PUBLISH", "c:news.today", "x") == 1, "the reader does not get the message")
         other.close()
+
+
+def test_clients_report_a_foreign_prefix() -> None:
+    with LockedCluster(1) as c:
+        wait_level(c)
+        add(c, "team", "--prefix", "a:")
+        holdfast(c, "setup", "install", "users/team.bundle", "--into", "team")
+        env = {"HOLDFAST_USER": "team", "HOLDFAST_PASSWORD_FILE": c.dir + "/users/team.password"}
+        for line in FOREIGN:
+            holdfast(c, *line.split(), env=env, status=REFUSED, says="allowed names: a:*")
+        for line in "export --prefix a", "export --match *:k", "workflow list --recent --namespace a":
+            holdfast(c, *line.split(), env=env)
+        run_as(c, "team", "lua5.4", "-e", FOREIGN_LUA)
+        said = run_as(c, "team", sys.executable, "-c", FOREIGN_PYTHON)
+        expect("NOPERM" in said, "Python has not failed: %s", said)
+
+
+def test_roles_allow_what_redis_clients_send() -> None:
+    with LockedCluster(1) as c:
+        wait_level(c)
+        for role in "worker", "reader":
+            for scope in "--all-keys", "--prefix=a:":
+                w = add(c, role + scope[2], "--role", role, scope)
+                for line in ("CLIENT SETINFO LIB-NAME x", "CLIENT SETNAME x", "CLIENT ID", "SELECT 0", "ECHO x", "PING",
+                             "INFO replication", "ROLE", "COMMAND", "READONLY", "READWRITE", "SENTINEL MASTERS",
+                             "SENTINEL GET-MASTER-ADDR-BY-NAME mymaster", "SENTINEL SENTINELS mymaster",
+                             "SENTINEL REPLICAS mymaster", "HELLO 2", "SUBSCRIBE +switch-master"):
+                    says(w, line, "")
 
 
 def test_users_are_described_and_mistakes_change_nothing() -> None:

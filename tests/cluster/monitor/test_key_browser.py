@@ -162,6 +162,9 @@ def look_as_restricted_user(b, w):
     b.wait_text("browse-list", "No sessions that you may see")
     go(b, "locks")
     b.wait_text("browse-list", "No locks that you may read")
+    for tab, panel in ("locks", "list"), ("keys", "list"), ("jobs", "page"), ("schedules", "page"):
+        go(b, tab, prefix="page:")
+        b.wait_text("browse-" + panel, "NOPERM")
     expect_value(b, "page:001", "NOPERM")
     b.wait_text("browse-changes", "enter a prefix")
     follow(b, "list", "app:")

@@ -56,13 +56,14 @@ async function orderedPage(route) {
 /**
  * VLIST needs feature level 3, and permission for all keys with the prefix. Above the prefixes that a user may read, those
  * prefixes are the folders.
- * @param {Route} route @returns {Promise<Page>}
+ * @param {Route} route @returns {Promise<?Page>} Null: the user may read no key with the prefix.
  */
 export async function keyPage(route) {
   const { prefixes, isComplete } = await scope();
   if (route.cursor !== undefined) return scanPage(route);
   if (!isComplete || prefixes.some((prefix) => route.prefix.startsWith(prefix))) return await orderedPage(route) ?? scanPage(route);
-  return { entries: prefixes.filter((prefix) => prefix.startsWith(route.prefix)).map((name) => ({ name, n: 0, isPartial: true })), next: null };
+  const entries = prefixes.filter((prefix) => prefix.startsWith(route.prefix)).map((name) => ({ name, n: 0, isPartial: true }));
+  return entries.length > 0 || route.prefix === "" ? { entries, next: null } : null;
 }
 
 /** @param {string} prefix @returns {string[]} The folders that lead to the prefix, and the prefix itself. */

@@ -29,7 +29,8 @@ const folderRow = ({ tab, db }, { name, n, isPartial }) => [link({ tab, db, pref
 export async function keyList(route) {
   const page = await keyPage(route).catch(nullIfDenied);
   if (!page) {
-    return [note("You may not list keys here. That needs the permission ", code("+scan"), route.db > 0 && [" and ", code("+select")], ". ",
+    return [note("NOPERM: You may not list keys here. That needs the permission ", code("+scan"), route.db > 0 && [" and ", code("+select")],
+      route.prefix && ", and access to keys with this prefix", ". ",
       route.prefix ? ["Open the key ", itemLink(route, "key", route.prefix, label(route.prefix)), "."] : "To open a key, enter its full name.")];
   }
   const folders = page.entries.filter((entry) => "n" in entry), keys = page.entries.filter((entry) => !("n" in entry)).map((entry) => entry.name);

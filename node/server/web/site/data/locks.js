@@ -23,7 +23,7 @@ export const holderLink = (party) => (isRun(party) ? link({ tab: "run", name: pa
 export async function lockList(route) {
   const locks = await read(0, "LOCK", "LIST", "MATCH", `${literalPattern(route.prefix)}*`).catch(nullIfDenied);
   if (!locks) {
-    return [note("You may not list locks. That needs the permission ", code("+lock|list"), ". ",
+    return [note("NOPERM: You may not list locks. That needs the permission ", code("+lock|list"), route.prefix && ", and access to locks with this prefix", ". ",
       route.prefix ? ["Open the lock ", itemLink(route, "lock", route.prefix, label(route.prefix)), "."] : "To open a lock, enter its full name.")];
   }
   if (locks.length === 0) return [note(`No locks that you may read are held${route.prefix ? " with this prefix" : ""}.`)];

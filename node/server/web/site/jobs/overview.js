@@ -3,7 +3,7 @@ import { isDenied, may, nullIfDenied, readAll, scope } from "../base/api.js";
 import { about, badge, code, count, faint, html, note, several } from "../base/draw.js";
 import { link, pagedTable, pager } from "../base/route.js";
 import { label } from "../base/text.js";
-import { ago, duration, errorLine, hasLevel4, queueLink, readTimed, runLink, searchForm, section } from "./parts.js";
+import { ago, deniedPage, duration, errorLine, hasLevel4, queueLink, readTimed, runLink, searchForm, section } from "./parts.js";
 import { isStalled } from "./queue.js";
 import { MISMATCH, isMismatched, readRuns, runBadge, runCounts } from "./runs.js";
 import { readSchedules, scheduleLink, scheduleProblem } from "./schedules.js";
@@ -14,9 +14,8 @@ const READ_AT_ONCE = 1000, SHOWN = 5, RUN_READS_MAX = 10, RATE_SPAN_MS = 20000;
 let samples = [];
 addEventListener("login", () => (samples = []));
 
-/** @param {Partial<Route>} route @returns {Promise<[?string, any[]]>} */
-const readQueues = async ({ prefix = "", from = "" }) =>
-  await readTimed("QUEUE", "LIST", "PREFIX", prefix, "FROM", from, "COUNT", READ_AT_ONCE).catch(nullIfDenied) ?? [null, []];
+/** @param {Partial<Route>} route @returns {Promise<[?string, any[], any?]>} */
+const readQueues = ({ prefix = "", from = "" }) => readTimed("QUEUE", "LIST", "PREFIX", prefix, "FROM", from, "COUNT", READ_AT_ONCE).catch(deniedPage);
 
 /** The badges of the tab. @param {(id: string, ...content: any[]) => void} show */
 export async function showAttention(show) {
@@ -118,10 +117,10 @@ function queueTable(route, queues) {
 export async function overviewPage(route) {
   const { level, prefixes } = await scope();
   if (level < 3) return section("Jobs", null, note("Jobs need feature level 3. Finish the upgrade of all nodes."));
-  const [next, queues] = await readQueues(route), first = { tab: "jobs", prefix: route.prefix };
+  const [next, queues, denial] = await readQueues(route), first = { tab: "jobs", prefix: route.prefix };
   document.getElementById("browse-chart")?.parentNode.toggleAttribute("hidden", prefixes[0] !== ""); // The chart covers all users.
   return [await attention(queues, next !== null || route.from !== undefined || route.prefix !== ""),
     section("Queues", queues.length > 0 && count(queues.length), html("div", { class: "tools" }, (queues.length > 10 || route.prefix) && searchForm(first, "prefix", "Name prefix")),
-      queues.length > 0 ? html("div", { class: "numbers" }, queueTable(route, queues)) : note(`No queues that you may read${route.prefix ? " have this prefix" : ""}.`),
+      queues.length > 0 ? html("div", { class: "numbers" }, queueTable(route, queues)) : note(denial ?? `No queues that you may read${route.prefix ? " have this prefix" : ""}.`),
       (next !== null || route.from !== undefined) && pager("", { "First queues": route.from !== undefined && first, "Further queues": next !== null && { ...first, from: next } }))];
 }

@@ -1,6 +1,6 @@
 // parts.js - what the pages of jobs, runs and schedules have in common: links, times, stored values and failed attempts.
 import { button } from "../base/actions.js";
-import { readAll, scope, succeeded } from "../base/api.js";
+import { isDenied, readAll, scope, succeeded } from "../base/api.js";
 import { badge, bytes as size, count, faint, html, millis, note, when } from "../base/draw.js";
 import { toArray } from "../base/resp.js";
 import { href, link } from "../base/route.js";
@@ -21,6 +21,9 @@ export async function readTimed(...command) {
   if (typeof now === "bigint") clockOffsetMs = Number(now) - Date.now();
   return succeeded(reply);
 }
+
+/** For catch(): turns a denied listing into an empty page, followed by the error's text. @param {Error} error */
+export const deniedPage = (error) => (isDenied(error) ? [null, [], label(error.message, 1024)] : Promise.reject(error));
 
 /** @returns {number} The cluster's Unix time. */
 export const nowMs = () => Date.now() + clockOffsetMs;

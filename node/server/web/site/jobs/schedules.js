@@ -3,7 +3,7 @@ import { buttons } from "../base/actions.js";
 import { badge, count, factList, faint, html, note } from "../base/draw.js";
 import { link, pagedTable, pager } from "../base/route.js";
 import { label } from "../base/text.js";
-import { ago, callout, duration, hasLevel4, heading, jobLink, moment, queueLink, readTimed, searchForm, section, storedValue } from "./parts.js";
+import { ago, callout, deniedPage, duration, hasLevel4, heading, jobLink, moment, queueLink, readTimed, searchForm, section, storedValue } from "./parts.js";
 
 /** @typedef {import("../base/route.js").Route} Route */
 
@@ -21,11 +21,11 @@ const cron = (s) => [label(s.cron), " ", faint(s.zone)];
 
 /** @param {Route} route @returns {Promise<any>} */
 export async function schedulesPage(route) {
-  const [next, all] = await readSchedules(route), hasProblem = (s) => Boolean(scheduleProblem(s)), first = { tab: "schedules", prefix: route.prefix };
-  const row = (s) => [[scheduleLink(s.name), " ", status(s)], cron(s), queueLink(s.queue), moment(s["next-at"]), s["last-at"] && ago(s["last-at"]), s["succeeded-at"] && ago(s["succeeded-at"])];
+  const [next, all, denial] = await readSchedules(route).catch(deniedPage), hasProblem = (s) => Boolean(scheduleProblem(s)), first = { tab: "schedules", prefix: route.prefix };
+  const row = (s) => [[scheduleLink(s.name), " ", status(s)], cron(s), queueLink(s.queue), moment(s["next-at"]), s["last-at"] && ago(s["last-at"]), s["succeeded-at"] && ago(s["succeeded-at"]), s.user && label(s.user)];
   return section("Schedules", "in your time zone", html("div", { class: "tools" }, searchForm(first, "prefix", "Name prefix")),
-    all.length > 0 ? pagedTable(route, "at", all.sort((a, b) => hasProblem(b) - hasProblem(a)), ["schedule", "cron", "queue", "next run", "last run", "last success"], row)
-      : note(`No schedules that you may read${route.prefix ? " have this prefix" : ""}.`),
+    all.length > 0 ? pagedTable(route, "at", all.sort((a, b) => hasProblem(b) - hasProblem(a)), ["schedule", "cron", "queue", "next run", "last run", "last success", "user"], row)
+      : note(denial ?? `No schedules that you may read${route.prefix ? " have this prefix" : ""}.`),
     pager("", { "First schedules": route.from !== undefined && first, "Further schedules": next !== null && { ...first, from: next } }));
 }
 
@@ -50,6 +50,6 @@ export async function schedulePage({ name = "" }) {
       ["cron", cron(s)], ["queue", queueLink(s.queue)], s["next-at"] && ["next run", moment(s["next-at"])], s["last-at"] && ["last run", moment(s["last-at"])],
       s["last-job"] && ["last job", jobLink(s.queue, s["last-job"])], s["succeeded-at"] && ["last success", moment(s["succeeded-at"])],
       ["jobs put", count(s["total-put"])], ["slots missed", count(s["total-missed"])], !s.overlap && ["slots skipped for an overlap", count(s["total-overlapped"])],
-      s.timeout > 0 && ["timeout", duration(s.timeout)]])),
+      s.timeout > 0 && ["timeout", duration(s.timeout)], s.user && ["user", label(s.user)]])),
   section("Payload", s.type, storedValue(s.payload, "payload"))];
 }
