@@ -21,7 +21,8 @@ struct reading {
     struct buf scratch;
     struct json_items items;
     struct export_marks marks;
-    bool has_etcd; /* Some document was etcd's. */
+    bool has_etcd;          /* Some document was etcd's. */
+    bool has_consul_scopes; /* Some key of Consul was outside the default namespace. */
 };
 
 static bool refuse(const struct reading *r, const char *why)
@@ -437,20 +438,50 @@ static bool read_etcd(struct reading *r, const json_t *json)
 
 /* ---- Consul's ---- */
 
-/* `consul kv export` prints an array in which every object has exactly these fields. */
+/* `consul kv export` prints an array in which every object has these fields. Only Consul Enterprise has the last two. */
 static bool is_consuls(const json_t *json)
 {
+    const char *text;
     for (size_t i = 0; i < json_array_size(json); i++)
-        if (json_unpack(json_array_get(json, i), "{s:s, s:F, s:s !}", "key", &(const char *){NULL}, "flags",
-                        &(double){0}, "value", &(const char *){NULL}) != 0)
+        if (json_unpack(json_array_get(json, i), "{s:s, s:F, s:s, s?s, s?s !}", "key", &text, "flags", &(double){0},
+                        "value", &text, "namespace", &text, "partition", &text) != 0)
             return false;
     return json_array_size(json) > 0;
 }
 
+static const char *consul_scope(const json_t *pair, const char *field)
+{
+    const json_t *name = json_object_get(pair, field);
+    return json_string_length(name) > 0 ? json_string_value(name) : "default";
+}
+
+/* Equal keys of different namespaces must stay apart, so a key becomes [[PARTITION:]NAMESPACE:]KEY. */
+static bool name_consul_key(struct reading *r, const json_t *pair, struct bytes *ret)
+{
+    const json_t *key = json_object_get(pair, "key");
+    const char *const scopes[] = {consul_scope(pair, "partition"), consul_scope(pair, "namespace")};
+    struct buf *name = &r->scratch;
+    name->len = 0;
+    for (size_t i = 0; i < 2; i++) {
+        if (name->len > 0 || strcmp(scopes[i], "default") != 0) {
+            buf_append(name, scopes[i], strlen(scopes[i]));
+            buf_append(name, ":", 1);
+        }
+    }
+    if (name->len > 0 && !r->has_consul_scopes)
+        sink_warn(r->sink, "consul_namespaces", "keys outside Consul's default namespace get a prefix, such as '%.*s'",
+                  RECORD_SHOWN(buf_bytes(name)));
+    r->has_consul_scopes |= name->len > 0;
+    buf_append(name, json_string_value(key), json_string_length(key));
+    *ret = buf_bytes(name);
+    return !name->failed || refuse(r, "out of memory");
+}
+
 static bool read_consul_pair(struct reading *r, json_t *pair)
 {
-    const json_t *name = json_object_get(pair, "key");
-    struct bytes key = bytes_at(json_string_value(name), json_string_length(name));
+    struct bytes key;
+    if (!name_consul_key(r, pair, &key))
+        return false;
     if (!sink_select(r->sink, 0, key))
         return true;
     if (json_number_value(json_object_get(pair, "flags")) != 0)

@@ -1,4 +1,5 @@
 """Keys as lines of JSON, and from Redis and etcd."""
+import base64
 import json
 import os
 import shutil
@@ -144,6 +145,17 @@ def test_from_consul(node):
     holdfast(node, "import", path, status=8, says="'lock' has Consul flags")
     expect(left_out(answer(node, "import", path, "--skip")) == dict(consul_flags=(1, ["lock"])), "the report")
     expect(node.call("MGET", "a/", "a/b", "lock") == [b"", b"xyz", None], "the values")
+
+
+def test_consul_namespaces_stay_apart(node):
+    scopes = {"k": ("default", "default"), "a:k": ("", "a"), "b:k": ("default", "b"), "a:default:k": ("a", ""), "a:b:k": ("a", "b")}
+    rows = [dict(key="k", flags=0, value=base64.b64encode(name.encode()).decode(), partition=partition, namespace=namespace)
+            for name, (partition, namespace) in scopes.items()]
+    path = write(os.path.join(node.dir, "kv.json"), json.dumps(rows).encode())
+    holdfast(node, "import", path, "--prefix", "b:", says="get a prefix")
+    expect(node.call("KEYS", "*") == [b"b:k"], "--prefix does not select a namespace")
+    holdfast(node, "import", path, "--replace")
+    expect(node.call("MGET", *scopes) == [name.encode() for name in scopes], "the values")
 
 
 def test_duplicates_and_empty_collections(node):
