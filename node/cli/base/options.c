@@ -291,7 +291,7 @@ static enum ctl_exit parse_name(struct parser *p, const char *name)
 {
     size_t len = strcspn(name, "=");
     struct option_slot *slot = find_name(p->line, name, len), *abbreviated = find_abbreviation(p->line, name, len);
-    if (slot == NULL || (slot->row->reuses_abbreviation && (p->is_peeking || abbreviated->is_own)))
+    if (slot == NULL || (slot->row->reuses_abbreviation && (!slot->is_own || abbreviated->is_own)))
         slot = abbreviated;
     if (slot == NULL)
         return note_unknown(p, 0);
