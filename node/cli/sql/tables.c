@@ -135,7 +135,7 @@ const struct sql_table sql_tables[SQL_TABLES] = {
         RUN,
         {"name", COLUMN_TEXT, "Name of the signal", FIELD_ID},
         PAYLOAD("payload", "Payload"), AUTHOR)},
-    [TABLE_EVENTS] = {"events", "Who has started, signaled, retried or canceled a run", "run, number", COLUMNS(
+    [TABLE_EVENTS] = {"events", "The starts, signals, retries and cancellations of runs", "run, number", COLUMNS(
         RUN,
         {"number", COLUMN_INTEGER, "Number in the run, from 1; a gap means that events were dropped", FIELD_EVENT},
         {"time", COLUMN_TIME, "Time of the event", FIELD_RECORDED_AT},

@@ -1,4 +1,4 @@
-"""Who has started and changed a run: the ways without a direct command, the limit, copies and the clients."""
+"""The authors of a run's events: the ways without a direct command, the limit, copies and the clients."""
 import os
 import re
 

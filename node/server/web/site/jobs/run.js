@@ -119,7 +119,7 @@ async function stepList(route, run) {
 
 // ---- Events ----
 
-/** Who has started and changed the run. @param {any[]} events From the oldest. @returns {HTMLElement} */
+/** Lists the events of a run with their authors. @param {any[]} events From the oldest. @returns {HTMLElement} */
 function eventList(events) {
   const text = (value) => (value ? label(value) : faint("–")), nDropped = Number(events.at(-1).number) - events.length;
   const action = (event) => [event.action, event.detail && [" ", label(event.detail)], event.position && faint(` step\u00a0${event.position}`)];
