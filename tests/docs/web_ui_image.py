@@ -19,7 +19,7 @@ TOP = Path(__file__).resolve().parent.parent.parent
 sys.path.append(str(TOP / "tests" / "harness"))
 
 from browser import Browser  # noqa: E402
-from cluster import Cluster, Node  # noqa: E402
+from cluster import Cluster, Node, wait_for  # noqa: E402
 from replies import fields  # noqa: E402
 from sessions import open_session  # noqa: E402
 from web_pages import log_in  # noqa: E402
@@ -87,6 +87,12 @@ def run_deploy(node: Node) -> None:
     wire.call("WORKFLOW", "ABORT", *run, b"map 'rollout' failed: " + fields(wire.call(*rollout, "WAIT", 5000))["error"])
 
 
+def wait_for_next_second(node: Node) -> None:
+    """The web UI shows times in whole seconds, and each version should have its own."""
+    second = node.call("TIME")[0]
+    wait_for(lambda: node.call("TIME")[0] != second, 10, "the next second")
+
+
 def change_config(node: Node) -> None:
     """Two users change a key that keeps versions."""
     config = '{"enabled":%s,"provider":"acme","timeout_ms":800}'
@@ -99,7 +105,7 @@ def change_config(node: Node) -> None:
         with node.wire() as wire:
             wire.call("HELLO", 2, "AUTH", user, "password", "SETNAME", client)
             wire.call("VSET", "config:checkout", config % enabled, "TYPE", "json")
-        time.sleep(5)
+        wait_for_next_second(node)
 
 
 def capture(node: Node, view: str, last_panel: str, *texts: str) -> bytes:
