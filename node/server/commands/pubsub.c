@@ -8,6 +8,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define REPLY_SUBSCRIPTIONS_FULL                                                                                       \
+    "OVERLOADED the user's subscriptions have used up its share of this node's memory; nothing was done"
+
 static struct pubsub *pubsub_of(const struct call *call)
 {
     return &node_listeners(call->node)->pubsub;
@@ -32,6 +35,13 @@ static void put_confirmation(struct call *call, const char *const *types, enum t
 
 static void subscribe(struct call *call, enum topic_kind kind)
 {
+    size_t bytes = 0;
+    for (size_t i = 1; i < call->n; i++)
+        bytes += PUBSUB_SUBSCRIPTION_BYTES + call->args[i].len;
+    if (!buffer_budget_admit_subscriptions(call->conn, bytes)) {
+        resp_error(call->out, REPLY_SUBSCRIPTIONS_FULL);
+        return;
+    }
     for (size_t i = 1; i < call->n; i++) {
         struct bytes name = call->args[i];
         if (pubsub_subscribe(pubsub_of(call), conn_subscriptions(call->conn), call->conn, kind, name) != 0)

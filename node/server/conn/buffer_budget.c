@@ -2,6 +2,7 @@
 #include "node/server/conn/buffer_budget.h"
 #include "node/server/conn/conn_internal.h"
 #include "node/server/conn/server.h"
+#include "node/server/events/listeners.h"
 #include "node/server/member/node.h"
 #include "store/base/share.h"
 #include <stdio.h>
@@ -52,4 +53,16 @@ bool buffer_budget_require(struct conn *c, size_t len, size_t more)
              c->server->buffer_budget.limit_bytes);
     conn_cut_off(c, why);
     return false;
+}
+
+static size_t subscribed_by(const struct conn *c)
+{
+    return c->subscriptions.bytes;
+}
+
+bool buffer_budget_admit_subscriptions(struct conn *c, size_t more)
+{
+    size_t used = node_listeners(c->node)->pubsub.bytes + more;
+    return !node_has_several_users(c->node) ||
+           shares_allow(c, subscribed_by, used, c->server->buffer_budget.limit_bytes);
 }

@@ -18,3 +18,5 @@ struct buffer_budget {
 bool buffer_budget_admit(struct conn *c, size_t len, size_t more);
 /* buffer_budget_admit() that disconnects the client if it may not. */
 bool buffer_budget_require(struct conn *c, size_t len, size_t more);
+/* May this client add subscriptions of this size? With several users, subscriptions have a limit of the same size. */
+bool buffer_budget_admit_subscriptions(struct conn *c, size_t more);

@@ -7,7 +7,6 @@
 #include "store/base/clock.h"
 #include "store/base/hex.h"
 #include "store/base/pulse.h"
-#include "store/base/share.h"
 #include <stdio.h>
 
 #define REDACTED "(redacted)"
@@ -30,7 +29,7 @@ static size_t count_monitor(const struct conn *c)
 bool monitors_add(struct conn *c)
 {
     struct monitors *m = &c->server->monitors;
-    if (!c->facts.is_monitor && share_allows(shares_count(c, count_monitor).held, m->n, MONITORS_MAX)) {
+    if (!c->facts.is_monitor && shares_allow(c, count_monitor, m->n, MONITORS_MAX)) {
         m->conns[m->n++] = c;
         c->facts.is_monitor = true;
     }

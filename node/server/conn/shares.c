@@ -158,3 +158,8 @@ struct share_count shares_count(const struct conn *c, size_t (*measure)(const st
     }
     return count;
 }
+
+bool shares_allow(const struct conn *c, size_t (*measure)(const struct conn *c), size_t used, size_t max)
+{
+    return share_allows(used, used, max) || share_allows(shares_count(c, measure).held, used, max);
+}

@@ -48,3 +48,5 @@ struct share_count {
 };
 /* Visits all connections, so call it only near the limit. */
 struct share_count shares_count(const struct conn *c, size_t (*measure)(const struct conn *c));
+/* share_allows() for the user of this connection. It counts only in the last part of the limit. */
+bool shares_allow(const struct conn *c, size_t (*measure)(const struct conn *c), size_t used, size_t max);

@@ -13,7 +13,6 @@
 #include "node/server/events/listeners.h"
 #include "node/server/member/node.h"
 #include "store/base/pulse.h"
-#include "store/base/share.h"
 #include "store/codec/sort_options.h"
 #include <assert.h>
 #include <stdlib.h>
@@ -34,8 +33,8 @@ static size_t prefixes_bytes(const struct conn *c)
 
 bool tracker_prefixes_fit_share(struct conn *c)
 {
-    size_t used = node_listeners(c->node)->tracking.prefixes_bytes - 1, max = TRACKING_PREFIXES_BYTES_MAX;
-    return share_allows(used, used, max) || share_allows(shares_count(c, prefixes_bytes).held, used, max);
+    size_t used = node_listeners(c->node)->tracking.prefixes_bytes - 1;
+    return shares_allow(c, prefixes_bytes, used, TRACKING_PREFIXES_BYTES_MAX);
 }
 
 struct tracker *conn_tracker(const struct conn *c)

@@ -149,6 +149,8 @@ static void link_subscription(struct subscriptions *of, struct topic *topic, str
 static void count(struct pubsub *p, struct subscriptions *of, struct topic *topic, int more)
 {
     of->n[topic->kind] += (size_t)more;
+    of->bytes += (size_t)more * (PUBSUB_SUBSCRIPTION_BYTES + topic->len);
+    p->bytes += (size_t)more * (PUBSUB_SUBSCRIPTION_BYTES + topic->len);
     of->has_changed = true;
     topic->n += (uint32_t)more;
     if (is_key_channel(topic))

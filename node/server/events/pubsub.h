@@ -12,6 +12,7 @@ struct subscription;
 
 /* Other nodes hear of topics only up to this size in total, so that the list always fits into the queue of a link. */
 #define PUBSUB_ANNOUNCED_BYTES_MAX ((size_t)16 << 20)
+#define PUBSUB_SUBSCRIPTION_BYTES 200 /* The memory of a subscription, without its name. */
 
 struct pubsub {
     const struct conn_calls *conns;
@@ -22,6 +23,7 @@ struct pubsub {
     void *ctx;
     char key_events[KEY_EVENTS_LETTERS_MAX]; /* The keyspace notifications to send. */
     size_t announced_bytes;
+    size_t bytes;               /* Of all subscriptions. */
     size_t n_key_channels;      /* Channels that may name keyspace notifications. */
     bool is_telling, has_empty; /* Topics without listeners stay until the telling is over. */
 };
@@ -29,7 +31,7 @@ struct pubsub {
 /* A connection's side; zero-initialise. */
 struct subscriptions {
     struct subscription *first[TOPIC_KINDS];
-    size_t n[TOPIC_KINDS];
+    size_t n[TOPIC_KINDS], bytes;
     bool has_changed; /* The connection resets it. */
 };
 

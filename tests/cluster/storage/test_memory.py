@@ -159,6 +159,18 @@ def test_a_user_who_does_not_read_leaves_buffers_to_other_users() -> None:
         expect(node.call("SET", "other", b"v" * MIB) == "OK", "a large write failed")
 
 
+def test_a_user_who_leaks_subscriptions_leaves_memory_to_other_users() -> None:
+    with with_small_nodes(1, 1) as c:
+        node = wait_level(c)
+        node.call("ACL", "SETUSER", "reader", "on", ">pw", "&*", "+subscribe")
+        with node.wire(60) as w:
+            w.call("AUTH", "reader", "pw")
+            replies = (w.pipeline([("SUBSCRIBE", "%050000d" % i)])[0] for i in range(1000))
+            error = next((reply for reply in replies if isinstance(reply, ReplyError)), None)
+            expect(str(error).startswith("OVERLOADED"), "50 MB of subscriptions ended with %s", error)
+            expect(node.call("SUBSCRIBE", "c" * 60000)[0] == b"subscribe", "another user cannot subscribe")
+
+
 def script(body: str) -> tuple[Any, ...]:
     return ("EVAL", "for i = 0, 31 do %s end" % body, 0)
 
