@@ -153,7 +153,8 @@ static const struct config_setting settings[] = {
 
     {"max_clients", GROUP_LIMITS, SETTING_COUNT, true, FIELD(max_clients), 1, 1000000, "10000",
      "The maximum number of client connections. At startup, the node lowers it if the process cannot get enough file "
-     "descriptors."},
+     "descriptors. In a cluster with several users, the last tenth is kept for users with few connections, and 64 more "
+     "connections are accepted so that an administrator can always log in."},
     {"max_key_bytes", GROUP_LIMITS, SETTING_BYTES, true, FIELD(max_key_bytes), 1, 1 * MIB, "64k",
      "The maximum size of a key."},
     {"max_value_bytes", GROUP_LIMITS, SETTING_BYTES, true, FIELD(max_value_bytes), 1, 512 * MIB, "8m",
@@ -177,7 +178,7 @@ static const struct config_setting settings[] = {
     {"max_queue_bytes", GROUP_LIMITS, SETTING_BYTES, false, FIELD(max_queue_bytes), 1 * MIB, 64 * GIB, "256m",
      "The maximum memory for the commands that wait for the cluster on this node. Pipelines pause at half of it, and "
      "further commands fail with OVERLOADED. It must be at least max_request_bytes. The node uses at most an eighth of "
-     "its memory, or what one request needs."},
+     "its memory, or what one request needs. The last tenth is kept for users with few commands in the queue."},
 
     {"cache_bytes", GROUP_STORAGE, SETTING_BYTES, false, FIELD(cache_bytes), 1 * MIB, 4096 * GIB, "",
      "The maximum memory for the cache of the state file. The data set can be larger than the cache. With many TTLs, "
