@@ -1,6 +1,7 @@
 /* cmd_user.c - `holdfast user`: its definition, and the verbs that create, change and remove users. */
 #include "node/cli/base/operator.h"
 #include "node/cli/cluster/usage.h"
+#include "node/cli/setup/repeat.h"
 #include "node/cli/users/role.h"
 #include "node/cli/users/user_compare.h"
 #include <inttypes.h>
@@ -144,16 +145,21 @@ static void print_permissions(const struct user_call *call, const char *action)
     resp_value_free(users);
 }
 
-static enum ctl_exit create(struct user_call *call, struct buf *rules)
+static enum ctl_exit create(struct user_call *call, struct buf *rules, bool *ret_is_unchanged)
 {
     struct account a;
     char hash[ACCOUNT_HASH_BYTES];
     bool exists = account_find(call->users, call->name, &a);
+    bool compares = exists && option_given(call->ctl->options, "if-not-exists");
+    const char *difference = compares ? user_find_difference(call, &a, buf_bytes(rules)) : "";
+    *ret_is_unchanged = difference == NULL;
+    if (*ret_is_unchanged)
+        return repeat_report(path_format("the user %s", call->name).text);
     if (exists && (!user_files_resume(&call->files, call->name) || !account_has_password(&a, call->files.password)))
         return ctl_say(CTL_REFUSED,
-                       "the user %s exists, and nothing was changed; 'holdfast user change' sets its role, "
+                       "the user %s exists%s, and nothing was changed; 'holdfast user change' sets its role, "
                        "and 'holdfast user rotate' makes a new password and bundle",
-                       call->name);
+                       call->name, difference);
     enum ctl_exit status = user_files_choose(&call->files, call->ctl, call->name);
     if (status == CTL_OK)
         status = user_files_stage(&call->files, call->name);
@@ -170,14 +176,15 @@ static enum ctl_exit add(struct user_call *call)
 {
     struct buf rules = {0};
     struct account anyone;
+    bool is_unchanged = false;
     add_rules(&rules, "reset on");
     enum ctl_exit status = read_permissions(call->ctl, ROLE_WORKER, NULL, &rules);
     if (status == CTL_OK)
         status = user_files_open(&call->files, call->ctl, call->name, true);
     if (status == CTL_OK)
-        status = create(call, &rules);
+        status = create(call, &rules, &is_unchanged);
     buf_release(&rules);
-    if (status != CTL_OK)
+    if (status != CTL_OK || is_unchanged)
         return status;
     print_permissions(call, "Created");
     user_files_print(&call->files, call->name);
@@ -302,6 +309,11 @@ static enum ctl_exit run(struct ctl *ctl)
     return ctl_unknown_verb("user", ctl->argv[0]);
 }
 
+static enum ctl_exit run_add(struct ctl *ctl)
+{
+    return repeat_run(ctl, run);
+}
+
 static bool is_role(const char *text)
 {
     return role_by_name(text) != ROLE_CUSTOM;
@@ -325,15 +337,14 @@ static bool is_role(const char *text)
                             "working directory)."}
 
 static const struct ctl_verb add_verb = {
-    .name = "add", .usage = "NAME", .args_min = 1, .args_max = 1, .run = run,
-    .options = OPTIONS(OPTIONS_PERMISSIONS(" (default: worker)"), OPTIONS_PASSWORD, OPTION_DIR),
+    .name = "add", .usage = "NAME", .args_min = 1, .args_max = 1, .run = run_add,
+    .options = OPTIONS(OPTIONS_PERMISSIONS(" (default: worker)"), OPTIONS_PASSWORD, OPTION_DIR, OPTIONS_REPEAT),
     .help = {
         .summary = "Create a user with a password and a client bundle",
         .details = "Install the bundle with 'holdfast setup install'. The roles are:\n"
                    "reader\tReads, watches and subscribes.\n"
                    "worker\tAlso writes, locks, and runs and manages jobs.\n"
                    "admin\tWith --prefix, also breaks locks. With --all-keys, administers the cluster and its users.",
-        .omits_output = true,
         .examples = "holdfast user add billing --prefix billing: --into users\n"
                     "holdfast user add ann --role reader --prefix billing:,mail: --into users"}};
 
