@@ -17,7 +17,7 @@
 
 #define SETUP_TIMEOUT_MS 60000 /* A node that joins must copy the data. */
 #define ADMINISTRATOR_NOTE                                                                                             \
-    MACHINE_CLIENT_BUNDLE " has the administrator's password. Keep it off hosts with their own user."
+    MACHINE_CLIENT_BUNDLE " has the administrator's password. It is only for hosts without a user of their own."
 
 /* ---- Certificates and bundles ---- */
 
@@ -51,7 +51,7 @@ static void print_profile_update(const struct inventory *v)
 {
     puts("Then update the client profile on the other nodes:");
     print_install(v, "NODE", MACHINE_CLIENT_BUNDLE);
-    puts("On each worker host, install the new bundle of the user that the host already has:");
+    puts("On each worker host, install the bundle of its user again, which has the new addresses:");
     print_install(v, "HOST", INVENTORY_USERS "/USER.bundle");
     puts(ADMINISTRATOR_NOTE);
 }
@@ -212,7 +212,7 @@ static enum ctl_exit run_replace(struct ctl *ctl)
     if (moves && parse_newcomer(&v, ctl->argv[3], NULL, &m) != CTL_OK)
         return CTL_USAGE;
     machine_succeed(&m, &old);
-    const struct change change = change_make(&v, &old, &m);
+    const struct change change = {old, m, inventory_bootstraps(&v, &old)};
     inventory_remove(&v, listed);
     if ((status = enroll(ctl, &v, &m, &old)) != CTL_OK ||
         (moves && (status = publish_delete_bundle(&v, &old)) != CTL_OK))
@@ -237,7 +237,7 @@ static enum ctl_exit run_move(struct ctl *ctl)
     struct machine old = *listed;
     strcpy(listed->host, to.host);
     listed->port = to.port;
-    const struct change change = change_make(&v, &old, listed);
+    const struct change change = {old, *listed, inventory_bootstraps(&v, &old)};
     status = publish_batch(ctl, &v, &(struct node_batch){listed, 1, .former = &old});
     if (status == CTL_OK && strcmp(machine_bundle_name(&old).text, machine_bundle_name(listed).text) != 0)
         status = publish_delete_bundle(&v, &old);
@@ -261,7 +261,7 @@ static enum ctl_exit run_remove(struct ctl *ctl)
     if (v.roster.machines.n == 1)
         return ctl_say(CTL_INPUT, "%s is the last machine in %s, and cannot be removed", ctl->argv[2], v.dir);
     struct machine old = *listed;
-    const struct change change = change_make(&v, &old, NULL);
+    const struct change change = {old, .bootstrapped = inventory_bootstraps(&v, &old)};
     inventory_remove(&v, listed);
     if ((status = publish_removal(&v)) != CTL_OK || (status = publish_delete_bundle(&v, &old)) != CTL_OK)
         return status;

@@ -1,6 +1,7 @@
 /* forecast.c - follows the decisions of node/cli/full/admission.c. It covers all machines, not only the changed one,
  * because a bundle of an earlier command may still be waiting. */
 #include "node/cli/setup/forecast.h"
+#include "node/cli/setup/inventory_bundles.h"
 #include <inttypes.h>
 #include <string.h>
 
@@ -28,15 +29,16 @@ static const struct member *find_later_member(const struct members *list, const 
     return NULL;
 }
 
-static void describe_member(const struct machine *m, const struct member *own)
+static void describe_member(const struct inventory *v, const struct machine *m, const struct member *own)
 {
     if (!live_is_at(own, m))
         printf("The cluster has node %" PRId64 " at %s. Installing %s restarts the node at %s with its data. Then "
                "run 'holdfast member relocate'. If you did not move this node, the directory is outdated.\n",
                m->id, own->peer_address, machine_bundle_name(m).text, machine_address(m, PORT_PEER).text);
     else if (own->linked == 0)
-        printf("Node %" PRId64 " is down. Installing %s starts it, unless it has lost its data.\n", m->id,
-               machine_bundle_name(m).text);
+        printf("Node %" PRId64 " is down. Installing %s starts it%s.\n", m->id, machine_bundle_name(m).text,
+               inventory_bootstraps(v, m) ? ", unless it has lost its data"
+                                          : " if the machine has its data; otherwise use 'holdfast setup replace'");
 }
 
 static void describe_replacement(const struct live *l, const struct inventory *v, const struct machine *m,
@@ -66,7 +68,7 @@ static const struct member *describe_machine(const struct live *l, const struct 
 {
     const struct member *holder = live_find_holder(l, m), *later = find_later_member(&l->members, m);
     if (holder != NULL && holder->id == m->id && !is_newcomer) {
-        describe_member(m, holder);
+        describe_member(v, m, holder);
         return holder;
     }
     if (later != NULL) {
@@ -103,7 +105,7 @@ void forecast_print(const struct live *l, const struct inventory *v, const struc
     const struct machines *list = &v->roster.machines;
     bool is_listed[MEMBERS_MAX] = {false}, is_same = list->n == l->members.n;
     if (!l->is_known) {
-        printf("Note: the cluster was not reached, so the directory was not compared with it (%s).\n", l->why);
+        printf("Note: the directory was not compared with the cluster: %s.\n", l->why);
         return;
     }
     if (!l->has_leader)

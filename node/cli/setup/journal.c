@@ -19,19 +19,11 @@ static json_t *load(const struct inventory *v)
 
 static struct change change_from_json(json_t *entry)
 {
-    struct change c = {.bootstrapped = json_is_true(json_object_get(entry, "bootstrapped"))};
+    const char *command = json_string_value(json_object_get(entry, "command"));
+    struct change c = {.bootstrapped = json_is_true(json_object_get(entry, "bootstrapped")),
+                       .is_recovery = command != NULL && strcmp(command, "recover") == 0};
     machine_from_json(json_object_get(entry, "before"), 1, &c.before);
     machine_from_json(json_object_get(entry, "after"), 1, &c.after);
-    return c;
-}
-
-struct change change_make(const struct inventory *v, const struct machine *before, const struct machine *after)
-{
-    struct bundle b = {0};
-    struct change c = {before != NULL ? *before : (struct machine){0}, after != NULL ? *after : (struct machine){0}};
-    c.bootstrapped =
-        before != NULL && bundle_peek(&b, inventory_path(v, machine_bundle_name(before).text).text) && b.bootstraps;
-    bundle_release(&b);
     return c;
 }
 

@@ -8,10 +8,8 @@
 struct change {
     struct machine before, after; /* The ID is 0 if the machine was not listed then. */
     bool bootstrapped;            /* The bundle of `before` was that of an initial member. */
+    bool is_recovery;             /* Only when read: `setup recover` has made such a change of every machine. */
 };
-
-/* Call this before the bundle of `before` is overwritten. Either machine may be NULL. */
-struct change change_make(const struct inventory *v, const struct machine *before, const struct machine *after);
 
 /* Records the running command. `c` is NULL for `setup create`. */
 enum ctl_exit journal_append(const struct ctl *ctl, const struct inventory *v, const struct change *c);

@@ -17,7 +17,10 @@ static void take_reply(struct live *l, const struct machine *m, const struct ask
     if (ask->reply == NULL || !members_from_reply(ask->reply, &list)) {
         bool is_error = ask->reply != NULL && ask->reply->type == RESP_ERROR;
         if (l->why[0] == '\0' || is_error || ask_got_error(ask)) /* A rejection says more than silence. */
-            snprintf(l->why, sizeof l->why, "%.190s: %.200s", ask->address, is_error ? ask->reply->bytes : ask->why);
+            snprintf(l->why, sizeof l->why, "%s (%.100s: %.200s)",
+                     cause_is_denial(ask->cause) ? "the cluster rejects the login, so the directory may be outdated"
+                                                 : "the cluster could not be reached",
+                     ask->address, is_error ? ask->reply->bytes : ask->why);
         return;
     }
     bool has_leader = false, is_leader = false;

@@ -7,6 +7,12 @@
 #include "node/cli/setup/publish.h"
 #include <inttypes.h>
 
+static enum ctl_exit reject_dependency(const struct inventory *v)
+{
+    return ctl_say(CTL_INPUT, "a later change of %s depends on this one, and nothing was changed; undo that one first",
+                   v->dir);
+}
+
 /* Takes the changed machine off the list in memory. Fails if a later change depends on this one. */
 static enum ctl_exit withdraw(struct inventory *v, struct change *c)
 {
@@ -21,10 +27,7 @@ static enum ctl_exit withdraw(struct inventory *v, struct change *c)
     }
     for (const struct machine *m = list->all; m < list->all + list->n; m++)
         fits &= m->id != c->before.id && !machine_collides(m, &c->before);
-    if (fits && (list->n > 0 || c->before.id != 0))
-        return CTL_OK;
-    return ctl_say(CTL_INPUT, "a later change of %s depends on this one, and nothing was changed; undo that one first",
-                   v->dir);
+    return fits && (list->n > 0 || c->before.id != 0) ? CTL_OK : reject_dependency(v);
 }
 
 /* A moved node serves clients at its new address before the cluster lists it there. */
@@ -47,9 +50,9 @@ static enum ctl_exit check_unseen(const struct live *l, const struct change *c)
                        machine_bundle_name(&c->after).text, c->after.id, machine_name(&c->after).text);
     if (!l->has_leader)
         return ctl_say(CTL_UNAVAILABLE,
-                       "cannot tell whether the change has reached the cluster (%s), and nothing was changed; if you "
-                       "are certain that it has not, add --offline",
-                       l->is_known ? "it has no quorum" : l->why);
+                       "nothing was changed, because %s; if you are certain that the change has not reached the "
+                       "cluster, add --offline",
+                       l->is_known ? "the cluster has no quorum" : l->why);
     const struct member *holder = live_find_holder(l, &c->before);
     if (c->before.id != 0 && c->before.id != c->after.id && (holder == NULL || holder->id > c->before.id))
         return ctl_say(CTL_REFUSED,
@@ -96,6 +99,35 @@ static enum ctl_exit revert(const struct ctl *ctl, struct inventory *v, const st
     return status == CTL_OK ? journal_drop(v, position) : status;
 }
 
+static enum ctl_exit undo(const struct ctl *ctl, struct inventory *v, const struct live *l, struct change *c,
+                          int position)
+{
+    enum ctl_exit status = withdraw(v, c);
+    if (status != CTL_OK || (!live_is_off(ctl) && (status = check_unseen(l, c)) != CTL_OK) ||
+        (status = revert(ctl, v, c, position)) != CTL_OK)
+        return status;
+    if (c->after.id != 0)
+        printf("Withdrew the bundle of node %" PRId64 " at %s. Delete all copies of it.\n", c->after.id,
+               machine_name(&c->after).text);
+    if (c->before.id != 0)
+        printf("The directory lists node %" PRId64 " at %s again.\n", c->before.id, machine_name(&c->before).text);
+    return CTL_OK;
+}
+
+/* Half a recovery would fit neither the old cluster nor a new one. */
+static enum ctl_exit undo_recovery(const struct ctl *ctl, struct inventory *v, const struct live *l)
+{
+    struct change c;
+    enum ctl_exit status = CTL_OK;
+    for (size_t i = 0; status == CTL_OK && i < v->roster.machines.n; i++) {
+        int position = journal_find(v, NULL, &c);
+        if (position < 0 || !c.is_recovery)
+            return i > 0 ? CTL_OK : reject_dependency(v);
+        status = undo(ctl, v, l, &c, position);
+    }
+    return status;
+}
+
 static enum ctl_exit run_undo(struct ctl *ctl)
 {
     struct inventory v;
@@ -112,14 +144,9 @@ static enum ctl_exit run_undo(struct ctl *ctl)
     if (position < 0)
         return ctl_say(CTL_INPUT, "%s has no record of such a change, so there is nothing to undo", v.dir);
     live_ask(ctl, &v, c.before.id != 0 ? &c.before : NULL, &l);
-    if ((status = withdraw(&v, &c)) != CTL_OK || (!live_is_off(ctl) && (status = check_unseen(&l, &c)) != CTL_OK) ||
-        (status = revert(ctl, &v, &c, position)) != CTL_OK)
+    status = c.is_recovery ? undo_recovery(ctl, &v, &l) : undo(ctl, &v, &l, &c, position);
+    if (status != CTL_OK)
         return status;
-    if (c.after.id != 0)
-        printf("Withdrew the bundle of node %" PRId64 " at %s. Delete all copies of it.\n", c.after.id,
-               machine_name(&c.after).text);
-    if (c.before.id != 0)
-        printf("The directory lists node %" PRId64 " at %s again.\n", c.before.id, machine_name(&c.before).text);
     forecast_print(&l, &v, NULL);
     puts("If a host has installed any bundle since that change, install its current bundle again.");
     return CTL_OK;
@@ -130,7 +157,7 @@ const struct ctl_verb undo_verb = {
     .name = "undo", .usage = "DIR [HOST]", .args_min = 1, .args_max = 2, .run = run_undo,
     .options = OPTIONS(OPTION_DAYS, OPTION_OFFLINE),
     .help = {
-        .summary = "Take back an add, replace, move or remove",
+        .summary = "Take back an add, replace, move, remove or recover",
         .details = "Undoes the last change of HOST (default: of any machine). The command first verifies that the "
                    "change has not reached the cluster. With --offline, you must be certain of that yourself. The ID "
                    "of a withdrawn node is not used again.",
