@@ -97,7 +97,9 @@ def test_page() -> None:
         m.on("w1", "holdfast --nodes n4 get greeting", REFUSED, "name the profile in HOLDFAST_PROFILE")
         m.on("w1", "HOLDFAST_PROFILE=/etc/holdfast/client.conf holdfast --nodes n4 get greeting", says="hello")
         m.run(update)
-        m.on("w1", "cat /etc/holdfast/client.conf", says="n1:7401,n2:7401,n3:7401,n4:7401\n")
+        install(m, "w1", "client")
+        for host in "n1", "w1":
+            m.on(host, "cat /etc/holdfast/client.conf", says="n1:7401,n2:7401,n3:7401,n4:7401\n")
 
         in_place, = membership["Replace a node"]
         m.reinstall("n3")
