@@ -1,4 +1,4 @@
-"""One user's bug does not use up a node for the other users. tests/transcripts/access/shares.txt has the exact rules."""
+"""One user's bug does not use up a node for other users. tests/transcripts/access/shares.txt has the exact rules."""
 import contextlib
 import select
 import socket
@@ -38,9 +38,10 @@ def test_leaks_over_tls_lock_out_neither_another_team_nor_the_administrator() ->
             c.holdfast("set", "k", "v", HOLDFAST_USER="b", HOLDFAST_PASSWORD="pw")
 
         leak(MAX_CLIENTS + 5, "AUTH", "a", "pw")
-        c.holdfast("get", "k", "--timeout", "1s", status=UNAVAILABLE, says="user 'a' has", HOLDFAST_USER="a", HOLDFAST_PASSWORD="pw")
-        library = redis.Redis("127.0.0.1", node.port, username="a", password="pw", ssl=True, ssl_ca_certs=c.authority.ca,
-                              ssl_certfile=c.user + ".crt", ssl_keyfile=c.user + ".key")
+        c.holdfast("get", "k", "--timeout", "1s", status=UNAVAILABLE, says="user 'a' has",
+                   HOLDFAST_USER="a", HOLDFAST_PASSWORD="pw")
+        library = redis.Redis("127.0.0.1", node.port, username="a", password="pw", ssl=True,
+                              ssl_ca_certs=c.authority.ca, ssl_certfile=c.user + ".crt", ssl_keyfile=c.user + ".key")
         try:
             library.ping()
             expect(False, "redis-py got a connection")
@@ -50,7 +51,8 @@ def test_leaks_over_tls_lock_out_neither_another_team_nor_the_administrator() ->
         leak(MAX_CLIENTS + UNASSIGNED_MIN, "AUTH", "default", "any")  # The administrator's own leak.
         for _ in range(2 * UNASSIGNED_MIN):  # These never begin their handshake.
             stack.enter_context(socket.create_connection(("127.0.0.1", node.port)))
-        wait_for(lambda: int(node.info("clients")["connected_clients"]) <= MAX_CLIENTS + UNASSIGNED_MIN, 20, "a bounded number of clients")
+        wait_for(lambda: int(node.info("clients")["connected_clients"]) <= MAX_CLIENTS + UNASSIGNED_MIN, 20,
+                 "a bounded number of clients")
         c.holdfast("status", status=None, says="leader")
         c.holdfast("user", "disable", "a")
         expect(node.call("CLIENT", "KILL", "USER", "a") > 0, "the leaked connections were not there")
@@ -65,7 +67,8 @@ def test_tracking_prefixes_are_shared() -> None:
         def track(user: str, n: int) -> bool:
             wire = log_in(stack, node, user)
             prefixes = [x for i in range(n) for x in ("PREFIX", "%01000d" % i)]
-            wire.send("CLIENT", "TRACKING", "ON", "REDIRECT", log_in(stack, node, user).call("CLIENT", "ID"), "BCAST", *prefixes)
+            target = log_in(stack, node, user).call("CLIENT", "ID")
+            wire.send("CLIENT", "TRACKING", "ON", "REDIRECT", target, "BCAST", *prefixes)
             reply = wire.reply()
             expect(reply == "OK" or str(reply).startswith("OVERLOADED"), "CLIENT TRACKING replied %s", reply)
             return bool(reply == "OK")
