@@ -27,7 +27,29 @@ enum request_failure admission_judge_node(const struct requests *q)
     return q->owner->is_diverged ? REQUEST_DIVERGED : REQUEST_OK;
 }
 
-enum request_failure admission_judge(struct requests *q, const struct request *r)
+static void restrict_command(uint8_t *command, size_t len)
+{
+    if (op_inside(command, len) != OP_EVAL)
+        return;
+    while (op_is(command_op_at(command, len), TRAIT_FRAME))
+        command += command_first_arg(command, len, &len) - command;
+    if (command_span(command, len) > 0)
+        command_set_flag(command, CMD_NO_SPACE);
+}
+
+/* Pending writes count too, because one pipeline can hold more than the part of the quota that is kept. */
+static bool exceeds_share(struct requests *q, const struct request *r, struct shortage *ret)
+{
+    uint64_t quota = q->owner->quota_bytes, data_bytes = store_data_bytes(q->store);
+    uint64_t used = data_bytes + q->admission.pending_bytes;
+    if (data_bytes > quota || share_allows(used, used, quota))
+        return false;
+    uint64_t written = store_written_by(q->store, user_stamp_author(command_stamp_at(r->bytes.base)).user);
+    *ret = (struct shortage){.admits_scripts = true, .quota = {data_bytes, quota}};
+    return written > 0 && !share_allows(written + q->admission.user_bytes[r->user_slot], used, quota);
+}
+
+enum request_failure admission_judge(struct requests *q, struct request *r)
 {
     struct shortage shortage;
     enum request_failure of_node = admission_judge_node(q);
@@ -37,6 +59,13 @@ enum request_failure admission_judge(struct requests *q, const struct request *r
         admission_is_short(q, &shortage) && !admission_allows(&shortage, request_command(r))) {
         q->admission.shortage = shortage;
         return REQUEST_NO_SPACE;
+    }
+    if (r->path == PATH_LOG && q->owner->quota_bytes != 0 && exceeds_share(q, r, &shortage)) {
+        if (!admission_allows(&shortage, request_command(r))) {
+            q->admission.shortage = shortage;
+            return REQUEST_NO_SPACE;
+        }
+        restrict_command(r->bytes.base, r->command_len);
     }
     if (q->is_stopping)
         return REQUEST_STOPPING;
@@ -77,16 +106,6 @@ bool admission_allows(const struct shortage *s, struct bytes command)
     if (op == OP_EVAL || op == OP_SCRIPT_LOAD)
         return s->admits_scripts && command.len <= SCRIPT_BYTES_MAX;
     return !op_encoded_adds_data(command);
-}
-
-static void restrict_command(uint8_t *command, size_t len)
-{
-    if (op_inside(command, len) != OP_EVAL)
-        return;
-    while (op_is(command_op_at(command, len), TRAIT_FRAME))
-        command += command_first_arg(command, len, &len) - command;
-    if (command_span(command, len) > 0)
-        command_set_flag(command, CMD_NO_SPACE);
 }
 
 void admission_restrict(uint8_t *batch, size_t len)

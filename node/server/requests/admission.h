@@ -2,8 +2,9 @@
  *
  * While the leader's disk is full or the data exceeds the quota, only commands that add no data are accepted
  * (op_adds_data()). The effect of a script is unknown until it runs, so a short script is accepted with CMD_NO_SPACE,
- * and the state machine undoes it if it would add data. The leader also pauses while its log is full, and on a full disk
- * so that each merge fits into the remaining space. Loop thread. */
+ * and the state machine undoes it if it would add data. The client's node applies the same restrictions earlier to a user
+ * who has used up its share of the quota (share.h). The leader also pauses while its log is full, and on a full disk so
+ * that each merge fits into the remaining space. Loop thread. */
 #pragma once
 #include "node/server/requests/request.h"
 #include "node/server/requests/requests.h"
@@ -24,7 +25,7 @@ struct admission {
 };
 
 /* Why a client's new request is rejected, or REQUEST_OK. */
-enum request_failure admission_judge(struct requests *q, const struct request *r);
+enum request_failure admission_judge(struct requests *q, struct request *r);
 /* The same, if this node has no state that it can trust. */
 enum request_failure admission_judge_node(const struct requests *q);
 /* Is the state file so far behind that writes must wait? A load then goes on at the pace of the disk. */
