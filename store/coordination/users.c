@@ -139,6 +139,11 @@ bool users_caller_sees_all(const struct family *f)
     return sees_everything(f) || user_may_read_all(f->caller.rights);
 }
 
+bool users_caller_is_reader(const struct family *f)
+{
+    return f->level >= LEVEL_FIFTH && f->caller.rights.len > 0 && user_is_reader(f->caller.rights);
+}
+
 bool users_caller_lists(struct family *f, struct bytes key)
 {
     if (!user_hides_names(f->caller.rights))

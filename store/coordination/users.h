@@ -19,6 +19,8 @@ bool users_stamp_holds(struct rows *rows, struct bytes stamp, enum refusal *ret_
 /* May a reply show the caller details of this key or lock? Of every key? Always true below feature level 3. */
 bool users_caller_sees(const struct family *f, struct bytes name);
 bool users_caller_sees_all(const struct family *f);
+/* May the caller write no key at all? Always false below feature level 5. */
+bool users_caller_is_reader(const struct family *f);
 /* May KEYS, SCAN and RANDOMKEY return this key to the caller? */
 bool users_caller_lists(struct family *f, struct bytes key);
 /* The author of what the running command changes. Its texts are valid until the command ends. */

@@ -12,6 +12,7 @@
  * departure wakes the next waiters of all of them. */
 #include "store/coordination/wakeup.h"
 #include "store/base/little.h"
+#include "store/base/share.h"
 #include "store/coordination/users.h"
 #include "store/coordination/wait_names.h"
 #include <stdlib.h>
@@ -100,7 +101,9 @@ static void leave_queues(struct family *f, const struct waiter *w)
 bool wakeup_queue_full(struct family *f, const struct wait *want, struct bytes key)
 {
     uint32_t n = row_queue_length(f, waiters_of(key, queue_id(f, want->kind, want->group)));
-    return (n > 0 ? n : row_queue_length(f, ids_of(f, key))) >= WAIT_QUEUE_MAX;
+    n = n > 0 ? n : row_queue_length(f, ids_of(f, key));
+    /* All waiters count against a reader, so that readers together leave the last part to writers. */
+    return !share_allows(users_caller_is_reader(f) ? n : 0, n, WAIT_QUEUE_MAX);
 }
 
 void wakeup_each_of_topic(struct family *f, struct bytes topic, void (*each)(void *ctx, const struct command *c),

@@ -2,6 +2,7 @@
  * is in use is thus never evicted, and calling it almost never writes the list. */
 #include "store/script/stored.h"
 #include "store/coordination/holdings.h"
+#include "store/coordination/users.h"
 #include "store/script/script.h"
 #include <string.h>
 
@@ -85,8 +86,7 @@ bool stored_plan_load(struct family *f, const char *sha, struct bytes source, st
     struct bytes list = find_list(f);
     if (exists && find_in_list(list, sha) == list.len)
         return true;
-    bool is_evictable = f->caller.rights.len > 0 && user_is_reader(f->caller.rights) &&
-                        holdings_of_caller(f, HOLDING_SCRIPTS) >= READER_SCRIPTS_MAX;
+    bool is_evictable = users_caller_is_reader(f) && holdings_of_caller(f, HOLDING_SCRIPTS) >= READER_SCRIPTS_MAX;
     if (source.len > SCRIPT_SOURCE_BYTES_MAX ||
         (!is_evictable && !holdings_allow(f, HOLDING_SCRIPTS, stored_count_permanent(f), SCRIPT_KEPT_MAX)))
         return false;
