@@ -561,8 +561,8 @@ static void judge_admission(struct report *r, const struct report_node *node)
         report_advise(r, "set %s on %s, and restart it", setting, node->name);
     }
     if (max_clients > 0 && report_number(node, "connected_clients") >= max_clients) {
-        report_find(r, FINDING_WRONG, "%s has reached max_clients (%" PRId64 "), and rejects new clients", node->name,
-                    max_clients);
+        report_find(r, FINDING_WRONG, "%s has reached max_clients (%" PRId64 "), and may reject new clients",
+                    node->name, max_clients);
         report_advise(r, "%s", obstacle_from_cause(CAUSE_MAX_CLIENTS, true)->advice);
     }
 }
