@@ -17,7 +17,7 @@ struct refound {
 /* Applies entries of the next term that no log has. All sessions and waits end, with their locks, keys and attempts.
  * Errors: as store_apply(). */
 int store_refound(struct store *s, const struct refound *r);
-/* Afterward, and before any node has run: gives a user this text (store/codec/user.h), or deletes it if that is NULL. */
+/* Afterward, before any node has run: gives a user this text (store/codec/user.h), or deletes it if that is NULL. */
 int store_refound_user(struct store *s, struct bytes name, const struct bytes *text);
 /* Before store_refound(): the longest TTL of a session that holds or awaits a lock, or 0. */
 uint64_t store_longest_lock_ttl_ms(struct store *s);

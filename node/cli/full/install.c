@@ -5,8 +5,8 @@
  *   write   stops a node that must restart, moves old data aside, and writes the node's files
  *   start   starts or reloads the node, waits for it, and verifies that it uses the certificate and the password
  *
- * Between the second and the third step, a bundle with an order of `setup recover` recovers the data, and recovered data
- * gets the users of the bundle.
+ * Between the second and the third step, a bundle with an order of `setup recover` recovers the data, and recovered
+ * data gets the users of the bundle.
  *
  * The cluster admits a new node before the old one is stopped, so its quorum checks protect a running cluster. The
  * receipt, a copy of the installed bundle, shows which node the machine has. It is written after the old data has been

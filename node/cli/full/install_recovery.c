@@ -1,5 +1,5 @@
-/* install_recovery.c - runs `holdfast recover apply` as a child process. Its result stays in a draft directory until the
- * data directory has all files, so an interrupted installation can be repeated. */
+/* install_recovery.c - runs `holdfast recover apply` as a child process. Its result stays in a draft directory until
+ * the data directory has all files, so an interrupted installation can be repeated. */
 #include "node/cli/full/install_recovery.h"
 #include "node/cli/full/data_dir.h"
 #include "node/cli/recover/handoff.h"

@@ -6,7 +6,7 @@
 
 #define INSTALL_RECOVERY_DRAFT ".recovery-" /* Begins the name of the subdirectory in which the new data is made. */
 
-/* Stops the node, and replaces its data with the recovered data. The old data is moved only when the new is complete. */
+/* Stops the node, and gives it the recovered data. The old data is moved aside only when the new is complete. */
 enum ctl_exit install_recovery_run(const struct service *s, const struct bundle *b);
 /* Waits until the sessions of the old lock holders have expired. Fails at once if that exceeds the timeout. */
 enum ctl_exit install_recovery_await_locks(const struct ctl *ctl, const struct layout *l);

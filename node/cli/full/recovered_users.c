@@ -99,6 +99,8 @@ static enum ctl_exit merge_user(const struct merge *m, const char *name)
     struct user_draft draft = {0};
     const struct user *u = store_user(m->store, bytes_of_text(name), &found) ? &found : NULL;
     struct verdict v = judge(m, name, u);
+    if (u == NULL && (name[0] == '\0' || strlen(name) > USER_NAME_BYTES_MAX || strchr(name, ' ') != NULL))
+        return ctl_say(CTL_INPUT, "the bundle has a user with the invalid name '%s'; correct DIR/users.json", name);
     bool writes = v.rules != NULL || v.password != NULL;
     const char *why = writes ? draft_user(name, u, v, &draft) : NULL;
     if (why != NULL)

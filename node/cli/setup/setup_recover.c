@@ -1,5 +1,5 @@
-/* setup_recover.c - every machine gets a new node ID, so no ID depends on the age of the recovered data, and a machine's
- * receipt shows whether it has carried out the order. node/cli/full/install_recovery.c does that. */
+/* setup_recover.c - every machine gets a new node ID, so no ID depends on the age of the recovered data, and a
+ * machine's receipt shows whether it has carried out the order. node/cli/full/install_recovery.c does that. */
 #include "node/cli/setup/setup_recover.h"
 #include "node/cli/cluster/ask.h"
 #include "node/cli/setup/certificate.h"
@@ -9,11 +9,15 @@
 #include "node/cli/setup/live.h"
 #include "node/cli/setup/publish.h"
 #include "node/client/fields.h"
+#include "store/base/clock.h"
+#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
 #define ORDER_VALID_S (24 * 3600)
+#define STEP_DOWN_MS 5000
+#define POLL_MS 200
 
 /* ---- Is the cluster really lost? ---- */
 
@@ -46,28 +50,47 @@ static enum ctl_exit reject_running(const char *address, const char *state)
                    address, state);
 }
 
-/* `own` is NULL unless the source's data is the only copy. */
-static enum ctl_exit judge(const struct machines *list, const struct ask *asks, const struct ask *own, bool has_new_ids)
+static bool is_running(const struct ask *ask)
+{
+    return ask->reply != NULL || cause_is_denial(ask->cause) || ask->cause == CAUSE_LOADING;
+}
+
+static bool is_serving(const struct ask *ask)
+{
+    char readiness[sizeof "ready"];
+    return fields_copy(info_of(ask), "readyz", readiness, sizeof readiness) && strcmp(readiness, "ready") == 0;
+}
+
+/* A majority without a leader may only be holding an election. Without a majority, a leader may not have noticed its
+ * loss yet, so this sets *ret_retry instead of failing if that was true on entry. */
+static enum ctl_exit check_lost(const struct machines *list, const struct ask *asks, bool has_new_ids, bool *ret_retry)
 {
     size_t n_running = 0;
-    const struct ask *denied = NULL, *latest = own;
+    const struct ask *serving = NULL, *running = NULL;
     for (size_t i = 0; i < list->n; i++) {
-        char readiness[sizeof "ready"];
-        fields_copy(info_of(&asks[i]), "readyz", readiness, sizeof readiness);
-        if (strcmp(readiness, "ready") == 0)
-            return reject_running(asks[i].address, "is serving clients");
         if (has_new_ids && number_of(&asks[i], "node_id") == list->all[i].id)
             return reject_running(asks[i].address, "already has its new ID");
-        denied = cause_is_denial(asks[i].cause) ? &asks[i] : denied;
-        latest = latest != NULL && is_ahead(&asks[i], latest) ? &asks[i] : latest;
-        if (own != NULL && &asks[i] != own && (asks[i].reply != NULL || cause_is_denial(asks[i].cause)) &&
-            (number_of(own, "last_index") < 0 || number_of(&asks[i], "last_index") < 0))
-            ctl_say(CTL_OK, "warning: cannot tell whether the node at %s has later writes than that at %s",
-                    asks[i].address, own->address);
-        n_running += asks[i].reply != NULL || cause_is_denial(asks[i].cause);
+        serving = is_serving(&asks[i]) ? &asks[i] : serving;
+        running = is_running(&asks[i]) ? &asks[i] : running;
+        n_running += is_running(&asks[i]);
     }
-    if (denied != NULL && n_running > list->n / 2)
-        return reject_running(denied->address, "rejects the login but may have a quorum");
+    *ret_retry &= serving != NULL && n_running <= list->n / 2;
+    if (serving != NULL && !*ret_retry)
+        return reject_running(serving->address, "is serving clients");
+    if (running != NULL && n_running > list->n / 2)
+        return reject_running(running->address, "belongs to a majority that is running");
+    return CTL_OK;
+}
+
+static enum ctl_exit check_latest(const struct ask *asks, size_t n, const struct ask *own)
+{
+    const struct ask *latest = own;
+    for (const struct ask *a = asks; a < asks + n; a++)
+        if (is_ahead(a, latest))
+            latest = a;
+        else if (a != own && is_running(a) && (number_of(own, "last_index") < 0 || number_of(a, "last_index") < 0))
+            ctl_say(CTL_OK, "warning: cannot tell whether the node at %s has later writes than that at %s", a->address,
+                    own->address);
     if (latest == own)
         return CTL_OK;
     return ctl_say(CTL_REFUSED,
@@ -84,15 +107,20 @@ enum ctl_exit setup_recover_check(const struct ctl *ctl, const struct roster *r,
     struct ask asks[MACHINES_MAX];
     struct ctl briefly = *ctl;
     briefly.timeout_ms = is_installing ? QUICK_TIMEOUT_MS : effective_timeout_ms(ctl->options, QUICK_TIMEOUT_MS);
-    for (size_t i = 0; i < list->n; i++) {
-        addresses[i] = machine_address(&list->all[i], PORT_CLIENT);
-        asks[i] = (struct ask){.address = addresses[i].text};
+    for (uint64_t deadline_ms = clock_monotonic_ms() + STEP_DOWN_MS;; poll(NULL, 0, POLL_MS)) {
+        bool retry = clock_monotonic_ms() < deadline_ms;
+        for (size_t i = 0; i < list->n; i++) {
+            addresses[i] = machine_address(&list->all[i], PORT_CLIENT);
+            asks[i] = (struct ask){.address = addresses[i].text};
+        }
+        ask_all(&briefly, asks, list->n, 2, (const char *const[]){"INFO", "holdfast"});
+        enum ctl_exit status = check_lost(list, asks, is_installing, &retry);
+        if (status == CTL_OK && !retry && json_array_size(json_object_get(order, "copies")) == 0)
+            status = check_latest(asks, list->n, &asks[source - list->all]);
+        ask_release(asks, list->n);
+        if (status != CTL_OK || !retry)
+            return status;
     }
-    ask_all(&briefly, asks, list->n, 2, (const char *const[]){"INFO", "holdfast"});
-    bool has_copies = json_array_size(json_object_get(order, "copies")) > 0;
-    enum ctl_exit status = judge(list, asks, has_copies ? NULL : &asks[source - list->all], is_installing);
-    ask_release(asks, list->n);
-    return status;
 }
 
 /* ---- The verb ---- */
@@ -202,8 +230,9 @@ const struct ctl_verb setup_recover_verb = {
                    "it later, or repeat it with --force to start at once.\n"
                    "Before the node starts, it gets each user that is newer in DIR than in the data. If the data is a "
                    "backup, users that DIR does not have are disabled, and a password rotation ends.\n"
-                   "Both commands fail if the cluster still serves clients, or if there is no COPY and another "
-                   "running node has later writes than HOST. Installing a bundle again does not recover again.",
+                   "Both commands fail with status 5 if a node serves clients or most nodes are running, or if there "
+                   "is no COPY and another running node has later writes than HOST. Installing a bundle again does "
+                   "not recover again.",
         .timeout = LIVE_TIMEOUT_NOTE,
         .omits_output = true,
         .examples = "holdfast setup recover cluster m1\n"

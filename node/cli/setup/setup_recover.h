@@ -1,4 +1,4 @@
-/* setup_recover.h - `holdfast setup recover`, which gives all machines new nodes, and one bundle an order to recover. */
+/* setup_recover.h - `holdfast setup recover`, which replaces all nodes, and gives one bundle an order to recover. */
 #pragma once
 #include "node/cli/setup/bundle.h"
 

@@ -1,6 +1,6 @@
 /* user_record.h - the record of the users in a cluster's directory. `holdfast user` writes it, the bundles of the nodes
- * carry it, and `setup install` applies it to recovered data. docs/internals/export-format.md has the format. A function
- * that fails has reported why on standard error. */
+ * carry it, and `setup install` applies it to recovered data. docs/internals/export-format.md has the format. A
+ * function that fails has reported why on standard error. */
 #pragma once
 #include "node/cli/setup/inventory.h"
 

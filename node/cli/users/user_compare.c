@@ -124,6 +124,10 @@ static struct path difference_of(const struct inventory *v, const struct resp_va
     if (rules != NULL && !has_recorded_rules(&a, rules))
         return path_format("has other permissions or another state than the directory has recorded; set them with "
                            "'holdfast user change', 'enable' or 'disable'");
+    if (rules == NULL && has_file && strcmp(name, BUNDLE_USER_DEFAULT) != 0)
+        return path_format("has only its password in the directory, so a recovery may lose its permissions; record "
+                           "them with: holdfast user %s %s",
+                           a.is_enabled ? "enable" : "disable", name);
     if (rules != NULL || has_file || !a.is_enabled)
         return (struct path){""};
     return path_format("%s, but can log in; run 'holdfast user remove', or record it with 'holdfast user enable'",

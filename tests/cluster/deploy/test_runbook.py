@@ -148,7 +148,7 @@ class Plain(Site):
             if "backup.db" in order[1]:
                 return re.sub(r"old=.*\n", "", steps).replace(" $old", order[1])
             emptying = block_on("n2, n3", "rm -rf %s/*" % DATA) if "/srv/n2" in order[1] else ""
-            return steps.replace("apply $old", "apply $old" + order[1]) + emptying
+            return steps.replace("apply $old", "apply $old" + order[1]) + "\n" + emptying
 
         return BLOCK.sub(by_hand, recipe)
 

@@ -42,10 +42,6 @@ def lose(m: Machines, *hosts: str) -> None:
         m.reinstall(host)
 
 
-def await_no_quorum(m: Machines) -> None:
-    wait_for(lambda: not json.loads(m.run(ADMIN + "status -o json 2>/dev/null || true"))["leader_id"], 20, "no leader")
-
-
 def acl(m: Machines, words: str) -> None:
     m.run(ADMIN + "call ACL " + words)
 
@@ -92,7 +88,8 @@ def test_a_backup_gets_the_users_of_today() -> None:
             expect(line in said, "%r is not in %s", line, said)
         install(m, "n2", says="as a voter")
         expect_voters(m, 2)
-        expect_logins(m, "ops shop hired demoted", "default default:leaked-default shop:leaked fired:fired idle hand:hand")
+        expect_logins(m, "ops shop hired demoted",
+                      "default default:leaked-default shop:leaked fired:fired idle hand:hand")
         m.run("holdfast user show demoted", says="reader")
         expect("the user" not in m.run(ADMIN + "status"), "the cluster differs from the directory")
 
@@ -115,7 +112,6 @@ def test_a_survivor_keeps_what_is_newer_than_the_directory() -> None:
         m.run(ADMIN + "queue put mail x; " + ADMIN + "check --quick")
         stop(m, "n3")
         lose(m, "n1")
-        await_no_quorum(m)
 
         m.run("holdfast setup recover cluster n2")
         said = recover(m, "n2", says="Moved the old data")
@@ -176,6 +172,7 @@ def test_recover_apply_and_a_directory_of_version_0_4() -> None:
         m.run("holdfast setup recover cluster n1 $PWD/backup.db --only-copies")
         recover(m, "n1", says="hired: NOT CREATED")
         expect_logins(m, "default shop", "default:leaked-default shop:leaked fired:fired")
+        m.run(ADMIN + "status", says="record them with: holdfast user enable shop")
         m.run("holdfast user enable shop")
         recorded = json.loads(Path(m.shared, "cluster/users.json").read_text(encoding="utf-8"))["users"]
         expect(sorted(recorded) == ["default", "demoted", "idle", "shop"], "the record has %s", recorded)
