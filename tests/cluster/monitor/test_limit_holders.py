@@ -8,7 +8,7 @@ from cluster import Cluster, Node, expect, wait_for
 from logins import PASSWORD, LockedCluster, new_user
 from web import PASSWORD as WEB_PASSWORD
 from web import Protected, get, samples
-from web_pages import click, expect_no_harm, go, log_in, look_with_devices
+from web_pages import click, expect_no_harm, find, go, log_in, look_with_devices
 from wire import ReplyError, Wire
 
 TEAM = "hide-names ~%s:* +@all -@admin"
@@ -49,7 +49,8 @@ def test_a_leak_is_named_and_ended() -> None:
         run(c, "status", user="leaky", says="holdfast session kill leaky")
         expect("leaky" not in run(c, "status", user="tidy", says="limit on sessions"), "a team sees another's name")
         holders = json.loads(run(c, "status", "--output", "json"))["limit_holders"]
-        expect(holders == [dict(limit="sessions", node=None, used=n + 1, max=200000, user="leaky", held=n)], "%s", holders)
+        expected = dict(limit="sessions", node=None, used=n + 1, max=200000, user="leaky", held=n)
+        expect(holders == [expected], "%s", holders)
         run(c, "user", "disable", "leaky", says="holdfast session kill leaky")
         run(c, "session", "kill", "leaky", says=f"Ended {n} sessions")
         listed = json.loads(run(c, "session", "list", "--output", "json"))
@@ -58,6 +59,13 @@ def test_a_leak_is_named_and_ended() -> None:
         run(c, "session", "list", "tidy", says="tidy")
         run(c, "user", "remove", "tidy", says="Ended its 1 session.")
         run(c, "session", "list", says="no sessions")
+
+
+def test_removing_the_last_team_waits_for_its_sessions() -> None:
+    with LockedCluster(3) as c, team(c, c.nodes[0], "leaky") as leaky:
+        leaky.pipeline([OPEN] * 20000)
+        run(c, "user", "remove", "leaky", says="Ended its 20000 sessions")
+        expect(c.wait_leader().call("SESSION", "LIST") == [], "sessions remain")
 
 
 def test_cleaning_up_needs_no_session_at_level_4() -> None:
@@ -89,20 +97,23 @@ def test_connections_and_jobs() -> None:
         expect((holds["connections"], holds["schedules"], holds["sessions"]) == (41, 1, 0), "%s", holds)
         run(c, "user", "show", "billing", says="connections: 41")
         for kind, name in (("queue", "billing:q"), ("schedule", "billing:nightly"), ("workflow", "billing:run")):
-            expect([line.split()[-1] for line in run(c, kind, "list").splitlines()] == ["USER", "billing"], "%s list", kind)
-            expect(["user", "billing"] in [line.split() for line in run(c, kind, "show", name).splitlines()], "%s show", kind)
+            listed, shown = run(c, kind, "list").splitlines(), run(c, kind, "show", name).splitlines()
+            expect([line.split()[-1] for line in listed] == ["USER", "billing"], "%s", listed)
+            expect(["user", "billing"] in [line.split() for line in shown], "%s", shown)
 
 
 def test_metrics_escape_names_and_list_five_users() -> None:
-    labels = {b'q"uote': r'q\"uote', b"back\\slash": r"back\\slash", b"\xff": r"\\xff", b"\\xff": r"\\x5cxff", "é".encode(): "é"}
+    labels = {b'q"uote': r'q\"uote', b"back\\slash": r"back\\slash", b"\xff": r"\\xff", b"\\xff": r"\\x5cxff",
+              "é".encode(): "é"}
     with Protected() as c, c.nodes[0].wire() as w:
         for name in [*labels, b"small"]:
             w.call("AUTH", "default", WEB_PASSWORD)
             w.call("ACL", "SETUSER", name, "on", "nopass", "+@all")
             w.call("AUTH", name, "x")
             w.pipeline([OPEN] * (2 if name in labels else 1))
-        held = {key: n for key, n in samples(c.nodes[0].http).items() if key.startswith('holdfast_limit_held{limit="sessions"')}
-        expect(held == {'holdfast_limit_held{limit="sessions",user="%s"}' % label: 2 for label in labels.values()}, "%s", held)
+        series = 'holdfast_limit_held{limit="sessions",'
+        held = {key.removeprefix(series): n for key, n in samples(c.nodes[0].http).items() if key.startswith(series)}
+        expect(held == {'user="%s"}' % label: 2 for label in labels.values()}, "%s", held)
         expect(b"small" not in w.call("INFO", "everything"), "INFO names a user")
 
 
@@ -118,7 +129,7 @@ def test_the_web_ui_names_users_only_to_those_who_may_list_them() -> None:
         log_in(b, "default", WEB_PASSWORD)
         for tab in ("sessions", "jobs", "runs", "schedules"):
             go(b, tab)
-            b.wait("[...document.querySelectorAll('#browse-view td[data-column=user]')].some(td => td.textContent === 'leaky')")
+            b.wait("!!" + find("#browse-view td[data-column=user]", "leaky"))
         go(b, "cluster")
         b.wait_text("limits", "2 of 200,000", "leaky 1", "tidy 1")
         b.wait_text("clients", "leaky", "tidy")
