@@ -127,7 +127,8 @@ def test_the_web_ui_names_users_only_to_those_who_may_list_them() -> None:
         expect("leaky" not in get(c.nodes[0].http, "/page/now.json")[1], "the public data names a user")
         go(b, "sessions")
         log_in(b, "default", WEB_PASSWORD)
-        for tab in ("sessions", "jobs", "runs", "schedules"):
+        b.wait_text("browse-list", "user leaky", "user tidy")
+        for tab in ("jobs", "runs", "schedules"):
             go(b, tab)
             b.wait("!!" + find("#browse-view td[data-column=user]", "leaky"))
         go(b, "cluster")

@@ -214,7 +214,8 @@ def test_alerts_fire_when_they_should_and_only_then():
 def test_alerts_on_limits_name_the_largest_holder():
     series = replicated({'holdfast_limit_used{limit="sessions"}': 90, 'holdfast_limit_max{limit="sessions"}': 100,
                          'holdfast_limit_held{limit="sessions",user="a"}': 89, 'holdfast_limit_held{limit="sessions",user="b"}': 1,
-                         'holdfast_limit_held{limit="connections",user="c"}': 90, "holdfast_clients": 90, "holdfast_max_clients": 100})
+                         'holdfast_limit_held{limit="connections",user="c"}': 90})
+    series.update(holdfast_clients=90, holdfast_max_clients=100)
 
     def fires(alert, labels, summary, section):
         return dict(eval_time="10m", alertname=alert, exp_alerts=[dict(

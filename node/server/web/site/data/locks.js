@@ -70,8 +70,9 @@ export async function sessionList(route) {
   if (!all) return [note("You may not list sessions. That needs the permission ", code("+session|list"), ".")];
   const sessions = all.filter((s) => s.name.startsWith(route.prefix) || s.user === route.prefix || String(s.id) === route.prefix);
   if (sessions.length === 0) return [note(`No sessions that you may see are open${route.prefix ? " with this prefix" : ""}.`)];
-  return pagedTable(route, "from", sessions.sort(byName), ["session", "ID", "locks", "expires in", "user"],
-    (s) => [itemLink(route, "id", String(s.id), sessionName(s.id, s.name)), String(s.id), count(s.locks), duration(s.left), s.user && label(s.user)]);
+  return pagedTable(route, "from", sessions.sort(byName), ["session", "ID", "locks", "expires in"],
+    (s) => [[itemLink(route, "id", String(s.id), sessionName(s.id, s.name)), s.user && html("div", {}, faint("user "), label(s.user))],
+      String(s.id), count(s.locks), duration(s.left)]);
 }
 
 /** @param {Route} route @returns {Promise<any[]>} */
