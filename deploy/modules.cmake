@@ -126,9 +126,10 @@ module(node/server/conn store/text store/codec store/ops store raft/io raft/net 
   node/server/member node/server/dispatch lib_uv lib_ssl lib_jansson lib_sockets)
 
 # `INFO`, metrics, the census of queues and schedules, the HTTP server
-module(node/server/monitor store store/jobs raft/io raft/net raft/tls node/resp node/settings node/server/logging
-  node/server/tls node/server/events node/server/requests node/server/cluster node/server/joining node/server/guards
-  node/server/member node/server/dispatch node/server/conn lib_uv lib_microhttpd lib_gnutls lib_sockets)
+module(node/server/monitor store store/codec store/jobs raft/io raft/net raft/tls node/resp node/settings
+  node/server/logging node/server/tls node/server/events node/server/requests node/server/cluster node/server/joining
+  node/server/guards node/server/member node/server/dispatch node/server/conn lib_uv lib_microhttpd lib_gnutls
+  lib_sockets)
 
 # one file per command group: table rows, encoders, handlers, documentation
 module(node/server/commands store/text store/codec store/types store/coordination store/ops store/script raft/io
@@ -177,7 +178,7 @@ module(node/cli/setup raft/io raft/tls node/resp node/settings node/client node/
   node/cli/cluster lib_ssl lib_jansson lib_sockets)
 
 # `user`: roles, users' bundles and password rotation
-module(node/cli/users store/codec raft/tls node/resp node/settings node/client node/cli/base node/cli/cluster
+module(node/cli/users store/codec raft/tls node/resp node/settings node/client node/health node/cli/base node/cli/cluster
   node/cli/setup lib_ssl lib_jansson lib_sockets)
 
 # the state as SQL tables: their definitions, filling them, running and printing a query
