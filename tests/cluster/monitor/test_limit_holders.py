@@ -3,6 +3,8 @@ import contextlib
 import json
 
 import cli
+import lua_programs
+import python_programs
 from browser import Browser
 from cluster import Cluster, Node, expect, wait_for
 from logins import PASSWORD, LockedCluster, new_user
@@ -100,6 +102,18 @@ def test_connections_and_jobs() -> None:
             listed, shown = run(c, kind, "list").splitlines(), run(c, kind, "show", name).splitlines()
             expect([line.split()[-1] for line in listed] == ["USER", "billing"], "%s", listed)
             expect(["user", "billing"] in [line.split() for line in shown], "%s", shown)
+
+
+def test_lua_and_python_return_the_user() -> None:
+    with Cluster(1) as c, team(c, c.nodes[0], "a") as w:
+        create_jobs(w, "a")
+        w.call("WORKFLOW", "CREATE", "a:w", "ID", "1")
+        said = lua_programs.run(c, """local state = require("state")
+            print(state.queue("a:q").counts().user, state.schedules()[1].user, state.workflows()[1].user)""")
+        expect(said.split() == ["a"] * 3, "%s", said)
+        with python_programs.connect(c) as client:
+            info = client.define_workflow("a:w").run("1").get()
+            expect(info is not None and info.user == "a", "%s", info)
 
 
 def test_metrics_escape_names_and_list_five_users() -> None:
