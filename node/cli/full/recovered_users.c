@@ -29,23 +29,41 @@ static const char *text_of(const json_t *entry, const char *field)
     return json_string_value(json_object_get(entry, field));
 }
 
+static bool accepts(const struct user *u, const char *password)
+{
+    return password == NULL || u->nopass || user_has_hash(u, bytes_of_text(password + (*password == '#')));
+}
+
 static struct verdict judge_unknown(const struct merge *m, const struct user *u)
 {
     if (m->is_old && u->on)
         return (struct verdict){"off", .text = "DISABLED, because the directory does not have it; if it is still "
                                                "wanted, run 'holdfast user enable'"};
-    return (struct verdict){.text = "kept, although the directory does not have it"};
+    return (struct verdict){
+        .text = "kept, although the directory does not have it; if it was removed, run 'holdfast user remove' again"};
 }
 
-/* Versions 0.3 and 0.4 recorded only password files. Disabling the user default gave the profile another login. */
-static struct verdict judge_unrecorded(const struct merge *m, const char *name, const char *password)
+/* Versions 0.3 and 0.4 recorded only password files. Disabling the user default gave the profile another login, which is
+ * an administrator's. `u` is NULL if the data does not have the user. */
+static struct verdict judge_unrecorded(const struct merge *m, const char *name, const struct user *u,
+                                       const char *password)
 {
     struct user stand_in;
     const char *login = text_of(m->bundle->login, "user");
-    if (strcmp(name, USER_DEFAULT) == 0 && login != NULL && store_user(m->store, bytes_of_text(login), &stand_in) &&
-        stand_in.on)
+    bool predates_login = login != NULL && (m->is_old || !store_user(m->store, bytes_of_text(login), &stand_in));
+    if (predates_login && strcmp(name, USER_DEFAULT) == 0)
         return (struct verdict){"off", password, .text = "disabled, because the directory's profile has another login"};
-    return (struct verdict){NULL, password, .text = "has the directory's password, and the backup's permissions"};
+    if (predates_login && strcmp(name, login) == 0)
+        return (struct verdict){"on " USER_ALL_RIGHTS, password,
+                                .text = "administrator, as in the directory's profile"};
+    if (u == NULL)
+        return (struct verdict){.text = "NOT CREATED, because the directory has only its password; run 'holdfast user "
+                                        "add' with --password-file"};
+    if (!m->is_old && accepts(u, password))
+        return (struct verdict){.text = "kept"};
+    return (struct verdict){NULL, password,
+                            .text = "has the directory's password, but its old permissions; repeat any later 'holdfast "
+                                    "user change' or 'disable'"};
 }
 
 /* `u` is NULL if the data does not have the user. */
@@ -58,19 +76,16 @@ static struct verdict judge(const struct merge *m, const char *name, const struc
         return (struct verdict){rules, password, .text = u != NULL ? "as in the directory" : "created"};
     if (is_newer && u != NULL && strcmp(name, USER_DEFAULT) != 0)
         return (struct verdict){.removes = true, .text = "removed, as in the directory"};
-    if (u == NULL && revision == NULL)
-        return (struct verdict){.text = "NOT CREATED, because the directory has only its password; run 'holdfast user "
-                                        "add' with --password-file"};
+    if (revision == NULL && password != NULL)
+        return judge_unrecorded(m, name, u, password);
     if (u == NULL)
         return (struct verdict){.text = rules != NULL ? "not created, because the cluster has removed it" : NULL};
     if (rules == NULL && password == NULL)
         return judge_unknown(m, u);
-    if (m->is_old && revision == NULL)
-        return judge_unrecorded(m, name, password);
-    bool accepts = password == NULL || u->nopass || user_has_hash(u, bytes_of_text(password + (*password == '#')));
-    if (m->is_old && password != NULL && (accepts || json_is_true(json_object_get(entry, "edited"))))
+    if (m->is_old && password != NULL && (accepts(u, password) || json_is_true(json_object_get(entry, "edited"))))
         return (struct verdict){NULL, password, .text = "kept, with the directory's password"};
-    return (struct verdict){.text = accepts ? "kept" : "kept, but REJECTS the directory's password"};
+    return (struct verdict){
+        .text = accepts(u, password) ? "kept" : "kept, but REJECTS the directory's password; see 'holdfast user show'"};
 }
 
 /* A user default without a password of its own has that of the node's settings, which the bundle installs. */
@@ -93,6 +108,14 @@ static const char *draft_user(const char *name, const struct user *u, struct ver
     return why;
 }
 
+static size_t count_passwords(struct bytes rules)
+{
+    size_t n = 0;
+    for (struct bytes word; user_next_word(&rules, &word);)
+        n += user_word_kind(word) == WORD_HASH;
+    return n;
+}
+
 static enum ctl_exit merge_user(const struct merge *m, const char *name)
 {
     struct user found;
@@ -112,6 +135,8 @@ static enum ctl_exit merge_user(const struct merge *m, const char *name)
     if (v.text != NULL)
         printf("  %s: %s%s\n", name, v.text,
                writes && v.rules != NULL && strncmp(v.rules, "off ", 4) == 0 ? ", disabled" : "");
+    if (v.password != NULL && (count_passwords(v.rules != NULL ? bytes_of_text(v.rules) : u->text) > 1))
+        puts("    Its password rotation has ended, so install its bundle on all of its hosts.");
     if (changes && store_refound_user(m->store, bytes_of_text(name), v.removes ? NULL : &text) != 0)
         return ctl_say(CTL_OUTPUT, "%s", store_error(m->store));
     return CTL_OK;

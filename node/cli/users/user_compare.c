@@ -74,12 +74,25 @@ static enum ctl_exit record_change(struct user_call *call, int64_t revision)
     return status;
 }
 
+static enum ctl_exit run_unrecorded(struct user_call *call, enum ctl_exit (*verb)(struct user_call *call))
+{
+    struct resp_value *setting = NULL;
+    client_call(call->ctl->client, false, 3, (const char *const[]){"CONFIG", "GET", "cluster_name"}, NULL, &setting);
+    enum ctl_exit status = verb(call);
+    if (status == CTL_OK && user_files_names_setup_cluster(setting))
+        ctl_say(CTL_OK,
+                "warning: a recovery may undo this change, because the cluster's directory has not recorded it; "
+                "if you have that directory, run 'holdfast user list' there, and follow its advice");
+    resp_value_free(setting);
+    return status;
+}
+
 enum ctl_exit user_run_and_record(struct user_call *call, enum ctl_exit (*verb)(struct user_call *call))
 {
     struct resp_value *info = NULL;
     int64_t revision = 0;
     if (!call->files.has_inventory)
-        return verb(call);
+        return run_unrecorded(call, verb);
     enum ctl_exit status = ctl_ask(call->ctl, false, 2, (const char *const[]){"INFO", "holdfast"}, NULL, &info);
     if (status == CTL_OK && (info->bytes == NULL || !fields_number(info->bytes, "revision", &revision)))
         status = ctl_surprised();

@@ -125,6 +125,12 @@ void user_files_advise_login(const struct user_files *u)
 
 /* ---- A cluster without a directory ---- */
 
+bool user_files_names_setup_cluster(const struct resp_value *setting)
+{
+    return setting != NULL && setting->type == RESP_ARRAY && setting->n == 2 && setting->parts[1].type == RESP_BULK &&
+           fnmatch(SETUP_CLUSTER_NAMES, setting->parts[1].bytes, 0) == 0;
+}
+
 /* The bundles of a cluster that `holdfast setup` created must agree on its name. */
 static enum ctl_exit ask_cluster_name(struct user_files *u, const struct ctl *ctl)
 {
@@ -132,9 +138,7 @@ static enum ctl_exit ask_cluster_name(struct user_files *u, const struct ctl *ct
     char *name = u->inventory.roster.cluster;
     enum ctl_exit status =
         ctl_ask(ctl, false, 3, (const char *const[]){"CONFIG", "GET", "cluster_name"}, NULL, &setting);
-    u->is_from_setup = status == CTL_OK && setting->type == RESP_ARRAY && setting->n == 2 &&
-                       setting->parts[1].type == RESP_BULK &&
-                       fnmatch(SETUP_CLUSTER_NAMES, setting->parts[1].bytes, 0) == 0;
+    u->is_from_setup = status == CTL_OK && user_files_names_setup_cluster(setting);
     if (u->is_from_setup)
         snprintf(name, BUNDLE_CLUSTER_NAME_BYTES, "%s", setting->parts[1].bytes);
     else if (status == CTL_OK)

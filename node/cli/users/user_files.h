@@ -41,3 +41,5 @@ bool user_files_delete(const struct user_files *u, const char *name);
 /* If the profile of the cluster's directory logs in as `name`, makes it log in as `successor`. */
 enum ctl_exit user_files_hand_over(const struct user_files *u, const char *name, const char *successor);
 void user_files_print(const struct user_files *u, const char *name);
+/* Does this reply to CONFIG GET cluster_name, which may be NULL, show a cluster that `holdfast setup` created? */
+bool user_files_names_setup_cluster(const struct resp_value *setting);

@@ -1,7 +1,6 @@
 """`holdfast setup recover`, and the users after any recovery. The nodes are installed with --into."""
 import hashlib
 import json
-import shutil
 from pathlib import Path
 
 from cluster import expect, wait_for
@@ -167,7 +166,7 @@ def test_recover_apply_and_a_directory_of_version_0_4() -> None:
         m.run(said[said.index("holdfast user rotate shop --now"):])
         expect_logins(m, "shop", "shop:leaked")
 
-        shutil.move(Path(m.shared, "cluster/users.json"), Path(m.shared, "unused.json"))
+        forget_record(m)
         stop(m, "n1")
         m.run("holdfast setup recover cluster n1 $PWD/backup.db --only-copies")
         recover(m, "n1", says="hired: NOT CREATED")
@@ -176,6 +175,46 @@ def test_recover_apply_and_a_directory_of_version_0_4() -> None:
         m.run("holdfast user enable shop")
         recorded = json.loads(Path(m.shared, "cluster/users.json").read_text(encoding="utf-8"))["users"]
         expect(sorted(recorded) == ["default", "demoted", "idle", "shop"], "the record has %s", recorded)
+
+
+def forget_record(m: Machines) -> None:
+    """Makes the directory look like one of version 0.4."""
+    Path(m.shared, "cluster/users.json").unlink()
+
+
+def test_a_directory_of_version_0_4_overrides_older_data() -> None:
+    with Machines("n1") as m:
+        start_cluster(m, "n1")
+        stop(m, "n1")
+        m.on("n1", f"cp -a /root/node/data /root/lagging; holdfast setup start {INTO}")
+        m.run("""cp cluster/users/shop.password leaked; holdfast user rotate shop --now
+            holdfast user add ops --role admin --all-keys; holdfast user disable default --user ops""")
+        forget_record(m)
+        stop(m, "n1")
+        m.run("holdfast setup recover cluster n1 /root/lagging --only-copies")
+        recover(m, "n1", says="ops: administrator")
+        expect_logins(m, "ops shop", "default shop:leaked")
+
+
+def test_what_a_recovery_would_undo_or_end_is_reported() -> None:
+    with Machines("n1") as m:
+        start_cluster(m, "n1")
+        m.run(ADMIN + "backup backup.db; holdfast user rotate shop; holdfast user add other --prefix other:")
+        m.on("n1", "HOLDFAST_PROFILE=/root/node/client.conf holdfast user disable other", says="a recovery may undo")
+        lose(m, "n1")
+        m.run("holdfast setup recover cluster n1 $PWD/backup.db")
+        recover(m, "n1", says="Its password rotation has ended")
+
+
+def test_a_recovery_is_not_undone_by_half() -> None:
+    with Machines("n1", "n2", "n3") as m:
+        start_cluster(m, "n1", "n2", "n3")
+        m.run("holdfast setup recover cluster n1 --offline")
+        install(m, "n1", status=REFUSED, says="holdfast setup undo")
+        install(m, "n2", says="as a voter")
+        before = Path(m.shared, "cluster/cluster.json").read_bytes()
+        m.run("holdfast setup undo cluster", REFUSED, "nothing was changed")
+        expect(Path(m.shared, "cluster/cluster.json").read_bytes() == before, "the directory has changed")
 
 
 def test_the_wait_covers_the_longest_lock_and_an_order_expires() -> None:
