@@ -156,7 +156,9 @@ enum ctl_exit data_dir_set_aside(const struct layout *l)
         closedir(dir);
     if (!ok)
         return ctl_say(CTL_OUTPUT, "cannot move the old data to %s: %s", aside.text, strerror(error));
-    printf("Moved the old data to %s. Delete it when you no longer need it.\n", aside.text);
+    printf("Moved the old data to %s. Delete it when you no longer need it. After a recovery, it may have writes that "
+           "the cluster lacks.\n",
+           aside.text);
     return CTL_OK;
 }
 

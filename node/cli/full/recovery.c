@@ -332,7 +332,7 @@ static enum ctl_exit choose_plan(struct recovery *v, uint64_t until)
         plan_make(v->all, v->n, until, &v->plan);
     }
     if (!suffices(&v->plan, until)) {
-        progress_say(&v->progress, "salvaging corrupt state files");
+        progress_say(&v->progress, "checking whether any state file needs to be salvaged");
         bool ok = salvaged_make(&v->salvaged, v->all, n_copies, v->plan.index, until, error);
         progress_end(&v->progress);
         if (!ok)

@@ -203,8 +203,9 @@ static bool are_of_one_cluster(const struct remains *all, size_t n, char words[P
                 lineage_is_shared(earlier, r))
                 continue;
             snprintf(words, PLAN_WORDS_BYTES,
-                     "%.250s and %.250s belong to different clusters: use copies of one cluster only", earlier->path,
-                     r->path);
+                     "%.230s and %.230s belong to different clusters: use copies of one cluster only, and none from "
+                     "before an earlier recovery",
+                     earlier->path, r->path);
             return false;
         }
     }

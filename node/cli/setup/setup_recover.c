@@ -46,7 +46,8 @@ static enum ctl_exit reject_running(const char *address, const char *state)
 {
     return ctl_say(CTL_REFUSED,
                    "the node at %s %s, and nothing was recovered; for a lost node, use 'holdfast setup replace'; to "
-                   "give up the running cluster, first run 'holdfast setup stop' on its machines",
+                   "give up the running cluster, first run 'holdfast setup stop' on its machines; to take back an "
+                   "earlier 'setup recover', install none of its bundles, and run 'holdfast setup undo'",
                    address, state);
 }
 
@@ -187,7 +188,9 @@ static void print_steps(const struct inventory *v, const struct machine *source)
     for (const struct machine *m = list->all; m < list->all + list->n; m++)
         if (m != source)
             print_install(v, m);
-    puts("Then restart the clients, and take a backup. The bundles of the clients stay valid.");
+    printf("Then restart the clients, and take a backup. The bundles of the clients stay valid.\n"
+           "To keep the first bundle from recovering again if its machine is wiped, run: holdfast setup renew %s\n",
+           path_quote(v->dir).text);
 }
 
 static enum ctl_exit run_recover(struct ctl *ctl)
@@ -232,7 +235,7 @@ const struct ctl_verb setup_recover_verb = {
                    "backup, users that DIR does not have are disabled, and a password rotation ends.\n"
                    "Both commands fail with status 5 if a node serves clients or most nodes are running, or if there "
                    "is no COPY and another running node has later writes than HOST. Installing a bundle again does "
-                   "not recover again.",
+                   "not recover again, unless HOST has been wiped and no other node runs.",
         .timeout = LIVE_TIMEOUT_NOTE,
         .omits_output = true,
         .examples = "holdfast setup recover cluster m1\n"

@@ -119,6 +119,9 @@ static enum ctl_exit undo_recovery(const struct ctl *ctl, struct inventory *v, c
 {
     struct change c;
     enum ctl_exit status = CTL_OK;
+    for (size_t i = 0; status == CTL_OK && !live_is_off(ctl) && i < v->roster.machines.n; i++)
+        if (journal_find(v, &v->roster.machines.all[i], &c) >= 0 && c.is_recovery)
+            status = check_unseen(l, &c);
     for (size_t i = 0; status == CTL_OK && i < v->roster.machines.n; i++) {
         int position = journal_find(v, NULL, &c);
         if (position < 0 || !c.is_recovery)
