@@ -1,5 +1,6 @@
 /* cmd_queue.c - the verbs of `holdfast queue`, with their help. The longer verbs have files of their own. */
 #include "node/cli/base/payload.h"
+#include "node/cli/jobs/delete.h"
 #include "node/cli/jobs/queue.h"
 #include <limits.h>
 
@@ -16,7 +17,7 @@ static enum ctl_exit queue_list(struct ctl *ctl)
 
 static enum ctl_exit queue_delete(struct ctl *ctl)
 {
-    return job_call_delete(ctl, "queue");
+    return delete_run(ctl, "queue", NULL);
 }
 
 // clang-format off
@@ -30,13 +31,15 @@ static const struct ctl_verb list_verb = {
         .examples = "holdfast queue list"}};
 
 static const struct ctl_verb delete_verb = {
-    .name = "delete", .usage = "QUEUE [--force]", .args_min = 1, .args_max = 1, .run = queue_delete,
-    .options = OPTIONS({"force", .help = "Delete the queue even if it has unfinished jobs."}, OPTION_NAMESPACE),
+    .name = "delete", .usage = "(QUEUE | --prefix TEXT) [--force]", .args_max = 1, .run = queue_delete,
+    .options = OPTIONS({"force", .help = "Delete the queue even if it has unfinished jobs."}, OPTION_DELETE_PREFIX,
+                       OPTION_NAMESPACE),
     .help = {
         .summary = "Delete a queue with its jobs and settings",
         .details = "From feature level 5, a queue that has workers keeps its settings, so that their limits still "
                    "apply. To delete the settings too, stop the workers first.",
-        .examples = "holdfast queue delete mail --force"}};
+        .examples = "holdfast queue delete mail --force\n"
+                    "holdfast queue delete --prefix billing:"}};
 
 const struct ctl_command queue_command = {
     .name = "queue", .group = GROUP_JOBS, .run = job_run_verb, .args_min = 1, .args_max = INT_MAX, .writes_once = true,

@@ -1,5 +1,6 @@
 /* cmd_schedule.c - the verbs of `holdfast schedule`, with their help. ctl->argv[1] is the name of the schedule. */
 #include "node/cli/base/payload.h"
+#include "node/cli/jobs/delete.h"
 #include "node/cli/jobs/queue.h"
 #include "node/cli/base/json.h"
 #include "node/cli/base/show.h"
@@ -120,7 +121,7 @@ static enum ctl_exit schedule_resume(struct ctl *ctl)
 
 static enum ctl_exit schedule_delete(struct ctl *ctl)
 {
-    return job_call_delete(ctl, "schedule");
+    return delete_run(ctl, "schedule", NULL);
 }
 
 /* It prints nothing for people, because cron mails all output. */
@@ -229,12 +230,13 @@ static const struct ctl_verb resume_verb = {
         .examples = "holdfast schedule resume nightly"}};
 
 static const struct ctl_verb delete_verb = {
-    .name = "delete", .usage = "NAME", .args_min = 1, .args_max = 1, .run = schedule_delete,
-    .options = OPTIONS(OPTION_NAMESPACE),
+    .name = "delete", .usage = "(NAME | --prefix TEXT)", .args_max = 1, .run = schedule_delete,
+    .options = OPTIONS(OPTION_DELETE_PREFIX, OPTION_NAMESPACE),
     .help = {
         .summary = "Delete a schedule",
         .details = "Jobs that the schedule has put stay in their queue.",
-        .examples = "holdfast schedule delete cleanup"}};
+        .examples = "holdfast schedule delete cleanup\n"
+                    "holdfast schedule delete --prefix billing:"}};
 
 static const struct ctl_verb due_verb = {
     .name = "due", .usage = "NAME PERIOD", .args_min = 2, .args_max = 2, .run = schedule_due,

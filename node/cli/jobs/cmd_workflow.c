@@ -1,5 +1,6 @@
 /* cmd_workflow.c - the verbs of `holdfast workflow`, with their help. ctl->argv[1] is the name of the run. */
 #include "node/cli/base/payload.h"
+#include "node/cli/jobs/delete.h"
 #include "node/cli/jobs/workflow.h"
 #include "node/cli/base/json.h"
 #include "node/cli/base/operator.h"
@@ -287,7 +288,7 @@ static enum ctl_exit workflow_cancel(struct ctl *ctl)
 
 static enum ctl_exit workflow_delete(struct ctl *ctl)
 {
-    return job_call_delete(ctl, "workflow");
+    return delete_run(ctl, "workflow", option_text(ctl->options, "state"));
 }
 
 // clang-format off
@@ -369,14 +370,20 @@ static const struct ctl_verb skip_verb = {
                  "5\tThe cluster rejected the request, for example because a worker is executing the step."}};
 
 static const struct ctl_verb delete_verb = {
-    .name = "delete", .usage = "NAME [--force]", .args_min = 1, .args_max = 1, .run = workflow_delete,
-    .options = OPTIONS({"force", .help = "Delete the run even if it has started and not finished."}, OPTION_NAMESPACE),
+    .name = "delete", .usage = "(NAME | --prefix TEXT [--state STATE]) [--force]",
+    .args_max = 1, .run = workflow_delete,
+    .options = OPTIONS(
+        {"force", .help = "Delete the run even if it has started and not finished."},
+        OPTION_DELETE_PREFIX,
+        {"state", "STATE", .only_one = "--state or --dead", .help = "With --prefix, delete only the runs in STATE."},
+        OPTION_NAMESPACE),
     .help = {
         .summary = "Delete a run with its steps and signals",
         .details = "Afterward, the same name starts a new run, which repeats all steps. Deleting an unfinished run "
                    "also cancels its job and the jobs of its map, and omits its undo steps. To stop a run and keep "
                    "its record, cancel it instead.",
-        .examples = "holdfast workflow delete deploy:v2 --force"}};
+        .examples = "holdfast workflow delete deploy:v2 --force\n"
+                    "holdfast workflow delete --prefix billing: --state pending"}};
 
 const struct ctl_command workflow_command = {
     .name = "workflow", .group = GROUP_JOBS, .run = job_run_verb, .args_min = 1, .args_max = INT_MAX,

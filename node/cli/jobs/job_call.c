@@ -134,29 +134,6 @@ enum ctl_exit job_call_change(const struct ctl *ctl, const char *command, const 
     return status == CTL_OK ? view_changed(ctl, n != 0) : status;
 }
 
-enum ctl_exit job_call_delete(const struct ctl *ctl, const char *command)
-{
-    char action[32];
-    struct job_call call;
-    struct resp_value *reply;
-    snprintf(action, sizeof action, "%s delete", command);
-    operator_sign(ctl->client);
-    operator_audit(ctl->client, action, ctl->argv[1]);
-    job_call_init(&call, command, "DELETE", ctl->argv[1]);
-    if (option_given(ctl->options, "force"))
-        job_call_text(&call, "FORCE");
-    enum ctl_exit status = ctl_call(ctl, true, call.argc, call.argv, call.lens, &reply);
-    if (status != CTL_OK)
-        return status;
-    if (leader_conn_reply_is(reply, "REFUSED") && !option_given(ctl->options, "force"))
-        status = ctl_say(CTL_REFUSED, "REFUSED %s '%s' has unfinished work; use --force to delete it anyway", command,
-                         ctl->argv[1]);
-    else if ((status = job_call_check(&reply)) == CTL_OK)
-        status = reply->n != 0 ? view_changed(ctl, true) : ctl_say(CTL_NO, "no such %s: '%s'", command, ctl->argv[1]);
-    resp_value_free(reply);
-    return status;
-}
-
 enum ctl_exit job_call_get(const struct ctl *ctl, const struct job_call *call, const char *kind, const char *name,
                            struct resp_value **ret)
 {

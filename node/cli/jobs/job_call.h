@@ -42,8 +42,6 @@ enum ctl_exit job_call_try(const struct ctl *ctl, bool is_write, const struct jo
 enum ctl_exit job_call_write(const struct ctl *ctl, const struct job_call *call, int64_t *ret);
 /* Sends `command subcommand NAME`, where NAME is the verb's argument, and reports whether anything changed. */
 enum ctl_exit job_call_change(const struct ctl *ctl, const char *command, const char *subcommand);
-/* Sends `command DELETE NAME`, with FORCE for --force. `command` is in lower case, since messages use it too. */
-enum ctl_exit job_call_delete(const struct ctl *ctl, const char *command);
 /* Sends a read whose reply is a map. For nil it reports that the `kind` of that name does not exist. */
 enum ctl_exit job_call_get(const struct ctl *ctl, const struct job_call *call, const char *kind, const char *name,
                            struct resp_value **ret);

@@ -157,3 +157,25 @@ def test_the_web_ui_names_users_only_to_those_who_may_list_them() -> None:
         b.wait_text("limits", "2 of 200,000", "tidy 1")
         expect("leaky" not in b.value("document.body.textContent"), "a team sees another's name")
         expect_no_harm(b)
+
+
+def test_jobs_are_deleted_by_prefix() -> None:
+    with LockedCluster(1) as c:
+        a, b = team(c, c.nodes[0], "a"), team(c, c.nodes[0], "b")
+        create_jobs(a, "a")
+        create_jobs(b, "b")
+        a.pipeline([("SCHEDULE", "SET", f"a:{i}", "@yearly", "a:q") for i in range(1100)])
+        a.call("QUEUE", "PAUSE", "a:empty")
+        a.call("WORKFLOW", "START", "a:running", a.call(*OPEN))
+        for words in ["--prefix", ""], ["a:0", "--prefix", "a:"], []:
+            run(c, "schedule", "delete", *words, status=2)
+        run(c, "schedule", "delete", "--prefix", "a:", user="b", status=5, says="NOPERM")
+        report = json.loads(run(c, "schedule", "delete", "--prefix", "a:", "-o", "json"))
+        expect(report == {"deleted": 1101}, "the report is %s", report)
+        run(c, "workflow", "delete", "--namespace", "a", "--prefix", "r", "--state", "pending")
+        run(c, "queue", "delete", "--prefix", "a:", status=5, says="unfinished work: 1")
+        left = " ".join(run(c, kind, "list") for kind in ("schedule", "queue", "workflow")).split()
+        names = {word for word in left if word.startswith(("a:", "b:"))}
+        expect(names == {"a:q", "a:running", "b:nightly", "b:q", "b:run"}, "these are left: %s", names)
+        run(c, "queue", "delete", "--prefix", "a:", "--force")
+        expect(a.call("QUEUE", "INFO", "a:q") is None, "--force has kept the queue")

@@ -1,0 +1,85 @@
+#include "node/cli/jobs/delete.h"
+#include "node/cli/base/json.h"
+#include "node/cli/base/operator.h"
+#include "node/client/leader_conn.h"
+#include <inttypes.h>
+#include <string.h>
+
+struct deletion {
+    const char *command;
+    int64_t n_deleted;
+    int64_t n_kept; /* They have unfinished work, and --force is not given. */
+};
+
+static enum ctl_exit delete_one(const struct ctl *ctl, struct deletion *d, const char *name, size_t len)
+{
+    struct job_call call;
+    struct resp_value *reply;
+    job_call_init(&call, d->command, "DELETE", NULL);
+    job_call_bytes(&call, name, len);
+    if (option_given(ctl->options, "force"))
+        job_call_text(&call, "FORCE");
+    enum ctl_exit status = ctl_call(ctl, true, call.argc, call.argv, call.lens, &reply);
+    if (status != CTL_OK)
+        return status;
+    if (leader_conn_reply_is(reply, "REFUSED") && !option_given(ctl->options, "force"))
+        d->n_kept++;
+    else if ((status = job_call_check(&reply)) == CTL_OK)
+        d->n_deleted += reply->n != 0;
+    resp_value_free(reply);
+    return status;
+}
+
+static enum ctl_exit delete_page(const struct ctl *ctl, struct resp_value *maps, int64_t n, void *deletion)
+{
+    enum ctl_exit status = CTL_OK;
+    for (int64_t i = 0; i < n && status == CTL_OK; i++) {
+        const struct resp_value *name = view_field(&maps[i], "name");
+        status = name != NULL && name->type == RESP_BULK ? delete_one(ctl, deletion, name->bytes, name->len)
+                                                         : ctl_surprised();
+    }
+    return status;
+}
+
+static enum ctl_exit delete_prefix(const struct ctl *ctl, struct deletion *d, const char *prefix, const char *state)
+{
+    struct job_call call;
+    job_call_init(&call, d->command, "LIST", NULL);
+    job_call_option(&call, "STATE", state);
+    job_call_prefix(&call, prefix);
+    enum ctl_exit status = job_call_pages(ctl, &call, "FROM", delete_page, d);
+    if (status != CTL_OK)
+        return d->n_deleted == 0 ? status : ctl_say(status, "%ss deleted so far: %" PRId64, d->command, d->n_deleted);
+    if (ctl->options->json)
+        status = ctl_print_json(json_pack("{s:I}", "deleted", (json_int_t)d->n_deleted));
+    else
+        printf("%ss deleted: %" PRId64 "\n", d->command, d->n_deleted);
+    if (status != CTL_OK || d->n_kept == 0)
+        return status;
+    return ctl_say(CTL_REFUSED, "REFUSED %ss with unfinished work: %" PRId64 "; use --force to delete them too",
+                   d->command, d->n_kept);
+}
+
+enum ctl_exit delete_run(const struct ctl *ctl, const char *command, const char *state)
+{
+    char action[32];
+    struct deletion d = {.command = command};
+    const char *prefix = option_text(ctl->options, "prefix");
+    if ((prefix != NULL) == (ctl->argc > 1) || (prefix == NULL && state != NULL))
+        return ctl_say(CTL_USAGE, "give either a name or --prefix; see 'holdfast help %s delete'", command);
+    if (prefix != NULL && prefix[0] == '\0')
+        return ctl_say(CTL_USAGE, "--prefix is empty, which would delete every %s", command);
+    const char *name = prefix != NULL ? namespace_key(prefix) : ctl->argv[1];
+    snprintf(action, sizeof action, "%s delete%s", command, prefix != NULL ? " --prefix" : "");
+    operator_sign(ctl->client);
+    operator_audit(ctl->client, action, name);
+    if (prefix != NULL)
+        return delete_prefix(ctl, &d, name, state);
+    enum ctl_exit status = delete_one(ctl, &d, name, strlen(name));
+    if (status != CTL_OK)
+        return status;
+    if (d.n_kept > 0)
+        return ctl_say(CTL_REFUSED, "REFUSED %s '%s' has unfinished work; use --force to delete it anyway", command,
+                       name);
+    return d.n_deleted > 0 ? view_changed(ctl, true) : ctl_say(CTL_NO, "no such %s: '%s'", command, name);
+}
