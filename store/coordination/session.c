@@ -805,6 +805,12 @@ static void session_list(struct family *f, const struct command *c)
         family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
         return;
     }
+    if (l.user != NULL && !l.sees_all && !bytes_equal(*l.user, users_author(f).user)) {
+        static const char denial[] =
+            "NOPERM listing the sessions of another user needs the permission to read all keys";
+        outcome_refusal(f->out, REFUSAL_TEXT, denial, strlen(denial));
+        return;
+    }
     outcome_array(f->out, 0);
     rows_walk_in(f->rows, SPACE_SESSIONS, 0, list_one, &l);
     outcome_array_recount(f->out, at, l.n);
