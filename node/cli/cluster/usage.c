@@ -58,7 +58,9 @@ static void add_note(struct report *r, const struct report_node *node, const str
     if (is_limit(limit, "sessions"))
         report_advise(r, "if they have leaked, stop its programs, and run 'holdfast session kill %s'", name);
     else if (is_local)
-        report_advise(r, "if they have leaked, restart its programs, or run 'holdfast call CLIENT KILL USER %s'", name);
+        report_advise(
+            r, "if they have leaked, restart its programs, or run 'holdfast call --nodes %s CLIENT KILL USER %s'",
+            node->address, name);
     else
         report_advise(r, "see 'holdfast user show %s', and correct its programs", name);
     json_array_append_new(
