@@ -186,6 +186,8 @@ int store_session_version(struct store *s, uint64_t session, uint64_t *ret_versi
 uint64_t store_data_bytes(const struct store *s);
 /* This node's estimate of how much of that is from this user. 0 if the cluster has one user, and below level 5. */
 uint64_t store_written_by(struct store *s, struct bytes user);
+/* How many sessions are recorded under this user (store/coordination/holdings.h). */
+uint64_t store_sessions_of(struct store *s, struct bytes user);
 void store_want_size(struct store *s);
 
 /* The latest times in which the cluster failed its clients, on the replicated clock. They are this node's observation,

@@ -99,6 +99,14 @@ uint64_t store_written_by(struct store *s, struct bytes user)
     return w != NULL && store_level(s) >= LEVEL_FIFTH && users_are_several(s->rows) ? w->bytes : 0;
 }
 
+uint64_t store_sessions_of(struct store *s, struct bytes user)
+{
+    struct outcome_buf unused = {0};
+    struct family f = store_family(s, &unused, s->clock_ms);
+    f.work.observer.progress = NULL; /* No command is running. */
+    return holdings_of(&f, HOLDING_SESSIONS, user);
+}
+
 void store_each_writer(struct store *s, store_holder_fn *each, void *ctx)
 {
     size_t n;

@@ -83,7 +83,8 @@ static int open_session(struct client *c, int64_t deadline_ms)
     call_begin(c, 0, NULL);
     session_encode_open(c);
     int rc = run_encoded(c, &call);
-    if (rc == 0 && !leader_conn_reply_is(reply, "OVERLOADED"))
+    if (rc == 0 && !(c->session->is_optional &&
+                     (leader_conn_reply_is(reply, "OVERLOADED") || leader_conn_reply_is(reply, "MISCONF"))))
         rc = session_adopt(c, reply, call.sent_ms);
     if (rc == CLIENT_EDENIED && call.lacks_permission) /* The reply names a command that the caller has not sent. */
         snprintf(c->message, sizeof c->message,

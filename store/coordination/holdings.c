@@ -111,11 +111,15 @@ static struct bytes holder(struct family *f)
     return f->caller.name.len > 0 ? f->caller.name : bytes_of_text(USER_DEFAULT);
 }
 
-uint64_t holdings_of_caller(struct family *f, enum holding kind)
+uint64_t holdings_of(struct family *f, enum holding kind, struct bytes user)
 {
     struct tree t;
-    struct bytes user = holder(f);
     return user.len > 0 && open_tree(f, &t) ? count_of(&t, kind, user) : 0;
+}
+
+uint64_t holdings_of_caller(struct family *f, enum holding kind)
+{
+    return holdings_of(f, kind, holder(f));
 }
 
 bool holdings_allow(struct family *f, enum holding kind, uint64_t used, uint64_t max)

@@ -49,6 +49,7 @@ struct user_name holdings_add(struct family *f, enum holding kind, struct bytes 
 void holdings_remove(struct family *f, enum holding kind, struct bytes user, struct bytes item);
 void holdings_remove_all(struct family *f, enum holding kind);
 
+uint64_t holdings_of(struct family *f, enum holding kind, struct bytes user);
 /* How many items the user of the running command has. */
 uint64_t holdings_of_caller(struct family *f, enum holding kind);
 void holdings_each_user(struct family *f, enum holding kind, void (*each)(void *ctx, struct bytes user, uint64_t held),

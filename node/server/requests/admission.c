@@ -7,6 +7,7 @@
 #define SCRIPT_BYTES_MAX (64u << 10) /* With its arguments. A script takes space in the log even if it is undone. */
 #define DIRTY_BYTES_MAX (1u << 20)
 #define SMALL_MERGE_BYTES (4u << 20) /* Deleting spare log segments frees at least this much. */
+#define SESSIONS_PAST_SHARE 1000     /* A user needs sessions to free space, but a leak must not fill the quota. */
 #define STUCK_MS 2000
 #define RENEWAL_BYTES (1u << 20) /* Renewals may exceed the limit of the queue, so that an overload ends no session. */
 #define COMMAND_BYTES_MAX (LOG_ENTRY_BYTES_MAX - BATCH_BYTES_MAX) /* It must fit into an entry with a whole batch. */
@@ -37,6 +38,11 @@ static void restrict_command(uint8_t *command, size_t len)
         command_set_flag(command, CMD_NO_SPACE);
 }
 
+static struct bytes user_of(const struct request *r)
+{
+    return user_stamp_author(command_stamp_at(r->bytes.base)).user;
+}
+
 /* Pending writes count too, because one pipeline can hold more than the part of the quota that is kept. */
 static bool exceeds_share(struct requests *q, const struct request *r, struct shortage *ret)
 {
@@ -44,7 +50,7 @@ static bool exceeds_share(struct requests *q, const struct request *r, struct sh
     uint64_t used = data_bytes + q->admission.pending_bytes;
     if (data_bytes > quota || share_allows(used, used, quota))
         return false;
-    uint64_t written = store_written_by(q->store, user_stamp_author(command_stamp_at(r->bytes.base)).user);
+    uint64_t written = store_written_by(q->store, user_of(r));
     *ret = (struct shortage){.admits_scripts = true, .quota = {data_bytes, quota}};
     return written > 0 && !share_allows(written + q->admission.user_bytes[r->user_slot], used, quota);
 }
@@ -61,7 +67,8 @@ enum request_failure admission_judge(struct requests *q, struct request *r)
         return REQUEST_NO_SPACE;
     }
     if (r->path == PATH_LOG && q->owner->quota_bytes != 0 && exceeds_share(q, r, &shortage)) {
-        if (!admission_allows(&shortage, request_command(r))) {
+        if (!admission_allows(&shortage, request_command(r)) ||
+            (r->op == OP_SESSION_OPEN && store_sessions_of(q->store, user_of(r)) >= SESSIONS_PAST_SHARE)) {
             q->admission.shortage = shortage;
             return REQUEST_NO_SPACE;
         }

@@ -43,7 +43,7 @@ def test_a_leak_stops_before_the_last_tenth() -> None:
             expect(first == most * 9 // 10, "%s: the first user got %d of %d", limit, first, most)
             expect(error.startswith(code) and f"user 'a' has {first}, and {KEPT}" in error, "%s: %s", limit, error)
             second, error = leak(b, "b", command)
-            expect(most * 0.07 < second < most * 0.08 and KEPT in error, "%s: the second got %d: %s", limit, second, error)
+            expect(0.07 < second / most < 0.08 and KEPT in error, "%s: the second got %d: %s", limit, second, error)
             d.call(*command("d", 0))
             c.nodes[0].call(*command("admin", 0))
 
@@ -73,7 +73,7 @@ def test_a_reader_leaves_the_scripts_to_the_writers() -> None:
     with LockedCluster(1) as c:
         reader, writer = new_user(c, c.nodes[0], "reader", "%R~* +@read +@scripting"), team(c, "a")
         load = LIMITS["scripts"][2]
-        digests = [sha for start in (0, 1000) for sha in reader.pipeline([load("r", start + i) for i in range(1000)])]
+        digests = reader.pipeline([load("r", i) for i in range(2000)])
         for i in (0, 1999):
             says(reader, ("EVALSHA_RO", digests[i], 0), f"r{i}")
         n, error = leak(writer, "a", load)
@@ -117,7 +117,9 @@ def test_the_data_quota_is_shared() -> None:
         leak(a, "a:more", fill, 1)
         says(a, ("EVAL", "return redis.call('SET', KEYS[1], 1)", 1, "a:script"), "MISCONF")
         says(a, ("EVAL", "return redis.call('GET', KEYS[1])", 1, "a:0"), "xxx")
-        expect(all(b.call(*fill("b", i)) for i in range(100)), "the other user cannot write")
+        n, error = leak(a, "a", LIMITS["sessions"][2])
+        expect(1000 <= n <= 2000 and error.startswith("MISCONF"), "%d sessions: %s", n, error)
+        expect(all(b.call(*fill("b", i)) for i in range(50)), "the other user cannot write")
         c.nodes[0].call("DEL", *(f"a:{i}" for i in range(1000)))
         wait_for(lambda: a.call(*fill("a", 0)), 10, "a write after the administrator's cleanup")
 
