@@ -1,4 +1,5 @@
 """EXPORT, `holdfast export` and `holdfast sql` for users who may read only a part of the data."""
+import contextlib
 import json
 import os
 from pathlib import Path
@@ -182,7 +183,10 @@ def test_an_export_belongs_to_its_user_and_yields_to_backups() -> None:
         download(bob)
 
         def is_clean() -> bool:
-            links = [os.readlink(fd) for fd in Path(f"/proc/{node.process.pid}/fd").iterdir()]
+            links = []
+            for fd in Path(f"/proc/{node.process.pid}/fd").iterdir():
+                with contextlib.suppress(FileNotFoundError):  # The node has just closed it.
+                    links.append(os.readlink(fd))
             return not any("backup.new" in name for name in links + os.listdir(node.dir))
 
         wait_for(is_clean, 20, "the files of the exports to be freed")

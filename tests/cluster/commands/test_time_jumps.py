@@ -120,7 +120,7 @@ def test_a_wait_of_seconds_outlasts_a_run_of_days(node, sh):
         node.call("DEL", "tries")
         with killed_afterward(language.start(node, program)), skipping(node, "WORKERS", 1) as jumps:
             same(sh("workflow", "start", "flow", "a%d" % n, "--wait", 60).strip(), "expired")
-            same(round(sum(jumps) / DAY_MS), 3)
+            wait_for(lambda: round(sum(jumps) / DAY_MS) == 3, 20, "the replies to three days of skips")
             sh("workflow", "start", "flow", "b%d" % n)
             advance(node, DAY_MS, "WORKERS", 1)
             never_skips(node, "WORKERS", 1)

@@ -352,7 +352,8 @@ def check_runs_with_locks_continue(node):
     w.send("FINISH 4")
 
     expect(owner("third") == b"undoing:1" and w.complete("reverts") == 2, "the undo map")
-    expect(get("undoing", "state", "error") == (b"failed", b"broken") and node.call("LOCK", "LIST") == [], "the end of the undo")
+    wait_for(lambda: get("undoing", "state", "error") == (b"failed", b"broken"), 20, "the run's timer to end the undo")
+    expect(node.call("LOCK", "LIST") == [], "the undone run has kept a lock")
     with node.wire(30) as wire:
         says(wire, "WORKFLOW RETRY charged:1", "REFUSED")
 
