@@ -187,6 +187,8 @@ static enum script_verdict encode_for_script(const struct script_request *r, str
         has_arity = r->n == (size_t)-row->arity; /* They had no options. */
     if (r->level < LEVEL_FOURTH && row->op == OP_LOCK_EXTEND)
         has_arity = r->n == 8; /* It had no form with an owner. */
+    if (r->level < LEVEL_FIFTH && strcmp(row->name, "session|list") == 0)
+        has_arity = r->n == 2; /* It had no options. */
     if (!has_arity && (is_allowed || r->level >= LEVEL_THIRD))
         return SCRIPT_ARITY;
     if (!is_allowed)
