@@ -6,6 +6,10 @@
 find_package(PkgConfig QUIET)
 set(SYSTEMS "Debian, Ubuntu" Fedora Arch openSUSE Nix conda-forge) # The order of PACKAGES below.
 
+string(CONCAT RAFT_ADVICE "Holdfast works only with libraft 0.22.1: older versions can lose committed entries, and a "
+  "node does not start with later ones. On Debian 12 and 13, 'deploy/install build' installs it. Elsewhere, build the "
+  "tag v0.22.1, not the main branch:\n  git clone --branch v0.22.1 https://github.com/cowsql/raft")
+
 # The validator of find_path(). It reads the arguments of search().
 function(has_suitable_version result directory)
   cmake_path(APPEND directory ${arg_HEADER} OUTPUT_VARIABLE header)
@@ -102,8 +106,7 @@ function(fail_with_missing_libraries)
   endif()
   string(APPEND text "For a library under another prefix, set PKG_CONFIG_PATH or CMAKE_PREFIX_PATH.\n")
   if(NOT HOLDFAST_CLIENT_ONLY AND NOT TARGET lib_raft)
-    string(APPEND text "Older versions of libraft can lose committed entries. Debian 12 has 0.22.1 in its backports, and "
-      "'deploy/install build' installs it. Elsewhere, you may have to build https://github.com/cowsql/raft.\n")
+    string(APPEND text "${RAFT_ADVICE}\n")
   endif()
   if(server_lacks)
     string(APPEND text "To build only the CLI and the Lua module, configure with -DHOLDFAST_CLIENT_ONLY=ON. "
@@ -153,7 +156,7 @@ need(lib_xxhash "xxHash 0.8 or later" PKG_CONFIG libxxhash xxhash HEADER xxhash.
 if(NOT HOLDFAST_CLIENT_ONLY)
   set(missing_for_client "${missing}")
   need(lib_raft "libraft 0.22.1 (server)" PKG_CONFIG raft libraft HEADER raft.h LIBRARY raft
-    VERSION_MACROS RAFT_VERSION_MAJOR RAFT_VERSION_MINOR RAFT_VERSION_RELEASE MIN 0.22.1 BELOW 0.23
+    VERSION_MACROS RAFT_VERSION_MAJOR RAFT_VERSION_MINOR RAFT_VERSION_RELEASE MIN 0.22.1 BELOW 0.22.2
     PACKAGES libraft-dev raft-devel raft raft-devel raft-cowsql -)
   need(lib_uv "libuv (server)" PKG_CONFIG libuv HEADER uv.h LIBRARY uv
     PACKAGES libuv1-dev libuv-devel libuv libuv-devel libuv libuv)
@@ -176,6 +179,17 @@ if(HOLDFAST_TESTS)
 endif()
 if(NOT missing STREQUAL "")
   fail_with_missing_libraries()
+endif()
+# The main branch of libraft also calls itself 0.22.1, so only the check that a node makes at startup can detect it.
+if(TARGET lib_raft AND NOT CMAKE_CROSSCOMPILING)
+  try_run(raft_status raft_compiles SOURCES ${CMAKE_SOURCE_DIR}/raft/guard.c ${CMAKE_SOURCE_DIR}/raft/core_writes.c
+    SOURCE_FROM_CONTENT main.c "#include \"raft/guard.h\"\nint main(void) { return guard_library(); }\n" NO_CACHE
+    CMAKE_FLAGS -DINCLUDE_DIRECTORIES=${CMAKE_SOURCE_DIR} LINK_LIBRARIES lib_raft COMPILE_OUTPUT_VARIABLE raft_log)
+  if(NOT raft_compiles)
+    message(FATAL_ERROR "${raft_log}Cannot build a program with ${lib_raft_LIBRARY}. ${RAFT_ADVICE}")
+  elseif(NOT raft_status EQUAL 0)
+    message(FATAL_ERROR "A node would not start with ${lib_raft_LIBRARY}. ${RAFT_ADVICE}")
+  endif()
 endif()
 add_library(lib_sockets INTERFACE) # Part of libc, but only some modules may use it.
 find_package(Threads REQUIRED)
