@@ -1,5 +1,5 @@
-"""A cluster of a release is upgraded one node at a time, while jobs, suspended runs and scripts are in flight. The
-workers are those of the release, and they are never restarted."""
+"""A cluster of a release is upgraded one node at a time, while locks, waiters, jobs, suspended runs and scripts are
+in flight. The workers are those of the release, and they are never restarted."""
 import contextlib
 import signal
 import time
@@ -65,15 +65,60 @@ end
 print(n)
 """
 
+HOLDER, CONTENDER = {}, {}  # By language.
+
+# These hold the lock in the variable LOCK until their input ends, and then write under it.
+HOLDER["lua"] = """
+state.configure({ raise = true, timeout = 120 })
+local name = os.getenv("LOCK")
+state.with_lock(name, function(lock)
+  state.increment("entered:" .. name)
+  io.read()
+  state.set("left:" .. name, lock.token, { lock = lock })
+  print(lock.token)
+end, { wait = 600 })
+"""
+
+HOLDER["python"] = """
+import os, sys
+name = os.environ["LOCK"]
+with client.lock(name, wait=600) as lock:
+    client.increment("entered:" + name)
+    sys.stdin.read()
+    client.set("left:" + name, lock.token, lock=lock)
+    print(lock.token)
+"""
+
+# These lose an update unless the lock excludes the others.
+CONTENDER["lua"] = """
+state.configure({ raise = true, timeout = 120 })
+local n = 0
+while not state.exists("stop") do
+  state.with_lock("busy", function() state.set("sum", state.get("sum", 0) + 1) end, { wait = 600 })
+  n = n + 1
+end
+print(n)
+"""
+
+CONTENDER["python"] = """
+n = 0
+while client.get("stop") is None:
+    with client.lock("busy", wait=600):
+        client.set("sum", client.get("sum", 0) + 1)
+    n += 1
+print(n)
+"""
+
 
 def number(c, key):
     return int(wait_for(lambda: [c.wait_leader().call("GET", key)], 30, "a read")[0] or 0)
 
 
 def wait_for_work(c, load):
-    shipped = number(c, "shipped")
+    shipped, total = number(c, "shipped"), number(c, "sum")
     load.wait_going_on(c.nodes, time.monotonic())
     wait_for(lambda: number(c, "shipped") >= shipped + 2, 60, "runs to finish")
+    wait_for(lambda: number(c, "sum") >= total + 2, 60, "the contended lock to change hands")
 
 
 def killed_at_exit(stack, process):
@@ -82,14 +127,41 @@ def killed_at_exit(stack, process):
     return process
 
 
-def start_workers(c, stack, version):
+def start_program(c, stack, version, language, program, **variables):
     build = release_build(version)
-    programs = [WORKER] * 3 + [LUA_WORKER] * (LEVELS[version] >= 4)
-    workers = [killed_at_exit(stack, lua_programs.start(c, program, build=build)) for program in programs]
-    if LEVELS[version] >= 4:
-        python = python_programs.start(c, PYTHON_WORKER, PYTHONPATH=build + "/source/deploy/python")
-        workers.append(killed_at_exit(stack, python))
-    return workers
+    if language == "lua":
+        return killed_at_exit(stack, lua_programs.start(c, program, build=build, **variables))
+    package = build + "/source/deploy/python"
+    return killed_at_exit(stack, python_programs.start(c, program, PYTHONPATH=package, **variables))
+
+
+def start_workers(start, level):
+    workers = [start("lua", WORKER) for _ in range(3)]
+    return workers + ([start("lua", LUA_WORKER), start("python", PYTHON_WORKER)] if level >= 4 else [])
+
+
+def n_waiters(c, name):
+    info = c.wait_leader().call("LOCK", "INFO", name)
+    return len(dict(zip(info[::2], info[1::2]))[b"waiters"])
+
+
+def start_held_locks(c, start, languages):
+    """Each language holds the lock of its name, and waits for all locks. Returns each lock's holder and waiters."""
+    locks = {}
+    for name in languages:
+        locks[name] = [start(name, HOLDER[name], LOCK=name)]
+        wait_for(lambda: number(c, "entered:" + name) == 1, 60, "the holder")
+        for language in languages:
+            locks[name].append(start(language, HOLDER[language], LOCK=name))
+            wait_for(lambda: n_waiters(c, name) == len(locks[name]) - 1, 60, "the waiter")
+    return locks
+
+
+def pass_locks_on(c, locks):
+    for name, processes in locks.items():
+        expect(number(c, "entered:" + name) == 1, "the lock %s was granted while it was held", name)
+        tokens = [int(lua_programs.finish(process)) for process in processes]
+        expect(tokens == sorted(set(tokens)), "the lock %s was not granted in arrival order: %s", name, tokens)
 
 
 def start_held_runs(c, defined):
@@ -116,13 +188,15 @@ def restart_all(c, load, prefix, leader_first, **settings):
 
 def upgrade(version, leader_first, rolls_back_first=False):
     level = LEVELS[version]
-    defined = DEFINED if level >= 4 else ()
+    defined, languages = (DEFINED, ("lua", "python")) if level >= 4 else ((), ("lua",))
     with on_release(version, Cluster()) as c, contextlib.ExitStack() as stack:
         first = wait_level(c, level)
-        workers = start_workers(c, stack, version)
+        start = partial(start_program, c, stack, version)
+        workers = start_workers(start, level)
+        locks = start_held_locks(c, start, languages)
+        contenders = [start(language, CONTENDER[language]) for language in ("lua", *languages)]
         held = start_held_runs(c, defined)
-        producer = lua_programs.start(c, PRODUCER, build=release_build(version), DEFINED=" ".join(defined))
-        killed_at_exit(stack, producer)
+        producer = start("lua", PRODUCER, DEFINED=" ".join(defined))
         load, sha = Load(c.nodes), first.call("SCRIPT", "LOAD", SCRIPT)
         for client in load.workers:
             client.command = ("EVALSHA", sha, 0)
@@ -134,6 +208,9 @@ def upgrade(version, leader_first, rolls_back_first=False):
             wait_level(c)
             wait_for_work(c, load)
         first.call("SET", "stop", 1)
+        pass_locks_on(c, locks)
+        n_turns = sum(int(lua_programs.finish(contender)) for contender in contenders)
+        expect(number(c, "sum") == n_turns, "two programs held the contended lock at once")
         n_runs = len(held) + int(lua_programs.finish(producer))
         for name in held:
             first.call("WORKFLOW", "SIGNAL", name, "approved")
