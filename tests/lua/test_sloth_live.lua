@@ -95,12 +95,15 @@ add("adopt loses no data and no TTL", function(client, namespace)
   end
 end)
 
-add("adopt warns once of a TTL that may be the count of gsub", function(_, namespace)
+add("adopt does not take the count of gsub as a TTL, and warns once", function(client, namespace)
   local output = run_after("adopt", namespace, [[
-    state.set_with_ttl("short", "text", 1)
+    state.set_with_ttl("short", "text", 50)
     for _ = 1, 2 do state.set("version", ("v1\n"):gsub("\n", "")) end
+    state.set("long", "text", 60)
   ]])
-  check.truthy(output:find("^holdfast: [^\n]*:2: state.set: the key expires after 1 s[^\n]*\n$"), output)
+  check.truthy(output:find("^holdfast: [^\n]*:2: state.set: the third argument, 1, is ignored[^\n]*\n$"), output)
+  check.equal(client.get_ttl("version"), -1)
+  check.truthy(client.get_ttl("short") > 0 and client.get_ttl("long") > 0)
 end)
 
 add("adopt reports each failure", function(client, namespace)

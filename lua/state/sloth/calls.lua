@@ -101,15 +101,16 @@ local function bind_writes(sloth, state, conn)
 
   local warned = setmetatable({}, { __mode = "k" }) -- The functions that have got the warning.
 
+  --- Sloth Runner ignores the count in `set(key, text:gsub(...))`. As a TTL, that count would delete the key.
   function sloth.set(key, value, ttl)
     local may_be_count = type(value) == "string" and integers.whole(ttl) and ttl > 0 and ttl <= COUNT_MAX
     local caller = may_be_count and ((raising.caller() or {}).func or sloth)
     if caller and not warned[caller] then
       warned[caller] = true
-      raising.warn("state.set: the key expires after " .. ttl .. " s; if that number is the second result of a call such as "
-        .. "gsub, put the call in parentheses; if it is a TTL, set_with_ttl gives no warning")
+      raising.warn("state.set: the third argument, " .. ttl .. ", is ignored, because it may be the count of gsub; "
+        .. "if it is a TTL, call set_with_ttl")
     end
-    return store("set", key, value == nil and "" or value, ttl)
+    return store("set", key, value == nil and "" or value, not may_be_count and ttl or nil)
   end
 
   function sloth.set_with_ttl(key, value, ttl, fence)
