@@ -29,11 +29,11 @@
 --
 -- - raises an error;
 -- - returns `nil, message` or `false, message`, or the results of a failed call of this module;
--- - ends with `return os.execute(...)`, and the command fails;
+-- - returns the results of a failed `os.execute`;
 -- - returns a table with `success = false` and an `exit_code` or `stderr`, as Sloth Runner's `exec.run` does for a failed command.
 --
--- Any other number is an ordinary result, even a status that you have saved in a variable. For such a status, write
--- `return status == 0, "the command failed"` in Lua 5.1, LuaJIT and gopher-lua.
+-- In gopher-lua, every failed command has the status 1, which is also an ordinary result. It is a failure only in
+-- `return os.execute(...)`. For a status in a variable, write `return status == 0, "the command failed"`.
 --
 -- A `nil` or `false` without a message completes a job, a step or a workflow. So does `return state.get(key)` for a missing
 -- key, and likewise any call that finds nothing and returns no code. `once`, `cached` and circuit breakers need a true result,

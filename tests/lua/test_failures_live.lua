@@ -62,6 +62,13 @@ add("these callbacks have failed", function(state)
     ["a message"] = function() return false, "broken" end,
     ["a failed call"] = function() return state.list_push("text", 1) end,
     ["os.execute"] = function() return os.execute("exit 3") end,
+    ["saved results of os.execute"] = function()
+      local status, how, number = os.execute("exit 3")
+      if status == 1 then -- gopher-lua
+        return false, "the command failed"
+      end
+      return status, how, number
+    end,
     ["os.execute in other functions"] = function()
       return state.with_lock("lock", function() return shell("exit 1") end)
     end,
@@ -82,17 +89,17 @@ add("these callbacks have succeeded", function(state)
   })
 end)
 
-add("a number is a result, even if a failed command had that status", function(_, namespace)
+add("the number 1 is a result, even if a failed command had that status", function(_, namespace)
   local output = programs.finish((programs.spawn(context, namespace, [[
     local function probe() return os.execute("exit 1") end
-    for _, n in ipairs({ 1, 256 }) do
+    for _, n in ipairs({ 1, 2 }) do
       local function step() probe() return n end
       print(state.once("once" .. n, step))
       print((state.workflow("workflow" .. n, function(w) return w.step("step", step) end)))
     end]])))
   local results, n_warnings = output:gsub("holdfast: [^\n]* counts as a success[^\n]*\n", "")
-  check.equal(results, "1\ttrue\n1\n256\ttrue\n256\n")
-  check.equal(n_warnings, type(os.execute("exit 1")) == "number" and 1 or 0)
+  check.equal(results, "1\ttrue\n1\n2\ttrue\n2\n")
+  check.equal(n_warnings, os.execute("exit 1") == 1 and 1 or 0)
 end)
 
 return tests

@@ -4,9 +4,10 @@
 -- function runs, os.execute is therefore a wrapper that checks each result, whatever the caller does with it.
 --
 -- In Lua 5.1, LuaJIT and gopher-lua, os.execute() returns a number, which is true even if the command has failed. The
--- number alone cannot show that a function has failed: in gopher-lua it is always 1, which is also an ordinary result.
--- The wrapper therefore notes the caller too. `return os.execute(...)` is a tail call, which removes the function from
--- the call stack, so the wrapper then finds the same caller as the library does after the function has returned.
+-- wrapper notes that number, so that the library can recognize a function that returns it. In gopher-lua it is always 1,
+-- which is also an ordinary result, so the wrapper notes the caller too.
+-- `return os.execute(...)` is a tail call, which removes the function from the call stack, so the wrapper then finds
+-- the same caller as the library does after the function has returned.
 -- The same test distinguishes `return state.get(key)` of a missing key from a deliberate `return nil, message`.
 local _ENV = require "state.runtime.standard"()
 local modules = require "state.runtime.modules"
@@ -86,7 +87,7 @@ local function has_returned_absence(watch, message)
   return watch.absence ~= nil and watch.absence.message == message and was_tail_call(watch.absence)
 end
 
---- Has the watched function ended with `return os.execute(...)` of a command that failed?
+--- Has the watched function returned the status of its last command, which failed?
 ---@param watch table
 ---@param result any the function's first result
 ---@return boolean
@@ -94,11 +95,11 @@ local function has_returned_failure(watch, result)
   local failure = watch.failure
   if not failure or result ~= failure.status then
     return false
-  elseif was_tail_call(failure) then
+  elseif result ~= 1 or was_tail_call(failure) then
     return true
   elseif not has_warned then
     has_warned = true
-    raising.warn("the function returned " .. result .. ", which counts as a success, although its last os.execute failed "
+    raising.warn("the function returned 1, which counts as a success, although its last os.execute failed "
       .. "with that status; to fail with a command, write 'return os.execute(...)'")
   end
   return false
