@@ -139,7 +139,8 @@ class Renderer:
         first, title = len(self.rendered), text.partition("\n")[0].removeprefix("# ")
         text = DIRECTIVE.sub(self.expand, text)
         links = ", ".join(map(link, self.rendered[first:]))
-        self.index.append(layout.list_item(f"**[{title}](lua/{name}.md):** {links}"))
+        page = f"[{title}](lua/{name}.md)"
+        self.index.append(layout.list_item(f"**{page}:** {links}" if links else f"**{page}**"))
         return text
 
 

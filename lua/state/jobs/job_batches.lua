@@ -65,7 +65,7 @@ local function batch_new(queue, name)
 
   --- Waits until every job of the batch is done, dead or canceled. Put all jobs before you wait. The counts are exact.
   --- `results` and `errors` are complete if `missing` is 0. Retention spares the jobs of a batch
-  --- that is [pending or has just finished](../guides/job-queues.md#wait-for-a-batch).
+  --- that is [pending or has just finished](commands/queues.md#queue-batch).
   ---
   --- Returns a table. On failure, returns `nil, message, code`. The code is `timeout` if the wait timed out, and
   --- `not_found` if the queue has no such batch.
