@@ -4,6 +4,7 @@ import os
 import re
 import shutil
 import subprocess
+import tempfile
 
 from cluster import BUILD, HOLDFAST, TOP, Cluster, expect
 from help_pages import command_pages, read_page
@@ -82,6 +83,17 @@ def test_the_rockspec_lists_every_file() -> None:
     expected = ['["%s"] = "lua/%s"' % (path[:-4].replace("/", "."), path) for path in sources(TOP + "/lua", ".lua")]
     missing = sorted(entry for entry in expected if entry not in rockspec)
     expect(not missing, "the rockspec lacks %s", ", ".join(missing))
+
+
+def test_the_sources_of_the_rockspec_link() -> None:
+    """A shared object links with undefined symbols, so a missing source file would show only when Lua loads the rock."""
+    command = read(TOP + "/lua/holdfast-state-scm-1.rockspec").decode().split("[[mkdir -p state && ")[1].split("]]")[0]
+    values = {"CC": "cc", "CFLAGS": "-fPIC", "LIBFLAG": "-shared", "LUA_INCDIR": "/usr/include/lua5.4"}
+    command = re.sub(r"\$\((\w+)\)", lambda name: values.get(name[1], "/usr"), command)
+    with tempfile.TemporaryDirectory() as directory:
+        command = command.replace("state/core.so", directory + "/core.so") + " -llua5.4 -Wl,--no-undefined"
+        done = subprocess.run(command, shell=True, cwd=TOP, capture_output=True, text=True, timeout=600)
+    expect(done.returncode == 0, "the rock's C module does not link: %s", done.stderr)
 
 
 def copy_sources(c: Cluster) -> str:
