@@ -396,7 +396,7 @@ local function functions_of(hold)
   --- Runs a command, and stops it with all its descendants if the lock is lost or this process dies. A string runs in
   --- `/bin/sh`, and an array of arguments runs without a shell. The command receives `HOLDFAST_LOCK` and `HOLDFAST_TOKEN`.
   --- Processes that it leaves behind are stopped. The function needs the `holdfast` program. The
-  --- [guide](../guides/locks.md#run-a-command-from-lua) lists the guarantees.
+  --- section [Stopping a command](#stopping-a-command) lists the guarantees.
   ---
   --- Returns a table. On failure, returns `nil, message, code`, and that table if there is an exit status. The code is
   --- `lost` if the lock was lost or about to expire. The code is `failed` if the command could not be run or its status is
