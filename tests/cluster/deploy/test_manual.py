@@ -40,7 +40,6 @@ from python_programs import PACKAGE
 
 PAGES = ("README.md", "docs/start.md", "docs/concepts/*.md", "docs/guides/*.md")
 NOT_RUN = (
-    "docs/guides/migrating.md",  # Its examples need a Redis server and an etcd cluster.
     "docs/guides/other-languages.md",  # test_other_languages.py runs its examples.
     "docs/guides/queue-libraries.md",  # tests/libraries/run.py runs its examples.
 )
