@@ -196,12 +196,19 @@ module(node/cli/jobs store/text store/codec node/resp node/values node/client no
 module(node/cli/keys store/text store/codec node/resp node/values node/client node/cli/import node/cli/base
   node/cli/process node/cli/cluster node/cli/jobs)
 
+# starting a node on the loopback address, for `dev` and `test`
+module(node/cli/local node/resp node/client node/cli/spawn node/cli/transfer node/cli/base lib_sockets)
+
+# `dev`: a local cluster in the foreground or the background
+module(node/cli/dev node/client node/cli/transfer node/cli/base node/cli/process node/cli/local lib_sockets)
+
 # `test`: a throwaway node, and crashes of workers
-module(node/cli/test node/resp node/client node/cli/spawn node/cli/transfer node/cli/base node/cli/process lib_sockets)
+module(node/cli/test node/resp node/client node/cli/spawn node/cli/transfer node/cli/base node/cli/process
+  node/cli/local lib_sockets)
 
 # `main()` of the client-only `holdfast`; dispatch, help, completion
 module(node/cli node/settings node/client node/cli/bridge node/cli/base node/cli/process node/cli/cluster node/cli/setup
-  node/cli/users node/cli/backup node/cli/jobs node/cli/keys node/cli/test)
+  node/cli/users node/cli/backup node/cli/jobs node/cli/keys node/cli/dev node/cli/test)
 
 # `main()` of the full `holdfast`; installing and starting this machine's node; `recover`
 module(node/cli/full store/codec store/rows store/files store/salvage store raft/io raft/log raft/net raft node/resp

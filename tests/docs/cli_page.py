@@ -19,7 +19,7 @@ TOPICS = {
     "queues": ("Job queues", "put jobs into queues, run them and inspect them", "queue"),
     "workflows": ("Workflows", "start, inspect, signal and repair the runs of workflows", "workflow"),
     "schedules": ("Schedules", "put jobs on a cron schedule, or run a task once per period", "schedule"),
-    "testing": ("Testing", "run a test against a throwaway node, skip time and crash workers", "test"),
+    "testing": ("Development and testing", "run a local cluster or a test, skip time and crash workers", "dev test"),
     "monitoring": ("Monitoring", "report the health and the response times of a cluster", "status check ping slow"),
     "setup": ("Cluster setup", "set up and maintain the machines of a cluster with TLS and a password", "setup"),
     "membership": ("Membership and restarts", "change the members and the leader, and stop or restart nodes",

@@ -1,8 +1,8 @@
 /* cmd_test.c - `holdfast test`. With --crash, a first round without a crash lists the points. */
 #include "node/cli/base/progress.h"
+#include "node/cli/local/local_node.h"
 #include "node/cli/process/guard.h"
 #include "node/cli/process/stop_request.h"
-#include "node/cli/test/local_node.h"
 #include "node/cli/test/round.h"
 #include "node/cli/transfer/cleanup.h"
 #include "store/base/escape.h"
@@ -114,19 +114,11 @@ static int run_once(const struct round_options *o, const char *point)
 
 /* ---- The command ---- */
 
-/* Creates a directory that is removed even if this process is killed, and names an entry of it. */
+/* Creates a temporary directory, and names an entry of it. */
 static bool make_directory(const char *fallback, char ret[PATH_MAX], char ret_entry[PATH_MAX])
 {
-    char parent[PATH_MAX];
-    const char *wanted = getenv("TMPDIR");
-    wanted = wanted != NULL && wanted[0] != '\0' ? wanted : access(fallback, W_OK) == 0 ? fallback : "/tmp";
-    if (realpath(wanted, parent) == NULL || snprintf(ret, PATH_MAX, "%.4000s/holdfast-throwaway-XXXXXX", parent) < 0 ||
-        mkdtemp(ret) == NULL) {
-        ret[0] = '\0';
-        ctl_say(CTL_OUTPUT, "cannot create a directory in %s: %s; set TMPDIR", wanted, strerror(errno));
+    if (!local_node_make_directory(fallback, ret))
         return false;
-    }
-    cleanup_add_path(ret);
     snprintf(ret_entry, PATH_MAX, "%.4050s/round", ret);
     return true;
 }

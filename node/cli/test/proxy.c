@@ -160,6 +160,7 @@ static bool link_run(struct proxy *p, struct link *l)
 
 bool proxy_open(struct proxy *p)
 {
+    local_port_init(&p->port, 0);
     return local_port_open(&p->port) && listen(p->port.fd, SOMAXCONN) == 0 && watch(p, p->port.fd);
 }
 

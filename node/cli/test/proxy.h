@@ -1,7 +1,7 @@
 /* proxy.h - stands between one worker and the node, and stops at the write at which the worker is to be killed. */
 #pragma once
+#include "node/cli/local/local_node.h"
 #include "node/cli/test/crashes.h"
-#include "node/cli/test/local_node.h"
 
 struct proxy {
     /* Set these fields, and zero the rest. */

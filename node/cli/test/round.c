@@ -3,6 +3,7 @@
 #include "node/cli/test/round.h"
 #include "node/cli/process/child.h"
 #include "node/cli/process/stop_request.h"
+#include "node/cli/test/process_tree.h"
 #include "node/cli/test/proxy.h"
 #include "node/cli/transfer/cleanup.h"
 #include "store/base/escape.h"
@@ -15,6 +16,8 @@
 #include <unistd.h>
 
 #define TICK_MS 5
+#define NODE_START_MS 30000
+#define NODE_POLL_MS 2
 #define RESTART_PAUSE_MS 20 /* A worker that exits whenever its queue is empty must not spin. */
 #define WORKER_START_MS 2000
 #define STOP_GRACE_MS 5000
@@ -91,7 +94,7 @@ static int run_test(struct round *r)
     for (size_t i = 0; i < r->n_workers; i++)
         if (!r->workers[i].proxy.has_asked_for_work && channel_now_ms() < r->began_ms + WORKER_START_MS)
             return RUNNING;
-    return start(r, &r->test, r->options->command, &r->node.port);
+    return start(r, &r->test, r->options->command, &r->node.ports[PORT_CLIENT]);
 }
 
 static int skip_time(struct round *r)
@@ -136,8 +139,8 @@ static int run_turn(struct round *r)
         status = run_worker(r, &r->workers[i]);
     if (status == RUNNING)
         status = run_test(r);
-    if (status == RUNNING && !process_tree_is_running(&r->node.process))
-        status = say(r, CTL_UNAVAILABLE, "the test's node exited with status %d", r->node.process.status);
+    if (status == RUNNING && !local_node_child_is_running(&r->node))
+        status = say(r, CTL_UNAVAILABLE, "the test's node exited with status %d", r->node.status);
     if (status == RUNNING && timeout_ms != 0 && channel_now_ms() - r->began_ms > timeout_ms)
         status =
             say(r, CTL_TIMED_OUT, "the test did not finish within %g s (see --timeout)", (double)timeout_ms / 1000);
@@ -183,13 +186,31 @@ static int run(struct round *r)
     return status;
 }
 
+/* The node's clock runs at the real pace, and can jump. */
+static enum ctl_exit start_node(struct local_node *n)
+{
+    // clang-format off
+    static const char *const settings[] = {"--manual-clock", "yes", "--manual-clock-runs", "yes",
+                                           "--segment-bytes", "1m", "--disk-reserve-bytes", "0", NULL};
+    // clang-format on
+    if (!local_port_open(&n->ports[PORT_CLIENT]) || !local_port_open(&n->ports[PORT_PEER]))
+        return ctl_say(CTL_UNAVAILABLE, "cannot start a node: %s", strerror(errno));
+    enum ctl_exit status = local_node_start(n, settings, false);
+    int64_t end_ms = channel_now_ms() + NODE_START_MS;
+    for (; status == CTL_OK && !local_node_is_ready(n, 1, true); channel_pause(NODE_POLL_MS))
+        if (!local_node_child_is_running(n) || channel_now_ms() > end_ms)
+            status = local_node_report(n, "did not start");
+    return status;
+}
+
 int round_run(const struct round_options *o, struct crashes *crashes)
 {
     struct round r = {o, crashes};
     if (mkdir(o->node_directory, 0700) != 0 || mkdir(o->scratch_directory, 0700) != 0)
         return say(&r, CTL_OUTPUT, "cannot create the test's directories: %s", strerror(errno));
     setenv(ROUND_SCRATCH_VARIABLE, o->scratch_directory, true);
-    int status = local_node_open(&r.node, o->node_directory);
+    local_node_init(&r.node, o->node_directory, 1);
+    int status = start_node(&r.node);
     if (status == CTL_OK)
         status = run(&r);
     local_node_close(&r.node);

@@ -1,0 +1,269 @@
+/* dev_cluster.c - the directory has the nodes' files, and the file "ports" with a line for each node. A node runs if
+ * its data directory is locked. The lock on the directory itself belongs to a running `holdfast dev`. */
+#include "node/cli/dev/dev_cluster.h"
+#include "node/cli/process/stop_request.h"
+#include "store/base/file.h"
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+#define POLL_MS 20
+#define READY_MS 60000 /* A large log is replayed in this time. */
+#define STOP_MS 15000
+#define RESTART_MS 5000 /* Long enough to watch a failover. */
+#define PORT_OF_DEPLOY_RUN 7401
+
+static int port_number(const struct local_node *n, int kind)
+{
+    return ntohs(n->ports[kind].endpoint.sin_port);
+}
+
+/* ---- The directory ---- */
+
+static const char *ports_path(const struct dev_cluster *c, char ret[PATH_MAX])
+{
+    snprintf(ret, PATH_MAX, "%.4080s/ports", c->directory);
+    return ret;
+}
+
+static enum ctl_exit load_ports(struct dev_cluster *c)
+{
+    char path[PATH_MAX], text[128], *at = text;
+    if (file_read_text(ports_path(c, path), text, sizeof text) < 0)
+        return errno == ENOENT ? CTL_OK : ctl_say(CTL_INPUT, "cannot read %s: %s", path, strerror(errno));
+    int n = 0;
+    for (long port; n < DEV_SIZE_MAX * N_PORTS && (port = strtol(at, &at, 10)) > 0 && port <= UINT16_MAX; n++)
+        local_port_init(&c->nodes[n / N_PORTS].ports[n % N_PORTS], (int)port);
+    if ((n != N_PORTS && n != DEV_SIZE_MAX * N_PORTS) || strcmp(at, "\n") != 0)
+        return ctl_say(CTL_INPUT, "%s was not written by 'holdfast dev'; use another --dir", path);
+    c->size = n / N_PORTS;
+    c->has_saved_ports = true;
+    return CTL_OK;
+}
+
+static enum ctl_exit save_ports(const struct dev_cluster *c)
+{
+    char path[PATH_MAX], text[128] = "";
+    for (const struct local_node *n = c->nodes; n < c->nodes + c->size; n++)
+        sprintf(text + strlen(text), "%d %d %d\n", port_number(n, PORT_CLIENT), port_number(n, PORT_PEER),
+                port_number(n, PORT_WEB));
+    if (!file_replace(ports_path(c, path), bytes_of_text(text), 0644))
+        return ctl_say(CTL_OUTPUT, "cannot write %s: %s", path, strerror(errno));
+    return CTL_OK;
+}
+
+enum ctl_exit dev_cluster_open(struct dev_cluster *c, const char *directory)
+{
+    char path[PATH_MAX];
+    *c = (struct dev_cluster){.lock_fd = -1};
+    for (int i = 0; i < DEV_SIZE_MAX; i++)
+        local_node_init(&c->nodes[i], c->directory, i + 1);
+    if (realpath(directory, c->directory) == NULL ||
+        (c->lock_fd = open(c->directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC)) < 0)
+        return ctl_say(CTL_INPUT, "cannot use the directory %s: %s", directory, strerror(errno));
+    if (flock(c->lock_fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK)
+        return ctl_say(CTL_INPUT, "%s is in use by another 'holdfast dev'; stop that with Ctrl-C, or use another --dir",
+                       c->directory);
+    if (access(local_node_path(&c->nodes[DEV_SIZE_MAX - 1], ".log", path), F_OK) == 0)
+        c->size = DEV_SIZE_MAX; /* deploy/run of version 0.4 wrote no ports file. */
+    return load_ports(c);
+}
+
+enum ctl_exit dev_cluster_configure(struct dev_cluster *c, int size, int port)
+{
+    int saved_port = port_number(&c->nodes[0], PORT_CLIENT);
+    if (size != 0 && c->size != 0 && size != c->size)
+        return ctl_say(CTL_INPUT, "%s was made with --size %d, not %d; omit --size, or use another --dir", c->directory,
+                       c->size, size);
+    if (port != 0 && c->has_saved_ports && port != saved_port)
+        return ctl_say(CTL_INPUT, "%s was made for port %d, not %d; omit --port, or use another --dir", c->directory,
+                       saved_port, port);
+    if (port == 0 && c->size != 0)
+        port = PORT_OF_DEPLOY_RUN;
+    if (c->size == 0)
+        c->size = size != 0 ? size : 1;
+    for (int i = 0; i < c->size && port != 0 && !c->has_saved_ports; i++)
+        for (int kind = 0; kind < N_PORTS; kind++)
+            local_port_init(&c->nodes[i].ports[kind], port + kind * DEV_PORT_STEP + i);
+    return CTL_OK;
+}
+
+/* ---- Starting ---- */
+
+/* The node of another user counts as running, because its lock cannot be tested. */
+static bool is_running(const struct local_node *n)
+{
+    char path[PATH_MAX];
+    int fd = open(local_node_path(n, "/lock", path), O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return errno == EACCES;
+    bool is_locked = flock(fd, LOCK_SH | LOCK_NB) != 0;
+    close(fd);
+    return is_locked;
+}
+
+int dev_cluster_count_running(const struct dev_cluster *c)
+{
+    int n = 0;
+    for (int i = 0; i < DEV_SIZE_MAX; i++)
+        n += is_running(&c->nodes[i]);
+    return n;
+}
+
+static enum ctl_exit reserve_ports(struct local_node *n)
+{
+    for (int kind = 0; kind < N_PORTS; kind++) {
+        if (local_port_open(&n->ports[kind]))
+            continue;
+        int port = port_number(n, kind);
+        if (errno == EADDRINUSE)
+            return ctl_say(CTL_UNAVAILABLE,
+                           "port %d is in use by another program; stop that program, which 'ss -ltnp sport = :%d' "
+                           "shows to root",
+                           port, port);
+        return ctl_say(CTL_UNAVAILABLE, "cannot listen on %s: %s", n->ports[kind].address, strerror(errno));
+    }
+    return CTL_OK;
+}
+
+static enum ctl_exit start_node(const struct dev_cluster *c, struct local_node *n, bool is_detached)
+{
+    char members[128] = "";
+    for (int i = 0; i < c->size; i++)
+        sprintf(members + strlen(members), "%s%d=%s", i > 0 ? "," : "", i + 1, c->nodes[i].ports[PORT_PEER].address);
+    // clang-format off
+    const char *const settings[] = {"--members", members, "--metrics-listen", n->ports[PORT_WEB].address,
+        "--page-lock-names", "yes", "--expose-job-names", "yes", "--expose-job-errors", "yes",
+        "--web-login-without-password", "yes", NULL};
+    // clang-format on
+    enum ctl_exit status = reserve_ports(n);
+    return status == CTL_OK ? local_node_start(n, settings, is_detached) : status;
+}
+
+static enum ctl_exit report_exit(const struct local_node *n)
+{
+    char what[48];
+    snprintf(what, sizeof what, "exited with status %d", n->status);
+    return local_node_report(n, what);
+}
+
+/* A node that has just been killed may still hold its lock, so every turn looks for nodes to start. */
+static enum ctl_exit start_missing(struct dev_cluster *c, bool is_detached)
+{
+    enum ctl_exit status = CTL_OK;
+    for (struct local_node *n = c->nodes; status == CTL_OK && n < c->nodes + c->size; n++) {
+        if (n->child == 0 && !is_running(n))
+            status = start_node(c, n, is_detached);
+        else if (n->child != 0 && !local_node_child_is_running(n))
+            status = report_exit(n);
+    }
+    return status;
+}
+
+/* Nodes that run already may be of an older version, which keeps the feature level down. */
+enum ctl_exit dev_cluster_start(struct dev_cluster *c, bool is_detached)
+{
+    enum ctl_exit status = CTL_OK;
+    if (access(c->directory, W_OK) != 0)
+        return ctl_say(CTL_OUTPUT, "cannot write to %s: %s", c->directory, strerror(errno));
+    bool needs_level = dev_cluster_count_running(c) == 0;
+    for (int i = 0; status == CTL_OK && i < c->size; i++)
+        if (!is_running(&c->nodes[i]))
+            status = reserve_ports(&c->nodes[i]);
+    if (status == CTL_OK && !c->has_saved_ports)
+        status = save_ports(c);
+    int64_t end_ms = channel_now_ms() + READY_MS;
+    while (status == CTL_OK && (status = start_missing(c, is_detached)) == CTL_OK && stop_request_signal() == 0) {
+        int n_ready = 0;
+        while (n_ready < c->size && local_node_is_ready(&c->nodes[n_ready], c->size, needs_level))
+            n_ready++;
+        if (n_ready == c->size)
+            break;
+        if (channel_now_ms() > end_ms)
+            status = local_node_report(&c->nodes[n_ready], "did not become ready within 60 s");
+        channel_pause(POLL_MS);
+    }
+    for (int i = 0; i < c->size; i++)
+        channel_close(&c->nodes[i].channel);
+    return status;
+}
+
+enum ctl_exit dev_cluster_supervise(struct dev_cluster *c)
+{
+    int64_t restart_ms[DEV_SIZE_MAX] = {0};
+    enum ctl_exit status = CTL_OK;
+    for (; status == CTL_OK && stop_request_signal() == 0; channel_pause(POLL_MS)) {
+        for (int i = 0; status == CTL_OK && i < c->size; i++) {
+            struct local_node *n = &c->nodes[i];
+            if (n->child == 0 && channel_now_ms() >= restart_ms[i])
+                status = start_node(c, n, false);
+            if (n->child == 0 || local_node_child_is_running(n))
+                continue;
+            if (n->status != 0 && n->status != CTL_SIGNALLED + SIGKILL)
+                return report_exit(n);
+            ctl_say(CTL_OK, "node %d %s; restarting it in %d s", n->id, n->status == 0 ? "has shut down" : "was killed",
+                    RESTART_MS / 1000);
+            restart_ms[i] = channel_now_ms() + RESTART_MS;
+        }
+    }
+    return status;
+}
+
+/* ---- Stopping ---- */
+
+static enum ctl_exit signal_node(const struct local_node *n, int signum)
+{
+    char path[PATH_MAX], text[32], name_path[48];
+    if (!is_running(n))
+        return CTL_OK;
+    file_read_text(local_node_path(n, ".pid", path), text, sizeof text);
+    pid_t pid = (pid_t)strtol(text, NULL, 10);
+    snprintf(name_path, sizeof name_path, "/proc/%d/comm", pid);
+    file_read_text(name_path, text, sizeof text);
+    bool is_node = strcmp(text, "holdfastd\n") == 0;
+    if ((is_node && kill(pid, signum) == 0) || !is_running(n))
+        return CTL_OK;
+    if (is_node)
+        return ctl_say(CTL_INPUT, "cannot stop node %d (process %d); run this command as its user, or as root", n->id,
+                       pid);
+    return ctl_say(CTL_INPUT, "cannot stop node %d, because %s does not name its process", n->id, path);
+}
+
+static enum ctl_exit signal_and_wait(const struct dev_cluster *c, int signum)
+{
+    enum ctl_exit status = CTL_OK;
+    for (int i = 0; status == CTL_OK && i < DEV_SIZE_MAX; i++)
+        status = signal_node(&c->nodes[i], signum);
+    int64_t end_ms = channel_now_ms() + STOP_MS;
+    while (status == CTL_OK && dev_cluster_count_running(c) > 0 && channel_now_ms() < end_ms)
+        channel_pause(POLL_MS);
+    return status;
+}
+
+enum ctl_exit dev_cluster_stop(struct dev_cluster *c)
+{
+    char path[PATH_MAX];
+    enum ctl_exit status = signal_and_wait(c, SIGTERM);
+    if (status == CTL_OK && dev_cluster_count_running(c) > 0) {
+        ctl_say(CTL_OK, "a node did not stop within %d s; killing it", STOP_MS / 1000);
+        status = signal_and_wait(c, SIGKILL);
+    }
+    if (status == CTL_OK && dev_cluster_count_running(c) > 0)
+        status = ctl_say(CTL_UNAVAILABLE, "a node in %s still runs after SIGKILL", c->directory);
+    for (int i = 0; status == CTL_OK && i < c->size; i++)
+        unlink(local_node_path(&c->nodes[i], ".pid", path));
+    return status;
+}
+
+void dev_cluster_close(struct dev_cluster *c, bool leaves_nodes)
+{
+    for (int i = 0; i < DEV_SIZE_MAX; i++) {
+        if (leaves_nodes)
+            c->nodes[i].child = 0;
+        local_node_close(&c->nodes[i]);
+    }
+    if (c->lock_fd >= 0)
+        close(c->lock_fd);
+}
