@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 """compare.py - Holdfast beside one Redis with appendfsync always, three Valkey with WAITAOF 1 1 behind each write, and three etcd.
-Installs and builds what it needs, runs each kind of work on each side in turn, and prints medians, the ratios to Redis and a chart.
+Installs and builds what it needs, runs each kind of work on each side in turn, and prints medians, the ratios to etcd and Redis and a chart.
 HOLDFAST_BUILD names another build, TMPDIR the disk. The machine should do nothing else."""
 import argparse
 import collections
@@ -23,6 +23,7 @@ QUIET_S = 0.8
 QUIET_BYTES = 1 << 20
 QUIET_CPU_US = 120000
 Table = dict[str, dict[str, sides.Figures]]
+Rounds = dict[str, dict[str, list[sides.Figures]]]
 
 
 class Work(NamedTuple):
@@ -71,7 +72,7 @@ def measure_once(side: sides.Side, w: Work, seconds: float) -> sides.Figures:
     return dict(found, leader_cpu=(sides.cpu_us_of(pid) - before) / max(found["done"], 1))
 
 
-def measure(works: dict[str, Work], given: argparse.Namespace) -> Table:
+def measure(works: dict[str, Work], given: argparse.Namespace) -> Rounds:
     runs = collections.defaultdict(lambda: collections.defaultdict(list))
     with contextlib.ExitStack() as stack:
         started = {name: stack.enter_context(start()) for name, start in STARTS.items() if re.search(given.sides, name)}
@@ -85,14 +86,7 @@ def measure(works: dict[str, Work], given: argparse.Namespace) -> Table:
                 found = measure_once(started[name], w, given.seconds)
                 runs[title][name].append(found)
                 print("%s, %s: %.0f/s" % (title, name, found["rate"]), file=sys.stderr)
-    return {title: {name: medians(all_of) | ratios(all_of, row.get(REDIS, [])) for name, all_of in row.items()}
-            for title, row in runs.items()}
-
-
-def ratios(runs: list[sides.Figures], redis_runs: list[sides.Figures]) -> sides.Figures:
-    """Each rate is divided by Redis's rate in the same round, because the machine's speed drifts."""
-    paired = [run["rate"] / other["rate"] for run, other in zip(runs, redis_runs)]
-    return dict(ratio=statistics.median(paired), least_ratio=min(paired), most_ratio=max(paired)) if paired else {}
+    return {title: dict(row) for title, row in runs.items()}
 
 
 def medians(runs: list[sides.Figures]) -> sides.Figures:
@@ -110,13 +104,14 @@ def print_figures(table: Table) -> None:
                   "| {disk:,.0f} | {mib:,.0f} | {refused} |".format("" if i else title, name, **f))
 
 
-def print_ratios(table: Table) -> None:
-    print("\n| work | ratio to Redis | least to most |\n| --- | --- | --- |")
-    for title, row in table.items():
+def print_ratios(rounds: Rounds, peer: str) -> None:
+    """Each rate is divided by the peer's rate in the same round, because the machine's speed drifts."""
+    print("\n| work | ratio to %s | least to most |\n| --- | --- | --- |" % peer)
+    for title, row in rounds.items():
         for name in (OURS, LEASE):
-            if "ratio" in row.get(name, {}):
-                print("| {} | {ratio:.2f} | {least_ratio:.2f} to {most_ratio:.2f} |".format(
-                    title + name.removeprefix(OURS), **row[name]))
+            if paired := [ours["rate"] / theirs["rate"] for ours, theirs in zip(row.get(name, []), row.get(peer, []))]:
+                print("| %s | %.2f | %.2f to %.2f |" % (
+                    title + name.removeprefix(OURS), statistics.median(paired), min(paired), max(paired)))
 
 
 def pattern(text: str) -> re.Pattern[str]:
@@ -139,9 +134,11 @@ def main() -> None:
     if not works or not any(re.search(given.sides, name) for name in STARTS):
         parser.error("work is: %s. Sides are: %s" % ("; ".join(WORKS), "; ".join(STARTS)))
     sides.prepare()
-    table = measure(works, given)
+    rounds = measure(works, given)
+    table = {title: {name: medians(runs) for name, runs in row.items()} for title, row in rounds.items()}
     print_figures(table)
-    print_ratios(table)
+    for peer in (ETCD, REDIS):
+        print_ratios(rounds, peer)
     with open(given.chart, "w") as f:
         f.write(chart.bars("Operations a second; each group has a scale of its own", OURS,
                            {title: {name: f["rate"] for name, f in row.items()} for title, row in table.items() if len(row) > 1}))
