@@ -1,4 +1,4 @@
-"""`holdfast setup`: the commands of docs/operating/setup.md and membership.md as written, and operators' mistakes with them."""
+"""`holdfast setup`: the commands of docs/operating/setup.md, membership.md and the README as written, and operators' mistakes with them."""
 import json
 import os
 import re
@@ -15,8 +15,8 @@ SNAPSHOT = "find /etc/holdfast /var/lib/holdfast* -type f -exec cksum {} + 2>&1 
 AS_USER = "setpriv --reuid 1234 --regid 1234 %s env HOME=/tmp/user "
 
 
-def page_blocks(page: str) -> dict[str, list[str]]:
-    sections = read("%s/docs/operating/%s.md" % (TOP, page)).decode().split("\n## ")[1:]
+def page_blocks(page: str, directory: str = "docs/operating") -> dict[str, list[str]]:
+    sections = read("%s/%s/%s.md" % (TOP, directory, page)).decode().split("\n## ")[1:]
     found = {text.split("\n")[0]: re.findall(r"```sh\n(.*?)```", text, re.S) for text in sections}
     return {title: blocks for title, blocks in found.items() if blocks}
 
@@ -103,7 +103,7 @@ def test_page() -> None:
 
         in_place, = membership["Replace a node"]
         m.reinstall("n3")
-        m.run(in_place)
+        m.run(*page_blocks("README", ".")["Replacing a member"], says="as a voter")
         m.on("n3", "holdfast setup stop; rm -r /var/lib/holdfast/*")
         m.run(in_place)
         m.run("holdfast setup replace cluster n2 n5")
