@@ -1,10 +1,12 @@
 """The hooks of mkdocs.yml: the navigation, GitHub's anchors and tables, and a search index that loads from disk."""
+import json
 import re
 from collections import Counter
 from pathlib import Path
 from typing import Any
 
 HEADING_OR_LINK = re.compile(r"^(##+) (.+)|\[([^\]]+)\]\(([\w/-]+\.md)\)", re.MULTILINE)
+SUMMARY = re.compile(r"^- \[.+\]\(([\w/-]+)\.md\): (.+)", re.MULTILINE)
 Nav = list[dict[str, Any]]
 anchors: Counter[str] = Counter()  # Those of the page that is being rendered.
 
@@ -55,8 +57,21 @@ def on_page_content(html: str, **_context: Any) -> str:
     return re.sub(r"<td\b.*?</td>", lambda cell: cell[0].replace("\\|", "|"), html)
 
 
+def search_pages(entries: list[dict[str, str]], docs: Path) -> list[dict[str, Any]]:
+    """Group the sections of mkdocs's index by page, and add each page's line in the table of contents."""
+    summaries = dict(SUMMARY.findall((docs / "README.md").read_text(encoding="utf-8")))
+    sections: dict[str, list[dict[str, str]]] = {}
+    for entry in entries:
+        path, _, anchor = entry["location"].partition("#")
+        if anchor:  # The entry without an anchor repeats the whole page.
+            sections.setdefault(path, []).append({"anchor": anchor, "title": entry["title"], "text": entry["text"]})
+    return [{"path": path, "summary": summaries.get(path.removesuffix(".html"), ""), "sections": found}
+            for path, found in sections.items()]
+
+
 def on_post_build(config: Any) -> None:
     """A page that is opened from disk may load a script, but may not read a JSON file."""
     index = Path(config["site_dir"], "search", "search_index.json")
-    index.with_suffix(".js").write_text(f"window.SEARCH_INDEX = {index.read_text(encoding='utf-8')};", encoding="utf-8")
+    pages = search_pages(json.loads(index.read_text(encoding="utf-8"))["docs"], Path(config["docs_dir"]))
+    index.with_suffix(".js").write_text(f"window.SEARCH_INDEX = {json.dumps(pages)};", encoding="utf-8")
     index.unlink()

@@ -12,7 +12,7 @@ theme:
   include_search_page: false
 
 markdown_extensions:
-  - toc: {permalink: "#", toc_depth: 3}
+  - toc: {permalink: "#"}
   - sane_lists
   - pymdownx.highlight: {guess_lang: false}
   - pymdownx.superfences # Unlike the built-in extension, it also finds code blocks inside lists.

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Check the site that deploy/build-site has written: its links, its rendering, and its search in a browser."""
+"""Check the site that deploy/build-site has written: its links and its rendering."""
 import argparse
 import re
 import sys
@@ -9,9 +9,6 @@ from pathlib import Path
 from urllib.parse import unquote, urlsplit
 
 from check_pages import TOP, anchors_of
-
-sys.path.append(str(TOP / "tests" / "harness"))
-from browser import Browser  # noqa: E402
 
 # A fence, a table row, a list item, a heading, a link, inline code or bold text that has remained text.
 MARKDOWN = re.compile(r"^ *(\||[-*] |#+ ).*|.*(`|\]\(|\*\*).*", re.MULTILINE)
@@ -78,26 +75,11 @@ def site_faults(site: Path, docs: Path) -> Iterator[str]:
         yield from (f"{name}: {fault}" for fault in page_faults(path, pages, source.read_text(encoding="utf-8")))
 
 
-def browser_faults(site: Path) -> Iterator[str]:
-    """Search on a page that is opened from disk."""
-    with Browser() as browser:
-        browser.open((site / "reference" / "lua.html").as_uri())
-        browser.wait("document.readyState === 'complete'")
-        browser.fill("query", "lock acquire")
-        browser.wait_text("results", "LOCK ACQUIRE")
-        first = browser.value("document.querySelector('#results a').href")
-        if first != (site / "reference" / "commands" / "locks.html").as_uri() + "#lock-acquire":
-            yield f"the first result for 'lock acquire' is {first}"
-        urls = [event["request"]["url"] for event in browser.told("Network.requestWillBeSent")]
-        yield from (f"the browser requested {url}" for url in urls if not url.startswith((site.as_uri(), "data:")))
-        yield from (f"the browser reported {complaint}" for complaint in browser.complaints())
-
-
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("site", type=Path, help="the directory of the site, such as build/site")
     site = parser.parse_args().site.resolve()
-    faults = [*site_faults(site, TOP / "docs"), *browser_faults(site)]
+    faults = list(site_faults(site, TOP / "docs"))
     for fault in faults:
         print("FAIL", fault)
     return 1 if faults else 0

@@ -8,5 +8,6 @@ module.exports = [
   js.configs.recommended,
   { rules: { eqeqeq: ["error", "smart"], "no-var": "error", "prefer-const": "error" } },
   { files: IN_BROWSER, languageOptions: { globals: globals.browser } },
+  { files: ["deploy/site/theme/*.js"], languageOptions: { sourceType: "script" } }, // Modules do not load from disk.
   { ignores: IN_BROWSER, languageOptions: { globals: globals.node } },
 ];

@@ -1,64 +1,56 @@
-// search.js - searches the index that mkdocs builds. A section matches if it contains every word of the query.
+// search.js - the search box and its results. ranking.js finds the sections.
 "use strict";
+/* global wordsOf, Index */
 
 const RESULTS_MAX = 50;
 const EXCERPT_CHARS = 220;
 const root = new URL(".", document.currentScript.src);
 const query = document.getElementById("query");
 const results = document.getElementById("results");
-let loading = null, sections = null;
-
-// The index has an entry for each heading, and one without an anchor that repeats the whole page.
-function readSections(entries) {
-  const titles = new Map();
-  return entries.filter((entry) => entry.location.includes("#")).map(({ location, title, text }) => {
-    const path = location.split("#")[0];
-    if (!titles.has(path)) titles.set(path, title);
-    return { location, title, text, path, page: titles.get(path), heading: title.toLowerCase(), body: text.toLowerCase() };
-  });
-}
-
-// Headings count most, and short ones more than long ones. Repetitions in the text break ties.
-function score(section, words) {
-  const { heading, body } = section, page = section.page.toLowerCase(), phrase = words.join(" ");
-  if (!words.every((word) => heading.includes(word) || body.includes(word) || page.includes(word))) return 0;
-  const inHeading = words.filter((word) => heading.includes(word)).join(" ").length;
-  const repetitions = Math.min(body.split(phrase).length - 1, 5);
-  return 1 + 10 * inHeading / phrase.length + 20 * inHeading / heading.length + repetitions;
-}
+let loading = null, index = null;
 
 function element(tag, properties) {
   return Object.assign(document.createElement(tag), properties);
 }
 
-function describe(section, words) {
-  const start = Math.max(0, section.body.indexOf(words[0]) - EXCERPT_CHARS / 4);
-  const excerpt = section.text.slice(start, start + EXCERPT_CHARS);
-  const title = section.title === section.page ? section.title : `${section.page}: ${section.title}`;
-  return [element("a", { href: new URL(section.location, root), textContent: title }),
-    element("p", { textContent: section.path.replace(/\.html$/, "") }),
-    element("p", { textContent: `${start > 0 ? "…" : ""}${excerpt}…` })];
+// Shows the text around the first of the words, and highlights them.
+function excerpt(section, words) {
+  const isWanted = (text) => words.has(wordsOf(text)[0]);
+  const first = [...section.text.matchAll(/[a-z\d]+/gi)].find(([word]) => isWanted(word))?.index ?? 0;
+  const start = first < EXCERPT_CHARS / 2 ? 0 : section.text.lastIndexOf(" ", first - EXCERPT_CHARS / 4) + 1;
+  const pieces = section.text.slice(start, start + EXCERPT_CHARS).split(/([a-z\d]+)/i);
+  const paragraph = element("p", { textContent: start > 0 ? "…" : "" });
+  paragraph.append(...pieces.map((piece) => isWanted(piece) ? element("b", { textContent: piece }) : piece), "…");
+  return paragraph;
 }
 
-// The index has a few megabytes, so only a reader who searches loads it.
+function describe(section, words) {
+  const { page } = section;
+  const title = section.isIntroduction ? page.title : `${page.title}: ${section.title}`;
+  return [element("a", { href: new URL(`${page.path}#${section.anchor}`, root), textContent: title }),
+    element("p", { textContent: page.path.replace(/\.html$/, "") }),
+    excerpt(section, words)];
+}
+
+// The index has more than a megabyte, so only a reader who searches loads it.
 function loadIndex() {
   const onload = () => {
-    sections = readSections(window.SEARCH_INDEX.docs);
+    index = new Index(window.SEARCH_INDEX);
     search();
   };
   loading ??= document.head.appendChild(element("script", { src: new URL("search/search_index.js", root), onload }));
 }
 
 function search() {
-  const words = query.value.toLowerCase().split(/\s+/).filter(Boolean);
-  if (words.length > 0) loadIndex();
-  results.hidden = words.length === 0 || sections === null;
+  const isEmpty = query.value.trim() === "";
+  if (!isEmpty) loadIndex();
+  results.hidden = isEmpty || index === null;
   if (results.hidden) return;
-  const found = sections.map((section) => ({ section, score: score(section, words) }))
-    .filter((match) => match.score > 0).sort((a, b) => b.score - a.score);
-  const count = found.length > RESULTS_MAX ? `${found.length} (showing the first ${RESULTS_MAX})` : found.length;
-  results.replaceChildren(element("h2", { textContent: `Matching sections: ${count}` }),
-    ...found.slice(0, RESULTS_MAX).flatMap((match) => describe(match.section, words)));
+  const { sections, words, missing } = index.search(query.value);
+  const note = sections.length > RESULTS_MAX ? ` (showing the first ${RESULTS_MAX})` : "";
+  results.replaceChildren(element("h2", { textContent: `Matching sections: ${sections.length}${note}` }),
+    ...missing.map((word) => element("p", { textContent: `No page has the word "${word}".` })),
+    ...sections.slice(0, RESULTS_MAX).flatMap((section) => describe(section, words)));
   window.scrollTo(0, 0);
 }
 
