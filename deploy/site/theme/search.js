@@ -20,7 +20,8 @@ function excerpt(section, words) {
   const start = first < EXCERPT_CHARS / 2 ? 0 : section.text.lastIndexOf(" ", first - EXCERPT_CHARS / 4) + 1;
   const pieces = section.text.slice(start, start + EXCERPT_CHARS).split(/([a-z\d]+)/i);
   const paragraph = element("p", { textContent: start > 0 ? "…" : "" });
-  paragraph.append(...pieces.map((piece) => isWanted(piece) ? element("b", { textContent: piece }) : piece), "…");
+  paragraph.append(...pieces.map((piece) => isWanted(piece) ? element("b", { textContent: piece }) : piece));
+  if (start + EXCERPT_CHARS < section.text.length) paragraph.append("…");
   return paragraph;
 }
 
@@ -48,8 +49,9 @@ function search() {
   if (results.hidden) return;
   const { sections, words, missing } = index.search(query.value);
   const note = sections.length > RESULTS_MAX ? ` (showing the first ${RESULTS_MAX})` : "";
+  const unknown = query.value.split(/[^a-z\d]+/i).filter((typed) => missing.includes(wordsOf(typed)[0]));
   results.replaceChildren(element("h2", { textContent: `Matching sections: ${sections.length}${note}` }),
-    ...missing.map((word) => element("p", { textContent: `No page has the word "${word}".` })),
+    ...unknown.map((word) => element("p", { textContent: `No page has the word "${word}".` })),
     ...sections.slice(0, RESULTS_MAX).flatMap((section) => describe(section, words)));
   window.scrollTo(0, 0);
 }
