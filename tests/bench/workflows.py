@@ -6,10 +6,12 @@ map     the time of a w.map of 100,000 and of 10,000 items; fails if the Raft te
 steps   empty steps per second, in one run and in many runs at once
 resume  the time until a run with 1,000 finished steps begins a new step, after a signal and after SIGKILL to its worker
 
-The last two also measure Temporal's development server if the program `temporal` is in PATH. That needs Node.js, and
-installs Temporal's SDK from npm into the build directory unless NODE_PATH leads to it."""
+The last two also measure DBOS on one PostgreSQL server, and Temporal's development server if the program `temporal` is
+in PATH. Both need Node.js 20 and npm. Their SDKs are installed into the build directory unless NODE_PATH leads to them.
+Each round measures every system in turn."""
 import contextlib
 import itertools
+import json
 import os
 import shlex
 import shutil
@@ -22,22 +24,26 @@ from collections.abc import Callable, Iterator
 
 import sides
 import lua_programs
+import postgres
 from cluster import BUILD, Cluster, die_with_parent, expect, free_ports, wait_for
 from levels import wait_level
 from replies import fields
 from wire import Wire
 
-ROUNDS = 3
+ROUNDS = 5
 SECONDS = 2  # A round of `steps` repeats its runs for at least this long.
 WAIT_S = 600
 POLLS = (100, 200)
 MAP_ITEMS = (100000, 10000)
 MAP_WORKERS = 16
+MAP_ROUNDS = 3
 SHAPES = {"one run of 100 steps": (1, 100), "64 runs of 10 steps": (64, 10)}
 FINISHED_STEPS = 1000
 DETECTION_S = 2  # Holdfast's session TTL and Temporal's heartbeat timeout, when workers are killed.
-TEMPORAL_WORKERS = 2  # Processes, each of which executes all runs concurrently.
-SDK = ["@temporalio/%s@1.28.0" % name for name in ("activity", "client", "worker", "workflow")]
+NODE_WORKERS = 2  # Processes of Temporal or DBOS, each of which executes its runs concurrently.
+NODE_VERSION_MIN = 20
+DBOS_SDK = {"@dbos-inc/dbos-sdk": "5.3.0"}
+TEMPORAL_SDK = {"@temporalio/" + name: "1.28.0" for name in ("activity", "client", "worker", "workflow")}
 # WAL is SQLite's fastest mode that syncs every commit. Eager execution saves a round trip for each activity.
 TEMPORAL = ("env TEMPORAL_VERSION_CHECK_DISABLED=1 %s server start-dev --headless"
             " --disable-config-file --disable-config-env"
@@ -71,12 +77,14 @@ assert(n_steps == polls, n_steps)
 print(n_starts)
 """
 
-# workflows_temporal_definitions.js has the same workflows `steps` and `resume`.
+# workflows_dbos.js and workflows_temporal_definitions.js have the same workflows `steps` and `resume`.
 WORKER = """
 state.configure({ session_ttl = tonumber(os.getenv("TTL")) })
-local function nothing() end
 local function steps(w, n)
-  for i = 1, tonumber(n) do w.step("empty", nothing, { key = i }) end
+  local executed = 0
+  local function count() executed = executed + 1 end
+  for i = 1, tonumber(n) do w.step("empty", count, { key = i }) end
+  return executed
 end
 local items = state.queue("items")
 local function map(w, n)
@@ -138,6 +146,9 @@ class Holdfast:
         for name in self.start(workflow, queue, runs, size):
             run = self.wire.call("WORKFLOW", "WAIT", name, 1000 * WAIT_S)
             expect(run and fields(run)["state"] == b"done", "the run is not done: %s", run)
+            if workflow == "steps":
+                counts = int(fields(run)["result"]), fields(run)["step-count"]
+                expect(counts == (size, size), "of %d steps, the run executed %d and recorded %d", size, *counts)
 
     def wait_idle(self, run: str) -> None:
         wait_for(self.blocked, 60, "the run to free its worker")
@@ -146,16 +157,18 @@ class Holdfast:
         self.wire.call("WORKFLOW", "SIGNAL", run, "go", "PAYLOAD", payload)
 
 
-class Temporal:
-    """The same for Temporal, through the client of workflows_temporal.js."""
+class NodeEngine:
+    """The same for a system whose client and workers are roles of one Node.js script."""
 
-    def __init__(self, port: int, bundle: str, modules: str):
-        self.port, self.bundle, self.modules, self.stack = port, bundle, modules, contextlib.ExitStack()
-        self.client = self.node("client", bundle)
+    def __init__(self, script: str, modules: str, address: object, *client_arguments: object):
+        self.script, self.modules, self.address, self.stack = script, modules, address, contextlib.ExitStack()
+        self.client = self.node("client", *client_arguments)
 
     def node(self, role: str, *arguments: object) -> Process:
-        line = ["node", os.path.join(sides.HERE, "workflows_temporal.js"), role, *map(str, (self.port, *arguments))]
-        process = subprocess.Popen(line, env=dict(os.environ, NODE_PATH=self.modules), text=True, bufsize=1,
+        line = ["node", os.path.join(sides.HERE, self.script), role, *map(str, (self.address, *arguments))]
+        # DBOS's variables could select its cloud, and with it another database and telemetry.
+        environment = {name: value for name, value in os.environ.items() if not name.startswith("DBOS_")}
+        process = subprocess.Popen(line, env=dict(environment, NODE_PATH=self.modules), text=True, bufsize=1,
                                    stdin=subprocess.PIPE, stdout=subprocess.PIPE, preexec_fn=die_with_parent)
         lua_programs.expect_line(process, "ready")
         return process
@@ -164,10 +177,23 @@ class Temporal:
         print(*words, file=self.client.stdin)
         lua_programs.expect_line(self.client, "ok")
 
+    def wait_idle(self, run: str) -> None:
+        self.request("idle", run)
+
+    def signal(self, run: str, payload: str) -> None:
+        """Does not wait for the reply, which can arrive after the step has begun."""
+        print("signal", run, payload, file=self.client.stdin)
+
+
+class Temporal(NodeEngine):
+    def __init__(self, port: int, bundle: str, modules: str):
+        super().__init__("workflows_temporal.js", modules, port, bundle)
+        self.bundle = bundle
+
     def workers(self, workflow: str, queue: str, n: int, will_be_killed: bool = False) -> list[Process]:
         """Temporal waits for a dead worker that has cached a run. So a worker that will be killed has no cache."""
         started: list[Process] = []
-        for _ in range(min(n, TEMPORAL_WORKERS)):
+        for _ in range(min(n, NODE_WORKERS)):
             started.append(self.node("worker", self.bundle, queue, "uncached" if will_be_killed else "cached"))
             self.stack.callback(kill, started[-1])
         return started
@@ -180,40 +206,118 @@ class Temporal:
     def execute(self, workflow: str, queue: str, runs: int, size: int) -> None:
         self.request("execute", workflow, queue, size, *(next(ids) for _ in range(runs)))
 
-    def wait_idle(self, run: str) -> None:
-        self.request("idle", run)
 
-    def signal(self, run: str, payload: str) -> None:
-        """Does not wait for the reply, which can arrive after the step has begun."""
-        print("signal", run, payload, file=self.client.stdin)
+class Dbos(NodeEngine):
+    """DBOS has no server of its own: each worker records its steps in PostgreSQL."""
+
+    def __init__(self, url: str, modules: str):
+        super().__init__("workflows_dbos.js", modules, url)
+        self.started: list[Process] = []
+        self.unverified: list[tuple[int, list[str]]] = []
+
+    def workers(self, workflow: str, queue: str, n: int, will_be_killed: bool = False) -> list[Process]:
+        """A new worker of a queue gets the executor ID of its predecessor, so it recovers that worker's runs."""
+        polled = [queue] if workflow == "resume" else []
+        self.started = []
+        for i in range(min(n, NODE_WORKERS)):
+            self.started.append(self.node("worker", "%s-%d" % (queue, i), *polled))
+            self.stack.callback(kill, self.started[-1])
+        return self.started
+
+    def new_runs(self, runs: int, size: int) -> list[str]:
+        names = [str(next(ids)) for _ in range(runs)]
+        self.unverified.append((size, names))
+        return names
+
+    def start(self, workflow: str, queue: str, runs: int, size: int) -> list[str]:
+        names = self.new_runs(runs, size)
+        self.request("start", workflow, queue, size, *names)
+        return names
+
+    def execute(self, workflow: str, queue: str, runs: int, size: int) -> None:
+        """A worker fails unless it has executed every step."""
+        names = self.new_runs(runs, size)
+        for i, worker in enumerate(self.started):
+            print("execute", workflow, size, *names[i::len(self.started)], file=worker.stdin)
+        for worker in self.started:
+            lua_programs.expect_line(worker, "ok")
+
+    def verify(self) -> None:
+        """Fails unless PostgreSQL has a record of every step."""
+        for size, names in self.unverified:
+            self.request("verify", size, *names)
+        print("DBOS has recorded all %d steps" % sum(size * len(names) for size, names in self.unverified), flush=True)
 
 
-Engine = Holdfast | Temporal
+Engine = Holdfast | Temporal | Dbos
 
 
-def sdk_modules() -> str:
-    """Returns a value for NODE_PATH."""
-    own = os.path.join(BUILD, "bench_npm_temporal")
+class MissingPeer(Exception):
+    """Says which program a peer needs."""
+
+
+def output_of(*line: str) -> str:
+    return subprocess.check_output(line, text=True).strip()
+
+
+def sdk_modules(peer: str, packages: dict[str, str]) -> str:
+    """Returns a value for NODE_PATH that leads to these versions of the packages."""
+    def has(modules: str, package: str) -> bool:
+        with contextlib.suppress(FileNotFoundError), open(os.path.join(modules, package, "package.json")) as file:
+            return bool(json.load(file)["version"] == packages[package])
+        return False
+
+    if not shutil.which("node") or not shutil.which("npm"):
+        raise MissingPeer("the programs 'node' and 'npm' must be in PATH")
+    if int((version := output_of("node", "--version"))[1:].split(".")[0]) < NODE_VERSION_MIN:
+        raise MissingPeer("it needs Node.js %d or later, but 'node' is %s" % (NODE_VERSION_MIN, version))
+    own = os.path.join(BUILD, "bench_npm_" + peer)
     for modules in os.environ.get("NODE_PATH", "").split(os.pathsep) + [own + "/node_modules"]:
-        if os.path.isdir(os.path.join(modules, "@temporalio", "worker")):
+        if all(has(modules, package) for package in packages):
             return os.path.abspath(modules)
-    subprocess.run(["npm", "install", "--silent", "--prefix", own, *SDK], check=True)
+    subprocess.run(["npm", "install", "--loglevel=error", "--no-audit", "--no-fund", "--no-update-notifier",
+                    "--prefix", own, *map("@".join, packages.items())], check=True, stdout=sys.stderr)
     return os.path.abspath(own + "/node_modules")
 
 
 @contextlib.contextmanager
-def with_temporal(holdfast: Holdfast) -> Iterator[dict[str, Engine]]:
+def running_dbos() -> Iterator[Engine]:
+    programs = postgres.find_programs()
+    if not programs:
+        raise MissingPeer("PostgreSQL's server is not in " + postgres.PROGRAMS)
+    modules = sdk_modules("dbos", DBOS_SDK)
+    print("DBOS", *DBOS_SDK.values(), "on", output_of(programs + "/postgres", "--version"), flush=True)
+    with postgres.running(programs) as url:
+        dbos = Dbos(url, modules)
+        with dbos.client:
+            yield dbos
+            dbos.verify()
+
+
+@contextlib.contextmanager
+def running_temporal() -> Iterator[Engine]:
     program = shutil.which("temporal")
     if not program:
-        print("Temporal is skipped: the program 'temporal' (the Temporal CLI) is not in PATH", flush=True)
-        yield {"Holdfast": holdfast}
-        return
-    modules, ports = sdk_modules(), free_ports(3)
+        raise MissingPeer("the program 'temporal' (the Temporal CLI) is not in PATH")
+    modules, ports = sdk_modules("temporal", TEMPORAL_SDK), free_ports(3)
+    print("Temporal's SDK", *set(TEMPORAL_SDK.values()), "on", output_of(program, "--version"), flush=True)
     line = TEMPORAL % (shlex.quote(os.path.abspath(program)), *ports)
     with sides.running([line]), tempfile.TemporaryDirectory() as directory:
         temporal = Temporal(ports[0], directory + "/bundle.js", modules)
         with temporal.client:
-            yield {"Holdfast": holdfast, "Temporal": temporal}
+            yield temporal
+
+
+@contextlib.contextmanager
+def with_peers(holdfast: Holdfast) -> Iterator[dict[str, Engine]]:
+    engines: dict[str, Engine] = {"Holdfast": holdfast}
+    with contextlib.ExitStack() as stack:
+        for name, running in ("DBOS", running_dbos), ("Temporal", running_temporal):
+            try:
+                engines[name] = stack.enter_context(running())
+            except MissingPeer as missing:
+                print("%s is skipped: %s" % (name, missing), flush=True)
+        yield engines
 
 
 def seconds_of(action: Callable[..., None], *arguments: object) -> float:
@@ -253,7 +357,7 @@ def maps(holdfast: Holdfast) -> None:
     with holdfast.stack:
         holdfast.workers("map", "map", MAP_WORKERS)
         rounds = [{"%d items" % n: seconds_of(holdfast.execute, "map", "map", 1, n) for n in MAP_ITEMS}
-                  for _ in range(ROUNDS)]
+                  for _ in range(MAP_ROUNDS)]
     report("a map, from the run's start to its end, with %d workers" % MAP_WORKERS, "s", rounds)
     expect(terms() == before, "an election took place: the terms were %s, and are %s", before, terms())
     print("  no election: the term is still %s" % before[0], flush=True)
@@ -268,8 +372,10 @@ def step_rate(engine: Engine, workflow: str, queue: str, runs: int, size: int) -
 
 
 def steps(holdfast: Holdfast) -> None:
-    with with_temporal(holdfast) as engines:
+    with with_peers(holdfast) as engines:
         columns: dict[str, tuple[Engine, str]] = {"Holdfast": (holdfast, "steps")}
+        if dbos := engines.get("DBOS"):
+            columns["DBOS"] = (dbos, "steps")
         if temporal := engines.get("Temporal"):
             columns["Temporal, activities"] = (temporal, "steps")
             columns["Temporal, local activities"] = (temporal, "localSteps")
@@ -280,7 +386,7 @@ def steps(holdfast: Holdfast) -> None:
                     stack.enter_context(engine.stack)
                     engine.workers("steps", queue, runs)
                 for engine, workflow in columns.values():
-                    engine.execute(workflow, queue, runs, 3)  # Warms up the caches and the JIT compiler.
+                    step_rate(engine, workflow, queue, runs, 3)  # Warms up the caches and the JIT compiler.
                 rounds = [{name: step_rate(*column, queue, runs, size) for name, column in columns.items()}
                           for _ in range(ROUNDS)]
             report(title, "steps/s", rounds)
@@ -324,8 +430,11 @@ def resume(holdfast: Holdfast) -> None:
     cases = [("from a signal, on the same worker", WaitingRun.after_signal, False, 5 * ROUNDS),
              ("from a signal, on a new worker after SIGKILL", WaitingRun.after_signal_to_new_worker, True, ROUNDS),
              ("from SIGKILL in a step, with a %d s timeout" % DETECTION_S, WaitingRun.after_kill_in_step, True, ROUNDS)]
-    with with_temporal(holdfast) as engines:
+    with with_peers(holdfast) as engines:
         for title, measure, will_be_killed, rounds in cases:
+            if measure is WaitingRun.after_kill_in_step and "DBOS" in engines:
+                del engines["DBOS"]
+                print("DBOS is skipped below: without its service Conductor, it does not detect a dead worker")
             with contextlib.ExitStack() as stack:
                 for engine in engines.values():
                     stack.enter_context(engine.stack)
