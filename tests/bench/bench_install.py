@@ -160,6 +160,8 @@ def run(given):
             rest(report, given)
             install(leader, away, away.start, report, "a follower comes back")
         for i in range(given.join):
+            wait_for(lambda: int(leader.info()["first_index"]) > 1, 60,
+                     "the leader to compact its log, so that a new node needs a snapshot; raise --mib")
             rest(report, given)
             new = c.newcomer(4 + i)
             install(leader, new, lambda: new.join(leader), report, "a node joins")
