@@ -135,14 +135,13 @@ const struct ctl_command dev_command = {
                  "the nodes that are down."}),
     .help = {
         .summary = "Run a local cluster for development",
-        .details = "Starts a cluster on 127.0.0.1, prints how to connect, and runs until Ctrl-C. The cluster has no "
-                   "password and no TLS, so every user of this machine can read and change its data. The command "
-                   "needs 'holdfastd' alongside this program.\n"
+        .details = "Without options, starts one node on free ports of 127.0.0.1, prints how to connect, and runs until "
+                   "Ctrl-C, which also deletes the data. The cluster has no password and no TLS, so every user of this "
+                   "machine can read and change its data. The command needs 'holdfastd' alongside this program.\n"
                    "Node N has the files nN.log and nN.pid in the cluster's directory. To watch a failover, kill a "
                    "node: in the foreground, it restarts after 5 s. The nodes do not read settings from HOLDFAST_* "
                    "variables.",
-        .examples = "holdfast dev\n"
-                    "holdfast dev --size 3 --dir cluster --background",
+        .examples = "holdfast dev --size 3 --dir cluster --background",
         .exits = "0\tThe cluster was stopped, or runs in the background.\n"
                  "3\tA port is in use, or a node has failed.\n"
                  "8\tThe server is not installed, or DIR is in use or has a different cluster.",

@@ -60,8 +60,6 @@ def test_examples_run() -> None:
     with Cluster(1) as c, fakes(None) as (fake,), tempfile.TemporaryDirectory() as directory:
         fake.answer = lambda args: b"-NOPERM this user may do nothing\r\n"
         for line in examples():
-            if line == "holdfast dev":  # It runs until Ctrl-C; see test_dev.py.
-                continue
             needs_more = NEED_MORE.match(line)
             done = run_example(line, fake.address() if needs_more else c.addresses(), directory)
             is_valid = done.returncode not in (USAGE, 127) and "Usage:" not in done.stderr
