@@ -1,10 +1,40 @@
 /* moment.c - a calendar time is first read as if it were UTC, and then shifted by its zone's offset. */
 #include "node/cli/base/moment.h"
+#include "store/base/zone_database.h"
 #include <ctype.h>
+#include <stdlib.h>
 #include <string.h>
-#include <time.h>
+#include <unistd.h>
 
 #define DAY_S 86400
+
+/* The C library silently uses UTC if TZ names a zone that has no file. This function replaces such a name if it is a
+ * link, and otherwise returns false. A POSIX rule, such as CET-1CEST, needs no file. */
+static bool select_zone(void)
+{
+    char target[ZONE_NAME_BYTES_MAX + 1];
+    const char *name = getenv("TZ");
+    if (name == NULL)
+        return true;
+    name += name[0] == ':';
+    if (name[0] == '/')
+        return access(name, R_OK) == 0 || strcmp(name, "/etc/localtime") == 0;
+    if (!zone_database_resolve(zone_database_directory(), name, target))
+        return name[0] == '\0' || strcmp(name, "UTC") == 0 || strcmp(name, "Etc/UTC") == 0 ||
+               strcmp(name, "GMT") == 0 || isdigit((unsigned char)name[strcspn(name, "/0123456789")]);
+    if (strcmp(name, target) != 0 && setenv("TZ", target, true) == 0)
+        tzset();
+    return true;
+}
+
+struct tm *moment_local(time_t when, struct tm *ret)
+{
+    static bool is_selected;
+    if (!is_selected)
+        select_zone();
+    is_selected = true;
+    return localtime_r(&when, ret);
+}
 
 /* The readers below advance *at past what they accept. */
 static bool skip(const char **at, const char *word)
@@ -34,7 +64,7 @@ static bool read_day(const char **at, time_t now, time_t *ret)
         *ret = timegm(&day);
         return day.tm_mday == day_of_month && *ret >= 0; /* timegm() turns February 30 into a day of March. */
     }
-    localtime_r(&now, &day);
+    moment_local(now, &day);
     *ret = (now + day.tm_gmtoff) / DAY_S * DAY_S;
     if (skip(at, "yesterday"))
         *ret -= DAY_S;
@@ -77,7 +107,7 @@ static bool read_zone(const char *at, int *ret_offset_s)
 static long local_offset_s(time_t when)
 {
     struct tm local = {0};
-    localtime_r(&when, &local);
+    moment_local(when, &local);
     return local.tm_gmtoff;
 }
 
@@ -85,6 +115,11 @@ static long local_offset_s(time_t when)
  * both or neither may fit. */
 static enum ctl_exit shift_local(const char *option, const char *text, int64_t *time_ms)
 {
+    if (!select_zone())
+        return ctl_say(CTL_USAGE,
+                       "--%s '%s' is a local time, but TZ is '%s', which is not in %s; correct TZ, install the package "
+                       "tzdata, or add an offset such as +01:00",
+                       option, text, getenv("TZ"), zone_database_directory());
     time_t wall = *time_ms / 1000;
     long before = local_offset_s(wall - DAY_S), after = local_offset_s(wall + DAY_S);
     bool fits_before = local_offset_s(wall - before) == before, fits_after = local_offset_s(wall - after) == after;
@@ -145,7 +180,7 @@ enum ctl_exit moment_parse(const char *option, const char *text, const char *num
 const char *moment_text(int64_t time_ms, char ret[MOMENT_TEXT_BYTES])
 {
     struct tm local = {0};
-    localtime_r(&(time_t){time_ms / 1000}, &local);
+    moment_local(time_ms / 1000, &local);
     char date[32], zone[16] = "UTC";
     strftime(date, sizeof date, "%Y-%m-%d %H:%M:%S", &local);
     if (local.tm_gmtoff != 0)

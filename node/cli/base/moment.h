@@ -1,6 +1,7 @@
 /* moment.h - a point in the past, as a person types it and reads it. */
 #pragma once
 #include "node/cli/base/ctl.h"
+#include <time.h>
 
 /* The forms of a time, for help texts and errors. */
 #define MOMENT_TIME_FORMS                                                                                              \
@@ -23,6 +24,9 @@ struct moment {
  * of day means 00:00, and a time of day without a day means today. Prints an error and returns CTL_USAGE if the text is
  * invalid, is in the future, or is a local time that a change of the clocks has skipped or repeated. */
 enum ctl_exit moment_parse(const char *option, const char *text, const char *number, struct moment *ret);
+
+/* localtime_r(), which also knows the zone names that have no file of their own. */
+struct tm *moment_local(time_t when, struct tm *ret);
 
 /* Local time with its zone, such as "2026-12-30 14:00:05.300 +0100", which moment_parse() accepts. Returns ret. */
 #define MOMENT_TEXT_BYTES 64

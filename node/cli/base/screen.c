@@ -2,6 +2,7 @@
  * end. It keeps nothing that has scrolled away, so a picture is drawn into memory first, and cut where the screen ends:
  * what matters most is at the top. Signals end the wait between two pictures, and the loop sees that they came. */
 #include "node/cli/base/screen.h"
+#include "node/cli/base/moment.h"
 #include "store/base/terminal.h"
 #include <poll.h>
 #include <signal.h>
@@ -56,7 +57,7 @@ void screen_picture(void)
     struct tm tm;
     if (!repeating)
         return;
-    strftime(when, sizeof when, "%Y-%m-%d %H:%M:%S", localtime_r(&now, &tm));
+    strftime(when, sizeof when, "%Y-%m-%d %H:%M:%S", moment_local(now, &tm));
     if (is_terminal()) {
         send_controls("[H", "[2J"); /* Clear the screen. */
         printf("%s%s, press Ctrl-C to stop%s\n", screen_color(SCREEN_FAINT), when, screen_color(SCREEN_PLAIN));

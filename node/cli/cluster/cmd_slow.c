@@ -1,6 +1,7 @@
 /* cmd_slow.c - the slow requests of all nodes together, newest first, with what took the time. */
 #include "node/cli/cluster/ask.h"
 #include "node/cli/base/json.h"
+#include "node/cli/base/moment.h"
 #include "node/cli/base/show.h"
 #include "store/base/buf.h"
 #include "node/cli/base/view.h"
@@ -112,7 +113,7 @@ static void print_line(const struct entry *e)
     char when[32] = "?";
     time_t at = (time_t)e->time_s;
     struct tm local;
-    if (localtime_r(&at, &local) != NULL)
+    if (moment_local(at, &local) != NULL)
         strftime(when, sizeof when, "%Y-%m-%d %H:%M:%S", &local);
     printf("%s  %9.1f ms  %-11s %9.1f ms  %s  ", when, (double)view_int(e->map, "us") / 1e3, name,
            (double)view_int(e->map, name) / 1e3, e->node);

@@ -43,17 +43,19 @@ static int find_zone(struct encoding *e, struct bytes name, struct zone_edition 
         return encode_refuse(e, "ERR scripts cannot use the time zone '%.*s'; use UTC, or send SCHEDULE SET directly",
                              len, name.base);
     int64_t now_s = encoding_wall_ms(e) / 1000;
-    int rc = zone_files_find(zone_files_directory(), name, now_s - CALENDAR_DAY_S, ret);
+    int rc = zone_files_find(zone_database_directory(), name, now_s - CALENDAR_DAY_S, ret);
     if (e->level >= LEVEL_FOURTH) {
         if (rc != 0)
             *ret = (struct zone_edition){.release = ZONE_NOT_FOUND};
         return 0;
     }
+    if (rc == ZONE_EUNKNOWN && !zone_database_exists(zone_database_directory()))
+        return encode_refuse(e, REPLY_NO_ZONE_DATABASE, len, name.base, zone_database_directory());
     if (rc == ZONE_EUNKNOWN)
         return encode_refuse(e,
                              "ERR unknown time zone '%.*s'; expected a name such as Europe/Berlin from %s on the "
                              "server (package tzdata)",
-                             len, name.base, zone_files_directory());
+                             len, name.base, zone_database_directory());
     if (rc != 0 || (!is_yearly(&ret->zone, now_s) && !encoding_has_level(e, LEVEL_FOURTH)))
         return encode_refuse(e, "ERR the time zone '%.*s' follows no yearly rule; use UTC or another zone", len,
                              name.base);

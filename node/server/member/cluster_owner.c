@@ -25,7 +25,7 @@ static void on_log(void *ctx, int level, const char *text)
 static bool on_find_zone(void *ctx, struct bytes name, int64_t from_s, struct zone_edition *ret)
 {
     (void)ctx;
-    return zone_files_find(zone_files_directory(), name, from_s, ret) == 0;
+    return zone_files_find(zone_database_directory(), name, from_s, ret) == 0;
 }
 
 static uint64_t on_cpu_time(void *ctx)

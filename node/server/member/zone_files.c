@@ -9,7 +9,6 @@
 #include <stdlib.h>
 
 #define FILE_BYTES_MAX 16384
-#define NAME_BYTES_MAX 64
 #define HEADER_BYTES 44
 #define TYPE_BYTES 6
 
@@ -103,15 +102,24 @@ static bool is_zone_name(struct bytes name)
     for (size_t i = 0; i < name.len; i++)
         if (memchr(allowed, name.base[i], sizeof allowed - 1) == NULL)
             return false;
-    return name.len > 0 && name.len <= NAME_BYTES_MAX && name.base[0] >= 'A' && name.base[0] <= 'Z';
+    return name.len > 0 && name.len <= ZONE_NAME_BYTES_MAX && name.base[0] >= 'A' && name.base[0] <= 'Z';
 }
 
-static size_t read_file(const char *directory, struct bytes name, void *ret, size_t bytes_max)
+static size_t read_file(const char *directory, const char *name, void *ret, size_t bytes_max)
 {
     char path[PATH_MAX];
-    snprintf(path, sizeof path, "%s/%.*s", directory, (int)name.len, (const char *)name.base);
+    snprintf(path, sizeof path, "%s/%s", directory, name);
     ssize_t len = file_read_into(path, ret, bytes_max);
     return len > 0 ? (size_t)len : 0;
+}
+
+static size_t read_zone_file(const char *directory, struct bytes name, uint8_t ret[FILE_BYTES_MAX])
+{
+    char text[ZONE_NAME_BYTES_MAX + 1], file_name[ZONE_NAME_BYTES_MAX + 1];
+    if (!is_zone_name(name))
+        return 0;
+    snprintf(text, sizeof text, "%.*s", (int)name.len, (const char *)name.base);
+    return zone_database_resolve(directory, text, file_name) ? read_file(directory, file_name, ret, FILE_BYTES_MAX) : 0;
 }
 
 /* tzdata.zi begins with "# version 2025b". The systems without that file have "2025b" in +VERSION. */
@@ -120,18 +128,12 @@ static int64_t read_release(const char *directory)
     static const char *const files[][2] = {{"tzdata.zi", "# version "}, {"+VERSION", ""}};
     for (size_t i = 0; i < sizeof files / sizeof *files; i++) {
         char text[32] = "", *version = text + strlen(files[i][1]);
-        read_file(directory, bytes_of_text(files[i][0]), text, sizeof text - 1);
+        read_file(directory, files[i][0], text, sizeof text - 1);
         if (bytes_begin(bytes_of_text(text), files[i][1]) && strspn(version, "0123456789") == 4 && version[4] >= 'a' &&
             version[4] <= 'z')
             return strtol(version, NULL, 10) * 100 + version[4] - 'a' + 1;
     }
     return 0;
-}
-
-const char *zone_files_directory(void)
-{
-    const char *directory = getenv("TZDIR");
-    return directory != NULL && *directory != '\0' ? directory : "/usr/share/zoneinfo";
 }
 
 /* The release is read first: during an update, an old file must not pass for the new release. */
@@ -140,7 +142,7 @@ int zone_files_find(const char *directory, struct bytes name, int64_t from_s, st
     uint8_t file[FILE_BYTES_MAX];
     struct block b;
     ret->release = read_release(directory);
-    uint8_t *end = file + (is_zone_name(name) ? read_file(directory, name, file, sizeof file) : 0);
+    uint8_t *end = file + read_zone_file(directory, name, file);
     if (end == file || !read_block(file, end, 4, &b) || !read_block(b.end, end, 8, &b) || end - b.end < 2 ||
         b.end[0] != '\n' || end[-1] != '\n' || !changes_are_valid(&b))
         return ZONE_EUNKNOWN;

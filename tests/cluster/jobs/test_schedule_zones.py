@@ -91,6 +91,48 @@ def test_an_unchanged_definition_survives_any_database() -> None:
         expect("give only one" in str(both), "%s", both)
 
 
+def test_a_link_needs_no_file() -> None:
+    """As on Debian 13 without tzdata-legacy."""
+    with ZonedCluster(1) as c:
+        node = wait_level(c)
+        for release, source, hours in (("2026a", FIXED, 1), ("2026b", MOVES_EAST, 3)):
+            install(zones_of(node), release, source)
+            with open(zones_of(node) / "tzdata.zi", "a", encoding="ascii") as text:
+                text.write("# A comment\n" * 2000 + "L Test/Gone Old/Lost\nL Test/Land Old/Land\n")
+            if release == "2026a":
+                node.call("SCHEDULE", "SET", "s", CRON, "q", "ZONE", "Old/Land")
+            wait_offset(node, hours)
+        same(fields(node.call("SCHEDULE", "GET", "s"))["zone"], b"Old/Land")
+        for name in ("Old/Lost", "Land", "Old/Lan"):
+            expect("expected a name" in refusal(node, "SCHEDULE", "SET", "t", CRON, "q", "ZONE", name), "%s", name)
+
+
+def test_a_host_without_zones_says_so() -> None:
+    for level in (3, 4):
+        with ZonedCluster(1, feature_level_max=level) as c:
+            node = wait_level(c, level)
+            node.call("SCHEDULE", "SET", "s", CRON, "q", "ZONE", "Test/Land")
+            shutil.rmtree(zones_of(node))
+            said = refusal(node, "SCHEDULE", "SET", "new", CRON, "q", "ZONE", "Test/Land")
+            expect("unknown time zone 'Test/Land'; this node has no zone database" in said, "%s", said)
+            same(node.call("SCHEDULE", "SET", "utc", CRON, "q"), 1)
+            if level == 4:
+                same(node.call("SCHEDULE", "SET", "s", CRON, "q", "ZONE", "Test/Land"), 0)
+
+
+def test_the_cli_never_takes_an_unknown_zone_for_utc() -> None:
+    with tempfile.TemporaryDirectory() as directory, Cluster(1) as c:
+        install(Path(directory), "2026a", FIXED + "L Test/Land Old/Land\n")
+        Path(directory, "Old/Land").unlink()
+        sh = Shell(c.addresses())
+        for zone, error in (("Old/Land", "+0100"), (":Old/Land", "+0100"), ("Test/Land", "+0100"),
+                            ("<+03>-3", "+0300"), ("UTC", " UTC"), ("", " UTC"), ("CET", "but TZ is 'CET'"),
+                            ("Etc/GMT+5", "but TZ is"), ("/no/zone", "but TZ is")):
+            sh.env.update(TZDIR=directory, TZ=zone)
+            sh("get", "k", "--at", "2999-01-01 12:00", status=2, error=error)
+        sh("get", "k", "--at", "2999-01-01 12:00Z", status=2, error="future")
+
+
 def test_a_leader_with_an_older_database_undoes_nothing() -> None:
     with ZonedCluster(**IMPATIENT) as c:
         wait_level(c)
