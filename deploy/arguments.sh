@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # arguments.sh - for the scripts that take no options. A script's help is the comment at its top.
 
-print_help() { sed -n '2,/^[^#]/s/^# \?//p' "$0"; }
+print_help() { sed -nE '2,/^[^#]/s/^# ?//p' "$0"; }
 
 # check_arguments MIN MAX ARGUMENT... - exit after --help, an option, or the wrong number of arguments.
 check_arguments() {
