@@ -23,11 +23,6 @@ static bool has_file(const char *directory, const char *name)
     return access(path, R_OK) == 0;
 }
 
-bool zone_database_exists(const char *directory)
-{
-    return has_file(directory, "tzdata.zi") || has_file(directory, "Europe");
-}
-
 static bool find_link(const char *directory, const char *name, char ret[ZONE_NAME_BYTES_MAX + 1])
 {
     char path[PATH_MAX], text[LINKS_BYTES_MAX + 1], line_end[ZONE_NAME_BYTES_MAX + 3];

@@ -6,8 +6,6 @@
 
 /* The environment variable TZDIR, as for the C library, or else /usr/share/zoneinfo. */
 const char *zone_database_directory(void);
-/* False on a host without the package tzdata. */
-bool zone_database_exists(const char *directory);
 /* Finds the name of the zone's file in the directory. That is the name itself, or the zone that tzdata.zi links it to:
  * Debian 13 and Ubuntu have no files for older names such as US/Eastern. Returns false if there is no file. */
 bool zone_database_resolve(const char *directory, const char *name, char ret[ZONE_NAME_BYTES_MAX + 1]);

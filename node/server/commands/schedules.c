@@ -49,8 +49,6 @@ static int find_zone(struct encoding *e, struct bytes name, struct zone_edition 
             *ret = (struct zone_edition){.release = ZONE_NOT_FOUND};
         return 0;
     }
-    if (rc == ZONE_EUNKNOWN && !zone_database_exists(zone_database_directory()))
-        return encode_refuse(e, REPLY_NO_ZONE_DATABASE, len, name.base, zone_database_directory());
     if (rc == ZONE_EUNKNOWN)
         return encode_refuse(e,
                              "ERR unknown time zone '%.*s'; expected a name such as Europe/Berlin from %s on the "

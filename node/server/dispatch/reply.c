@@ -2,7 +2,6 @@
  * are read. The nesting is bounded by outcome_span(), which refuses anything deeper than its limit. */
 #include "node/server/dispatch/reply.h"
 #include "node/server/dispatch/old_wording.h"
-#include "store/base/zone_database.h"
 #include "store/codec/level.h"
 #include "store/codec/outcome.h"
 #include <stdio.h>
@@ -50,20 +49,6 @@ void reply_refusal(struct buf *b, const struct outcome *o, unsigned level)
         resp_errorf(b, "ERR refused (%d)%s%.*s", (int)o->n, len > 0 ? ": " : "", len, o->bytes);
     else
         put_with_detail(b, old_wording(format, level), o->bytes, len);
-}
-
-/* The state machine's error for an unknown zone is the same on all nodes. Only the node that has encoded the command
- * knows whether the name was wrong, or all zones are missing. */
-static bool put_no_zone_database(struct buf *b, const struct outcome *o)
-{
-    static const char start[] = "ERR unknown time zone '";
-    if (o->n != REFUSAL_TEXT || !bytes_begin(bytes_at(o->bytes, o->len), start) ||
-        zone_database_exists(zone_database_directory()))
-        return false;
-    const char *name = o->bytes + strlen(start), *end = memchr(name, '\'', o->len - strlen(start));
-    if (end != NULL)
-        resp_errorf(b, REPLY_NO_ZONE_DATABASE, (int)(end - name), name, zone_database_directory());
-    return end != NULL;
 }
 
 /* A word that came from a peer may have line breaks, which would put the client out of step. */
@@ -155,8 +140,7 @@ static size_t put_head(struct buf *b, int proto, const struct outcome *o)
         resp_map(b, proto, (size_t)o->n);
         return 2 * (size_t)o->n;
     case OUTCOME_REFUSAL:
-        if (!put_no_zone_database(b, o))
-            reply_refusal(b, o, LEVEL_NEWEST);
+        reply_refusal(b, o, LEVEL_NEWEST);
         return 0;
     case OUTCOME_LATER: /* Of a request for which nobody expected to wait. */
         resp_error(b, REPLY_OUTCOME_UNKNOWN);

@@ -13,9 +13,6 @@
 #include "store/codec/refusals.h"
 #undef REFUSAL
 
-#define REPLY_NO_ZONE_DATABASE                                                                                         \
-    "ERR unknown time zone '%.*s'; this node has no zone database in %s, so install the package tzdata on all nodes"
-
 /* Redis's words. */
 #define REPLY_SYNTAX "ERR syntax error"
 #define REPLY_DECR_OVERFLOW "ERR decrement would overflow"
@@ -266,9 +263,6 @@ void reply_failure(struct buf *b, const struct requests *q, enum request_failure
 void reply_unknown_command(char *text, size_t cap, const struct bytes *args, size_t n);
 
 /* ---- Streams ---- */
-
-#define REPLY_NO_ZONE_DATABASE                                                                                         \
-    "ERR unknown time zone '%.*s'; this node has no zone database in %s, so install the package tzdata on all nodes"
 
 /* Redis's words. */
 #define REPLY_STREAM_ID_ZERO "ERR The ID specified in XADD must be greater than 0-0"

@@ -107,14 +107,14 @@ def test_a_link_needs_no_file() -> None:
             expect("expected a name" in refusal(node, "SCHEDULE", "SET", "t", CRON, "q", "ZONE", name), "%s", name)
 
 
-def test_a_host_without_zones_says_so() -> None:
+def test_a_host_without_zones_names_their_package() -> None:
     for level in (3, 4):
         with ZonedCluster(1, feature_level_max=level) as c:
             node = wait_level(c, level)
             node.call("SCHEDULE", "SET", "s", CRON, "q", "ZONE", "Test/Land")
             shutil.rmtree(zones_of(node))
             said = refusal(node, "SCHEDULE", "SET", "new", CRON, "q", "ZONE", "Test/Land")
-            expect("unknown time zone 'Test/Land'; this node has no zone database" in said, "%s", said)
+            expect("unknown time zone 'Test/Land'" in said and "package tzdata" in said, "%s", said)
             same(node.call("SCHEDULE", "SET", "utc", CRON, "q"), 1)
             if level == 4:
                 same(node.call("SCHEDULE", "SET", "s", CRON, "q", "ZONE", "Test/Land"), 0)
