@@ -66,8 +66,8 @@ static enum ctl_exit find_user(struct layout *l)
     use_system_directory(l);
     const struct passwd *user = getpwnam(LAYOUT_USER);
     if (user == NULL || l->group == FILE_OWN)
-        return ctl_say(CTL_INPUT, "the user or the group " LAYOUT_USER " does not exist; install the package, or run "
-                                  "'useradd --system --user-group " LAYOUT_USER "'");
+        return ctl_say(CTL_INPUT, "the user or the group " LAYOUT_USER " does not exist; install the package, run the "
+                                  "archive's script 'install', or run 'useradd --system --user-group " LAYOUT_USER "'");
     l->user = user->pw_uid;
     return CTL_OK;
 }
