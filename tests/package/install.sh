@@ -28,6 +28,15 @@ for lua in "${LUAS[@]}"; do
     [ "$(HOLDFAST_TRANSPORT=native "$lua" -e 'print(require("holdfast")._VERSION)')" = "$version" ]
 done
 fails command -v cc
+# A node does not start with a later libraft, so apt must refuse one, but accept a new Debian revision.
+with_libraft() {
+    rm -rf /tmp/libraft && mkdir -p /tmp/libraft/DEBIAN
+    dpkg-query -s libraft0 | sed -e '/^Status:/d' -e "s/^Version:.*/Version: $1/" >/tmp/libraft/DEBIAN/control
+    dpkg-deb --build /tmp/libraft /tmp/libraft.deb
+    get --simulate --no-remove /tmp/libraft.deb
+}
+with_libraft 0.22.1-99
+for later in 0.22.1+git20251204-1 0.22.2-1 0.23.0-1; do fails with_libraft $later; done
 # The package has the entire manual, including subdirectories and images, and the unit refers to a page that exists.
 diff -r --exclude=copyright /src/docs /usr/share/doc/holdfast
 page=$(grep -o '/usr/share/doc/.*\.md' /lib/systemd/system/holdfast.service)
