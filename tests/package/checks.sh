@@ -23,3 +23,6 @@ settings() {
     printf '%s\n' "node_id = $1" "listen = 127.0.0.1:740$1" 'members = 1=127.0.0.1:7501,2=127.0.0.1:7502,3=127.0.0.1:7503' \
         'election_timeout_ms = 5s' 'heartbeat_ms = 500' 'request_timeout_ms = 30s' 'segment_bytes = 1m'
 }
+
+# archive_steps PAGE - the manual's commands that install the archive, for root.
+archive_steps() { sed -n '/^## Install the archive/,/^## /p' "$1" | grep -E '^(tar|sudo holdfast-)' | sed 's/^sudo //'; }

@@ -10,13 +10,12 @@
 # RELEASED is the commit of the version before. The part systemd needs that of 0.1.
 set -euo pipefail
 umask 022
-# shellcheck source=deploy/debian/trees.sh
-. "$(dirname "${BASH_SOURCE[0]}")/../../deploy/debian/trees.sh"
+# shellcheck source=tests/package/machine.sh
+. "$(dirname "${BASH_SOURCE[0]}")/machine.sh"
 debian=$1
 builder=$work/builder-$debian
 released=$builder/released-$RELEASED
 tree=$work/trial-$debian
-BOOTED_S=1800
 
 package_released() {
     [ ! -d "$released/out" ] || return 0
@@ -51,29 +50,11 @@ setup() {
     HOLDFAST_TREE=$tree HOLDFAST_BUILD=$tree/usr/bin /usr/bin/python3 "$top/tests/cluster/run.py" setup.page
 }
 
-# The kernel for clouds needs no modules to find its root on NVMe.
-fetch_kernel() {
-    [ ! -d "$builder/kernel/boot" ] || return 0
-    in_tree "$builder" sh -ec 'mkdir -p /kernel; cd /kernel; apt-get update
-        apt-get download $(apt-cache depends linux-image-cloud-amd64 | sed -n "s/.*Depends: //p")
-        for deb in *.deb; do dpkg-deb -x "$deb" .; done'
-}
-
 systemd() {
-    fetch_kernel
     fresh_tree
     cp "$released/source/deploy/holdfast.service" "$tree/old/"
     in_tree "$tree" sh -ec 'dpkg --purge holdfast; userdel holdfast; apt-get clean; rm -r /var/lib/apt/lists'
-    cp "$top"/tests/package/{booted,checks}.sh "$tree/"
-    cp "$top/docs/operating/installing.md" "$tree/"
-    cp "$top/tests/package/trial.service" "$tree/etc/systemd/system/"
-    mke2fs -qF -t ext4 -d "$tree" "$tree.disk" 6G
-    timeout $BOOTED_S qemu-system-x86_64 -nodefaults -nic none -display none -no-reboot -m 2G -serial "file:$tree.console" \
-        -drive "file=$tree.disk,format=raw,if=none,id=root,cache=unsafe" -device nvme,drive=root,serial=root -kernel "$builder"/kernel/boot/vmlinuz-* \
-        -append 'root=/dev/nvme0n1 rootwait rw console=ttyS0 quiet panic=-1 no_timer_check mitigations=off init=/lib/systemd/systemd systemd.unit=trial.service' || true
-    rm "$tree.disk"
-    cat "$tree.console"
-    grep -q '^all is well' "$tree.console"
+    boot "$builder" "$tree" "$top/tests/package/booted.sh"
 }
 
 image() {
