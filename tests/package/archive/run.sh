@@ -40,7 +40,7 @@ update() {
     cd "$tree/my tools/holdfast"
     grep -F "libssl3=$current " licenses/packages.txt
     cmp lib/holdfast/libcrypto.so.3 "$builder"/usr/lib/*/libcrypto.so.3
-    for module in lib/lua/*/state/core.so; do grep -qF "OpenSSL ${current%-*} " "$module"; done
+    for module in lib/lua/*/state/core.so; do grep -qzxF "${current%-*}" "$module"; done
     cd "$top"
 }
 
