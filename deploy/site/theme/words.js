@@ -4,7 +4,7 @@
 
 const STOP_WORDS = new Set(("a an and are as at be by can do does for from how i if in is it me my of on or should " +
   "that the this to versus what when which why with you your").split(" "));
-const SUFFIX = /(?<=\w{3})(ability|able|ation|ment|ence|ency|ent|ance|ion|ity|ing|ate|ated|ating|ed|er|ly|al|e|y)$/;
+const SUFFIX = /(?<=\w{3})(ability|able|ation|ment|ence|ency|ent|ance|ion|ity|ing|ate|ated|ating|ed|er|ery|ered|ering|ly|al)$/;
 const RELATED = 0.6; // The weight of another form of a word, such as "replace" for "replacing".
 const PART_CHARS_MIN = 4;
 
@@ -13,7 +13,7 @@ function singular(word) {
 }
 
 function stem(word) {
-  return word.replace(SUFFIX, "").replace(/(\w)\1$/, "$1");
+  return word.replace(SUFFIX, "").replace(/(?<=\w{3})[eiy]$/, "").replace(/(\w)\1$/, "$1");
 }
 
 // Any punctuation separates words, so "compare-and-set" equals "compare and set".
