@@ -25,8 +25,8 @@ static enum ctl_exit run_cluster(struct dev_cluster *c, const struct command_lin
 {
     bool is_detached = option_given(line, "background");
     if (!is_detached && dev_cluster_count_running(c) > 0)
-        return ctl_say(CTL_INPUT, "%s is in use by running nodes; stop them with 'holdfast dev stop --dir DIR'",
-                       c->directory);
+        return ctl_say(CTL_INPUT, "%s is in use by running nodes; stop them with 'holdfast dev stop --dir %s'",
+                       c->directory, c->directory);
     enum ctl_exit status =
         dev_cluster_configure(c, (int)option_number(line, "size", 0), (int)option_number(line, "port", 0));
     if (status == CTL_OK)

@@ -13,7 +13,6 @@
 #define READY_MS 60000 /* A large log is replayed in this time. */
 #define STOP_MS 15000
 #define RESTART_MS 5000 /* Long enough to watch a failover. */
-#define PORT_OF_DEPLOY_RUN 7401
 
 static int port_number(const struct local_node *n, int kind)
 {
@@ -66,8 +65,9 @@ enum ctl_exit dev_cluster_open(struct dev_cluster *c, const char *directory)
     if (flock(c->lock_fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK)
         return ctl_say(CTL_INPUT, "%s is in use by another 'holdfast dev'; stop that with Ctrl-C, or use another --dir",
                        c->directory);
-    if (access(local_node_path(&c->nodes[DEV_SIZE_MAX - 1], ".log", path), F_OK) == 0)
-        c->size = DEV_SIZE_MAX; /* deploy/run of version 0.4 wrote no ports file. */
+    for (int i = 0; i < DEV_SIZE_MAX; i++) /* deploy/run of version 0.4 wrote no ports file. */
+        if (access(local_node_path(&c->nodes[i], ".log", path), F_OK) == 0)
+            c->size = i == 0 ? 1 : DEV_SIZE_MAX;
     return load_ports(c);
 }
 
@@ -80,8 +80,10 @@ enum ctl_exit dev_cluster_configure(struct dev_cluster *c, int size, int port)
     if (port != 0 && c->has_saved_ports && port != saved_port)
         return ctl_say(CTL_INPUT, "%s was made for port %d, not %d; omit --port, or use another --dir", c->directory,
                        saved_port, port);
-    if (port == 0 && c->size != 0)
-        port = PORT_OF_DEPLOY_RUN;
+    if (port == 0 && c->size != 0 && !c->has_saved_ports)
+        return ctl_say(CTL_INPUT,
+                       "%s has nodes, but no file 'ports'; give their first port with --port, or use another --dir",
+                       c->directory);
     if (c->size == 0)
         c->size = size != 0 ? size : 1;
     for (int i = 0; i < c->size && port != 0 && !c->has_saved_ports; i++)
@@ -120,8 +122,8 @@ static enum ctl_exit reserve_ports(struct local_node *n)
         int port = port_number(n, kind);
         if (errno == EADDRINUSE)
             return ctl_say(CTL_UNAVAILABLE,
-                           "port %d is in use by another program; stop that program, which 'ss -ltnp sport = :%d' "
-                           "shows to root",
+                           "port %d is in use; stop the program that 'sudo ss -ltnp sport = :%d' shows, or start a new "
+                           "cluster on other ports",
                            port, port);
         return ctl_say(CTL_UNAVAILABLE, "cannot listen on %s: %s", n->ports[kind].address, strerror(errno));
     }

@@ -150,6 +150,7 @@ def test_fixed_ports_and_a_directory_without_a_ports_file() -> None:
         expect(f":{port + 2}\n" in printed and f":{port + 200}/" in printed, "%s", printed)
         (directory / "run/ports").unlink()
         dev(0, "stop", "--dir", directory / "run")
+        fails(INPUT, "give their first port with --port", "--dir", directory / "run", "--background")
         expect(dev(0, *words) == printed, "the cluster has changed")
 
 
