@@ -2,6 +2,7 @@
  * its data directory is locked. The lock on the directory itself belongs to a running `holdfast dev`. */
 #include "node/cli/dev/dev_cluster.h"
 #include "node/cli/process/stop_request.h"
+#include "node/client/fields.h"
 #include "store/base/file.h"
 #include <errno.h>
 #include <fcntl.h>
@@ -164,6 +165,23 @@ static enum ctl_exit start_missing(struct dev_cluster *c, bool is_detached)
     return status;
 }
 
+/* Not a failure, because the cluster still serves the reads and deletes that a user needs to free space. */
+static void warn_of_full_disk(struct dev_cluster *c)
+{
+    int64_t has_reserve = 1;
+    for (int i = 0; i < c->size && has_reserve; i++) {
+        struct resp_value *info = local_node_ask(&c->nodes[i], "INFO holdfast");
+        if (info != NULL && info->type == RESP_BULK)
+            fields_number(info->bytes, "disk_reserve", &has_reserve);
+        resp_value_free(info);
+    }
+    if (!has_reserve)
+        ctl_say(CTL_OK,
+                "warning: the disk of %s is nearly full, so writes fail with MISCONF; free some space, or start a "
+                "cluster in a directory on another disk",
+                c->directory);
+}
+
 /* Nodes that run already may be of an older version, which keeps the feature level down. */
 enum ctl_exit dev_cluster_start(struct dev_cluster *c, bool is_detached)
 {
@@ -187,6 +205,8 @@ enum ctl_exit dev_cluster_start(struct dev_cluster *c, bool is_detached)
             status = local_node_report(&c->nodes[n_ready], "did not become ready within 60 s");
         channel_pause(POLL_MS);
     }
+    if (status == CTL_OK && stop_request_signal() == 0)
+        warn_of_full_disk(c);
     for (int i = 0; i < c->size; i++)
         channel_close(&c->nodes[i].channel);
     return status;

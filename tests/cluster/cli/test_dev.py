@@ -13,6 +13,7 @@ from pathlib import Path
 
 from cluster import BUILD, HOLDFAST, PATIENCE, TOP, die_with_parent, expect, free_ports, wait_for
 from process_tree import is_running, wait_ended
+from stock import small_disk
 
 WAIT_S = 120 * PATIENCE
 USAGE, UNAVAILABLE, INPUT = 2, 3, 8
@@ -152,6 +153,18 @@ def test_fixed_ports_and_a_directory_without_a_ports_file() -> None:
         dev(0, "stop", "--dir", directory / "run")
         fails(INPUT, "give their first port with --port", "--dir", directory / "run", "--background")
         expect(dev(0, *words) == printed, "the cluster has changed")
+
+
+def test_a_nearly_full_disk_is_reported() -> None:
+    for kib, is_full in ((2 << 10, True), (48 << 10, True), (1 << 20, False)):
+        with scratch() as directory, small_disk(directory / "disk", kib) as disk:
+            try:
+                printed = dev(0, "--dir", disk, "--background")
+                reply = follow(printed, re.findall("redis-cli .*", printed)[0] + " SET k v")
+                expect(reply.startswith("MISCONF" if is_full else "OK"), "%d KiB: SET returned %s", kib, reply)
+                expect(("nearly full" in printed) == is_full, "%d KiB: %s", kib, printed)
+            finally:
+                dev(0, "stop", "--dir", disk)
 
 
 def test_errors() -> None:
