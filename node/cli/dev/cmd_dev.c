@@ -79,7 +79,8 @@ static enum ctl_exit cmd_dev(struct ctl *ctl)
         return CTL_INPUT;
     if (directory != NULL && mkdir(directory, 0777) != 0 && errno != EEXIST)
         return ctl_say(CTL_INPUT, "cannot create the directory '%s': %s", directory, strerror(errno));
-    local_node_isolate_environment();
+    if (!option_given(line, "keep-env"))
+        local_node_isolate_environment();
     enum ctl_exit status = directory != NULL ? run_in(directory, line) : run_in_temporary_directory(line);
     if (option_given(line, "background")) /* In the foreground, a signal is the normal way to end. */
         stop_request_obey();
@@ -132,15 +133,15 @@ const struct ctl_command dev_command = {
                  "(default: a temporary directory in TMPDIR or /tmp)."},
         {"background",
          .help = "Exit once the cluster is ready, and leave it running. Needs --dir. Repeat the command to restart "
-                 "the nodes that are down."}),
+                 "the nodes that are down."},
+        {"keep-env", .help = "Let the nodes read settings from HOLDFAST_* variables (default: they are ignored)."}),
     .help = {
         .summary = "Run a local cluster for development",
         .details = "Without options, starts one node on free ports of 127.0.0.1, prints how to connect, and runs until "
                    "Ctrl-C, which also deletes the data. The cluster has no password and no TLS, so every user of this "
                    "machine can read and change its data. The command needs 'holdfastd' alongside this program.\n"
                    "Node N has the files nN.log and nN.pid in the cluster's directory. To watch a failover, kill a "
-                   "node: in the foreground, it restarts after 5 s. The nodes do not read settings from HOLDFAST_* "
-                   "variables.",
+                   "node: in the foreground, it restarts after 5 s.",
         .examples = "holdfast dev --size 3 --dir cluster --background",
         .exits = "0\tThe cluster was stopped, or runs in the background.\n"
                  "3\tA port is in use, or a node has failed.\n"

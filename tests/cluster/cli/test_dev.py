@@ -155,6 +155,13 @@ def test_fixed_ports_and_a_directory_without_a_ports_file() -> None:
         expect(dev(0, *words) == printed, "the cluster has changed")
 
 
+def test_settings_from_the_environment_apply_on_request() -> None:
+    with scratch() as directory:
+        printed = subprocess.check_output([HOLDFAST, "dev", "--keep-env", "--dir", directory / "kept", "--background"],
+                                          env=dict(os.environ, HOLDFAST_DISK_RESERVE_BYTES="7"), text=True)
+        expect("disk_reserve_bytes:7\n" in follow(printed, "holdfast call INFO holdfast"), "the setting is ignored")
+
+
 def test_a_nearly_full_disk_is_reported() -> None:
     for kib, is_full in ((2 << 10, True), (48 << 10, True), (1 << 20, False)):
         with scratch() as directory, small_disk(directory / "disk", kib) as disk:
