@@ -6,7 +6,8 @@
  *     they have.
  *   - EXEC returns EXECABORT if, and only if, WATCH or the queuing of a command has failed, or the node has just
  *     learned that it lacks a change of the users.
- *   - EXEC and DISCARD end the transaction and its watches, whatever they return. */
+ *   - EXEC and DISCARD end the transaction and its watches, whatever they return.
+ *   - If MULTI is refused, none of the transaction's commands runs. */
 #include "tests/sim/whole/connection.h"
 
 #define TRANSACTIONS_MAX 65536
@@ -18,7 +19,7 @@ struct transaction {
     int id;
     enum step steps[STEPS_MAX];
     int n_steps;
-    bool watches, is_spoiled;
+    bool watches, is_spoiled, is_multi_refused;
     int64_t before; /* The counters had at least this value before WATCH. */
     int64_t read;   /* Their value after WATCH; -1: not known. */
 };
@@ -70,7 +71,9 @@ static void check_exec(struct connection *c, const struct transaction *t, enum r
 static void receive(struct connection *c, struct transaction *t, enum step step)
 {
     enum result r = connection_receive(c);
-    if (step == EXEC) {
+    if (t->is_multi_refused) {
+        connection_check(c, r != RESULT_DONE && r != RESULT_UNKNOWN, "a command runs although MULTI was refused");
+    } else if (step == EXEC) {
         check_exec(c, t, r);
     } else if (step == READ) {
         t->read = r == RESULT_DONE ? check_counters(c, t->before) : -1;
@@ -83,6 +86,7 @@ static void receive(struct connection *c, struct transaction *t, enum step step)
                          "a step of transaction %d has a wrong reply", t->id);
     }
     t->is_spoiled |= step != READ && r != RESULT_DONE && r != RESULT_LOST;
+    t->is_multi_refused |= step == MULTI && r == RESULT_REFUSED;
 }
 
 static void run_transaction(struct connection *c)
@@ -106,6 +110,8 @@ static void run_transaction(struct connection *c)
             queue(c, &t, t.steps[i]);
         receive(c, &t, t.steps[i]);
     }
+    if (t.is_multi_refused && value_is(c->reply, "ERR")) /* "EXEC without MULTI" leaves the watches. */
+        connection_close(c);
 }
 
 static void run_read_only(struct connection *c)
