@@ -65,6 +65,15 @@ proc let_client_block {} {
     }
 }
 
+# Some tests publish without waiting for the reply to UNSUBSCRIBE, which in a cluster first catches up with the leader.
+proc await_reply {id} {
+    set timer [after 10000 {set ::has_reply 0}]
+    fileevent $::redis::fd($id) readable {set ::has_reply 1}
+    vwait ::has_reply
+    fileevent $::redis::fd($id) readable {}
+    after cancel $timer
+}
+
 rename ::redis::__dispatch__raw__ ::redis::send_to_server
 proc ::redis::__dispatch__raw__ {id method argv} {
     set command [string tolower "$method [lindex $argv 0]"]
@@ -81,6 +90,9 @@ proc ::redis::__dispatch__raw__ {id method argv} {
     set reply [uplevel 1 [list ::redis::send_to_server $id $method $argv]]
     if {[regexp -nocase {^xread(group)? .*block 0 } "$method $argv"] && $::redis::deferred($id)} {
         let_client_block
+    }
+    if {[regexp {^[ps]?unsubscribe $} $command] && $::redis::deferred($id)} {
+        await_reply $id
     }
     return $reply
 }
