@@ -28,6 +28,7 @@ PATIENCE = float(os.environ.get("HOLDFAST_PATIENCE", "1"))
 BUSY = 3
 # Private ports lie below the range that outgoing connections take theirs from, so that a killed node finds its own again.
 PORTS = (12000, 30000)
+PORT_ATTEMPTS = 10000
 # Commands that a test gives in passing outlast a stall of the machine. Where nodes are to refuse in time: IMPATIENT.
 PATIENT = dict(request_timeout_ms=8000)
 IMPATIENT = dict(request_timeout_ms=None)
@@ -100,12 +101,16 @@ def bound(family, address):
 
 def free_ports(n):
     """n ports, next to each other, that nobody listens on now."""
-    while True:
-        try:
+    for _ in range(PORT_ATTEMPTS):
+        with contextlib.suppress(OSError):
             given.append(Ports(n))
             return given[-1].numbers
-        except OSError:
-            continue
+    raise Failed("found no %d consecutive free ports between %d and %d" % (n, *PORTS))
+
+
+def release_ports():
+    """Ends this process's reservations. Otherwise a long run leaves no range for a test that needs many ports."""
+    given.clear()
 
 
 class Node:

@@ -101,6 +101,7 @@ def group(tests):
 
 
 def run_group(tests):
+    cluster.release_ports()
     first = tests[0][1]
     if not shares_node(first):
         return [run(*tests[0])]
