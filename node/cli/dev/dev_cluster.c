@@ -2,7 +2,6 @@
  * its data directory is locked. The lock on the directory itself belongs to a running `holdfast dev`. */
 #include "node/cli/dev/dev_cluster.h"
 #include "node/cli/process/stop_request.h"
-#include "node/client/fields.h"
 #include "store/base/file.h"
 #include <errno.h>
 #include <fcntl.h>
@@ -168,14 +167,10 @@ static enum ctl_exit start_missing(struct dev_cluster *c, bool is_detached)
 /* Not a failure, because the cluster still serves the reads and deletes that a user needs to free space. */
 static void warn_of_full_disk(struct dev_cluster *c)
 {
-    int64_t has_reserve = 1;
-    for (int i = 0; i < c->size && has_reserve; i++) {
-        struct resp_value *info = local_node_ask(&c->nodes[i], "INFO holdfast");
-        if (info != NULL && info->type == RESP_BULK)
-            fields_number(info->bytes, "disk_reserve", &has_reserve);
-        resp_value_free(info);
-    }
-    if (!has_reserve)
+    bool is_full = false;
+    for (int i = 0; i < c->size && !is_full; i++)
+        is_full = local_node_is_short_of_disk(&c->nodes[i]);
+    if (is_full)
         ctl_say(CTL_OK,
                 "warning: the disk of %s is nearly full, so writes fail with MISCONF; free some space, or start a "
                 "cluster in a directory on another disk",

@@ -246,3 +246,13 @@ bool local_node_is_ready(struct local_node *n, int size, bool needs_level)
     resp_value_free(found);
     return is_ready;
 }
+
+bool local_node_is_short_of_disk(struct local_node *n)
+{
+    int64_t has_reserve = 1;
+    struct resp_value *info = local_node_ask(n, "INFO holdfast");
+    if (info != NULL && info->type == RESP_BULK)
+        fields_number(info->bytes, "disk_reserve", &has_reserve);
+    resp_value_free(info);
+    return !has_reserve;
+}

@@ -50,6 +50,8 @@ bool local_node_child_is_running(struct local_node *n);
 /* Is the node connected to a cluster of `size` nodes, and does it serve reads? A new cluster raises its feature level
  * only after it has begun to serve; `needs_level` also waits for that. */
 bool local_node_is_ready(struct local_node *n, int size, bool needs_level);
+/* Does the node report less free space than its reserve? */
+bool local_node_is_short_of_disk(struct local_node *n);
 /* Reports "node N WHAT" and the end of the node's log. Returns CTL_UNAVAILABLE. */
 enum ctl_exit local_node_report(const struct local_node *n, const char *what);
 /* Kills the child, if there is one, and frees the ports. The node's data stays. */
