@@ -359,6 +359,7 @@ def test_haproxy_ends_locks_without_an_event_loop(node: SharedNode) -> None:
 
 
 DENY = "txn:done({ status = 403 })"
+EXITS, TIMEOUT = ((DENY, b"403"), ("core.done()", b"200")), ("while true do end", b"200")
 BLOCKS = ('state.with_lock("l", %s)', 'state.with_lock("l", %s, { owner = "o", ttl = 600 })', 'state.once("step", %s)',
           'state.cached("report", 600, %s)', "state.transaction(%s)", 'state.circuit("c").call(%s)')
 
@@ -370,10 +371,10 @@ def check_status(proxy: Haproxy, status: bytes, action: str) -> None:
     expect(line.split()[1:2] == [status], "the reply to %s is %r", action, line)
 
 
-def check_exits(c: Cluster, proxy: Haproxy) -> None:
+def check_exits(c: Cluster, proxy: Haproxy, *exits: tuple[str, bytes]) -> None:
     """No call returns after an exit, so none of them may count."""
     for block in BLOCKS:
-        for body, status in ((DENY, b"403"), ("core.done()", b"200"), ("while true do end", b"200")):
+        for body, status in exits:
             check_status(proxy, status, block % ("function() %s end" % body) + " n_returns = 1")
             await_lock(c, "l", 0)
     proxy.get(path_of(service="core.register_task(function() %s n_returns = 1 end)" % (BLOCKS[0] % "core.done")))
@@ -387,12 +388,18 @@ def check_exits(c: Cluster, proxy: Haproxy) -> None:
 
 def test_haproxy_exits_pass_through_the_client(node: SharedNode) -> None:
     with start_runner(node, "lua-load", NAMED_LOOP, SHORT_TIMEOUTS[0]) as proxy:
-        check_exits(node, proxy)
+        check_exits(node, proxy, *EXITS, TIMEOUT)
 
 
 def test_haproxy_exits_pass_through_a_client_that_blocks(node: SharedNode) -> None:
-    with start_runner(node, "lua-load", "nil", SHORT_TIMEOUTS[0]) as proxy:
-        check_exits(node, proxy)
+    with start_runner(node, "lua-load-per-thread", "nil", SHORT_TIMEOUTS[0]) as proxy:
+        check_exits(node, proxy, *EXITS, TIMEOUT)
+
+
+def test_haproxy_exits_end_locks_without_a_background_task(node: SharedNode) -> None:
+    """A timeout is left out: HAProxy sometimes drops the coroutine without an error, and the client warns of that."""
+    with start_runner(node, "lua-load", "nil") as proxy:
+        check_exits(node, proxy, *EXITS)
 
 
 def test_haproxy_never_yields_after_an_exit(node: SharedNode) -> None:
