@@ -343,6 +343,7 @@ def measure():
     peak[:] = map(max, peak, [len(os.listdir("/proc/self/" + what)) for what in ("task", "fd")])
 
 def are_all_queued():
+    assert not served, "a waiter got its lock before the holder released it"
     measure()
     return sum(holdfast.as_dict(lock)["waiters"] for lock in client.read("LOCK", "LIST")) == 10 * N_LOCKS
 
@@ -385,7 +386,11 @@ def enter(i):
         green.sleep(0)
 
 holders = [client.hold(name) for name in names]
-greenlets = [green.spawn(enter, i) for i in range(10 * N_LOCKS)]
+greenlets = []
+for i in range(10 * N_LOCKS):
+    greenlets.append(green.spawn(enter, i))
+    if i % 100 == 0:
+        green.sleep(0)  # Starting all at once can keep the greenlet that renews the sessions waiting beyond their TTL.
 while not are_all_queued():
     green.sleep(0.1)
 for holder in holders:
