@@ -19,6 +19,7 @@ done
 [ "$(count)" = 1 ]
 
 old_diversions=$(dpkg-divert --list holdfast | sort)
+! says '^holdfast 0\.1\.' holdfast --version || old_diversions='' # They come from today's scripts; see released.sh.
 echo 'max_clients = 77' >>/etc/holdfast/holdfast.conf
 dpkg --force-confold -i /new/{,lua-}holdfast_*.deb
 grep 'max_clients = 77' /etc/holdfast/holdfast.conf
