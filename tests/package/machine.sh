@@ -25,5 +25,5 @@ boot() {
         -append 'root=/dev/nvme0n1 rootwait rw console=ttyS0 quiet panic=-1 no_timer_check mitigations=off init=/lib/systemd/systemd systemd.unit=trial.service' || true
     rm "$tree.disk"
     cat "$tree.console"
-    grep -q '^all is well' "$tree.console"
+    grep -qE $'all is well\r?$' "$tree.console" # An erased progress message can come first on the line.
 }
