@@ -12,11 +12,12 @@ from cluster import HOLDFASTD, Cluster, Node, Unavailable, expect, wait_for
 from faults.disks import Disk, DiskCluster, need_fuse
 from levels import wait_level
 from members import lead
-from wire import ReplyError
+from wire import ReplyError, Wire
 
 MIB = 1 << 20
 UNMERGED_BYTES_MAX = 6 * MIB  # The limit for a cache of 1 MiB, and one entry.
 SMALL_CHANGE_BYTES = 256 * MIB // 5
+LIMIT_REASONS = "TOOLARGE|too much data|memory budget"
 
 
 def with_small_nodes(n: int, n_small: int) -> Cluster:
@@ -26,7 +27,7 @@ def with_small_nodes(n: int, n_small: int) -> Cluster:
             raise Unavailable("sanitizers do not run under a memory limit")
     c = Cluster(n, request_timeout_ms=60000, script_timeout_ms=10000)
     for node in c.nodes[-n_small:]:
-        node.prefix = ["prlimit", "--data=%d" % (320 * MIB)]
+        node.prefix = ["prlimit", "--data=%d:" % (320 * MIB)]
     return c
 
 
@@ -190,17 +191,32 @@ def check_commands(load: Iterable[tuple[Any, ...]], refused: list[tuple[Any, ...
         run_commands(node, refused, survived)
 
 
+def expect_refusal(node: Node, w: Wire, command: tuple[Any, ...], reasons: str) -> None:
+    before = node.info()["revision"]
+    reply = w.pipeline([command])[0]
+    expect(isinstance(reply, ReplyError) and re.search(reasons, str(reply)), "%s: %.200s", command[:3], reply)
+    expect(node.info()["revision"] == before, "%s changed something", command[:3])
+    expect_peak_below(node, 320, command[:3])
+
+
+def expect_stopped_script(node: Node, w: Wire, command: tuple[Any, ...]) -> None:
+    """A growing script checks that 26 MiB of address space are free. On a small node, that check can fail just before
+    the script reaches a limit. With more address space, a limit must stop it."""
+    w.call("SCRIPT", "LOAD", command[1])
+    expect_refusal(node, w, command, LIMIT_REASONS + "|no memory for the script")
+    soft, hard = resource.prlimit(node.process.pid, resource.RLIMIT_DATA)
+    resource.prlimit(node.process.pid, resource.RLIMIT_DATA, (soft + 64 * MIB, hard))
+    expect_refusal(node, w, command, LIMIT_REASONS)
+    resource.prlimit(node.process.pid, resource.RLIMIT_DATA, (soft, hard))
+
+
 def run_commands(node: Node, refused: list[tuple[Any, ...]], survived: list[tuple[Any, ...]]) -> None:
     with node.wire(120) as w:
         for command in refused:
             if command[0] == "EVAL":
-                w.call("SCRIPT", "LOAD", command[1])
-            before = node.info()["revision"]
-            reply = w.pipeline([command])[0]
-            expect(isinstance(reply, ReplyError) and re.search("TOOLARGE|too much data|memory budget", str(reply)),
-                   "%s: %.200s", command[:3], reply)
-            expect(node.info()["revision"] == before, "%s changed something", command[:3])
-            expect_peak_below(node, 320, command[:3])
+                expect_stopped_script(node, w, command)
+            else:
+                expect_refusal(node, w, command, LIMIT_REASONS)
         for command in survived:
             w.pipeline([command])
             expect_peak_below(node, 320, command[:3])
