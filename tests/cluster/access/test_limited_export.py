@@ -151,7 +151,13 @@ def test_a_user_of_all_keys_gets_what_an_administrator_gets() -> None:
         stock_jobs(node)
         write_level_4(node)
         set_user(c, "u", "on >hush-u ~* +@all -@admin")
-        limited, whole = exported(c, login("u")), exported(c, {})
+
+        def exports_of_one_state():
+            """Within seconds, the leader adds the earlier offsets of its time zone to a new schedule."""
+            before, limited, after = exported(c, {}), exported(c, login("u")), exported(c, {})
+            return before == after and (limited, after)
+
+        limited, whole = wait_for(exports_of_one_state, 30, "a state that does not change")
         expect(len(limited) == len(whole), "%d lines instead of %d", len(limited), len(whole))
         for ours, theirs in zip(limited, whole):
             author = ("action", "via", "event", "recorded_at", "user", "address", "client")
