@@ -28,7 +28,7 @@ def run_example(line: str, nodes: str, directory: str) -> subprocess.CompletedPr
     path = os.path.dirname(os.path.abspath(HOLDFAST)) + os.pathsep + os.environ["PATH"]
     return subprocess.run(["bash", "-o", "pipefail", "-c", line], env=dict(os.environ, PATH=path, HOLDFAST_NODES=nodes),
                           cwd=directory, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False,
-                          timeout=120 * PATIENCE)
+                          timeout=120 * PATIENCE, umask=0o022)
 
 
 def test_every_page_is_complete_and_fits() -> None:
