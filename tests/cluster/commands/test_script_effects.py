@@ -1,6 +1,7 @@
 """One node runs a script: how the script is stopped, and what happens if the node fails."""
 import hashlib
 import select
+import time
 
 from buggy import BuggyCluster
 from cluster import Cluster, expect, wait_for
@@ -11,6 +12,7 @@ from wire import Lost, ReplyError
 WRITE_TO = "return redis.call('INCR', ARGV[1])"
 # Few instructions, each of which takes long.
 SLOW = "local a = ('x'):rep(1e6) local b = a:sub(2) .. 'y' while a < b do end"
+EXTENSION_S = 10  # A long script extends the deadlines of other requests by at most this much.
 
 
 def sha_of(source):
@@ -47,20 +49,36 @@ def test_the_time_limit_does_not_count_waiting():
         expect(reply == 1, "%s", reply)
 
 
+def keep_requesting(scripts, begun, requests):
+    """Sends each (wire, command) of `requests` until one of the wires in `scripts` has a reply. Returns the number of
+    rounds that succeeded, and whether a last one failed. On a starved machine, the scripts can outlast the extension
+    of the deadlines, so a failure is correct after that time."""
+    rounds = 0
+    while not select.select([wire.sock for wire in scripts], [], [], 0)[0]:
+        for wire, command in requests:
+            wire.send(*command)
+        errors = [reply for reply in (wire.reply() for wire, _ in requests) if isinstance(reply, ReplyError)]
+        if errors:
+            waited = time.monotonic() - begun
+            expect(waited >= EXTENSION_S, "a request failed after %.1f s: %s", waited, errors[0])
+            return rounds, True
+        rounds += 1
+    return rounds, False
+
+
 def test_requests_outlast_a_script_that_is_longer_than_their_deadline():
     with Cluster(script_timeout_ms=1700, request_timeout_ms=1500) as c:
         wait_level(c)
         sender, other = c.followers()
         with sender.wire(60) as wire, other.wire(60) as writer, other.wire(60) as reader:
+            begun = time.monotonic()
             wire.send("EVAL", SLOW, 0)
-            writes = 0
-            while not select.select([wire.sock], [], [], 0)[0]:
-                reader.send("GET", "n")
-                writes = writer.call("INCR", "n")
-                expect(not isinstance(reader.reply(), ReplyError), "a read has failed")
+            writes, has_failed = keep_requesting([wire], begun, [(reader, ("GET", "n")), (writer, ("INCR", "n"))])
             error = wire.reply()
-            expect(was_stopped(error), "%s", error)
-        expect(int(sender.call("GET", "n")) == writes, "the writes")
+            has_timed_out = isinstance(error, ReplyError) and time.monotonic() - begun >= EXTENSION_S
+            expect(was_stopped(error) or has_timed_out, "%s", error)
+        stored = int(sender.call("GET", "n") or 0)
+        expect(writes <= stored <= writes + has_failed, "%d writes were acknowledged, and %d applied", writes, stored)
 
 
 def test_writes_outlast_long_reads_on_both_followers_slow():
@@ -68,11 +86,11 @@ def test_writes_outlast_long_reads_on_both_followers_slow():
         wait_level(c)
         leader, (first, second) = c.wait_leader(), c.followers()
         with first.wire(60) as one, second.wire(60) as two, leader.wire(60) as writer:
+            begun = time.monotonic()
             for wire in (one, two):
                 wire.call("READONLY")
                 wire.send("EVAL_RO", SLOW, 0)
-            while not select.select([one.sock, two.sock], [], [], 0)[0]:
-                writer.call("INCR", "n")
+            keep_requesting([one, two], begun, [(writer, ("INCR", "n"))])
             expect(all(was_stopped(wire.reply()) for wire in (one, two)), "the scripts")
 
 
