@@ -140,9 +140,9 @@ def start_workers(start, level):
     return workers + ([start("lua", LUA_WORKER), start("python", PYTHON_WORKER)] if level >= 4 else [])
 
 
-def n_waiters(c, name):
+def count_records(c, name, kind):
     info = c.wait_leader().call("LOCK", "INFO", name)
-    return len(dict(zip(info[::2], info[1::2]))[b"waiters"])
+    return len(dict(zip(info[::2], info[1::2]))[kind])
 
 
 def start_held_locks(c, start, languages):
@@ -153,14 +153,18 @@ def start_held_locks(c, start, languages):
         wait_for(lambda: number(c, "entered:" + name) == 1, 60, "the holder")
         for language in languages:
             locks[name].append(start(language, HOLDER[language], LOCK=name))
-            wait_for(lambda: n_waiters(c, name) == len(locks[name]) - 1, 60, "the waiter")
+            wait_for(lambda: count_records(c, name, b"waiters") == len(locks[name]) - 1, 60, "the waiter")
     return locks
 
 
 def pass_locks_on(c, locks):
     for name, processes in locks.items():
         expect(number(c, "entered:" + name) == 1, "the lock %s was granted while it was held", name)
-        tokens = [int(lua_programs.finish(process)) for process in processes]
+        tokens = []
+        for process in processes:
+            n_holders = count_records(c, name, b"holders")
+            expect(n_holders == 1, "the lock %s has %d holders after %d releases", name, n_holders, len(tokens))
+            tokens.append(int(lua_programs.finish(process)))
         expect(tokens == sorted(set(tokens)), "the lock %s was not granted in arrival order: %s", name, tokens)
 
 
