@@ -200,7 +200,8 @@ module(node/cli/keys store/text store/codec node/resp node/values node/client no
 module(node/cli/local node/resp node/client node/cli/spawn node/cli/transfer node/cli/base lib_sockets)
 
 # `dev`: a local cluster in the foreground or the background
-module(node/cli/dev node/client node/cli/transfer node/cli/base node/cli/process node/cli/local lib_sockets)
+module(node/cli/dev node/client node/cli/transfer node/cli/base node/cli/spawn node/cli/process node/cli/local
+  lib_sockets)
 
 # `test`: a throwaway node, and crashes of workers
 module(node/cli/test node/resp node/client node/cli/spawn node/cli/transfer node/cli/base node/cli/process

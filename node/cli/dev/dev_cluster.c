@@ -1,7 +1,8 @@
-/* dev_cluster.c - the directory has the nodes' files, and the file "ports" with a line for each node. A node runs if
- * its data directory is locked. The lock on the directory itself belongs to a running `holdfast dev`. */
+/* dev_cluster.c - the directory has the nodes' files, and the file "ports" with a line for each node. The lock on
+ * the directory belongs to a running `holdfast dev`. */
 #include "node/cli/dev/dev_cluster.h"
 #include "node/cli/process/stop_request.h"
+#include "node/cli/spawn/spawn.h"
 #include "store/base/file.h"
 #include <errno.h>
 #include <fcntl.h>
@@ -92,18 +93,47 @@ enum ctl_exit dev_cluster_configure(struct dev_cluster *c, int size, int port)
     return CTL_OK;
 }
 
-/* ---- Starting ---- */
+/* ---- Finding running nodes ---- */
 
-/* The node of another user counts as running, because its lock cannot be tested. */
-static bool is_running(const struct local_node *n)
+/* The node of another user counts as locked, because its lock cannot be tested. */
+static bool is_locked(const struct local_node *n)
 {
     char path[PATH_MAX];
     int fd = open(local_node_path(n, "/lock", path), O_RDONLY | O_CLOEXEC);
     if (fd < 0)
         return errno == EACCES;
-    bool is_locked = flock(fd, LOCK_SH | LOCK_NB) != 0;
+    bool is_held = flock(fd, LOCK_SH | LOCK_NB) != 0;
     close(fd);
-    return is_locked;
+    return is_held;
+}
+
+/* Returns the process in the node's pid file if that is a holdfastd, and otherwise 0. */
+static pid_t recorded_pid(const struct local_node *n)
+{
+    char path[PATH_MAX], text[32];
+    file_read_text(local_node_path(n, ".pid", path), text, sizeof text);
+    pid_t pid = (pid_t)strtol(text, NULL, 10);
+    snprintf(path, sizeof path, "/proc/%d/comm", pid);
+    file_read_text(path, text, sizeof text);
+    return strcmp(text, "holdfastd\n") == 0 ? pid : 0;
+}
+
+/* A stale pid file may name a node with another data directory. An exiting process shows no arguments. */
+static bool has_process(const struct local_node *n)
+{
+    char path[PATH_MAX], arguments[3 * PATH_MAX];
+    pid_t pid = recorded_pid(n);
+    snprintf(path, sizeof path, "/proc/%d/cmdline", pid);
+    ssize_t len = file_read_into(path, arguments, sizeof arguments);
+    local_node_path(n, "", path);
+    return len >= 0 && (len == 0 || memmem(arguments, (size_t)len, path, strlen(path) + 1) != NULL) &&
+           spawn_is_running(pid);
+}
+
+/* A node that exits releases its lock before its log file and its ports. */
+static bool is_running(const struct local_node *n)
+{
+    return is_locked(n) || has_process(n);
 }
 
 int dev_cluster_count_running(const struct dev_cluster *c)
@@ -113,6 +143,8 @@ int dev_cluster_count_running(const struct dev_cluster *c)
         n += is_running(&c->nodes[i]);
     return n;
 }
+
+/* ---- Starting ---- */
 
 static enum ctl_exit reserve_ports(struct local_node *n)
 {
@@ -151,7 +183,7 @@ static enum ctl_exit report_exit(const struct local_node *n)
     return local_node_report(n, what);
 }
 
-/* A node that has just been killed may still hold its lock, so every turn looks for nodes to start. */
+/* A node that has just been killed may still be exiting, so every turn looks for nodes to start. */
 static enum ctl_exit start_missing(struct dev_cluster *c, bool is_detached)
 {
     enum ctl_exit status = CTL_OK;
@@ -232,20 +264,17 @@ enum ctl_exit dev_cluster_supervise(struct dev_cluster *c)
 
 static enum ctl_exit signal_node(const struct local_node *n, int signum)
 {
-    char path[PATH_MAX], text[32], name_path[48];
+    char path[PATH_MAX];
     if (!is_running(n))
         return CTL_OK;
-    file_read_text(local_node_path(n, ".pid", path), text, sizeof text);
-    pid_t pid = (pid_t)strtol(text, NULL, 10);
-    snprintf(name_path, sizeof name_path, "/proc/%d/comm", pid);
-    file_read_text(name_path, text, sizeof text);
-    bool is_node = strcmp(text, "holdfastd\n") == 0;
-    if ((is_node && kill(pid, signum) == 0) || !is_running(n))
+    pid_t pid = recorded_pid(n);
+    if ((pid != 0 && kill(pid, signum) == 0) || !is_running(n))
         return CTL_OK;
-    if (is_node)
+    if (pid != 0)
         return ctl_say(CTL_INPUT, "cannot stop node %d (process %d); run this command as its user, or as root", n->id,
                        pid);
-    return ctl_say(CTL_INPUT, "cannot stop node %d, because %s does not name its process", n->id, path);
+    return ctl_say(CTL_INPUT, "cannot stop node %d, because %s does not name its process", n->id,
+                   local_node_path(n, ".pid", path));
 }
 
 static enum ctl_exit signal_and_wait(const struct dev_cluster *c, int signum)

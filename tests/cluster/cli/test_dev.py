@@ -2,6 +2,7 @@
 import contextlib
 import os
 import re
+import shlex
 import shutil
 import signal
 import socket
@@ -137,6 +138,35 @@ def test_a_kept_cluster_restarts_its_nodes() -> None:
             expect(follow(printed, "holdfast --timeout 60s get k") == "v", "the data is lost")
             process.terminate()
             expect(process.wait(WAIT_S) == 0 and (kept / "n1").is_dir(), "the directory is not kept")
+
+
+def test_a_node_runs_until_its_process_has_exited() -> None:
+    """The script is a node that is slow to exit after it has released its data directory."""
+    with scratch() as directory:
+        kept, program = directory / "kept", install(directory / "slow", HOLDFAST)
+        server = program.with_name("holdfastd")
+        server.write_text(f"#!/bin/sh\ntrap 'kill $!; wait' TERM\n{shlex.quote(BUILD)}/holdfastd \"$@\" &\n"
+                          "wait\nsleep 1\n")
+        server.chmod(0o755)
+        dev(0, "--dir", kept, "--background", program=program)
+        [first] = pids(kept)
+        os.kill(first, signal.SIGTERM)
+        wait_for(lambda: "shutdown complete" in (kept / "n1.log").read_text(), 30, "the shutdown")
+        dev(0, "--dir", kept, "--background", program=program)
+        expect(not is_running(first), "a second node has started beside the first")
+        [second] = pids(kept)
+        dev(0, "stop", "--dir", kept)
+        expect(not is_running(second), "'dev stop' has returned before the node has exited")
+
+
+def test_a_stale_pid_file_does_not_stop_another_cluster() -> None:
+    with scratch() as directory:
+        for name in ("stopped", "running"):
+            printed = dev(0, "--dir", directory / name, "--background")
+        dev(0, "stop", "--dir", directory / "stopped")
+        shutil.copy(directory / "running/n1.pid", directory / "stopped")
+        expect("not running" in dev(0, "stop", "--dir", directory / "stopped"), "the other node was taken for its own")
+        expect(follow(printed, "holdfast incr n") == "1", "the other cluster has stopped")
 
 
 def test_fixed_ports_and_a_directory_without_a_ports_file() -> None:
