@@ -122,7 +122,8 @@ enum ctl_exit service_stop(const struct service *s)
     pid_t pid = daemon_pid(s->layout);
     if (pid != 0 && kill(pid, SIGTERM) != 0 && errno != ESRCH)
         return ctl_say(CTL_OUTPUT, "cannot stop the node, process %d: %s", pid, strerror(errno));
-    for (uint64_t deadline_ms = clock_monotonic_ms() + STOP_MS; daemon_pid(s->layout) != 0; poll(NULL, 0, STOP_POLL_MS))
+    uint64_t deadline_ms = clock_monotonic_ms() + STOP_MS;
+    for (; daemon_pid(s->layout) != 0 || spawn_is_running(pid); poll(NULL, 0, STOP_POLL_MS))
         if (clock_monotonic_ms() > deadline_ms)
             return ctl_say(CTL_TIMED_OUT, "the node has not exited after %d s; read %s, or run 'kill -KILL %d'",
                            STOP_MS / 1000, s->layout->log.text, pid);

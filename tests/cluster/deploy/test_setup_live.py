@@ -3,6 +3,7 @@ import contextlib
 import json
 import shutil
 import subprocess
+import sys
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
@@ -12,6 +13,16 @@ from cluster import HOLDFAST, expect, free_ports, wait_for
 
 USAGE, UNAVAILABLE, REFUSED, INPUT = 2, 3, 5, 8
 SAME = "lists the same members"
+# Stands for a node that is slow to exit after the kernel has released its lock.
+SLOW_NODE = """
+import fcntl, signal, sys, time
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
+with open(sys.argv[1], "r+") as lock:
+    fcntl.lockf(lock, fcntl.LOCK_EX)
+    print("locked", flush=True)
+    signal.sigtimedwait([signal.SIGTERM], 120)
+time.sleep(1)
+"""
 
 
 class Site:
@@ -145,6 +156,17 @@ def test_quorum_and_unreachable_cluster() -> None:
         s.setup("renew", says="could not be reached")
         s.expect_no_change("setup", "undo", s.dir, status=UNAVAILABLE, says="add --offline")
         s.setup("undo", "--offline", says="lists node 3")
+
+
+def test_stop_waits_for_the_exit_of_the_process() -> None:
+    with site() as s:
+        s.start(1)
+        s.control("stop", 0)
+        lock = s.top / "m0/.node.lock"
+        with subprocess.Popen([sys.executable, "-c", SLOW_NODE, lock], stdout=subprocess.PIPE) as node:
+            expect(node.stdout and node.stdout.readline() == b"locked\n", "the lock was not taken")
+            s.control("stop", 0)
+            expect(node.poll() == 0, "'setup stop' has returned before the node has exited")
 
 
 def test_undo_before_the_first_installation() -> None:
