@@ -77,7 +77,7 @@ static enum ctl_exit cmd_dev(struct ctl *ctl)
         return ctl_say(CTL_USAGE, "--background needs --dir DIR, by which 'holdfast dev stop' finds the nodes");
     if (local_node_program() == NULL)
         return CTL_INPUT;
-    if (directory != NULL && mkdir(directory, 0777) != 0 && errno != EEXIST)
+    if (directory != NULL && mkdir(directory, 0755) != 0 && errno != EEXIST)
         return ctl_say(CTL_INPUT, "cannot create the directory '%s': %s", directory, strerror(errno));
     if (!option_given(line, "keep-env"))
         local_node_isolate_environment();

@@ -169,6 +169,14 @@ def test_a_stale_pid_file_does_not_stop_another_cluster() -> None:
         expect(follow(printed, "holdfast incr n") == "1", "the other cluster has stopped")
 
 
+def test_only_the_owner_can_write_to_a_new_directory() -> None:
+    with scratch() as directory:
+        subprocess.check_output([HOLDFAST, "dev", "--dir", directory / "kept", "--background"], umask=0)
+        dev(0, "stop", "--dir", directory / "kept")
+        writable = [path for path in directory.rglob("*") if path.stat().st_mode & 0o022]
+        expect(not writable, "others can write to %s", writable)
+
+
 def test_fixed_ports_and_a_directory_without_a_ports_file() -> None:
     """deploy/run of version 0.4 made such a directory."""
     port = free_ports(203)[0]
