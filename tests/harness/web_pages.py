@@ -5,6 +5,10 @@ import urllib.parse
 from browser import Browser
 from cluster import expect
 
+# Functions for scripts. The panels are redrawn one at a time, and until then their links belong to the previous URL.
+FIELDS = "(hash => hash.split(/[?&]/).map(unescape).filter(f => !['', 'db=0', 'prefix='].includes(f)).sort().join())"
+IS_REDRAWN = f"(panel => !panel || {FIELDS}(panel.dataset.route) === {FIELDS}(location.hash))"
+
 
 def log_in(b: Browser, user: str, password: str) -> None:
     b.fill("user", user)
@@ -29,7 +33,8 @@ def go(b: Browser, tab: str, **fields: object) -> None:
 
 def find(selector: str, text: str) -> str:
     """A script for the first element that contains the text, is up to date, and accepts a click."""
-    is_usable = "!e.closest('.outdated') && getComputedStyle(e).pointerEvents !== 'none'"
+    is_usable = (f"{IS_REDRAWN}(e.closest('[data-route]')) && !e.closest('.outdated') && "
+                 "getComputedStyle(e).pointerEvents !== 'none'")
     return "[...document.querySelectorAll(%s)].find(e => e.textContent.includes(%s) && %s)" % (
         json.dumps(selector), json.dumps(text), is_usable)
 
