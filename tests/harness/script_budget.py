@@ -2,10 +2,11 @@
 from cluster import Node, expect
 from wire import ReplyError
 
-# Each byte of ARGV[1] costs one instruction, so the script finds the exact cost of everything else.
+# Each byte of ARGV[1] costs one instruction, so the script finds the exact cost of everything else. It walks no
+# table, because at level 3 the log entry's random seed decides whether a walk also pays for a resize.
 EXACT_COST = """
 local function name(i) return 'key:' .. i end
-redis.call('RPUSH', 'list', 1, 2, 3, cjson.encode({1 / 3, name(2 ^ 55)}))
+redis.call('RPUSH', 'list', 1, 2, 3, cjson.encode(1 / 3), cjson.encode(name(2 ^ 55)))
 redis.call('LINDEX', 'list', 0)
 redis.call('DEL', 'list', 2 ^ 55)
 local s = ('x'):rep(2e4)
