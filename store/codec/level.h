@@ -14,6 +14,10 @@ enum feature_level {
     /* Version 0.4: escaped ops and flags (command.h), the effects of scripts in the log, the limit on changes, password
      * rotation, defined workflows and flow control. */
     LEVEL_FOURTH = 4,
-    LEVEL_FIFTH = 5, /* Version 0.5, which is not released. New replicated behavior belongs here. */
-    LEVEL_NEWEST = LEVEL_FIFTH,
+    /* Version 0.5: locks with an owner, versions of keys, locks and deadlines of runs, shared limits, and the time of
+     * scripts. */
+    LEVEL_FIFTH = 5,
+    LEVEL_SIXTH = 6, /* Version 0.6. */
+    /* Level N belongs to version 0.N. New replicated behavior goes into the newest level, until that is released. */
+    LEVEL_NEWEST = LEVEL_SIXTH,
 };

@@ -5,7 +5,7 @@ import subprocess
 import generate
 
 SOURCE = generate.TOP / "store" / "codec" / "job_items.c"
-LEVELS = {"LEVEL_FOURTH": 4, "LEVEL_FIFTH": 5}
+LEVELS = {"LEVEL_FOURTH": 4, "LEVEL_FIFTH": 5, "LEVEL_SIXTH": 6}
 FIRST_LEVEL = 3
 
 

@@ -480,8 +480,8 @@ static bool is_upgraded_for_jobs(void)
 static unsigned level_max_of(const struct sim_node *n)
 {
     bool is_first_start = n->level_max == 0 && n->join == NULL;
-    /* Half of the runs begin at the level of a recent release, where the others begin at the newest level. */
-    static const unsigned first_levels[4] = {LEVEL_NEWEST, LEVEL_THIRD, LEVEL_NEWEST, LEVEL_FOURTH};
+    /* Some runs begin at the level of a recent release, where the others begin at the newest level. */
+    static const unsigned first_levels[4] = {LEVEL_NEWEST, LEVEL_THIRD, LEVEL_FIFTH, LEVEL_FOURTH};
     unsigned recent = is_first_start ? first_levels[world.seed / 3 % 4] : LEVEL_NEWEST;
     if (profile.workload == &work_versions)
         return LEVEL_NEWEST;

@@ -17,7 +17,7 @@ from ._versions import Change, PrefixRevert, Version, VersionRule
 from ._workers import Counts
 from ._workflows import Definition, Run, RunInfo
 
-__version__ = "0.5.0"  # Must equal lua/state/version.lua.
+__version__ = "0.6.0"  # Must equal lua/state/version.lua.
 
 __all__ = [
     "Canceled", "Change", "Client", "CommandError", "Counts", "Definition", "Denied", "Error", "Failed", "Finding",

@@ -5,6 +5,8 @@
 #include "tests/support/unit.h"
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
+#include <string.h>
 
 #define SELF 1
 #define PEER 2
@@ -98,6 +100,15 @@ TEST(this_node_is_named_once_its_limit_is_reached)
     assert_int_equal(levels_agreed(&l, START_MS), LEVEL_THIRD);
     assert_int_equal(levels_holder(&l, LEVEL_FIRST, START_MS), 0);
     assert_int_equal(levels_holder(&l, LEVEL_THIRD, START_MS), SELF);
+}
+
+/* A release freezes its level. The version after it must therefore add a level, and no level can come without one. */
+TEST(the_newest_level_belongs_to_this_version)
+{
+    char expected[16], version[] = HOLDFAST_VERSION;
+    snprintf(expected, sizeof expected, "0.%d", LEVEL_NEWEST);
+    *strrchr(version, '.') = '\0';
+    assert_string_equal(version, expected);
 }
 
 int main(void)
