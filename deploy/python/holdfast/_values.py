@@ -7,7 +7,7 @@ import math
 import re
 from collections.abc import Callable
 from dataclasses import asdict, dataclass
-from typing import Any
+from typing import Any, NoReturn
 
 from ._errors import WrongType
 
@@ -22,14 +22,14 @@ _ESCAPES = {code: f"\\u{code:04X}" for code in range(32)} | {
 _NUMBER = re.compile(r"-?[0-9][0-9.e+-]{0,30}")
 
 
-class _NoValue(int):
+class NoValue:
     """A signal without a payload, or a map's item that is done without a result.
 
-    It is true, as in Lua. It equals None and is stored as None, which earlier versions returned. It is an int
-    only so that libraries such as json accept it."""
+    It is true, as in Lua. It equals None and is stored as None, which earlier versions returned. It must not derive
+    from a type of number, because functions written in C would then read it as one without calling any method."""
 
     def __eq__(self, other: object) -> bool:
-        return other is None or isinstance(other, _NoValue)
+        return other is None or isinstance(other, NoValue)
 
     def __ne__(self, other: object) -> bool:
         return not self == other
@@ -40,8 +40,20 @@ class _NoValue(int):
     def __repr__(self) -> str:
         return "holdfast.NO_VALUE"
 
+    def __format__(self, specification: str) -> str:
+        return self._reject() if specification else repr(self)
 
-NO_VALUE = _NoValue(1)
+    def _reject(self, *_: object) -> NoReturn:
+        raise TypeError("holdfast.NO_VALUE is not a number: a map's item has no result, or a signal has no payload. "
+                        "NO_VALUE is true, so write `0 if value == None else value` instead of `value or 0`")
+
+    __index__ = __int__ = __float__ = __round__ = __trunc__ = __abs__ = __neg__ = __pos__ = __invert__ = _reject
+    __add__ = __sub__ = __mul__ = __truediv__ = __floordiv__ = __mod__ = __divmod__ = __pow__ = _reject
+    __radd__ = __rsub__ = __rmul__ = __rtruediv__ = __rfloordiv__ = __rmod__ = __rdivmod__ = __rpow__ = _reject
+    __lt__ = __le__ = __gt__ = __ge__ = _reject
+
+
+NO_VALUE = NoValue()
 
 
 def as_bytes(word: Word) -> bytes:
@@ -58,7 +70,7 @@ def as_bytes(word: Word) -> bytes:
 
 
 def is_none(value: object) -> bool:
-    return value is None or isinstance(value, _NoValue)
+    return value is None or isinstance(value, NoValue)
 
 
 @dataclass(frozen=True)

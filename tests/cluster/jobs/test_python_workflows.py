@@ -1,8 +1,16 @@
 """Defined workflows in Python, alone and together with Lua. test_workflow_faults.py runs them under faults."""
 import asyncio
+import copy
+import itertools
+import json
+import math
+import operator
+import pickle
 import signal
 import sys
 from concurrent.futures import ThreadPoolExecutor
+from decimal import Decimal
+from fractions import Fraction
 from unittest import mock
 
 import lua_programs as lua
@@ -172,6 +180,40 @@ def test_a_signal_and_a_done_item_are_true_and_a_failed_item_is_false(node):
         run.signal("s")
         client.work(defined, (checks, lambda job: {"ok": None}[job.payload]), until_empty=True)
         same(run.result(), [[True, None, True, False], [True, False], True])
+
+
+def test_a_missing_value_is_not_a_number(node):
+    def flow(w, _):
+        return sum(amount or 0 for amount in w.map("m", fees, ["a", "b", "c"]))
+
+    def corrected(w, _):
+        return sum(0 if amount == None else amount for amount in w.map("m", fees, ["a", "b", "c"]))  # noqa: E711
+
+    with connect(node) as client:
+        fees, defined = client.queue("fees"), client.define_workflow("flow", flow)
+        run = defined.start()
+        client.work(defined, (fees, lambda job: {"b": 250}.get(job.payload)), until_empty=True)
+        with raises(holdfast.Stopped, "NO_VALUE is not a number: a map's item has no result"):
+            run.result(wait=0)
+        client.work(client.define_workflow("flow", corrected), until_empty=True)
+        same(run.result(), 250)
+
+
+def test_no_operation_reads_a_missing_value_as_a_number():
+    missing = holdfast.NO_VALUE
+    binary = [getattr(operator, name) for name in "add sub mul truediv floordiv mod pow lt le gt ge".split()]
+    for function, number in itertools.product([*binary, divmod, max], (2, 2.5, Decimal(2), Fraction(1, 2), missing)):
+        for arguments in (missing, number), (number, missing):
+            with raises(TypeError, "NO_VALUE is not a number"):
+                function(*arguments)
+    for function in int, float, complex, abs, round, range, operator.neg, math.floor, math.sqrt, "{:.2f}".format:
+        with raises(TypeError, "NO_VALUE is not a number"):
+            function(missing)
+    for function in json.dumps, Decimal, holdfast.as_bytes, "%d".__mod__:
+        with raises(TypeError, "NoValue"):
+            function(missing)
+    same((copy.deepcopy(missing), pickle.loads(pickle.dumps(missing)), {None: 5}[missing]), (None, None, 5))
+    same((f"{missing}", json.dumps([missing], default=lambda _: None)), ("holdfast.NO_VALUE", "[null]"))
 
 
 def test_older_code_leaves_a_patched_run_to_newer_code():
