@@ -11,6 +11,7 @@ from ._errors import Failed, FailedItem, Lost, Timeout
 from ._execution import OPTIONAL, Bug, Execution, Record, StepId, identify
 from ._locks import RunLock
 from ._queues import Queue
+from ._sessions import log
 from ._steps import Step, StepFunction, result_words
 from ._user_code import Closure, find_loop_variable, is_bug, takes_result
 from ._values import (NO_VALUE, Backoff, Key, Storable, Word, as_bytes, as_dict, as_text, check_function, decode,
@@ -370,9 +371,8 @@ class Workflow:
         """The server ends the run with the last undo step, or stops the run if one fails."""
         self._late_unlocks.clear()
         if shared := find_loop_variable(closure for closure, _ in self._undo.values()):
-            self._execution.leave(Bug(RuntimeError(
-                f"the undo functions of a loop share the variable {shared!r}, so all would see its last value; use "
-                "step.key, or a dict by key, or the option undo of w.map")))
+            log.warning("run %r: the undo functions of a loop share the variable %r, so all of them see its last "
+                        "value; if each needs its own, use step.key or a default argument", self.name, shared)
         with self._alone():
             for undo in reversed(self._open_undos()):
                 closure, run = self._undo[undo["position"]]

@@ -54,8 +54,8 @@ class Closure:
 
 
 def find_loop_variable(closures: Iterable[Closure]) -> str | None:
-    """The functions that a loop creates share its variables, so all of them would see the last item. Return the name of
-    a shared variable that has changed from one such function to the next."""
+    """The functions that a loop creates share its variables, so all of them see the last item. Return the name of a
+    shared variable that has changed from one such function to the next. That may be harmless, so callers only warn."""
     first_values: dict[tuple[object, int], object] = {}
     for closure in closures:
         for cell_id, (name, _, value) in closure.variables.items():

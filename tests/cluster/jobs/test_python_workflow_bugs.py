@@ -1,7 +1,9 @@
 """Python workflows whose code is wrong: a bug stops the run, and `check` finds it beforehand."""
 import asyncio
 import json
+import logging
 import statistics
+from unittest import mock
 
 from cluster import wait_for
 from job_shell import same
@@ -118,24 +120,27 @@ def test_at_level_4_a_bug_or_a_new_feature_leaves_the_run_to_other_code():
             defined.start(deadline=1)
 
 
-def test_undo_functions_that_share_a_loop_variable_stop_the_run(node):
-    def flow(w, how, is_fixed=False):
-        def remove():
-            removed.append(host)
+def test_undo_functions_that_share_a_loop_variable_run_with_a_warning(node):
+    def flow(w, how):
+        def remove(host):
+            removed.append((host, n))
 
-        for host in "abc":
-            undo = {"direct": lambda step: removed.append(host), "helper": lambda step: remove()}[how]
-            w.on_undo("remove", (lambda step: removed.append(step.key)) if is_fixed else undo, key=host)
+        for n, host in enumerate("ab"):
+            w.on_undo("remove", {"counter": lambda step, host=host: removed.append((host, n)),
+                                 "helper": lambda step: remove(step.key),
+                                 "nothing": lambda step, n=n: removed.append((step.key, n))}[how], key=host)
         raise ValueError("rejected")
 
     with connect(node) as client:
         removed, defined = [], client.define_workflow("flow", flow)
-        runs = [defined.start(how, how) for how in ("direct", "helper")]
-        client.work(defined, until_empty=True)
-        same(removed, [])
-        same([(run.get().bug, "variable 'host'" in run.get().error) for run in runs], [(True, True)] * 2)
-        client.work(client.define_workflow("flow", lambda w, how: flow(w, how, True)), until_empty=True)
-        same(sorted(removed), sorted("abcabc"))
+        for how, first_n, n_warnings in ("counter", 1, 1), ("helper", 1, 1), ("nothing", 0, 0):
+            removed.clear()
+            run = defined.start(how, how)
+            with mock.patch.object(logging.getLogger("holdfast"), "handle") as handle:
+                client.work(defined, until_empty=True)
+            warning = f"run 'flow:{how}': the undo functions of a loop share the variable 'n'"
+            same(sum(warning in call.args[0].getMessage() for call in handle.call_args_list), n_warnings)
+            same((run.get().state, removed), ("failed", [("b", 1), ("a", first_n)]))
 
 
 def test_an_unlock_during_an_exception_waits_until_the_function_continues(node):
