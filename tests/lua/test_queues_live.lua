@@ -55,6 +55,32 @@ return context.with_clients(connect, {
     check.equal(q.get((q.put(1))).attempts, 7)
   end },
 
+  { "a queue that is deleted after the client's work is gone", function(state)
+    local function handler() end
+    local ways = {
+      function(q) return q.work(handler, { until_empty = true }) end,
+      function(q) return q.work(handler, { limit = 1 }) end,
+      function(q) return state.work({ { q, handler }, { state.queue("other"), handler } }, { limit = 1 }) end,
+      function(q) return q.take(0).complete() end,
+    }
+    for i, work in ipairs(ways) do
+      local q = state.queue("finished" .. i, { attempts = 7 })
+      assert(q.put(1))
+      assert(work(q))
+      check.returns({ true }, q.delete())
+      check.equal({ i, (state.command("QUEUE", "INFO", state.key("finished" .. i))) }, { i })
+    end
+  end },
+
+  { "a queue that its running worker deletes keeps its settings", function(state)
+    local q, other = state.queue("busy", { attempts = 7 }), state.queue("deletes")
+    assert(other.put(1))
+    local ended = state.work({ { q, print }, { other, function() return q.delete() end } }, { limit = 1 })
+    check.equal(ended.done, 1)
+    local plain = state.queue("busy")
+    check.equal(plain.get((plain.put(1))).attempts, 7)
+  end },
+
   { "put_many takes empty and long lists, and reports what it has put", function(state)
     local q = state.queue("many", { max_jobs = 1500 })
     check.returns({ {} }, q.put_many({}, { batch = "none" }))

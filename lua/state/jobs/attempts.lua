@@ -429,6 +429,9 @@ end
 function attempts.take(queues, owner, wait_ms, until_empty, should_end)
   local words = take_command(queues, wait_ms, until_empty)
   local ok, reply, code
+  if owner.handle then
+    owner.conn.takers[owner.handle] = true
+  end
   if should_end then
     ok, reply, code = job_link.translate(owners.wait_unless(owner, should_end, wait_ms, words))
   else

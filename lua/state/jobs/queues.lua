@@ -8,6 +8,7 @@ local job_batches = require "state.jobs.job_batches"
 local job_link = require "state.session.job_link"
 local job_listing = require "state.jobs.job_listing"
 local job_options = require "state.session.job_options"
+local owners = require "state.session.owners"
 local producers = require "state.jobs.producers"
 local workers = require "state.jobs.workers"
 
@@ -448,7 +449,8 @@ local function add_managing(object, q)
   end
 
   --- Deletes the queue with its jobs and settings. The next `put` creates the queue again. From feature level 5, a queue
-  --- that has workers keeps its settings.
+  --- that has workers keeps its settings. The call first closes this client's idle worker sessions, which would
+  --- count as workers.
   ---
   --- Returns `true`, also if the queue did not exist. On failure, returns `false, message, code`. The code is `refused` if
   --- the queue has unfinished jobs and `force` is not set.
@@ -465,6 +467,7 @@ local function add_managing(object, q)
   function queue.delete(options)
     local words = job_options.add({}, job_options.DELETE, "delete", options, 1)
     q.is_configured = false
+    owners.close_idle_takers(q.conn)
     return ensure(q, "DELETE", words)
   end
 end

@@ -64,6 +64,7 @@ end
 function owners.init(conn)
   conn.main = owner_new(conn)
   conn.shared, conn.idle, conn.active = {}, {}, {} -- `active` is the set of the coroutines' owners.
+  conn.takers = {} -- The set of the handles that have asked for a job.
   conn.owner_of = setmetatable({}, WEAK_KEYS)
   conn.past = { failures = 0, replacements = 0 } -- The counters of closed handles.
   conn.n_active, conn.sweep_ms, conn.lines = 0, 0, {}
@@ -103,6 +104,7 @@ local function close_handle(conn, handle)
   for name, count in next, conn.past, nil do
     conn.past[name] = count + handle[name](handle)
   end
+  conn.takers[handle] = nil
   handle:close()
 end
 
@@ -362,6 +364,16 @@ function owners.leave(owner)
   owner.n_users = owner.n_users - 1
   if owner.n_users <= 0 then
     tidy(owner)
+  end
+end
+
+--- Closes the idle sessions that have asked for a job, because a queue counts such a session as a worker.
+---@param conn table
+function owners.close_idle_takers(conn)
+  for i = #conn.idle, 1, -1 do -- Other coroutines may change the list while a session closes.
+    if conn.idle[i] and conn.takers[conn.idle[i]] then
+      retire(owner_new(conn.main.conn, remove(conn.idle, i)), true)
+    end
   end
 end
 
