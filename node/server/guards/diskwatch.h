@@ -1,5 +1,5 @@
-/* diskwatch.h - a thread that notices when the disk has stopped answering, whoever waits for it: the lanes of the log,
- * or the loop thread itself, which stores its vote before it gives it. */
+/* diskwatch.h - a thread that notices when the disk has stopped answering, whichever thread waits for it. The
+ * I/O threads of the log write and fsync entries, the term and the vote. The event loop only reads. */
 #pragma once
 #include "raft/io_uv.h"
 
