@@ -14,7 +14,7 @@ def main() -> int:
     parser.add_argument("names", nargs="*", metavar="CLIENT",
                         help=f"{', '.join(clients.BY_NAME)} or mixed (default: the first six and mixed)")
     parser.add_argument("-k", dest="part", default="", metavar="TEXT", help="run only the cases whose name has TEXT")
-    parser.add_argument("--release", choices=["0.4"], help="use three nodes of this release, on the real clock")
+    parser.add_argument("--release", choices=["0.4", "0.5"], help="use three nodes of this release, on the real clock")
     given = parser.parse_args()
     names = given.names or [*(client.name for client in clients.USUAL), "mixed"]
     for name in set(names) - {*clients.BY_NAME, "mixed"}:

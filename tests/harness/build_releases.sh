@@ -5,7 +5,7 @@ set -euo pipefail
 top=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 releases=${1:?usage: build_releases.sh BUILD_DIR [VERSION...]}/released
 wanted=" ${*:2} "
-wanted=${wanted/ last / 0.4 }
+wanted=${wanted/ last / 0.5 }
 
 # build VERSION COMMIT TARGET...
 build() {
@@ -22,10 +22,11 @@ build() {
     fi
     mkdir -p "$dir/source"
     git -C "$top" archive "$commit" | tar -x -C "$dir/source"
-    cmake -S "$dir/source" -B "$dir" -G Ninja -DCMAKE_BUILD_TYPE=None -DCMAKE_C_FLAGS=-w
+    cmake -S "$dir/source" -B "$dir" -G Ninja -DCMAKE_BUILD_TYPE=None -DCMAKE_C_FLAGS='-w -pipe'
     cmake --build "$dir" --target "$@"
 }
 
+build 0.5 872e5580 holdfastd holdfast state_core
 build 0.4 6ecbb5a3 holdfastd holdfast state_core
 build 0.3 a0dd213 holdfastd holdfast state_core
 build 0.1 ebbf241 holdfastd state_core

@@ -20,7 +20,8 @@ import urllib.request
 import cluster
 from cluster import Cluster, Node, expect, free_ports, wait_for
 from job_stock import job_holdings, stock_jobs, without
-from level_4_stock import level_4_values, write_level_4
+from level_4_stock import continue_level_4, level_4_values, write_level_4
+from level_5_stock import continue_level_5, level_5_values, write_level_5
 from releases import LEVELS
 from replies import fields
 from state_file import copy_of
@@ -148,11 +149,22 @@ def write_levels(node: Node, level: int) -> None:
         write_level_3(node)
     if level >= 4:
         write_level_4(node)
+    if level >= 5:
+        write_level_5(node)
+
+
+def continue_levels(node: Node, level: int) -> None:
+    """Continues the work that write_levels() began. This changes the data."""
+    if level >= 4:
+        continue_level_4(node)
+    if level >= 5:
+        continue_level_5(node)
 
 
 def digests(node: Node, level: int) -> dict[str, str]:
     """Describes what write_levels() wrote. A later version may return more entries, but must not change any."""
-    return (level_3_digests(node) if level >= 3 else {}) | (level_4_values(node) if level >= 4 else {})
+    readers = {3: level_3_digests, 4: level_4_values, 5: level_5_values}
+    return {name: value for since, read in readers.items() if level >= since for name, value in read(node).items()}
 
 
 def expect_digests(node: Node, level: int, expected: dict[str, str]) -> None:
@@ -224,7 +236,9 @@ def words_of(node: Node, metrics_port: int) -> typing.Set[str]:
                     "queue show mail", "queue show mail dead", "queue jobs mail", "workflow list", "workflow show held",
                     "schedule list", "schedule show zoned", "queue show paced", "queue show paced flaky", "queue config paced",
                     "queue errors paced", "workflow show release:asleep", "workflow show release:mapping",
-                    "workflow show release:undoing", "schedule show month-end", "user list", "user show shop"):
+                    "workflow show release:undoing", "schedule show month-end", "user list", "user show shop",
+                    "versions list flag:beta", "versions keep", "lock info owned", "workflow show patch:locked",
+                    "workflow show patch:queued", "workflow show patch:buggy", "queue config urgent"):
         for document in documents(output_of(cluster.HOLDFAST, "--nodes", node.address(), *command.split(), "-o", "json")):
             words |= {"json " + path for path in paths_of(document, command.split(" %d" % session)[0])}
     return words | client_words()

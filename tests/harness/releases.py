@@ -5,7 +5,8 @@ from cluster import BUILD, Cluster, Unavailable
 from matrix import FULL
 
 RELEASES = os.environ.get("HOLDFAST_RELEASED", os.path.join(BUILD, "released"))
-LEVELS = {"0.1": 1, "0.2": 2, "0.3": 3, "0.4": 4}  # The highest feature level of each release.
+LEVELS = {"0.1": 1, "0.2": 2, "0.3": 3, "0.4": 4, "0.5": 5}  # The highest feature level of each release.
+LAST = list(LEVELS)[-1]  # The only release that CI builds.
 
 
 def release_build(version: str) -> str:
@@ -37,5 +38,5 @@ def on_release(version: str, c: Cluster, n_current: int = 0) -> Cluster:
 
 
 def node_of_level_4() -> Cluster:
-    """A node of 0.4 in a full run. CI builds no releases, so there it is today's node, held at that feature level."""
+    """A node of 0.4 in a full run. The usual steps build no releases, so there it is today's node, held at that feature level."""
     return on_release("0.4", Cluster(1)) if FULL else Cluster(1, feature_level_max=4)

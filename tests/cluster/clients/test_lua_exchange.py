@@ -5,10 +5,10 @@ import subprocess
 import lua_runtimes
 from cluster import BUILD, PATIENCE, TOP, expect
 from matrix import FULL, sample
-from releases import release_build
+from releases import LEVELS, release_build
 
 PROGRAM = os.path.join(TOP, "tests", "lua", "exchange.lua")
-RELEASED = {"lua5.4/0.2": "0.2", "lua5.4/0.3": "0.3", "lua5.4/0.4": "0.4"}  # exchange.lua knows the first name.
+RELEASED = {"lua5.4/" + version: version for version in LEVELS if version != "0.1"}  # exchange.lua knows "lua5.4/0.2".
 
 
 def run(c, runtime, name, *arguments):

@@ -29,7 +29,7 @@ def check_rounds(subscriber_node: Node, publisher_node: Node) -> None:
 
 
 def test_order_holds_under_a_leader_of_an_older_release_slow() -> None:
-    for version in ("0.2", "0.3", "0.4"):
+    for version in ("0.2", "0.3", "0.4", "0.5"):
         with on_release(version, Cluster()) as c:
             follower = c.followers()[0]
             follower.kill()

@@ -7,9 +7,9 @@ import tarfile
 
 from clocks import Clock
 from cluster import expect, free_ports, wait_for
-from level_4_stock import continue_level_4
 from levels import wait_level
-from released import DIGESTS, HERE, YEAR_MS, alone, check_rows, expect_digests, words_of, write_levels, write_rows
+from released import (DIGESTS, HERE, YEAR_MS, alone, check_rows, continue_levels, expect_digests, words_of, write_levels,
+                      write_rows)
 from releases import LEVELS
 from replies import fields
 from sessions import open_session
@@ -34,8 +34,7 @@ def check_data(node, version):
             expect_digests(node, LEVELS[version], json.load(f))
         job = fields(node.call("QUEUE", "TAKE", "mail", open_session(node)))
         expect(job["id"] == b"urgent", "the next job is %s", job["id"])
-    if LEVELS[version] >= 4:
-        continue_level_4(node)
+    continue_levels(node, LEVELS[version])
     check_rows(node)
 
 

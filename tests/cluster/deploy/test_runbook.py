@@ -14,7 +14,7 @@ from cluster import BUILD, HOLDFASTD, TOP, expect, wait_for
 from hosts.machines import WORKSTATION
 from hosts.packaged_site import NUMBERS, PackagedSite
 from manual_blocks import parse, transcript
-from releases import release_build
+from releases import LAST, release_build
 from stock import read
 
 
@@ -418,7 +418,7 @@ test_setup_lost_nodes = partial(play, Setup, operating_pages, most_nodes)
 test_setup_failed_entry_slow = partial(play, Setup, failed_entry)
 test_secured_failed_entry_slow = partial(play, Secured, failed_entry)
 test_setup_corrupt_files_slow = partial(play, Setup, corrupt_files)
-test_plain_upgrade = partial(go_back, Plain, "0.4")
+test_plain_upgrade = partial(go_back, Plain, LAST)
 test_plain_upgrade_from_0_1_slow = partial(go_back, Plain, "0.1")
 test_plain_twice_slow = partial(everything_twice, Plain)
 test_secured_twice_slow = partial(everything_twice, Secured)

@@ -127,7 +127,7 @@ def test_edits_in_the_directory_are_kept_or_reported():
 
 
 def test_a_directory_of_a_release():
-    for version in sample(("0.4", "0.3")):
+    for version in sample(("0.5", "0.4", "0.3")):
         with Directory() as d:
             old = release_build(version) + "/holdfast"
             run(old, "setup", "create", d.path, "n1", "10.0.0.2")

@@ -10,13 +10,12 @@ from functools import partial
 from cli import answer, holdfast
 from cluster import Cluster, expect, wait_for
 from job_stock import job_holdings
-from level_4_stock import continue_level_4
 from levels import NEWEST_LEVEL, NEWEST_STATE_FILE, wait_level
 from load import Load, counter
 from members import lead
 from random_stock import RandomStock
-from released import check_rows, digests, expect_digests, write_levels, write_rows
-from releases import LEVELS, on_release, release_build, release_prefix
+from released import check_rows, continue_levels, digests, expect_digests, write_levels, write_rows
+from releases import LAST, LEVELS, on_release, release_build, release_prefix
 from replies import refusal
 from short_log import SMALL, cut_log
 from stock import stock_trees, trees_of, write
@@ -62,9 +61,8 @@ def check_digests(c, version, expected):
     c.wait_same_state()
     for node in c.nodes:
         expect_digests(node, LEVELS[version], expected)
-    if LEVELS[version] >= 4:
-        continue_level_4(c.nodes[0])
-        c.wait_same_state()
+    continue_levels(c.nodes[0], LEVELS[version])
+    c.wait_same_state()
 
 
 def check_new_types_wait(c, new):
@@ -232,7 +230,7 @@ def tests_of(version):
         tests["replication_to_and_from"] = partial(replicate_both_ways, version)
     if LEVELS[version] < NEWEST_LEVEL:
         tests["no_way_back_to"] = partial(refuse_to_roll_back, version)
-    in_gate = IN_GATE if version == list(LEVELS)[-1] else ()
+    in_gate = IN_GATE if version == LAST else ()
     return {"test_%s_%s%s" % (name, version.replace(".", "_"), "" if name in in_gate else "_slow"): test for name, test in tests.items()}
 
 

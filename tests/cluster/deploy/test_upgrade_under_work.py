@@ -230,5 +230,6 @@ def upgrade(version, leader_first, rolls_back_first=False):
 
 test_followers_first_from_0_3_slow = partial(upgrade, "0.3", leader_first=False)
 test_leader_first_from_0_3_slow = partial(upgrade, "0.3", leader_first=True)
-test_leader_first_from_0_4 = partial(upgrade, "0.4", leader_first=True)
 test_from_0_4_and_back_and_again_slow = partial(upgrade, "0.4", leader_first=True, rolls_back_first=True)
+test_leader_first_from_0_5 = partial(upgrade, "0.5", leader_first=True)
+test_from_0_5_and_back_and_again_slow = partial(upgrade, "0.5", leader_first=True, rolls_back_first=True)
