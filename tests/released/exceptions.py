@@ -7,12 +7,16 @@ The file consists of paragraphs. Each begins with comment lines, which give the 
     edit FILE | OLD | NEW       replace a text in a file of the release, so that the rest of a test still counts
 
 NAME is a name as run.py prints it, and FILE is relative to the release's tests/. Both may contain the wildcard *.
-The suites with the release's own clients run without edits."""
+The suites with the release's own clients run without edits.
+
+An edit can make a test expect another result, so the lists of 0.5 and later may have none. In those lists, `skip` is
+for tests of internals, and `fail` is for a result that was wrong in the release."""
 import re
 from dataclasses import dataclass
 from pathlib import Path
 
 N_FIELDS = {"skip": 1, "fail": 2, "edit": 3}
+LISTS_WITH_EDITS = ("0.3.txt", "0.4.txt")
 
 
 @dataclass
@@ -35,6 +39,8 @@ class Exceptions:
             rule = Rule(f"{path.name}:{number}", kind, rest.split(" | "))
             if len(rule.fields) != N_FIELDS.get(kind):
                 raise SystemExit(f"FAIL {rule.where}: expected a rule as exceptions.py describes it, but found: {line}")
+            if kind == "edit" and path.name not in LISTS_WITH_EDITS:
+                raise SystemExit(f"FAIL {rule.where}: this release's tests may not be edited; fix the product")
             if not has_reason:
                 raise SystemExit(f"FAIL {rule.where}: the rule has no comment above it that gives the reason")
             self.rules.append(rule)

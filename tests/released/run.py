@@ -1,10 +1,11 @@
 #!/usr/bin/python3
 """run.py [-j N] [--no-retry] VERSION [NAME...] - run a release's own tests against the new build.
 
-The release's own harness runs these suites. A NAME selects the cluster tests and Lua files whose name contains it.
+The release's own harness runs these suites. A NAME selects the cluster tests and files whose name contains it.
 
     cluster/FILE.TEST       its cluster tests, with the new server, CLI and clients
     lua/FILE: TEST          its Lua tests in Lua 5.4, with the same
+    transcript/TOPIC/FILE   its transcripts, with the new server on virtual time
     old-cluster/FILE.TEST   its main tests of the CLI and of Python, with its own clients and the new server
     old-lua/FILE: TEST      its Lua tests that need a cluster, with the same
 
@@ -37,7 +38,8 @@ PROGRAMS = ("tests", "docs", "README.md", "lua/examples", "node/commands/docs", 
             "deploy/containers", "deploy/monitoring", "deploy/haproxy.cfg")
 PRODUCT = ("lua", "deploy", "node", "raft", "store", "CMakeLists.txt", "LICENSE")
 CLIENT_SOURCES = ("lua", "deploy/python")
-BUILT = ("holdfastd", "holdfast", "client", "lua", "buggy_holdfastd", "buggy_holdfast", "tests/faultdisk")
+BUILT = ("holdfastd", "holdfast", "client", "lua", "buggy_holdfastd", "buggy_holdfast", "tests/faultdisk",
+         "tests/transcript")
 BUILT_CLIENTS = ("holdfast", "lua")
 
 
@@ -45,7 +47,7 @@ BUILT_CLIENTS = ("holdfast", "lua")
 class Result:
     status: str  # ok, FAIL or skip
     name: str
-    unit: str  # The least that can run alone: a cluster test, or a Lua file.
+    unit: str  # The least that can run alone: a cluster test, a Lua file or a file of transcripts.
     output: str
 
 
@@ -138,6 +140,25 @@ class LuaSuite:
                 yield from results
 
 
+class TranscriptSuite:
+    def __init__(self, tree: Tree) -> None:
+        self.program, directory = tree.build / "tests" / "transcript", tree.source / "tests" / "transcripts"
+        self.paths = {f"transcript/{path.parent.name}/{path.stem}": path for path in sorted(directory.glob("*/*.txt"))}
+        self.units = list(self.paths)
+
+    def run_file(self, unit: str) -> Result:
+        done = subprocess.run([self.program, self.paths[unit]], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                              stderr=subprocess.STDOUT, text=True, errors="replace", check=False)
+        return Result("FAIL" if done.returncode else "ok", unit, unit, done.stdout)
+
+    def run(self, units: list[str], jobs: int) -> Iterator[Result]:
+        with ThreadPoolExecutor(jobs) as pool:
+            yield from pool.map(self.run_file, units)
+
+
+Suite = ClusterSuite | LuaSuite | TranscriptSuite
+
+
 class Report:
     def __init__(self, exceptions: Exceptions) -> None:
         self.exceptions = exceptions
@@ -164,7 +185,7 @@ class Report:
             return False
         return True
 
-    def run(self, suite: ClusterSuite | LuaSuite, units: list[str], jobs: int, may_retry: bool) -> None:
+    def run(self, suite: Suite, units: list[str], jobs: int, may_retry: bool) -> None:
         wanted = [unit for unit in units if not self.exceptions.find("skip", unit)]
         self.counts["excepted"] += len(units) - len(wanted)
         failures: dict[str, list[Result]] = {}
@@ -178,7 +199,7 @@ class Report:
         for unit, firsts in failures.items():
             self.retry(suite, unit, firsts)
 
-    def retry(self, suite: ClusterSuite | LuaSuite, unit: str, firsts: list[Result]) -> None:
+    def retry(self, suite: Suite, unit: str, firsts: list[Result]) -> None:
         seconds = list(suite.run([unit], 1))
         for first in firsts:
             # A Lua file that has crashed as a whole must now pass as a whole.
@@ -203,8 +224,8 @@ def main() -> int:
     exceptions = Exceptions(HERE / f"{given.version}.txt")
     new, old = Tree(given.version, has_old_clients=False), Tree(given.version, has_old_clients=True)
     exceptions.apply_edits(new.source / "tests")
-    suites: tuple[ClusterSuite | LuaSuite, ...] = (LuaSuite(new, "test_*.lua"), ClusterSuite(new, ""),
-                                                   LuaSuite(old, "test_*_live.lua"), ClusterSuite(old, "ctl|python_"))
+    suites: tuple[Suite, ...] = (TranscriptSuite(new), LuaSuite(new, "test_*.lua"), ClusterSuite(new, ""),
+                                 LuaSuite(old, "test_*_live.lua"), ClusterSuite(old, "ctl|python_"))
     report = Report(exceptions)
     for suite in suites:
         units = [unit for unit in suite.units if not given.names or any(part in unit for part in given.names)]
@@ -213,7 +234,7 @@ def main() -> int:
         if not rule.is_used and (rule.kind == "edit" or not given.names):
             report.add("FAIL", f"{rule.where}: the exception matches nothing: {rule.kind} {rule.fields[0]}")
     counts = report.counts
-    print(f"{counts['excepted']} tests or Lua files are exceptions, and {counts['flaky']} tests were flaky")
+    print(f"{counts['excepted']} tests or files are exceptions, and {counts['flaky']} tests were flaky")
     print(f"{counts['ok']} passed, {counts['FAIL']} failed, {counts['skip']} skipped")
     return 0 if counts["ok"] and not counts["FAIL"] else 1
 

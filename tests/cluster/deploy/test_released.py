@@ -7,7 +7,7 @@ import tarfile
 
 from clocks import Clock
 from cluster import expect, free_ports, wait_for
-from levels import wait_level
+from levels import NEWEST_LEVEL, wait_level
 from released import (DIGESTS, HERE, YEAR_MS, alone, check_rows, continue_levels, expect_digests, words_of, write_levels,
                       write_rows)
 from releases import LEVELS
@@ -36,6 +36,11 @@ def check_data(node, version):
         expect(job["id"] == b"urgent", "the next job is %s", job["id"])
     continue_levels(node, LEVELS[version])
     check_rows(node)
+
+
+def test_no_release_has_the_newest_level():
+    """New behavior goes into the newest level, so it would change a level that is frozen."""
+    expect(NEWEST_LEVEL > max(LEVELS.values()), "level %d is released: begin the next version", NEWEST_LEVEL)
 
 
 def test_data_after_a_stop():
