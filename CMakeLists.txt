@@ -159,6 +159,7 @@ if(HOLDFAST_TESTS)
   # tests/unit/*/test_MODULE_X.c is one cmocka program, linked with its module (store, raft, resp, client, node).
   file(GLOB_RECURSE UNIT_TESTS CONFIGURE_DEPENDS tests/unit/test_*.c)
   add_custom_target(ctest_programs) # All that ctest runs.
+  add_custom_target(usual_programs) # All that the usual steps of deploy/test run. They omit the tests labeled costly.
   add_custom_target(threaded_tests) # The tests of code with threads: deploy/test runs them with ThreadSanitizer.
   add_custom_target(portable_tests) # The tests of replicated and stored data: deploy/test also runs them on arm64.
   foreach(source ${UNIT_TESTS})
@@ -170,10 +171,17 @@ if(HOLDFAST_TESTS)
       set(room_name node_server)
     endif()
     add_executable(${name} ${source})
+    set_source_files_properties(${source} PROPERTIES COMPILE_OPTIONS -O0) # Optimizing takes more time than it saves.
     target_link_libraries(${name} hf_${room_name} lib_cmocka)
     add_dependencies(ctest_programs ${name})
     add_test(NAME ${name} COMMAND ${name})
     set_tests_properties(${name} PROPERTIES TIMEOUT 1800)
+    if(name MATCHES "^test_(store_(disk_faults|float80|merge|queues|recovery|script|store|work))$" OR
+        name MATCHES "^test_(raft_(log_recovery|replica|state_fetch)|node_(footprint|queue|queue_flow|stream|versions))$")
+      set_property(TEST ${name} APPEND PROPERTY LABELS costly)
+    else()
+      add_dependencies(usual_programs ${name})
+    endif()
     if(name MATCHES "^test_(store_(due|merge|recall|rows|scrub|snapshot|store|thread)|raft_io_uv|client_thread)$")
       add_dependencies(threaded_tests ${name})
       set_property(TEST ${name} APPEND PROPERTY LABELS threaded)

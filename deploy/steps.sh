@@ -8,6 +8,7 @@ skipped=0
 began=$SECONDS
 limit_s=1800 # Several times what a usual step takes on a busy machine. Longer steps override it.
 PROGRESS_EVERY_S=30
+declare -A head_starts=() # The process ID of each, by its function.
 
 if [[ ! ${HOLDFAST_STEP_LIMIT:-1} =~ ^[1-9][0-9]{0,8}$ ]]; then
     echo "test: HOLDFAST_STEP_LIMIT is '$HOLDFAST_STEP_LIMIT', but must be a number of seconds from 1 to 999999999" >&2
@@ -93,6 +94,30 @@ supervise() {
     say "FAIL the step '$name' exceeded its time limit of $limit s" | tee -a "$logs/failures"
     say "These processes were still running:"$'\n'"$running" | sed 's/^/      /'
     return 1
+}
+
+# head_start FUNCTION - begin a build in the background, at a low priority, so that it fills idle time.
+head_start() {
+    : >"$logs/head-start-$1.log"
+    set -m
+    (set +m && renice -n 10 -p $BASHPID && "$1") >>"$logs/head-start-$1.log" 2>&1 </dev/null &
+    set +m
+    head_starts[$1]=$!
+    trap stop_head_starts EXIT
+}
+
+stop_head_starts() {
+    local job
+    for job in "${head_starts[@]}"; do
+        ! kill -0 "$job" 2>/dev/null || stop_job "$job"
+    done
+}
+
+# after_head_start FUNCTION - for a step: follow the build's head start, and then run the build again. Only that result
+# counts, because an installation may have replaced a library under the head start.
+after_head_start() {
+    [ -z "${head_starts[$1]:-}" ] || tail -n +1 -s 0.2 -f --pid="${head_starts[$1]}" "$logs/head-start-$1.log"
+    "$1"
 }
 
 # step NAME COMMAND... - run the command and count its tests. If one failed, show the output and return 1.

@@ -62,5 +62,8 @@ add_executable(faultdisk harness/faults/disk/main.c harness/faults/disk/unsynced
 target_compile_definitions(faultdisk PRIVATE _FILE_OFFSET_BITS=64)
 target_link_libraries(faultdisk lib_fuse Threads::Threads)
 
+add_dependencies(usual_programs holdfastd holdfast holdfast_client state_core buggy_holdfastd buggy_holdfast faultdisk sim
+  transcript)
+
 add_subdirectory(fuzz)
 add_subdirectory(sweep)

@@ -1,7 +1,8 @@
-"""run.py [-l] [-j N] [-d DIR] [NAME...] - run the functions test_* of test_*.py under tests/cluster or DIR, N at a time (1).
+"""run.py [-l] [-j N] [-d DIR] [--cost low|high] [NAME...] - run the functions test_* of test_*.py under tests/cluster or DIR, N at a time (1).
 
 NAME is a part of file.function; without any, all are run except those whose names end in _slow. A final $ in NAME
 matches the end. A NAME with a slash, such as raft/, selects the tests of that directory, except the slow ones.
+--cost low keeps only the tests that share a node, and those of failover; --cost high keeps the others.
 -l lists them. Most of their time they wait, so N may be what the machine has of processors.
 A result shows the elapsed time, and the CPU time of the test and of the child processes that it has waited for.
 The environment: HOLDFAST_BUILD is the build folder (build), HOLDFAST_PATIENCE stretches waits on
@@ -21,6 +22,7 @@ import os
 import sys
 import time
 import traceback
+from collections.abc import Callable
 
 import cluster
 from shared_node import NodeKeeper
@@ -92,6 +94,10 @@ def shares_node(function):
     return "node" in inspect.signature(function).parameters
 
 
+def cost_of(name: str, function: Callable[..., object]) -> str:
+    return "low" if shares_node(function) or name.startswith("failover.") else "high"
+
+
 def group(tests):
     """The tests of a file that share its node form one group, and any other test its own. Large groups come first."""
     groups = collections.defaultdict(list)
@@ -114,6 +120,7 @@ def main():
     parser.add_argument("-l", dest="list", action="store_true")
     parser.add_argument("-j", dest="jobs", type=int, default=1)
     parser.add_argument("-d", dest="directory", default=TESTS)
+    parser.add_argument("--cost", choices=("low", "high"))
     parser.add_argument("names", nargs="*")
     given = parser.parse_args()
     cluster.Cluster.base_settings = dict(cluster.PATIENT, segment_bytes=SEGMENT_BYTES, disk_reserve_bytes=SEGMENT_BYTES)
@@ -121,6 +128,7 @@ def main():
     for part in given.names:
         if "/" not in part and not any(part in name + "$" for name, _ in tests):
             sys.exit("run.py: no test has '%s' in its name" % part)
+    tests = [test for test in tests if given.cost in (None, cost_of(*test))]
     if given.list:
         print("\n".join(name for name, _ in tests))
         return 0

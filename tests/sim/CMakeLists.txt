@@ -65,6 +65,8 @@ add_test(NAME sim_seeds COMMAND sim --seeds ${CMAKE_CURRENT_SOURCE_DIR}/seeds.tx
 add_test(NAME sim_fresh COMMAND sim fresh 10)
 set_tests_properties(sim_seeds sim_fresh PROPERTIES LABELS full)
 add_test(NAME sim_campaign COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/campaign_test.sh)
+set_tests_properties(sim sim_anything sim_campaign sim_jobs sim_operators sim_types sim_versions sim_whole sim_workflows
+  PROPERTIES LABELS costly)
 
 # The same with the bugs of plants.txt, to see that it finds them: planted.sh. Not part of `all`. A test checks that the
 # replacements still apply, and `deploy/test planted` runs them.

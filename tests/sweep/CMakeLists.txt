@@ -12,7 +12,7 @@ function(sweep name) # The other arguments are libraries.
   target_link_options(sweep_${name} PRIVATE ${WRAP_MEMORY})
   add_dependencies(ctest_programs sweep_${name})
   add_test(NAME sweep_${name} COMMAND sweep_${name})
-  set_tests_properties(sweep_${name} PROPERTIES TIMEOUT 1800 COST 1000) # First, so that none is left to run alone.
+  set_tests_properties(sweep_${name} PROPERTIES TIMEOUT 1800 LABELS costly COST 1000) # They start first.
 endfunction()
 sweep(store failing_storage hf_store)
 sweep(words failing_storage hf_node_server)

@@ -27,6 +27,26 @@ def test_a_hanging_step_is_named_and_stopped_with_its_descendants():
     wait_ended([int(re.search(r"child (\d+)", done.stdout)[1])])
 
 
+def test_a_step_waits_for_its_head_start_and_only_the_second_run_counts():
+    done = run_steps("""
+        mkfifo "$logs/fifo"
+        build() { [ -e "$logs/first" ] || { cat "$logs/fifo"; touch "$logs/first"; false; }; }
+        head_start build
+        echo 'the first run' >"$logs/fifo"
+        step build after_head_start build
+        cat "$logs/build.log" """)
+    expect(done.returncode == 0 and "the first run" in done.stdout, "%s", done)
+
+
+def test_a_head_start_ends_with_the_script():
+    done = run_steps("""
+        mkfifo "$logs/fifo"
+        build() { tail -f /dev/null & echo "child $!" >"$logs/fifo"; wait; }
+        head_start build
+        cat "$logs/fifo" """)
+    wait_ended([int(re.search(r"child (\d+)", done.stdout)[1])])
+
+
 def test_results_are_counted():
     done = run_steps("""
         step runner echo '5 passed, 0 failed, 3 skipped'
