@@ -43,10 +43,13 @@ static inline void fuzz_store_apply(struct store *s, const struct buf *batch, st
     fuzz_must_hold(store_check_invariants(s));
 }
 
-/* Even numbers choose the newest feature level, and odd numbers the older ones. */
+/* Odd numbers choose the levels 1 to 4, and even numbers the later ones. A new level thus leaves the old inputs of the
+ * corpus alone. Some of them end soon only under the work limit of their level. */
 static inline unsigned fuzz_level(uint64_t n)
 {
-    return n % 2 == 0 ? LEVEL_NEWEST : LEVEL_FIRST + (unsigned)(n / 2 % (LEVEL_NEWEST - LEVEL_FIRST));
+    if (n % 2 == 1)
+        return LEVEL_FIRST + (unsigned)(n / 2 % LEVEL_FOURTH);
+    return LEVEL_FIFTH + (unsigned)(n / 2 % (LEVEL_NEWEST - LEVEL_FOURTH));
 }
 
 /* Applies an empty entry, which raises the feature level if it is lower. */
