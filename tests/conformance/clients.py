@@ -11,7 +11,8 @@ import threading
 from dataclasses import dataclass
 from typing import Any
 
-from cluster import BUILD, HOLDFAST, PATIENCE, TOP, Failed
+from cluster import BUILD, PATIENCE, TOP, Failed
+from faults.distance import DistantCluster, client_build, python_package
 from lua_programs import prepare_process
 from lua_runtimes import GOPHER, REFERENCE, Runtime
 
@@ -37,11 +38,11 @@ class Client:
             return [self.runtime.interpreter(), path]
         return [sys.executable, "-B", path] if path.endswith(".py") else [path]
 
-    def environment(self) -> dict[str, str]:
-        variables = (self.runtime or REFERENCE).environment("")
+    def environment(self, distant: DistantCluster | None) -> dict[str, str]:
+        build, package = (client_build(), python_package()) if distant else (BUILD, f"{TOP}/deploy/python")
+        variables = (self.runtime or REFERENCE).environment("", build) | (distant.credentials() if distant else {})
         del variables["HOLDFAST_NODES"]
-        return dict(variables, HOLDFAST_PROGRAM=HOLDFAST, PYTHONPATH=f"{HERE}:{TOP}/deploy/python",
-                    LUA_PATH=f"{DRIVERS}/?.lua;{BUILD}/lua/?.lua;;")
+        return dict(variables, PYTHONPATH=f"{HERE}:{package}", LUA_PATH=f"{DRIVERS}/?.lua;{build}/lua/?.lua;;")
 
 
 def blocking_lua(name: str, runtime: Runtime, why_no_cancel: str = "") -> Client:
@@ -70,12 +71,13 @@ BY_NAME = {client.name: client for client in USUAL + OTHER_LUAS}
 class Driver:
     """One process of a driver. It has its own process group, so signals also reach the programs that it starts."""
 
-    def __init__(self, client: Client) -> None:
+    def __init__(self, client: Client, distant: DistantCluster | None) -> None:
         self.client = client
         self.is_reusable = True
         self.other_output: list[str] = []
         self.replies: dict[str, queue.SimpleQueue[Message]] = collections.defaultdict(queue.SimpleQueue)
-        self.process = subprocess.Popen(client.command(), env=client.environment(), text=True, errors="replace",
+        command = (distant.far.prefix if distant else []) + client.command()
+        self.process = subprocess.Popen(command, env=client.environment(distant), text=True, errors="replace",
                                         stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                                         start_new_session=True, preexec_fn=prepare_process)
         threading.Thread(target=self._read, daemon=True).start()
@@ -136,14 +138,16 @@ class Driver:
 class Drivers:
     """Keeps the processes of passed cases for later cases, because an interpreter takes long to start."""
 
-    def __init__(self) -> None:
+    def __init__(self, distant: DistantCluster | None = None) -> None:
+        """With `distant`, the drivers run at the far end of that cluster's link."""
+        self._distant = distant
         self._idle: dict[Client, list[Driver]] = collections.defaultdict(list)
 
     def take(self, client: Client) -> Driver:
         try:
             return self._idle[client].pop()
         except IndexError:
-            return Driver(client)
+            return Driver(client, self._distant)
 
     def put_back(self, driver: Driver) -> None:
         driver.other_output.clear()

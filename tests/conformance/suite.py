@@ -6,11 +6,13 @@ import textwrap
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
+from typing import Any
 
 import contract
 import matrix
 from clients import BY_NAME, USUAL, Client, Drivers
 from cluster import Cluster, Failed
+from faults.distance import DistantCluster
 from levels import NEWEST_LEVEL, wait_level
 from logins import set_user
 from play import Play, Skipped, Stage
@@ -18,9 +20,16 @@ from releases import LEVELS, on_release
 
 VALUE_BYTES_MAX = 65536
 CASES_AT_ONCE = 6  # On the real clock, where cases mostly wait. A manual clock serves one case at a time.
+NODES_AT_ONCE = 12  # Over a long link, each of these nodes has its own manual clock and plays some of the cases.
 FAILURES_MAX = 5  # A failure can take a whole timeout, so a run stops early.
 
 Cast = dict[str, Client]
+
+
+@dataclass(frozen=True)
+class Link:
+    round_trip_ms: float
+    loss: float  # The share of packets that is lost in each direction.
 
 
 @dataclass
@@ -43,11 +52,13 @@ class Report:
 
 
 @contextlib.contextmanager
-def open_stage(release: str | None) -> Iterator[Stage]:
-    settings = dict(max_value_bytes=VALUE_BYTES_MAX, segment_bytes="8m")
-    cluster = on_release(release, Cluster(3, **settings)) if release else Cluster(1, manual_clock="yes", **settings)
+def open_stage(release: str | None, link: Link | None = None) -> Iterator[Stage]:
+    settings: dict[str, Any] = dict(max_value_bytes=VALUE_BYTES_MAX, segment_bytes="8m")
+    distant = DistantCluster(1, link.round_trip_ms, link.loss, manual_clock="yes", **settings) if link else None
+    cluster = distant or (on_release(release, Cluster(3, **settings)) if release
+                          else Cluster(1, manual_clock="yes", **settings))
     level = LEVELS[release] if release else NEWEST_LEVEL
-    with cluster, contextlib.closing(Drivers()) as drivers, socket.socket() as deaf:
+    with cluster, contextlib.closing(Drivers(distant)) as drivers, socket.socket() as deaf:
         wait_level(cluster, level)
         set_user(cluster, "guest", "on >guest +@all ~*:public")
         deaf.bind(("127.0.0.1", 0))
@@ -62,9 +73,9 @@ def mixed_casts(case: contract.Case, position: int, level: int) -> list[Cast]:
     return [{actor: able[(shift + i) % len(able)] for i, actor in enumerate(actors)} for shift in shifts]
 
 
-def run(name: str, release: str | None = None, part: str = "") -> Report:
+def run(name: str, release: str | None = None, part: str = "", link: Link | None = None) -> Report:
     """`name` is that of a client, or "mixed"."""
-    def play(case: contract.Case, cast: Cast) -> bool:
+    def play(stage: Stage, case: contract.Case, cast: Cast) -> bool:
         if len(report.failures) >= FAILURES_MAX:
             return False
         try:
@@ -77,11 +88,21 @@ def run(name: str, release: str | None = None, part: str = "") -> Report:
             report.failures.append(f"FAIL {case.name} ({roles})\n" + textwrap.indent(str(error), "    "))
         return False
 
+    def play_some(_: int) -> int:
+        with open_stage(None, link) as stage:  # Only this thread enters the cluster's network namespace.
+            return sum(play(stage, *each) for each in unplayed)
+
     report = Report()
+    level = LEVELS[release] if release else NEWEST_LEVEL
+    plays = [(case, cast) for position, case in enumerate(contract.load()) if part in case.name
+             for cast in (mixed_casts(case, position, level) if name == "mixed"
+                          else [dict.fromkeys(case.actors(), BY_NAME[name])])]
+    if link:
+        unplayed = iter(plays)
+        with ThreadPoolExecutor(NODES_AT_ONCE) as pool:
+            report.n_passed = sum(pool.map(play_some, range(min(NODES_AT_ONCE, len(plays)))))
+        return report
     # A driver dies with the thread that started it, so the pool's threads must outlive the cases.
     with ThreadPoolExecutor(CASES_AT_ONCE if release else 1) as pool, open_stage(release) as stage:
-        plays = [(case, cast) for position, case in enumerate(contract.load()) if part in case.name
-                 for cast in (mixed_casts(case, position, stage.level) if name == "mixed"
-                              else [dict.fromkeys(case.actors(), BY_NAME[name])])]
-        report.n_passed = sum(pool.map(lambda each: play(*each), plays))
+        report.n_passed = sum(pool.map(lambda each: play(stage, *each), plays))
     return report

@@ -14,7 +14,7 @@ from replies import fields
 from wire import ReplyError
 
 HOLD_S = 14  # The default TTL of a session is 10 s.
-WAIT_S = 20  # For a holder to begin, and to exit after its time.
+WAIT_S = 10  # For a holder to begin, and to exit after its time.
 QUEUE_WAIT_S = 600  # A waiter must not give up by itself.
 
 # In each program, NAME is the name of the lock, queue or workflow, and SECONDS the time to hold it.
@@ -105,7 +105,7 @@ class RunHolder(Holder):
     """Finishes a run with one long step."""
 
     def prepare(self, session: int) -> None:
-        run(HOLDFAST, "--timeout", 60, "workflow", "start", self.name, 1, **self.c.client_variables())
+        run(HOLDFAST, "--timeout", 60, "workflow", "start", self.name, 1, status=0, **self.c.client_variables())
 
     def fault(self) -> str:
         state = fields(self.c.call("WORKFLOW", "GET", self.name + ":1"))["state"].decode()

@@ -67,7 +67,7 @@ class DistantCluster(SplitCluster):
         self.disks: list[Disk] = []
         self.clients: list[Process] = []
         self.resources = contextlib.ExitStack()
-        super().__init__(n, **{**IMPATIENT, "requirepass": PASSWORD, **settings})
+        super().__init__(n, **dict[str, object](IMPATIENT, requirepass=PASSWORD) | settings)
 
     def make_nodes(self, n: int) -> list[Node]:
         self.authority = certs.Authority(self.dir + "/certs")
