@@ -58,7 +58,7 @@ class Backend:
         while True:
             wait = min(max(deadline - now(), 0), _READ_WAIT_MAX_S)
             try:
-                reply = self.link.call(*words, milliseconds(wait), wait=wait)
+                reply = self.sessions.read((*words, milliseconds(wait)), wait)
             except Unavailable:
                 if now() >= deadline:
                     raise

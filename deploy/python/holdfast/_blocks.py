@@ -9,7 +9,7 @@ from typing import Any, ParamSpec, TypeVar, cast
 
 from . import _deadlocks
 from ._errors import Error
-from ._locks import Lock, await_cleanup
+from ._locks import Lock
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -82,7 +82,7 @@ class Block:
         loop = None if cause is GeneratorExit else asyncio.get_running_loop()
         operation = self._lock._start_abandoning(loop)
         if operation and loop:
-            await await_cleanup(operation)
+            await self._lock._await_cleanup(operation)
 
 
 @contextlib.contextmanager

@@ -15,7 +15,7 @@ from ._dispatcher import Pause, Steps
 from ._errors import TEMPORARY, Error, Lost, Refused, SessionExpired, Timeout, Unavailable
 from ._link import Request, encode, unwrap
 from ._nodes import now
-from ._sessions import CLEANUP_S, Lease
+from ._sessions import Lease
 from ._values import Key, Word, as_bytes, as_dict, check_seconds, duration, flags, milliseconds, options
 from ._watches import Watch
 
@@ -168,7 +168,8 @@ class Claim:
             if lease and (lease.is_usable() or lease is self._closing):
                 self._closing = lease
                 self.pool.forget(lease)
-                yield Request([encode(("SESSION", "CLOSE", lease.id))], min(CLEANUP_S, self._timeout))
+                yield Request([encode(("SESSION", "CLOSE", lease.id))],
+                              min(self.pool.link.cleanup_timeout(), self._timeout))
         self._lease = None
         with contextlib.suppress(Error):
             if self._entry:
@@ -247,7 +248,7 @@ class Claim:
         holders = None
         with contextlib.suppress(Error):
             if len(self.dispatcher.watching) < _CROWD:
-                [info] = yield Request([encode(("LOCK", "INFO", self.full_name))], CLEANUP_S)
+                [info] = yield Request([encode(("LOCK", "INFO", self.full_name))], self.pool.link.cleanup_timeout())
                 holders = as_dict(unwrap(info)).get("holders")
         if failure and not holders:
             return Unavailable(f"cannot acquire lock {self.name!r}: {failure}")

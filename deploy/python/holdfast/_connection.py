@@ -1,27 +1,28 @@
-"""One connection to one node. This is the only module that uses redis-py.
+"""One non-blocking connection to one node, so that a single thread can wait for several nodes.
 
-It uses the class Connection and not the class Redis, whose retries, timeouts and conversions of replies differ between
-versions."""
+A method that waits is a generator. It yields whenever the socket would block, and the caller resumes it when `wait`
+reports the connection as ready. The connection has no timeout of its own."""
 import contextlib
+import errno
+import os
+import selectors
 import socket
 import ssl
-from collections.abc import Iterator, Sequence
-from typing import Any
-
-import redis
-import redis.connection
+from collections.abc import Generator, Iterator, Mapping, Sequence
+from typing import Any, TypeVar
 
 from ._errors import ProtocolError, from_reply
-from ._profile import Access, Address, password_oddity
+from ._profile import Access, Address
 from ._text_file import pem_path
-from ._values import as_bytes, as_text
+from ._values import as_text
 
+T = TypeVar("T")
+Io = Generator[None, None, T]
 Command = Sequence[bytes]
 
-_CHUNK_BYTES = 256 * 1024
-_KEEPALIVE = {getattr(socket, name): value for name, value in (("TCP_KEEPIDLE", 10), ("TCP_KEEPINTVL", 5))
-              if hasattr(socket, name)}  # Otherwise a NAT gateway may silently drop the connection of a waiter.
-_redis: Any = redis  # Only newer versions have type information.
+_CHUNK_BYTES = 64 * 1024
+# Without keepalives, a NAT gateway may silently drop the connection of a waiter.
+_TCP_OPTIONS = {"TCP_NODELAY": 1, "TCP_KEEPIDLE": 10, "TCP_KEEPINTVL": 5}
 
 
 class NodeFailed(Exception):
@@ -33,98 +34,168 @@ def has_green_sockets() -> bool:
     return socket.socket.__module__.startswith(("gevent", "eventlet"))
 
 
-def _keep_error_text(*arguments: Any) -> Any:
-    """redis-py removes the codes that it knows from an error, and each version knows different ones."""
-    return redis.ResponseError(arguments[-1])
+def wait(events: Mapping[int, int], seconds: float) -> set[int]:
+    """Return the descriptors that are ready. poll() needs no descriptor of its own, but eventlet removes it."""
+    with getattr(selectors, "PollSelector", selectors.DefaultSelector)() as selector:
+        for descriptor, event in events.items():
+            selector.register(descriptor, event)
+        return {key.fd for key, _ in selector.select(max(seconds, 0.001))}
 
 
-def _connect_with_tls(connection: Any) -> ssl.SSLSocket:
-    """redis-py would trust the system's CAs in addition to the cluster's."""
+def _tls_context(ca: str, access: Access) -> ssl.SSLContext:
+    """Trust only the cluster's CA, and not the system's."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
-    with pem_path(connection.ca_certs) as ca:
-        context.load_verify_locations(ca)
-    if connection.certfile:
-        with pem_path(connection.certfile) as cert, pem_path(connection.keyfile or connection.certfile) as key:
+    with pem_path(ca) as path:
+        context.load_verify_locations(path)
+    if access.cert:
+        with pem_path(access.cert) as cert, pem_path(access.key or access.cert) as key:
             context.load_cert_chain(cert, key, password="")
-    with _redis.Connection._connect(connection) as plain:
-        return context.wrap_socket(plain, server_hostname=connection.host)
-
-
-_Parser = type("Parser", (_redis.connection.DefaultParser,), {"parse_error": _keep_error_text})
-_TlsConnection = type("TlsConnection", (_redis.SSLConnection,), {"_connect": _connect_with_tls})
-
-
-def _convert(reply: Any) -> Any:
-    if isinstance(reply, bytes):
-        return as_text(reply)
-    if isinstance(reply, list):
-        return [_convert(item) for item in reply]
-    return from_reply(str(reply)) if isinstance(reply, redis.ResponseError) else reply
+    return context
 
 
 class Connection:
-    """`timeout` limits each pause in the middle of a handshake, a request or a reply."""
-
-    def __init__(self, address: Address, access: Access, database: int, timeout: float) -> None:
+    def __init__(self, address: Address) -> None:
         self.address = address
-        self._oddity = password_oddity(access.password or "")
-        self.has_declared_capa = False
+        self.event = selectors.EVENT_WRITE  # The event for which the suspended method waits.
+        self.is_checked = False  # The node has accepted the login, and belongs to the right cluster.
         self.check_at = 0.0  # When to ask this node for the leader again.
-        options: dict[str, Any] = {"host": address.host, "port": address.port, "db": database, "parser_class": _Parser,
-                                   "socket_timeout": timeout, "socket_connect_timeout": timeout,
-                                   "socket_keepalive": True, "socket_keepalive_options": _KEEPALIVE}
-        if _redis.VERSION[0] != 4:
-            options.update(protocol=2)
-        if access.password is not None:
-            options.update(username=access.user, password=as_bytes(access.password))
-        if access.ca is not None:
-            options.update(ssl_ca_certs=access.ca, ssl_certfile=access.cert, ssl_keyfile=access.key,
-                           ssl_cert_reqs="required", ssl_check_hostname=True)
-        self._raw = (_redis.Connection if access.ca is None else _TlsConnection)(**options)
-        with self._closing_on_error():
-            self._raw.connect()
+        self.has_declared_capa = False
+        self._socket: Any = None
+        self._pid = os.getpid()
+        self._unsent, self._received = bytearray(), bytearray()
+
+    def open(self, access: Access, turn: int) -> Io[None]:
+        """If the host has several IP addresses, `turn` selects the first one to try, because some may be silent."""
+        with self._translating_errors():
+            targets = socket.getaddrinfo(*self.address, socket.AF_UNSPEC, socket.SOCK_STREAM)
+            for n in range(len(targets)):
+                family, *_, target = targets[(turn + n) % len(targets)]
+                try:
+                    yield from self._connect(family, target)
+                    break
+                except OSError:
+                    self.close()
+                    if n == len(targets) - 1:
+                        raise
+            if access.ca is not None:
+                yield from self._start_tls(_tls_context(access.ca, access))
+
+    def _connect(self, family: int, target: Any) -> Io[None]:
+        self._socket = socket.socket(family)
+        self._socket.setblocking(False)
+        self._socket.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+        for name, value in _TCP_OPTIONS.items():
+            if hasattr(socket, name):
+                self._socket.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), value)
+        while (code := self._socket.connect_ex(target)) in (errno.EINPROGRESS, errno.EALREADY):
+            yield
+        if code not in (0, errno.EISCONN):
+            raise OSError(code, os.strerror(code))
+
+    def _start_tls(self, context: ssl.SSLContext) -> Io[None]:
+        self._socket = context.wrap_socket(self._socket, server_hostname=self.address.host,
+                                           do_handshake_on_connect=False)
+        while True:
+            with self._translating_errors():
+                self._socket.do_handshake()
+                return
+            yield
 
     @contextlib.contextmanager
-    def _closing_on_error(self) -> Iterator[None]:
+    def _translating_errors(self) -> Iterator[None]:
+        """Leave the block without an error if the socket would block."""
         try:
             yield
-        except BaseException as error:
-            self.close()
-            if isinstance(error, redis.ResponseError):  # Of AUTH or SELECT.
-                has_hint = self._oddity and str(error).startswith("WRONGPASS ")
-                hint = f" (this client's password {self._oddity})" if has_hint else ""
-                raise from_reply(f"{error}{hint}") from None
-            if isinstance(error, redis.InvalidResponse):
-                raise ProtocolError(f"{self.address} is not a Holdfast node: {error!s:.100}") from None
-            if isinstance(error, (redis.RedisError, OSError)):
-                raise NodeFailed(str(error)) from None
-            raise
+        except BlockingIOError:
+            self.event = selectors.EVENT_WRITE if self._unsent else selectors.EVENT_READ
+        except ssl.SSLWantReadError:
+            self.event = selectors.EVENT_READ
+        except ssl.SSLWantWriteError:
+            self.event = selectors.EVENT_WRITE
+        except OSError as error:
+            raise NodeFailed(str(error)) from None
+
+    def _transfer(self) -> bool:
+        """Write the queued commands, and then read. Return False if the socket would block."""
+        with self._translating_errors():
+            while self._unsent:
+                del self._unsent[:self._socket.send(self._unsent[:_CHUNK_BYTES])]
+            if not (data := self._socket.recv(_CHUNK_BYTES)):
+                raise NodeFailed("the node has closed the connection")
+            self._received += data
+            return True
+        return False
+
+    def is_quiet(self) -> bool:
+        """An idle connection is usable only if the node has neither closed it nor sent anything."""
+        with contextlib.suppress(NodeFailed):
+            return not self._received and not self._transfer()
+        return False
 
     def send(self, commands: Sequence[Command]) -> None:
-        data = memoryview(b"".join(self._raw.pack_commands([tuple(command) for command in commands])))
-        with self._closing_on_error():
-            self._raw.send_packed_command([data[at:at + _CHUNK_BYTES] for at in range(0, len(data), _CHUNK_BYTES)])
+        """Queue the commands. `receive` writes them together."""
+        for command in commands:
+            self._unsent += b"*%d\r\n" % len(command)
+            for word in command:
+                self._unsent += b"$%d\r\n%b\r\n" % (len(word), word)
 
-    def fileno(self) -> int:
-        return int(self._raw._sock.fileno())
-
-    def can_read(self, seconds: float) -> bool:
-        with self._closing_on_error():
-            return bool(self._raw.can_read(seconds))
-
-    def receive(self) -> Any:
+    def receive(self) -> Io[Any]:
         """Return the next reply. An error reply is returned as an exception object."""
-        with self._closing_on_error():
-            try:
-                return _convert(self._raw.read_response())
-            except redis.ResponseError as error:
-                return _convert(error)
+        while (end := self._received.find(b"\r\n")) < 0:
+            if not self._transfer():
+                yield
+        line = self._take(end)
+        kind, text = line[:1], line[1:]
+        if kind in (b"+", b"-"):
+            return as_text(text) if kind == b"+" else from_reply(text.decode(errors="replace"))
+        if kind not in (b":", b"$", b"*") or not text.removeprefix(b"-").isdigit():
+            raise ProtocolError(f"{self.address} is not a Holdfast node: it sent {line!r:.100}")
+        number = int(text)
+        if kind == b":":
+            return number
+        if number < 0:
+            return None
+        if kind == b"*":
+            return (yield from self.receive_many(number))
+        while len(self._received) < number + 2:
+            if not self._transfer():
+                yield
+        return as_text(self._take(number))
 
-    def call(self, *command: bytes) -> Any:
+    def receive_many(self, n: int) -> Io[list[Any]]:
+        replies = []
+        for _ in range(n):
+            replies.append((yield from self.receive()))
+        return replies
+
+    def _take(self, length: int) -> bytes:
+        """Remove this many bytes from the input, and the CRLF after them."""
+        data = bytes(self._received[:length])
+        del self._received[:length + 2]
+        return data
+
+    def call(self, *command: bytes) -> Io[Any]:
         self.send([command])
         return self.receive()
 
+    def fileno(self) -> int:
+        return int(self._socket.fileno())
+
     def close(self) -> None:
-        """In a forked child, redis-py leaves the parent's connection intact."""
-        self._raw.disconnect()
+        """A forked child leaves the parent's connection intact. The parent ends it even if a child has a copy."""
+        if self._socket:
+            if os.getpid() == self._pid:
+                with contextlib.suppress(OSError):
+                    self._socket.shutdown(socket.SHUT_RDWR)
+            self._socket.close()
+
+    def sever(self) -> None:
+        """Make all further I/O fail, but keep the descriptor valid: gevent aborts if it waits for a closed one."""
+        if self._socket and self.fileno() >= 0:
+            with socket.socket(socket.AF_UNIX) as unconnected:
+                os.dup2(unconnected.fileno(), self.fileno(), inheritable=False)
+
+    def __del__(self) -> None:
+        with contextlib.suppress(Exception):
+            self.close()

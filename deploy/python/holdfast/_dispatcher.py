@@ -20,7 +20,8 @@ from collections import defaultdict, deque
 from collections.abc import Callable, Generator
 from typing import Any, TypeVar
 
-from ._errors import Error, Unavailable, Unknown
+from ._connection import wait
+from ._errors import Denied, Error, Unavailable, Unknown
 from ._link import Link, Request
 from ._nodes import now
 from ._watches import Watch, Watches
@@ -146,15 +147,13 @@ class Dispatcher:
             self._inbox.popleft()()
 
     def _sleep(self, alarm: socket.socket, waker: socket.socket) -> None:
-        """poll() needs no descriptor of its own, but eventlet removes it."""
-        with getattr(selectors, "PollSelector", selectors.DefaultSelector)() as selector:
-            selector.register(alarm, selectors.EVENT_READ)
-            if self._watches.connection:
-                selector.register(self._watches.connection.fileno(), selectors.EVENT_READ)
-            self._waker = waker
-            if not self._inbox:
-                selector.select(_TICK_S)
-            self._waker = None
+        events = {alarm.fileno(): selectors.EVENT_READ}
+        if connection := self._watches.connection:
+            events[connection.fileno()] = connection.event
+        self._waker = waker
+        if not self._inbox:
+            wait(events, _TICK_S)
+        self._waker = None
         with contextlib.suppress(BlockingIOError):
             alarm.recv(4096)
 
@@ -174,7 +173,7 @@ class Dispatcher:
         senders = [operation for operation in batch if operation.request.commands]
         left = min((operation.deadline for operation in senders), default=0) - now()
         request = Request([operation.request.commands[0] for operation in senders],
-                          min(max(left, 1), self.link.settings.timeout), is_batch=True)
+                          min(max(left, self.link.cleanup_timeout()), self.link.settings.timeout), is_batch=True)
         replies = _send(self.link, request) if senders else []
         for operation in senders:
             operation.request.in_doubt |= request.in_doubt
@@ -183,10 +182,13 @@ class Dispatcher:
             return
         reply_of = dict(zip(senders, replies))
         for operation in batch:
-            if getattr(reply_of.get(operation), "reply_code", "") == "OVERLOADED" and now() < operation.deadline:
+            reply = reply_of.get(operation)
+            if getattr(reply, "reply_code", "") == "OVERLOADED" and now() < operation.deadline:
                 self._paused.append(operation)
+            elif isinstance(reply, (Unavailable, Denied)) and operation.request.is_write and operation.request.in_doubt:
+                self._advance(operation, Unknown(f"the outcome is unknown: a copy of the request failed ({reply})"))
             else:
-                self._advance(operation, [reply_of[operation]] if operation in reply_of else [])
+                self._advance(operation, [reply] if operation in reply_of else [])
 
     def _fail_batch(self, batch: list[Operation], error: Error) -> None:
         """During an outage, each request keeps its place until its own deadline."""

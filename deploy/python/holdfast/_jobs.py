@@ -13,7 +13,6 @@ from ._backend import Backend
 from ._errors import TEMPORARY, Error, Lost, Refused, Unavailable, Unknown
 from ._link import Request, Stop, encode, unwrap
 from ._nodes import now
-from ._sessions import CLEANUP_S
 from ._values import Key, Word, as_dict, check_function, decode, duration, flags, optional, options
 
 if TYPE_CHECKING:
@@ -171,13 +170,13 @@ class Attempt:
     def give_back(self, reason: Word | None = None) -> None:
         """Return a started job because its worker must stop. A `reason` costs the job an attempt.
 
-        An outage delays this by a second at most."""
+        An outage delays this only by the cleanup timeout."""
         if reason is None and self.fields["attempts"] == 1:
             reason = "the worker stopped before the job had finished"
         words = ("RELEASE", *self.held) if reason is None else ("FAIL", *self.held, reason)
         if not self.ended:
             with contextlib.suppress(Error):
-                self.backend.link.call("QUEUE", *words, timeout=CLEANUP_S)
+                self.backend.link.call("QUEUE", *words, timeout=self.backend.link.cleanup_timeout())
 
 
 class Job:

@@ -1,24 +1,32 @@
-"""Sends a request to one node after another, until it has a definite reply or its deadline has passed.
+"""Sends a request until it has a definite reply or its deadline has passed.
 
-Every request may arrive twice, so it must be a read, be idempotent, or be wrapped in ONCE."""
+No attempt has a timeout of its own. If a node is slow, the request also goes to the next node, and the first reply
+wins. Every request may therefore arrive twice, so it must be a read, be idempotent, or be wrapped in ONCE."""
+import math
 import random
 import time
+from collections import Counter
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
 from . import _scope
-from ._connection import Command, Connection, NodeFailed
+from ._connection import Command, Connection, Io, NodeFailed, wait
 from ._errors import CommandError, Denied, Error, Unavailable, Unknown, from_reply
-from ._nodes import Nodes, now
+from ._nodes import STALL_S, Kind, Nodes, now
 from ._profile import Address, Settings
 from ._values import Word, as_bytes, as_dict
 
 Stop = Callable[[], bool]
 
 _NOT_NOW = ("CLUSTERDOWN", "TRYAGAIN", "OVERLOADED", "LOADING", "UNBLOCKED", "UNKNOWN")
-PROBE_EVERY_S, PROBE_WAIT_S = 1.0, 1.5
-_STOP_POLL_S = 0.2
+_ABOUT_NODE = frozenset(b"ACL BACKUP BGSAVE CLIENT CONFIG DEBUG INFO LASTSAVE LATENCY MEMBER MEMORY PUBSUB ROLE SAVE "
+                        b"SCRIPT SCRUB SHUTDOWN SLOWLOG".split())
+_SLOW_S = 0.1  # A node is slow after this time plus twice the usual latency.
+_REDIAL_S = 0.4  # The further delay before a second connection to a silent node. The kernel's SYN retries back off.
+_ATTEMPTS_MAX = 16  # Of one request at a time. A further attempt replaces the one that has been silent the longest.
+_LARGE_BYTES = 256 * 1024
+_POLL_S = 0.2
 
 
 class Interrupted(Exception):
@@ -33,6 +41,7 @@ class Request:
     is_write: bool = False
     is_transaction: bool = False
     is_batch: bool = False  # The commands are unrelated, so one that is over a limit must not delay the others.
+    is_heartbeat: bool = False  # Waiters follow it to another node. Without commands, it only checks the node.
     stop: Stop | None = None
     in_doubt: bool = False  # An attempt without a definite reply may have been applied.
     script: tuple[int, int] | None = None  # The session and the sequence number, if the write is a script.
@@ -64,11 +73,15 @@ def _unmark(reply: Any) -> Any:
     return from_reply(str(reply).partition(" ")[2], CommandError) if is_marked else reply
 
 
-def _has_run(connection: Connection, session: int, sequence: int) -> bool:
-    reply = connection.call(*encode(("SESSION", "INFO", session)))
+def _has_run(connection: Connection, session: int, sequence: int) -> Io[bool]:
+    reply = yield from connection.call(*encode(("SESSION", "INFO", session)))
     if not isinstance(reply, list):
         raise NodeFailed(f"cannot find out whether the script has run: {reply}")
     return bool(as_dict(reply)["last-serial"] >= sequence)
+
+
+def _backoff(n_failures: int, longest: float) -> float:
+    return min(0.01 * 2.0 ** min(n_failures, 10), longest) * random.uniform(0.5, 1)
 
 
 class Link:
@@ -76,7 +89,7 @@ class Link:
         self.settings = settings
         self.nodes = Nodes(settings)
         self.is_closed = False
-        self._probed_at: dict[Address, float] = {}
+        self.heartbeat_at = 0.0  # When a node last answered a heartbeat.
 
     def call(self, *words: Word, wait: float = 0, timeout: float | None = None, stop: Stop | None = None,
              is_write: bool = False) -> Any:
@@ -87,123 +100,267 @@ class Link:
         if self.is_closed:
             raise Unavailable("the client is closed")
 
-    def back_off(self, n_failures: int, longest: float = 1) -> None:
+    def back_off(self, n_failures: int) -> None:
         self.check_open()
-        time.sleep(min(0.01 * 2 ** min(n_failures, 10), longest) * random.uniform(0.5, 1))
+        time.sleep(_backoff(n_failures, 1))
+
+    def cleanup_timeout(self) -> float:
+        """The time for a request whose effect also follows from a session's expiry. It covers a new connection."""
+        usual = 4 * self.nodes.latency.get("round trip", 0) + 2 * self.nodes.latency.get("commit", 0)
+        return max(min(1 + usual, self.settings.timeout), 1)
 
     def send(self, request: Request) -> list[Any]:
         """Return one reply for each command. An error reply is returned as an exception object."""
-        deadline = now() + request.wait + request.timeout
-        failures: dict[Address, str] = {}
-        n_failures, may_log_in_again = 0, True
         self.check_open()
         if request.is_write:
             _scope.check_writable()
-        while True:
-            address = self.nodes.current
-            try:
-                return self._attempt(request, address, deadline, may_log_in_again)
-            except Denied as error:
-                self.nodes.disconnect()
-                if self.settings.reload() or may_log_in_again and error.reply_code != "NOPERM":
-                    may_log_in_again = False
-                    continue
-                if not (request.is_write and request.in_doubt):
-                    raise self._explain_denial(error) from None
-                failures[address] = str(error)
-                break
-            except NodeFailed as error:
-                if now() < deadline or address not in failures:  # The last attempt has had too little time.
-                    failures[address] = str(error)
-                self.nodes.leave(address)
-            n_failures += 1
-            if n_failures >= len(self.nodes.usable()) and not self.is_closed:
-                self.back_off(n_failures, 0.1)
-            if request.stop and request.stop():
-                raise Interrupted
-            if now() >= deadline or self.is_closed:
-                break
-        details = "; ".join(f"{address}: {text}" for address, text in failures.items())
-        if request.is_write and request.in_doubt:
-            raise Unknown(f"the outcome is unknown: the request was sent, but no node confirmed it ({details})")
-        raise Unavailable(f"the request was not executed within {request.wait + request.timeout:.3g} s ({details})")
-
-    def _explain_denial(self, error: Denied) -> Denied:
-        if self.settings.ignored_profile:
-            error.args = (f"{error}; the client profile {self.settings.ignored_profile} was not used, because it lists "
-                          "other nodes; name the profile in HOLDFAST_PROFILE to use it",)
-        return error
-
-    def _attempt(self, request: Request, address: Address, deadline: float, may_log_in_again: bool) -> list[Any]:
-        connection = self.nodes.connect(address)
-        was_in_doubt = request.in_doubt
+        race = _Race(self, request)
         try:
-            if not connection.has_declared_capa and _may_be_script(request.commands[0]):
-                connection.call(b"CLIENT", b"CAPA", b"script-errors")  # A script can write and then return any error.
-                connection.has_declared_capa = True
-            # If a pipelined MULTI failed, the commands after it would run on their own.
-            replies = [connection.call(b"MULTI")] if request.is_transaction else []
-            if replies in ([], ["OK"]):
-                request.in_doubt = True
-                connection.send(request.commands)
-                replies = self._receive(request, connection, deadline)
-                if request.script and _may_imitate_refusal(replies[0]) and _has_run(connection, *request.script):
-                    if was_in_doubt:  # This may be a real refusal, after an earlier attempt with another reply.
-                        raise NodeFailed(str(replies[0]))
-                    self.nodes.keep(connection)
-                    request.in_doubt = False
-                    return [from_reply(str(replies[0]), CommandError)]
-        except BaseException:
-            connection.close()
-            raise
-        errors = [reply for reply in replies if isinstance(reply, Error)]
-        if errors and request.is_transaction:  # The transaction may still be open.
-            connection.close()
+            return race.run()
+        finally:
+            race.close()
+
+
+class _Attempt:
+    """The use of one connection for one request: the handshake if necessary, and then a copy of the request."""
+
+    steps: Io[list[Any] | None]
+
+    def __init__(self, connection: Connection) -> None:
+        self.connection, self.address = connection, connection.address
+        self.progress_at = now()
+        self.is_reusable = False
+
+
+class _Race:
+    """The attempts of one request. Of the connections that are being opened, only the first to finish sends a copy."""
+
+    def __init__(self, link: Link, request: Request) -> None:
+        self._link, self._nodes, self._request = link, link.nodes, request
+        self._deadline = now() + request.wait + request.timeout
+        self._name = request.commands[0][0].upper() if request.commands else b""
+        self._attempts: list[_Attempt] = []  # The oldest comes first.
+        self._copies: list[_Attempt] = []  # The attempts that have sent the request.
+        self._copy_at = 0.0  # When the next copy is due.
+        self._retry_at = 0.0  # When the backoff after a failure ends.
+        self._followed_at = 0.0  # Earlier heartbeats need no reaction.
+        self._n_doubts = int(request.in_doubt)  # The copies that may have been applied.
+        self._n_tries: Counter[Address] = Counter()
+        self._n_failures = 0
+        self._failures: dict[Address, str] = {}
+        self._may_log_in_again = True
+
+    def run(self) -> list[Any]:
+        while True:
+            start_at, address = self._plan()
+            ready = [self._start(address)] if now() >= start_at else self._wait(start_at)
+            for attempt in ready:
+                if (replies := self._advance(attempt)) is not None:
+                    self._win(attempt)
+                    return replies
+            if not ready and self._request.stop and self._request.stop():
+                raise Interrupted
+            if now() >= self._deadline or self._link.is_closed:
+                raise self._give_up()
+            self._follow_heartbeat()
+
+    def close(self) -> None:
+        while self._attempts:
+            self._end(self._attempts[0])
+
+    def _plan(self) -> tuple[float, Address]:
+        """Return the time and the node of the next attempt. An attempt that makes progress postpones it."""
+        usable, busy = self._nodes.usable(), {attempt.address for attempt in self._attempts}
+        slow_at = max((attempt.progress_at for attempt in self._attempts), default=-math.inf)
+        slow_at += _SLOW_S + 2 * self._nodes.latency.get("round trip", 0)
+        choices = [address for address in usable if address not in busy]
+        if self._nodes.current in choices:
+            choices = [self._nodes.current]
+        elif not choices:  # Only a heartbeat is sent twice to one node, whose first connection may be dead.
+            asked = set() if self._request.is_heartbeat else {copy.address for copy in self._copies}
+            choices = [address for address in usable if address not in asked]
+            slow_at += _REDIAL_S if choices else math.inf
+        return max(slow_at, self._copy_at, self._retry_at), min(choices or usable, key=self._n_tries.__getitem__)
+
+    def _start(self, address: Address) -> _Attempt:
+        if len(self._attempts) == _ATTEMPTS_MAX:
+            self._end(min(self._attempts, key=lambda each: (each in self._copies[-1:], each.progress_at)))
+        attempt = _Attempt(self._nodes.take(address))
+        attempt.steps = self._steps(attempt, self._n_tries[address])
+        self._n_tries[address] += 1
+        self._attempts.append(attempt)
+        return attempt
+
+    def _wait(self, until: float) -> list[_Attempt]:
+        """Return the attempts that can go on."""
+        ready = wait({attempt.connection.fileno(): attempt.connection.event for attempt in self._attempts},
+                     min(until - now(), self._deadline - now(), _POLL_S))
+        return [attempt for attempt in self._attempts if attempt.connection.fileno() in ready]
+
+    def _advance(self, attempt: _Attempt) -> list[Any] | None:
+        """Return the replies if they are definite."""
+        try:
+            next(attempt.steps)
+            attempt.progress_at = now()
+        except StopIteration as end:
+            replies: list[Any] | None = end.value
+            if replies is None:
+                self._end(attempt)
+            return replies
+        except NodeFailed as error:
+            self._fail(attempt, error)
+        except Denied as error:
+            self._deny(attempt, error)
+        return None
+
+    def _end(self, attempt: _Attempt) -> None:
+        self._attempts.remove(attempt)
+        if attempt in self._copies:
+            self._copies.remove(attempt)
+        attempt.steps.close()
+        if attempt.is_reusable:
+            self._nodes.keep(attempt.connection)
         else:
-            self.nodes.keep(connection)
-        request.in_doubt = was_in_doubt or any(error.reply_code == "UNKNOWN" for error in errors)
-        for error in errors:
-            # A full disk and a denial reject a retry even if an earlier attempt was applied.
-            hides_outcome = request.is_write and request.in_doubt
-            if error.reply_code == "OVERLOADED" and request.is_batch:
+            attempt.connection.close()
+
+    def _win(self, winner: _Attempt) -> None:
+        for overtaken in self._attempts[:self._attempts.index(winner)]:
+            self._nodes.leave(overtaken.address, winner.address)
+            self._nodes.disconnect(overtaken.address)
+        self.close()
+        self._nodes.settle(winner.address)
+        if self._request.is_heartbeat:
+            self._link.heartbeat_at = now()
+
+    def _fail(self, attempt: _Attempt, error: Exception) -> None:
+        if attempt in self._copies[-1:]:
+            self._copy_at = 0
+        self._end(attempt)
+        self._failures[attempt.address] = str(error)
+        self._nodes.leave(attempt.address)
+        if not attempt.is_reusable:
+            self._nodes.disconnect(attempt.address)
+        self._n_failures += 1
+        if self._n_failures >= len(self._nodes.usable()):
+            self._retry_at = now() + _backoff(self._n_failures, 0.1)
+
+    def _deny(self, attempt: _Attempt, error: Denied) -> None:
+        """Log in again once, and whenever the credentials have changed. Otherwise only another copy can succeed."""
+        settings = self._link.settings
+        self._end(attempt)
+        self._nodes.disconnect()
+        self._failures[attempt.address] = str(error)
+        if settings.reload() or self._may_log_in_again and error.reply_code != "NOPERM":
+            self._may_log_in_again = False
+            for other in [each for each in self._attempts if each not in self._copies]:
+                self._end(other)  # Its handshake may contain the old password.
+            self._copy_at = self._copy_at if self._copies else 0
+        elif self._copies:
+            self._copy_at = math.inf
+        elif self._request.is_write and self._request.in_doubt:
+            raise self._give_up() from None
+        else:
+            if settings.ignored_profile:
+                error.args = (f"{error}; the client profile {settings.ignored_profile} was not used, because it lists "
+                              "other nodes; name the profile in HOLDFAST_PROFILE to use it",)
+            raise error from None
+
+    def _give_up(self) -> Error:
+        request = self._request
+        for attempt in self._attempts:
+            self._failures.setdefault(attempt.address, "no reply arrived in time")
+            self._nodes.leave(attempt.address)
+            self._nodes.disconnect(attempt.address)
+        details = "; ".join(f"{address}: {text}" for address, text in self._failures.items())
+        if request.is_write and request.in_doubt:
+            return Unknown(f"the outcome is unknown: the request was sent, but no node confirmed it ({details})")
+        return Unavailable(f"the request was not executed within {request.wait + request.timeout:.3g} s ({details})")
+
+    def _follow_heartbeat(self) -> None:
+        """Silence says nothing about a request that blocks, so its copies go wherever the heartbeats go."""
+        if self._copies and self._link.heartbeat_at > self._followed_at and self._name not in _ABOUT_NODE:
+            self._followed_at = now()
+            if self._copies[-1].address != self._nodes.current and not self._kind():
+                for copy in self._copies[:-1]:
+                    self._end(copy)
+                self._copy_at = 0
+
+    def _kind(self) -> Kind | None:
+        """Return None if the request has no usual latency, or if an early copy could change its result."""
+        request = self._request
+        is_large = sum(len(word) for command in request.commands for word in command) > _LARGE_BYTES
+        if request.wait or is_large or self._name in _ABOUT_NODE or request.is_write and self._name != b"ONCE":
+            return None
+        return "commit" if request.is_write or request.is_batch or self._name == b"SESSION" else "read"
+
+    def _copy_delay(self, kind: Kind | None) -> float:
+        spare = max(self._deadline - now() - self._request.wait, 0)
+        if kind is None:
+            return self._request.wait + spare / 2
+        usual = self._nodes.latency.get(kind, self._nodes.latency.get("commit", math.inf))
+        return min((_SLOW_S + 2 * usual) * 2.0 ** len(self._copies), spare / 3, STALL_S)
+
+    def _steps(self, attempt: _Attempt, turn: int) -> Io[list[Any] | None]:
+        """Return None if another connection was ready first."""
+        request, connection = self._request, attempt.connection
+        if not request.commands:
+            knows_leader = yield from self._nodes.check(connection, turn)
+            attempt.is_reusable = True
+            if not knows_leader:
+                raise NodeFailed("the node knows no leader")
+            return []
+        if not connection.is_checked or now() >= connection.check_at and not request.is_heartbeat:
+            yield from self._nodes.check(connection, turn)
+        if now() < self._copy_at:
+            attempt.is_reusable = True
+            return None
+        kind, sent_at = self._kind(), now()
+        self._copy_at, self._followed_at = sent_at + self._copy_delay(kind), sent_at
+        self._copies.append(attempt)
+        replies = yield from self._exchange(attempt)
+        if kind:
+            self._nodes.measure(kind, now() - sent_at)
+        return replies
+
+    def _exchange(self, attempt: _Attempt) -> Io[list[Any]]:
+        request, connection = self._request, attempt.connection
+        if not connection.has_declared_capa and _may_be_script(request.commands[0]):
+            yield from connection.call(b"CLIENT", b"CAPA", b"script-errors")  # A script can write and return any error.
+            connection.has_declared_capa = True
+        # If a pipelined MULTI failed, the commands after it would run on their own.
+        if request.is_transaction and (reply := (yield from connection.call(b"MULTI"))) != "OK":
+            return self._judge([reply])
+        self._count_doubts(+1)
+        connection.send(request.commands)
+        replies = yield from connection.receive_many(len(request.commands))
+        if request.script and _may_imitate_refusal(replies[0]) and (yield from _has_run(connection, *request.script)):
+            attempt.is_reusable = True
+            if self._n_doubts > 1:  # This may be a real refusal, while another copy has run the script.
+                raise NodeFailed(str(replies[0]))
+            self._count_doubts(-1)
+            return [from_reply(str(replies[0]), CommandError)]
+        codes = {reply.reply_code for reply in replies if isinstance(reply, Error)}
+        attempt.is_reusable = not (codes and request.is_transaction)  # The transaction may still be open.
+        if "UNKNOWN" not in codes:
+            self._count_doubts(-1)
+        return self._judge(replies) if codes else replies
+
+    def _count_doubts(self, change: int) -> None:
+        self._n_doubts += change
+        self._request.in_doubt = self._n_doubts > 0
+
+    def _judge(self, replies: list[Any]) -> list[Any]:
+        """Raise an exception if one of the error replies is not definite."""
+        request = self._request
+        # A full disk and a denial reject this copy even if another copy was applied.
+        hides_outcome = request.is_write and request.in_doubt
+        for error in replies:
+            if not isinstance(error, Error) or error.reply_code == "OVERLOADED" and request.is_batch:
                 continue
             if error.reply_code in _NOT_NOW or error.reply_code == "MISCONF" and hides_outcome:
                 raise NodeFailed(str(error))
-            if error.reply_code == "NOAUTH" and request.wait and not may_log_in_again:
+            if error.reply_code == "NOAUTH" and request.wait and not self._may_log_in_again:
                 break  # The login has just succeeded, so this is the recorded outcome of a wait.
             if error.reply_code == "NOAUTH" or error.reply_code == "NOPERM" and hides_outcome:
                 raise error
-        return [_unmark(reply) for reply in replies] if errors else replies
-
-    def _receive(self, request: Request, connection: Connection, deadline: float) -> list[Any]:
-        """A silent node gets only half of the remaining time, and is probed meanwhile."""
-        has_others = len(self.nodes.usable()) > 1
-        if has_others:
-            spare = deadline - now() - request.wait
-            deadline -= max(min(spare / 2, spare - self.nodes.io_timeout), 0)
-        probe_at = now() + PROBE_EVERY_S
-        replies: list[Any] = []
-        while len(replies) < len(request.commands):
-            pause = min(deadline - now(), _STOP_POLL_S if request.stop else PROBE_EVERY_S)
-            if connection.can_read(max(pause, 0.001)):
-                replies.append(connection.receive())
-            elif request.stop and request.stop():
-                raise Interrupted
-            elif now() >= deadline or self.is_closed:
-                raise NodeFailed("no reply arrived in time")
-            elif has_others and now() >= probe_at:
-                self._probe(connection.address)
-                probe_at = now() + PROBE_EVERY_S
-        return replies
-
-    def _probe(self, address: Address) -> None:
-        """DBSIZE needs a quorum, so it also detects a node that is cut off from the others."""
-        if now() - self._probed_at.get(address, -PROBE_EVERY_S) < PROBE_EVERY_S:
-            return
-        connection = self.nodes.connect(address)
-        connection.send([[b"DBSIZE"]])
-        if not connection.can_read(PROBE_WAIT_S) or getattr(connection.receive(), "reply_code", "") == "CLUSTERDOWN":
-            connection.close()
-            raise NodeFailed("the node has stopped replying or has lost its quorum")
-        self._probed_at[address] = now()
-        self.nodes.keep(connection)
+        return [_unmark(reply) for reply in replies]

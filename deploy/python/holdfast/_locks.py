@@ -10,7 +10,6 @@ from ._claims import Claim, Terms, check_owner, is_unsupported, owners_unsupport
 from ._connection import has_green_sockets
 from ._dispatcher import Operation, Steps, run_here
 from ._errors import Error, Lost
-from ._sessions import CLEANUP_S
 from ._values import Key, Word, check_seconds
 
 
@@ -75,7 +74,7 @@ class Lock:
             try:
                 await self._wait_async(operation)
             except asyncio.CancelledError:
-                await await_cleanup(operation)
+                await self._await_cleanup(operation)
                 raise
 
     def _begin_release(self, only_entry: bool) -> Steps[None] | None:
@@ -94,7 +93,7 @@ class Lock:
             if self._claim.needs_cleanup():
                 run_here(self._claim.pool.link, self._claim.abandon())
         elif operation := self._start_abandoning(None):
-            operation.done.wait(CLEANUP_S)
+            operation.done.wait(self._claim.pool.link.cleanup_timeout())
 
     def _start_abandoning(self, loop: asyncio.AbstractEventLoop | None) -> Operation | None:
         claim, acquiring = self._claim, self._acquiring
@@ -104,6 +103,12 @@ class Lock:
         operation = Operation(claim.abandon(), loop)
         claim.dispatcher.start(operation, instead_of=acquiring)
         return operation
+
+    async def _await_cleanup(self, operation: Operation) -> None:
+        """The operation goes on if it takes too long, or if the task is canceled again."""
+        timer = asyncio.get_running_loop().call_later(self._claim.pool.link.cleanup_timeout(), operation.done.set)
+        await operation.done.wait()
+        timer.cancel()
 
     def _runs_here(self) -> bool:
         """The main thread uses its own connection, so that a killed program leaves the queue at once.
@@ -159,13 +164,6 @@ Fence = Lock | RunLock
 
 def _is_main() -> bool:
     return threading.get_ident() == threading.main_thread().ident
-
-
-async def await_cleanup(operation: Operation) -> None:
-    """The operation goes on if it takes too long, or if the task is canceled again."""
-    timer = asyncio.get_running_loop().call_later(CLEANUP_S, operation.done.set)
-    await operation.done.wait()
-    timer.cancel()
 
 
 def hold(backend: Backend, name: Key, terms: Terms) -> Lock:

@@ -1,16 +1,23 @@
-"""Chooses the node for a request, and keeps idle connections. Every node forwards to the leader, so following the
-leader only saves a hop."""
+"""Chooses the node for a request, keeps idle connections, and measures how long replies take.
+
+Every node forwards to the leader, so following the leader only saves a hop."""
 import contextlib
+import math
 import re
 import threading
 import time
 import weakref
 from collections import deque
+from typing import Literal
 
-from ._connection import Connection, NodeFailed, has_green_sockets
-from ._errors import Denied, Error
-from ._profile import Address, Settings, parse_address
+from ._connection import Command, Connection, Io, NodeFailed, has_green_sockets
+from ._errors import Denied, Error, from_reply
+from ._profile import Address, Settings, parse_address, password_oddity
+from ._values import as_bytes
 
+Kind = Literal["round trip", "read", "commit"]
+
+STALL_S = 2.0  # A slower reply indicates an outage, and says nothing about the usual latency.
 _IDLE_MAX = 32  # Connections to one node.
 _CHECK_AT_LEADER_S, _CHECK_ELSEWHERE_S = 10, 1
 _SHUN_S = 10  # The client does not follow a leader that has failed it this recently.
@@ -37,53 +44,51 @@ class Nodes:
     def __init__(self, settings: Settings) -> None:
         self.settings = settings
         self.current = settings.access.nodes[0]
-        self.io_timeout = max(min(1, settings.timeout / 2, settings.session_ttl / 3), 0.05)
+        self.latency: dict[Kind, float] = {}  # A decaying maximum, in seconds.
         self._mutex = threading.RLock()
         self._idle: dict[Address, deque[Connection]] = {}
         self._open: set[weakref.ref[Connection]] = set()  # Needs no mutex, so a forked child can close them.
         self._thread = threading.get_native_id()
         self._members: list[Address] = []
         self._failed_at: dict[Address, float] = {}
+        self._stalled_at = -math.inf
         self._cluster = ""  # Its ID, and then its identity if that is known.
         self._cluster_at = self.current
 
     def usable(self) -> list[Address]:
         return list(dict.fromkeys(self.settings.access.nodes + self._members))
 
-    def connect(self, address: Address) -> Connection:
-        """Return a connection for one request. Pass it to `keep` after the reply, or close it."""
-        connection = self._take_idle(address) if self._shares_connections() else None
-        try:
-            connection = connection or Connection(address, self.settings.access, self.settings.database,
-                                                  self.io_timeout)
-            self._open.add(weakref.ref(connection, self._open.discard))
-            if now() >= connection.check_at:
-                self._discover(connection)
-            return connection
-        except BaseException as error:
-            if connection:
+    def measure(self, kind: Kind, seconds: float) -> None:
+        if seconds > STALL_S:
+            self._stalled_at, seconds = now(), STALL_S
+        self.latency[kind] = max(seconds, (7 * self.latency.get(kind, 0) + seconds) / 8)
+
+    def take(self, address: Address) -> Connection:
+        """Return an idle connection, or a new one that needs `check`. Pass it to `keep` after use, or close it."""
+        with contextlib.suppress(LookupError):
+            while self._shares_connections():
+                connection = self._idle[address].pop()
+                if connection.is_quiet():
+                    return connection
                 connection.close()
-            is_fatal = isinstance(error, Denied) and address in self.settings.access.nodes
-            if isinstance(error, Error) and not is_fatal:
-                raise NodeFailed(str(error)) from None
-            raise
+        connection = Connection(address)
+        self._open.add(weakref.ref(connection, self._open.discard))
+        return connection
+
+    def check(self, connection: Connection, turn: int) -> Io[bool]:
+        """Open the connection if it is new, and learn the members. Return False if the node knows no leader."""
+        try:
+            if not connection.is_checked:
+                yield from connection.open(self.settings.access, turn)
+            return self._learn(connection, (yield from self._discover(connection)))
+        except Error as error:
+            if isinstance(error, Denied) and connection.address in self.settings.access.nodes:
+                raise
+            raise NodeFailed(str(error)) from None
 
     def _shares_connections(self) -> bool:
         """A green socket may be used, or even closed, only in the native thread that has created it."""
         return not has_green_sockets() or threading.get_native_id() == self._thread
-
-    def _take_idle(self, address: Address) -> Connection | None:
-        while True:
-            try:
-                connection = self._idle[address].pop()
-            except LookupError:
-                return None
-            try:
-                if not connection.can_read(0):
-                    return connection
-                connection.close()
-            except NodeFailed:
-                pass
 
     def keep(self, connection: Connection) -> None:
         idle = self._idle.setdefault(connection.address, deque())
@@ -92,19 +97,28 @@ class Nodes:
         else:
             connection.close()
 
-    def leave(self, address: Address) -> None:
-        """Turn to the next node after a failure, unless another thread already has."""
+    def leave(self, address: Address, successor: Address | None = None) -> None:
+        """Turn to `successor` or the next node after a failure, unless another thread already has."""
         self.settings.reload()
         with self._mutex:
             self._failed_at[address] = now()
             if self.current == address:
                 usable = self.usable()
-                self.current = usable[(usable.index(address) + 1) % len(usable) if address in usable else 0]
-        self.disconnect(address)
+                following = usable[(usable.index(address) + 1) % len(usable) if address in usable else 0]
+                self.current = successor or following
 
     def has_failed_since(self, moment: float) -> bool:
         with self._mutex:
-            return any(failed_at >= moment for failed_at in self._failed_at.values())
+            return max([self._stalled_at, *self._failed_at.values()]) >= moment
+
+    def has_left_since(self, moment: float, address: Address) -> bool:
+        return address != self.current or self._failed_at.get(address, -math.inf) >= moment
+
+    def settle(self, address: Address) -> None:
+        """Once the current node has served a request, the idle connections to the other nodes are useless."""
+        if address == self.current:
+            for other in self._idle.keys() - {address}:
+                self.disconnect(other)
 
     def disconnect(self, address: Address | None = None) -> None:
         """Close the idle connections to one node, or to all."""
@@ -115,17 +129,38 @@ class Nodes:
 
     def close_inherited(self) -> None:
         """Close even the connections that are in use. Unlike threads, their greenlets go on in a forked child."""
-        for each in list(self._open):
-            if connection := each():
+        for connection in filter(None, [each() for each in list(self._open)]):
+            if has_green_sockets() and connection not in self._idle.get(connection.address, ()):
+                connection.sever()
+            else:
                 connection.close()
 
-    def _discover(self, connection: Connection) -> None:
-        reply = connection.call(b"MEMBER", b"DISCOVER")
+    def _login(self) -> list[Command]:
+        access, database = self.settings.access, self.settings.database
+        commands: list[Command] = []
+        if access.password is not None:
+            commands.append([as_bytes(word) for word in ("AUTH", access.user, access.password) if word is not None])
+        if database:
+            commands.append([b"SELECT", b"%d" % database])
+        return commands
+
+    def _discover(self, connection: Connection) -> Io[str]:
+        """The whole handshake is one write."""
+        login, sent_at = [] if connection.is_checked else self._login(), now()
+        connection.send([*login, [b"MEMBER", b"DISCOVER"]])
+        for _ in login:
+            if isinstance(reply := (yield from connection.receive()), Error):
+                oddity = reply.reply_code == "WRONGPASS" and password_oddity(self.settings.access.password or "")
+                raise from_reply(f"{reply} (this client's password {oddity})") if oddity else reply
+        reply = yield from connection.receive()
+        self.measure("round trip", now() - sent_at)
         if isinstance(reply, Error) and reply.reply_code in ("ERR", "NOPERM"):  # The node is older than version 0.4.
-            reply = connection.call(b"INFO", b"holdfast")
+            reply = yield from connection.call(b"INFO", b"holdfast")
         if isinstance(reply, Error) and reply.reply_code != "NOPERM":
             raise reply
-        text = reply if isinstance(reply, str) else ""
+        return reply if isinstance(reply, str) else ""
+
+    def _learn(self, connection: Connection, text: str) -> bool:
         info = dict(re.findall(r"(\w+):([^\r\n]*)", text))
         members = [each for each in map(parse_address, re.findall(r",client=([^,\r\n]+)", text)) if each]
         leader = parse_address(info.get("leader_client_address", ""))
@@ -137,6 +172,8 @@ class Nodes:
             if leader and leader in self.usable() and now() - self._failed_at.get(leader, -_SHUN_S) >= _SHUN_S:
                 self.current = leader
         connection.check_at = now() + (_CHECK_AT_LEADER_S if info.get("role") == "leader" else _CHECK_ELSEWHERE_S)
+        connection.is_checked = True
+        return info.get("leader_id") != "0"
 
     def _check_cluster(self, address: Address, cluster: str) -> None:
         """A client that used two clusters in turn would get no guarantee from either."""

@@ -2,7 +2,10 @@
 
 A session has one user at a time: a write, a lock or a worker. Threads therefore never wait for each other, and a
 session whose state is in doubt can be closed without harm to others. One thread renews the sessions that are in use.
-An idle session holds nothing, and is either used again soon or left to expire."""
+An idle session holds nothing, and is either used again soon or left to expire.
+
+The renewals are also the client's heartbeats. Between them, the thread asks its node for the members and the leader.
+If another node answers first, the requests that block and the watches move to that node."""
 import contextlib
 import logging
 import os
@@ -20,7 +23,7 @@ from ._link import Link, Request, Stop, encode, unwrap
 from ._nodes import now
 from ._values import Word, check_seconds, milliseconds
 
-CLEANUP_S = 1.0  # For a request whose effect also follows from the session's expiry.
+_HEARTBEAT_S = 1.1
 _RENEWALS_MAX = 1000  # In one request.
 
 log = logging.getLogger("holdfast")
@@ -76,7 +79,7 @@ class Lease:
 
     def write_or_repeat(self, words: Sequence[Word], wait: float = 0, stop: Stop | None = None) -> Any:
         """If the previous write is in doubt, `words` must be the same write. The server then applies it only once."""
-        sent_at = now()
+        sent_at, is_repeated = now(), self.in_doubt
         request, reply = self._send(words, wait, stop)
         if isinstance(reply, Denied) and reply.reply_code == "NOAUTH" and not request.script:
             request, reply = self._send(words, wait, stop)  # The waiter's old password was removed.
@@ -84,7 +87,7 @@ class Lease:
             self.pool.end(self, request)
         elif isinstance(reply, SessionExpired) and request.script:
             reply = from_reply(str(reply), CommandError)
-        if not isinstance(reply, Error) and not request.in_doubt:
+        if not isinstance(reply, Error) and not is_repeated:  # An earlier call's write may be older than `sent_at`.
             self.renewed(sent_at)
         return unwrap(reply)
 
@@ -130,6 +133,7 @@ class Sessions:
         self._mutex = threading.RLock()  # The garbage collector can end a `with client.lock` at any point.
         self._idle: list[Lease] = []
         self._in_use: set[Lease] = set()
+        self._readers: set[object] = set()  # One entry for each read that blocks.
         self._is_renewing = False
         self._for_keys: Lease | None = None
         self._for_keys_mutex = threading.Lock()
@@ -165,8 +169,7 @@ class Sessions:
         lease.thread = thread
         with self._mutex:
             self._in_use.add(lease)
-            if not self._is_renewing:
-                self._start_renewing()
+            self._start_renewing()
         return lease
 
     def put_back(self, lease: Lease) -> None:
@@ -203,6 +206,18 @@ class Sessions:
             finally:
                 self.put_back(lease)
 
+    def read(self, words: Sequence[Word], wait: float, is_write: bool = False) -> Any:
+        """Send a command that is safe to repeat. It needs no session, but it needs heartbeats while it blocks."""
+        reader = object()
+        try:
+            if wait:
+                with self._mutex:
+                    self._readers.add(reader)
+                    self._start_renewing()
+            return self.link.call(*words, wait=wait, is_write=is_write)
+        finally:
+            self._readers.discard(reader)
+
     def for_keys(self) -> Lease:
         """Return the session that owns the client's ephemeral keys."""
         with self._for_keys_mutex:
@@ -218,7 +233,7 @@ class Sessions:
         if leases:
             with contextlib.suppress(Error):
                 self.link.send(Request([encode(("SESSION", "CLOSE", lease.id)) for lease in leases],
-                                       min(CLEANUP_S, self.link.settings.timeout)))
+                                       min(self.link.cleanup_timeout(), self.link.settings.timeout)))
 
     def close_all(self, spare_other_threads: bool) -> None:
         with self._mutex:
@@ -230,6 +245,8 @@ class Sessions:
         self.close(leases)
 
     def _start_renewing(self) -> None:
+        if self._is_renewing:
+            return
         try:
             threading.Thread(target=self._renew_while_in_use, name="holdfast-renewal", daemon=True).start()
             self._is_renewing = True
@@ -237,31 +254,34 @@ class Sessions:
             log.warning("cannot start the thread that renews sessions: %s", error)
 
     def _renew_while_in_use(self) -> None:
-        """Renew a session when a third of its TTL has passed. Sessions that are nearly due join the same request."""
-        pause = self.ttl / 12
+        """Renew a session before a third of its TTL has passed. Sessions that are nearly due join the same request."""
+        tick, tick_at = min(_HEARTBEAT_S, self.ttl / 9), now()
         while True:
-            time.sleep(pause)
+            time.sleep(max(tick_at + tick - now(), 0))
+            tick_at = now()
             with self._mutex:
                 leases = list(self._in_use)
-                if not leases or self.is_inherited():  # A greenlet goes on in a forked child.
+                if not (leases or self._readers) or self.is_inherited():  # A greenlet goes on in a forked child.
                     self._is_renewing = False
                     return
-            due_before = now() - self.ttl / 4
+            due_before = tick_at + tick - self.ttl / 3
             due = sorted((each for each in leases if each.renewed_at <= due_before), key=lambda each: each.renewed_at)
-            parts = (due[at:at + _RENEWALS_MAX] for at in range(0, len(due), _RENEWALS_MAX))
-            pause = self.ttl / 12 if all(map(self._renew, parts)) else max(self.ttl / 50, 0.02)
+            for at in range(0, len(due), _RENEWALS_MAX):
+                self._renew(due[at:at + _RENEWALS_MAX])
+            if not due and tick_at + tick > self.link.heartbeat_at + _HEARTBEAT_S:
+                self._renew([])
 
-    def _renew(self, leases: list[Lease]) -> bool:
+    def _renew(self, leases: list[Lease]) -> None:
+        """Send a heartbeat. A renewal that is confirmed after more than the TTL would be of no use."""
         sent_at = now()
         try:
             replies = self.link.send(Request([encode(("SESSION", "KEEPALIVE", lease.id)) for lease in leases],
-                                             2 * min(self.ttl / 3, 1)))
+                                             self.ttl, is_heartbeat=True))
         except Exception as error:  # This thread must survive any error.
             log.debug("cannot renew sessions: %s", error)
-            return False
+            return
         for lease, reply in zip(leases, replies):
             if isinstance(reply, SessionExpired):
                 self.forget(lease)
             elif not isinstance(reply, Error):
                 lease.renewed(sent_at)
-        return True

@@ -13,7 +13,7 @@ from ._errors import TEMPORARY, Error, Lost, Refused
 from ._jobs import NO_JOB, Attempt, describe
 from ._link import Interrupted, Stop
 from ._mismatches import CHECK_S, Mismatch, Mismatches
-from ._sessions import CLEANUP_S, Lease, log
+from ._sessions import Lease, log
 from ._values import Word, as_bytes, as_dict, check_seconds, flags, milliseconds
 
 _QUEUES_MAX = 64
@@ -160,7 +160,7 @@ class Worker:
         """An abandoned request may have taken a job. ONCE returns that reply, whichever command is repeated."""
         def call(*words: Word) -> Any:
             try:
-                return lease.link.call(*words, timeout=CLEANUP_S)
+                return lease.link.call(*words, timeout=lease.link.cleanup_timeout())
             except TEMPORARY:
                 raise
             except Error:

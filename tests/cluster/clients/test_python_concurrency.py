@@ -458,6 +458,24 @@ def test_greenlets_exclude_each_other_however_gevent_has_patched():
             run_with("gevent", c, setup + EXCLUDES, HOLDFAST_SESSION_TTL="1500ms", PYTHONWARNINGS="ignore")
 
 
+OVER_TLS = """
+def enter(name):
+    with client.lock("l"):
+        client.set(name, name * 500000)
+        assert client.get(name) == name * 500000
+
+for each in [green.spawn(enter, name) for name in "abc"]:
+    each.wait() if hasattr(each, "wait") else each.get()
+"""
+
+
+def test_greenlets_use_tls():
+    with TlsCluster(1) as c:
+        for module, setup in (("gevent", GEVENT), ("eventlet", EVENTLET)):
+            run_with(module, c, setup + CLIENT + OVER_TLS, HOLDFAST_CA=c.authority.ca, HOLDFAST_CERT=c.user + ".crt",
+                     HOLDFAST_KEY=c.user + ".key", HOLDFAST_TIMEOUT="60")
+
+
 FORKS = GEVENT + CLIENT + """
 import os, sys
 
