@@ -3,6 +3,7 @@
 keep_all() runs them together against a DistantCluster. HOLDFAST_HOLDERS=TEXT selects those with TEXT in the name."""
 import contextlib
 import os
+import signal
 import time
 from collections.abc import Callable
 from pathlib import Path
@@ -69,9 +70,10 @@ class Holder:
     def fault(self) -> str:
         """What went wrong, or an empty string."""
         n_holds = self.lines().count("holding")
-        if self.process.poll() == 0 and n_holds == 1:
+        status = self.process.returncode
+        if status == 0 and n_holds == 1:
             return ""
-        ending = f"exited with {self.process.returncode}" if self.has_exited() else "has not exited"
+        ending = "had to be killed" if status == -signal.SIGKILL else f"exited with {status}"
         return f"{ending}, and " + ("never held" if n_holds == 0 else f"held {n_holds} time(s)")
 
 
@@ -142,13 +144,16 @@ def wait_each(holders: list[Holder], condition: Callable[[Holder], bool]) -> Non
 
 
 def close_session(c: DistantCluster, session: int) -> None:
-    """With slow fsyncs, the reply may be UNKNOWN every time."""
+    """With slow fsyncs, the reply may be UNKNOWN every time. If the session remains, the waiters fail."""
     def is_closed() -> bool:
         with contextlib.suppress(ReplyError):
             c.up()[0].call("SESSION", "CLOSE", session)
         return all(fields(each)["id"] != session for each in c.call("SESSION", "LIST"))
 
-    wait_for(is_closed, WAIT_S, "the test's session to end")
+    try:
+        wait_for(is_closed, WAIT_S, "the test's session to end")
+    except Failed as error:
+        print(f"    {error}")
 
 
 def keep_all(c: DistantCluster, nodes: list[Node] | None = None, only: tuple[str, ...] = (), seconds: float = HOLD_S,
@@ -174,6 +179,7 @@ def keep_all(c: DistantCluster, nodes: list[Node] | None = None, only: tuple[str
     expect(not early, "%s got a lock that the test holds", early)
     close_session(c, session)
     wait_each(holders, Holder.has_exited)
+    c.stop_clients()  # Their retries may keep the nodes from replying to the test.
     faults = [f"\n    {holder.name}: {fault}" + "".join(f"\n        {line:.300}" for line in messages(holder))
               for holder in holders if (fault := holder.fault())]
     expect(not faults, "%d of %d holders failed:%s", len(faults), len(holders), "".join(faults))
