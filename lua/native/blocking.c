@@ -70,7 +70,7 @@ static void send_undo(struct blocked_call *call)
     const struct client_request *undo = &call->options->undo;
     struct resp_value *reply = NULL;
     call->is_interrupted = false;
-    call->until_ms = channel_now_ms() + BLOCKING_CLEANUP_MS;
+    call->until_ms = channel_now_ms() + client_cleanup_ms(call->client);
     client_set_delay(call->client, 0);
     if (client_call(call->client, true, undo->argc, undo->argv, undo->lens, &reply) == 0)
         resp_value_free(reply);

@@ -4,8 +4,6 @@
 #include "lua/native/interrupt.h"
 #include "node/client/client_queue.h"
 
-#define BLOCKING_CLEANUP_MS 1000 /* After Ctrl-C, for releasing a lock or leaving a queue. */
-
 struct blocking_options {
     struct interrupt watch;
     struct client_queue *queue; /* Its pending tasks run first. */

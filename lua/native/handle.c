@@ -251,7 +251,7 @@ static int handle_set_timeout(lua_State *L)
 static int handle_set_cleanup(lua_State *L)
 {
     struct handle *h = luaL_checkudata(L, 1, HANDLE_METATABLE);
-    h->cleanup_until_ms = lua_toboolean(L, 2) ? channel_now_ms() + BLOCKING_CLEANUP_MS : 0;
+    h->cleanup_until_ms = lua_toboolean(L, 2) ? channel_now_ms() + client_cleanup_ms(h->client) : 0;
     return 0;
 }
 

@@ -137,6 +137,16 @@ void client_set_delay(struct client *c, unsigned delay_ms)
     c->delay_ms = delay_ms;
 }
 
+/* A cleanup may need a new connection, and then a commit that waits for the previous one. */
+unsigned client_cleanup_ms(const struct client *c)
+{
+    if (c == NULL || c->group == NULL)
+        return CLIENT_CLEANUP_MS_MIN;
+    int64_t ms = 4 * client_group_latency_ms(c->group, LATENCY_ROUND_TRIP) +
+                 2 * client_group_latency_ms(c->group, LATENCY_COMMIT);
+    return CLIENT_CLEANUP_MS_MIN + (unsigned)(ms > 0 ? ms : 0);
+}
+
 int64_t client_lookup_ms(const struct client *c)
 {
     return c->lookup_ms;
@@ -211,7 +221,7 @@ void client_check_process(struct client *c)
     if (c->pid == getpid())
         return;
     if (client_is_prepared(c))
-        channel_close(&c->leader_conn->channel);     /* Only our copy of it: the parent's goes on undisturbed. */
+        leader_conn_disconnect(c->leader_conn);      /* Only our copy of it: the parent's goes on undisturbed. */
     pthread_mutex_init(&c->own_session.mutex, NULL); /* Another thread of the parent may have held it. */
     c->own_session.keepalive = NULL;
     c->own_session.id = 0;
@@ -221,7 +231,7 @@ void client_check_process(struct client *c)
 
 bool client_is_connected(const struct client *c)
 {
-    return channel_is_open(&c->leader_conn->channel);
+    return leader_conn_is_connected(c->leader_conn);
 }
 
 const char *client_cluster(const struct client *c)
@@ -233,7 +243,7 @@ void client_disconnect(struct client *c)
 {
     client_check_process(c);
     if (client_is_prepared(c))
-        channel_close(&c->leader_conn->channel);
+        leader_conn_disconnect(c->leader_conn);
 }
 
 int client_no_memory(struct client *c)
@@ -251,7 +261,7 @@ uint64_t client_replacements(const struct client *c)
 void client_interrupt(struct client *c)
 {
     c->is_interrupted = 1;
-    channel_shut_down(&c->leader_conn->channel);
+    leader_conn_visit_channels(c->leader_conn, channel_shut_down);
 }
 
 void client_abandon_call(struct client *c)
@@ -358,7 +368,7 @@ unsigned client_await_lookup(struct client *c, int node)
 int client_dial(struct client *c, int node, struct channel *ret)
 {
     unsigned spent_ms = client_await_lookup(c, node);
-    int rc = leader_conn_dial(c->leader_conn, listed_index(c, node), deadline_from_now(c) - spent_ms, ret);
+    int rc = node_conn_dial(c->leader_conn, listed_index(c, node), deadline_from_now(c) - spent_ms, ret);
     snprintf(c->message, sizeof c->message, "%s", rc != 0 ? c->leader_conn->message : "");
     c->cause = rc != 0 ? c->leader_conn->cause : CAUSE_OTHER;
     return rc;
@@ -375,7 +385,7 @@ int client_call_node(struct client *c, int node, int argc, const char *const *ar
     int rc = call_begin(c, 1, &request);
     if (rc != 0)
         return rc;
-    rc = leader_conn_dial(c->leader_conn, listed_index(c, node), deadline_ms, &channel);
+    rc = node_conn_dial(c->leader_conn, listed_index(c, node), deadline_ms, &channel);
     if (rc == 0)
         rc = call_channel(c, listed_index(c, node), &channel, deadline_ms, ret);
     channel_close(&channel);

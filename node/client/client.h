@@ -7,6 +7,8 @@
  * it is a read, or when the client has a session: then each write carries a serial number, under which the cluster does
  * it once, and gives each repeat the first answer. A write without one gives CLIENT_EUNKNOWN.
  *
+ * A request that may be sent again also goes to the next node if the first one is slow (exchange.h).
+ *
  * The client also fails over to members that it has learned from the cluster (discovery.h). The functions that take or
  * count nodes see only the listed ones.
  *
@@ -53,6 +55,7 @@ struct client_options {
 #define CLIENT_NODES_MAX 16
 #define CLIENT_DATABASES 16
 #define CLIENT_TIMEOUT_MS_DEFAULT 5000
+#define CLIENT_CLEANUP_MS_MIN 1000
 #define CLIENT_NODES_DEFAULT "127.0.0.1:7401,127.0.0.1:7402,127.0.0.1:7403"
 
 /* Parses the options and connects to nobody yet. Options are copied. On CLIENT_EINVAL too *ret is set, but good only
@@ -81,11 +84,14 @@ void client_set_name(struct client *c, const char *name);
 void client_set_timeout(struct client *c, unsigned timeout_ms);
 /* The calls that follow have already spent this much of their timeout, for example in a queue. */
 void client_set_delay(struct client *c, unsigned delay_ms);
+/* The timeout for a request that only saves others from waiting for a TTL: a second, plus what the measured distance
+ * and disks need. Thread-safe. NULL is fine. */
+unsigned client_cleanup_ms(const struct client *c);
 /* The total time by which name lookups have extended the client's timeouts. */
 int64_t client_lookup_ms(const struct client *c);
 /* Another connection to the same cluster, without a session of its own. NULL: out of memory. Thread-safe. */
 struct client *client_open_like(const struct client *like);
-/* A client that opens sessions as `like` does, and that others will usually act for. It lacks the 33 KB of a connection
+/* A client that opens sessions as `like` does, and that others will usually act for. It lacks the 45 KB of a connection
  * until client_prepare(), which must come before its own calls and before the functions about nodes. Both fail only if
  * memory runs out. */
 struct client *client_open_sibling(const struct client *like);

@@ -2,8 +2,8 @@
  * One mutex protects the list and its groups, and fork() waits for it. Nothing uses the network under the mutex. */
 #include "node/client/client_group.h"
 #include "node/client/cipher.h"
-#include "node/client/member_poll.h"
-#include "node/client/successor.h"
+#include "node/client/heartbeat.h"
+#include "node/client/waker.h"
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,6 +13,7 @@
 
 #define RELOAD_EVERY_MS 100
 #define CLOSE_SKIP_MS 100
+#define LATENCY_STEP_MS 200 /* One sample raises a latency to at most twice its value, plus this. */
 
 struct client_group {
     LIST_ENTRY(client_group) link;
@@ -21,12 +22,16 @@ struct client_group {
     struct client_config config;
     int64_t reload_ms; /* The files are not read again before this time. */
     struct addresses members;
-    char cluster[LEADER_CONN_CLUSTER_MAX]; /* The cluster of those members. */
-    _Atomic uint64_t version;              /* Grows when the fields above may have changed. */
+    char cluster[CLUSTER_TEXT_MAX]; /* The cluster of those members. */
+    struct address preferred, home; /* See struct leader_conn. */
+    _Atomic uint64_t version;       /* Grows when the fields above may have changed. */
     _Atomic bool was_served;
     _Atomic int64_t close_failed_ms;
     struct tls_context *tls;
-    struct member_poll *poll; /* NULL: not started in this process. */
+    struct heartbeat *heartbeat; /* NULL: not started in this process. */
+    struct waker moves[2]; /* moves[n_moves % 2] becomes readable when `home` changes. The other one already is. */
+    unsigned n_moves;
+    _Atomic int64_t latency_ms[N_LATENCIES];
 };
 
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
@@ -48,8 +53,12 @@ static void unlock(void)
 static void in_child(void)
 {
     for (struct client_group *g = LIST_FIRST(&groups); g != NULL; g = LIST_NEXT(g, link)) {
-        member_poll_abandon(g->poll);
-        g->poll = NULL;
+        heartbeat_abandon(g->heartbeat);
+        g->heartbeat = NULL;
+        g->preferred = g->home = (struct address){0};
+        g->version++;
+        waker_close(&g->moves[0]);
+        waker_close(&g->moves[1]);
     }
     unlock();
 }
@@ -61,7 +70,9 @@ static void watch_forks(void)
 
 static void group_free(struct client_group *g)
 {
-    member_poll_stop(g->poll);
+    heartbeat_close(g->heartbeat);
+    waker_close(&g->moves[0]);
+    waker_close(&g->moves[1]);
     cipher_forget(g->tls);
     client_options_release(&g->given);
     explicit_bzero(&g->config.login, sizeof g->config.login);
@@ -104,6 +115,9 @@ int client_group_open(const struct client_options *options, char why[CLIENT_CONF
     struct client_group *joined = NULL, *g = calloc(1, sizeof *g);
     if (g == NULL)
         return CLIENT_ENOMEM;
+    g->moves[0] = g->moves[1] = WAKER_CLOSED;
+    for (int i = 0; i < N_LATENCIES; i++)
+        g->latency_ms[i] = -1;
     pthread_once(&once, watch_forks);
     int rc =
         client_options_capture(options, &g->given) ? join_or_insert(g, options->is_extra, why, &joined) : CLIENT_ENOMEM;
@@ -170,6 +184,13 @@ static void update(const struct client_group *g, struct leader_conn *s)
 {
     node_list_update(&s->nodes, &g->config.nodes, &g->members);
     memcpy(s->members_cluster, g->cluster, sizeof g->cluster);
+    if (!s->is_heartbeat && g->home.name[0] != '\0') {
+        s->preferred = node_list_find(&s->nodes, g->preferred.name);
+        s->home = node_list_find(&s->nodes, g->home.name);
+    } else {
+        s->home = -1;
+    }
+    s->login_version += s->certs.ca[0] == '\0' && g->config.certs.ca[0] != '\0';
     s->certs = g->config.certs;
     s->group_version = g->version;
 }
@@ -224,7 +245,7 @@ bool client_group_reload_login(struct client_group *g, struct client_login *logi
 void client_group_set_members(struct client_group *g, const char *cluster, const struct addresses *members)
 {
     lock();
-    if (!successor_supersedes(g->cluster, cluster)) {
+    if (!cluster_supersedes(g->cluster, cluster)) {
         g->members = *members;
         snprintf(g->cluster, sizeof g->cluster, "%s", cluster);
         g->version++;
@@ -232,46 +253,83 @@ void client_group_set_members(struct client_group *g, const char *cluster, const
     unlock();
 }
 
-/* Returns false if no group polls. */
-static bool stop_one_poll(void)
+/* ---- The heartbeat ---- */
+
+/* No thread may be inside OpenSSL when the exit handler of that library runs. */
+static void stop_heartbeats(void)
 {
-    struct member_poll *poll = NULL;
     lock();
     is_exiting = true;
     struct client_group *g = LIST_FIRST(&groups);
-    while (g != NULL && g->poll == NULL)
-        g = LIST_NEXT(g, link);
-    if (g != NULL) {
+    while (g != NULL) {
+        struct heartbeat *h = g->heartbeat;
         g->n_clients++; /* Another thread may close the last client meanwhile. */
-        poll = g->poll;
-        g->poll = NULL;
+        unlock();
+        heartbeat_stop(h);
+        lock();
+        g = LIST_NEXT(g, link);
     }
     unlock();
-    member_poll_stop(poll);
-    client_group_close(g);
-    return poll != NULL;
-}
-
-/* No thread may be inside OpenSSL when the exit handler of that library runs. */
-static void stop_polls(void)
-{
-    while (stop_one_poll())
-        ;
 }
 
 static void watch_exit(void)
 {
-    atexit(stop_polls);
+    atexit(stop_heartbeats);
 }
 
-void client_group_poll_members(struct client_group *g, const struct leader_conn *like)
+struct heartbeat *client_group_heartbeat(struct client_group *g, const struct leader_conn *like,
+                                         const struct node_conn *c)
 {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     pthread_once(&once, watch_exit);
     lock();
-    if (g->poll == NULL && !is_exiting)
-        g->poll = member_poll_start(like);
+    if (g->heartbeat == NULL && (!is_exiting || c == NULL)) /* An exit handler may still open a session. */
+        g->heartbeat = heartbeat_open(like, c);
+    struct heartbeat *h = g->heartbeat;
     unlock();
+    return h;
+}
+
+void client_group_set_home(struct client_group *g, const struct address *home, bool is_preferred)
+{
+    lock();
+    bool has_moved = strcmp(g->home.name, home->name) != 0;
+    g->version += has_moved || (is_preferred && strcmp(g->preferred.name, home->name) != 0);
+    g->home = *home;
+    if (is_preferred)
+        g->preferred = *home;
+    if (has_moved) {
+        waker_wake(&g->moves[g->n_moves++ % 2]);
+        waker_reset(&g->moves[g->n_moves % 2]);
+    }
+    unlock();
+}
+
+int client_group_moves_fd(struct client_group *g)
+{
+    lock();
+    struct waker *w = &g->moves[g->n_moves % 2];
+    waker_open(w);
+    int fd = w->fd;
+    unlock();
+    return fd;
+}
+
+/* ---- What the requests have shown ---- */
+
+/* Two threads may overwrite each other's sample, which does no harm. */
+void client_group_note_latency(struct client_group *g, enum latency kind, int64_t ms)
+{
+    int64_t old_ms = g->latency_ms[kind], least_ms = old_ms * 3 / 4, most_ms = 2 * old_ms + LATENCY_STEP_MS;
+    if (old_ms >= 0)
+        ms = ms < least_ms ? least_ms : ms > most_ms ? most_ms : ms;
+    if (ms != old_ms)
+        g->latency_ms[kind] = ms;
+}
+
+int64_t client_group_latency_ms(const struct client_group *g, enum latency kind)
+{
+    return g->latency_ms[kind];
 }
 
 void client_group_set_served(struct client_group *g)

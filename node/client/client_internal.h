@@ -1,7 +1,7 @@
 /* client_internal.h - the parts of a client that only node/client/ uses. */
 #pragma once
 #include "node/client/client.h"
-#include "node/client/keepalive.h"
+#include "node/client/heartbeat.h"
 #include <pthread.h>
 #include <signal.h>
 
@@ -38,39 +38,25 @@ struct client {
 
 enum attempt {
     ATTEMPT_DONE,
-    ATTEMPT_NEXT,   /* Not done: the next node may do it at once. */
     ATTEMPT_LATER,  /* Not done: the cluster needs a moment. */
     ATTEMPT_FAILED, /* The call ends with call->rc. */
-};
-
-/* A call that runs out of time reports the latest error of the highest rank. */
-enum error_rank {
-    RANK_LEARNED,    /* A learned node was unreachable, or was not of this cluster. */
-    RANK_CONNECTION, /* A connection was refused, was lost or timed out. */
-    RANK_HANDSHAKE,  /* A server replied, but the client could not use it: a rejected certificate, for example. */
-    RANK_REPLY,      /* A node replied to the request itself: CLUSTERDOWN, for example. */
 };
 
 struct call {
     bool is_write;
     int64_t deadline_ms;
-    int64_t sent_ms;             /* When the request was first sent; 0: not yet. */
-    unsigned wait_ms;            /* How long the server may take on purpose. */
-    bool is_once;                /* A write that may be sent again. */
+    int64_t sent_ms;  /* When the request was first sent; 0: not yet. */
+    unsigned wait_ms; /* How long the server may take on purpose. */
+    bool is_once;     /* A write that may be sent again. */
+    bool opens_session, closes_session;
     bool accepts_overloaded;     /* OVERLOADED is a reply, and no reason to retry. */
     uint64_t session, serial;    /* Of such a write, once it has them. */
     bool maybe;                  /* It may have been done. */
     bool is_logged_out;          /* The last error reply was NOAUTH. */
     bool lacks_permission;       /* The last error reply was NOPERM. */
-    int n_strangers;             /* Nodes in a row that do not speak RESP. */
     size_t n;                    /* Requests in c->out. */
     struct resp_value **replies; /* n of them; NULL where none has come. */
     int rc;
-    int64_t refusal_ms;                 /* How long the slowest refusal took; 0: there was none. */
-    char last[LEADER_CONN_MESSAGE_MAX]; /* The error to report if the time runs out. */
-    enum error_rank last_rank;
-    bool has_failed[NODE_LIST_MAX];
-    bool has_failed_tls[NODE_LIST_MAX]; /* In the latest attempt at that node. */
     bool was_compacted[NODE_LIST_MAX];
 };
 
@@ -82,15 +68,13 @@ int client_no_memory(struct client *c);
 void call_note_request(struct client *c, const struct client_request *request);
 /* Encodes the requests into c->out. */
 int call_begin(struct client *c, size_t n, const struct client_request *requests);
-/* Sends c->out to one node, and receives the replies. After a failure, the replies that have arrived remain. */
-enum attempt call_exchange(struct client *c, struct call *call);
+/* Sends c->out, and takes the first replies that arrive, whatever they are. After a failure, some replies may have arrived. */
+void call_exchange(struct client *c, struct call *call);
 /* Is this reply the answer to its request, or must the request be retried, or does the call fail? */
 enum attempt call_judge(const struct resp_value *reply, struct call *call);
-/* call_exchange(), and the verdict on its replies. */
-enum attempt call_attempt(struct client *c, struct call *call);
 /* Notes that the cluster has executed a request on the current connection. */
 void call_served(struct client *c);
-/* Repeats attempts until a reply or the deadline. */
+/* Sends c->out until a node has served it, or until the deadline. */
 int call_run(struct client *c, struct call *call);
 /* call_begin() and call_run(). */
 int call_many(struct client *c, struct call *call, const struct client_request *requests);

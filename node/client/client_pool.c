@@ -199,7 +199,7 @@ static bool should_end(void)
     return is_interrupted;
 }
 
-/* Closing a session is never interrupted. It takes a second at most, and the locks would stay until the TTL. */
+/* Closing a session is never interrupted. Its deadline is short, and the locks would stay until the TTL. */
 void client_pool_interrupt(struct worker *w, bool force)
 {
     if (w->n_tasks == 1 ? w->tasks[0]->job.kind == CLIENT_JOB_END_SESSION : !force)
@@ -214,7 +214,7 @@ static void note_cluster(struct worker *w, struct client_queue *q)
     const char *cluster = client_cluster(w->client);
     if (cluster[0] == '\0')
         return;
-    q->n_replacements += !leader_conn_may_be_same_cluster(w->pool->cluster, cluster);
+    q->n_replacements += !cluster_may_be_same(w->pool->cluster, cluster);
     snprintf(w->pool->cluster, sizeof w->pool->cluster, "%s", cluster);
 }
 

@@ -50,9 +50,9 @@ struct client_pool {
     int64_t expiry_ms;               /* No queued task times out before this. */
     int64_t lookup_ms;               /* The longest that a lookup has extended a worker's timeouts. */
     uint64_t n_scans;
-    struct worker *lock_worker;            /* The worker that runs requests for locks, if any. */
-    uint64_t lock_skipped_scan;            /* In this scan, such a request was left out although its queue was free. */
-    char cluster[LEADER_CONN_CLUSTER_MAX]; /* The cluster of the latest result. */
+    struct worker *lock_worker;     /* The worker that runs requests for locks, if any. */
+    uint64_t lock_skipped_scan;     /* In this scan, such a request was left out although its queue was free. */
+    char cluster[CLUSTER_TEXT_MAX]; /* The cluster of the latest result. */
     LIST_HEAD(, worker) workers;
     struct worker *exited;        /* The last worker to exit, which is not joined yet. */
     struct lock_watcher *watcher; /* NULL before the first watch. */

@@ -1,9 +1,8 @@
 /* discovery.c - members are learned only from a node that the client reaches at an advertised address.
  * Behind a proxy, NAT or tunnel, the advertised addresses may be unreachable or belong to other servers. Trying them
  * would delay a failover, and could send the password to the wrong place. */
-#include "node/client/discovery.h"
 #include "node/client/fields.h"
-#include "raft/net/resolver.h"
+#include "node/client/leader_conn.h"
 #include <stdio.h>
 #include <string.h>
 
@@ -15,14 +14,13 @@ static bool is_text(const struct resp_value *v)
     return v->type == RESP_BULK || v->type == RESP_VERBATIM;
 }
 
-/* ---- Asking ---- */
+/* ---- Older nodes ---- */
 
-enum method {
-    BY_INFO,     /* Needs the permission +info. */
-    BY_DISCOVER, /* Cheap, and open to all users, but new in 0.4. */
-    BY_LIST,     /* MEMBER LIST and SENTINEL MYID, for an older node and a user without @dangerous. */
-    N_METHODS,
-};
+bool discovery_needs_next_method(enum discovery_method method, const struct resp_value *reply)
+{
+    return method != DISCOVERY_BY_LIST && (leader_conn_reply_is(reply, "NOPERM") ||
+                                           (method == DISCOVERY_BY_DISCOVER && leader_conn_reply_is(reply, "ERR")));
+}
 
 static const struct resp_value *map_field(const struct resp_value *map, const char *name)
 {
@@ -48,13 +46,14 @@ static void put_listed_member(struct buf *text, const struct resp_value *map)
         buf_append(text, line, strlen(line));
 }
 
-/* Replaces *list by the same facts in the format of INFO. Without memory, *list stays, and nothing is learned. */
-static void list_to_info(struct resp_value **list, const char *sentinel_id)
+void discovery_convert_list(struct resp_value **list, const char *sentinel_id)
 {
     struct buf text = {0}, wire = {0};
     struct resp_scan scan = {0};
     struct resp_value *info;
     char line[INFO_LINE_MAX];
+    if ((*list)->type != RESP_ARRAY || sentinel_id[0] == '\0')
+        return;
     snprintf(line, sizeof line, "cluster_id:%.*s\r\n", CLUSTER_ID_LEN, sentinel_id);
     buf_append(&text, line, strlen(line));
     for (int64_t i = 0; i < (*list)->n; i++)
@@ -69,43 +68,34 @@ static void list_to_info(struct resp_value **list, const char *sentinel_id)
     buf_release(&wire);
 }
 
-static int ask_by(enum method method, struct leader_conn *s, int node, struct channel *ch, int64_t deadline_ms,
-                  struct resp_value **ret)
+/* ---- The cluster and the leader ---- */
+
+void discovery_read_cluster(const struct resp_value *identity, char ret[CLUSTER_TEXT_MAX])
 {
-    static const char *const requests[N_METHODS][3] = {
-        {"INFO", "holdfast"}, {"MEMBER", "DISCOVER", "POLL"}, {"MEMBER", "LIST"}};
-    static const char *const myid[] = {"SENTINEL", "MYID"};
-    struct resp_value *id = NULL;
-    int argc = method == BY_DISCOVER && s->is_poll ? 3 : 2;
-    int rc = method == BY_LIST ? leader_conn_ask(s, node, ch, 2, myid, deadline_ms, &id) : 0;
-    if (rc == 0)
-        rc = leader_conn_ask(s, node, ch, argc, requests[method], deadline_ms, ret);
-    if (rc == 0 && id != NULL && is_text(id) && (*ret)->type == RESP_ARRAY)
-        list_to_info(ret, id->bytes);
-    resp_value_free(id);
-    return rc;
+    ret[0] = '\0';
+    if (is_text(identity) && fields_copy(identity->bytes, "cluster_id", ret, CLUSTER_TEXT_MAX))
+        fields_copy(identity->bytes, "cluster_identity", ret + strlen(ret), CLUSTER_TEXT_MAX - strlen(ret));
 }
 
-static bool is_unsupported(enum method method, const struct resp_value *reply)
+int64_t discovery_read_number(const struct node_conn *c, const char *field, int64_t otherwise)
 {
-    return leader_conn_reply_is(reply, "NOPERM") || (method == BY_DISCOVER && leader_conn_reply_is(reply, "ERR"));
+    int64_t n;
+    return is_text(c->identity) && fields_number(c->identity->bytes, field, &n) ? n : otherwise;
 }
 
-int discovery_ask(struct leader_conn *s, int node, struct channel *ch, int64_t deadline_ms, struct resp_value **ret)
+int discovery_find_leader(const struct leader_conn *s, const struct node_conn *c)
 {
-    static const enum method usual[] = {BY_INFO, BY_DISCOVER, BY_LIST}, cheapest[] = {BY_DISCOVER, BY_INFO, BY_LIST};
-    for (;; ch->n_unsupported++) {
-        struct resp_value *reply;
-        enum method method = (s->is_poll ? cheapest : usual)[ch->n_unsupported % N_METHODS];
-        int rc = ask_by(method, s, node, ch, deadline_ms, &reply);
-        if (rc != 0)
-            return rc;
-        if (ch->n_unsupported == N_METHODS || !is_unsupported(method, reply)) {
-            *ret = reply;
-            return 0;
-        }
-        resp_value_free(reply);
-    }
+    char text[ADDRESS_HOST_MAX + 16];
+    struct address address;
+    if (!is_text(c->identity))
+        return -1;
+    if (fields_copy(c->identity->bytes, "role", text, sizeof text) && strcmp(text, "leader") == 0)
+        return c->node;
+    if (!fields_copy(c->identity->bytes, "leader_client_address", text, sizeof text) ||
+        !address_parse(text, strlen(text), &address))
+        return -1;
+    int node = node_list_find(&s->nodes, address.name);
+    return node >= 0 && node_list_is_usable(&s->nodes, node) ? node : -1;
 }
 
 /* ---- Learning ---- */
@@ -166,9 +156,9 @@ static struct match match_members(const struct address *address, const struct ad
 
 /* Nodes do not advertise tls_listen. If all configured nodes have one port, the members probably have it too.
  * A wrong guess fails the TLS handshake or the check of the cluster. */
-static struct match match_on_tls_port(const struct leader_conn *s, struct addresses *members)
+static struct match match_on_tls_port(const struct leader_conn *s, const struct address *here,
+                                      struct addresses *members)
 {
-    const struct address *here = &s->nodes.all[s->at].address;
     for (const struct known_node *node = s->nodes.all; node < s->nodes.all + s->nodes.n; node++)
         if (node->is_configured && strcmp(node->address.port, here->port) != 0)
             return (struct match){0};
@@ -191,23 +181,27 @@ static void use_configured_names(const struct node_list *nodes, struct addresses
     }
 }
 
-void discovery_learn(struct leader_conn *s, const struct resp_value *reply)
+/* Returns true if the client reaches this node at an advertised address, or may do so. */
+static bool learn_members(struct leader_conn *s, const struct node_conn *c)
 {
+    const struct address *address = &s->nodes.all[c->node].address;
     struct addresses members;
-    int64_t leader, keep_open;
-    s->keeps_poll = is_text(reply) && fields_number(reply->bytes, "keep_open", &keep_open) && keep_open != 0;
-    s->knows_leader = is_text(reply) && fields_number(reply->bytes, "leader_id", &leader) && leader != 0;
-    if (!is_text(reply) || s->reported[0] == '\0' || client_group_options(s->group)->only_node != NULL)
-        return;
-    parse_members(reply->bytes, &members);
-    struct match here = match_members(&s->nodes.all[s->at].address, &members);
-    if (here.n == 0 && !here.is_pending && s->channel.tls != NULL)
-        here = match_on_tls_port(s, &members);
-    if (here.n > 0 && s->knows_leader) {
+    if (c->cluster[0] == '\0' || client_group_options(s->group)->only_node != NULL)
+        return false;
+    parse_members(c->identity->bytes, &members);
+    struct match here = match_members(address, &members);
+    if (here.n == 0 && !here.is_pending && c->channel.tls != NULL)
+        here = match_on_tls_port(s, address, &members);
+    if (here.n > 0 && discovery_read_number(c, "leader_id", 0) != 0) {
         use_configured_names(&s->nodes, &members);
-        client_group_set_members(s->group, s->reported, &members);
+        client_group_set_members(s->group, c->cluster, &members);
         client_group_update(s->group, s);
     }
-    if (here.n > 0 || here.is_pending)
-        client_group_poll_members(s->group, s);
+    return here.n > 0 || here.is_pending;
+}
+
+void discovery_learn(struct leader_conn *s, const struct node_conn *c)
+{
+    if ((learn_members(s, c) || node_list_count_usable(&s->nodes) > 1) && !s->is_heartbeat)
+        client_group_heartbeat(s->group, s, c);
 }

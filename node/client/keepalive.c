@@ -1,55 +1,27 @@
-/* keepalive.c - renews a session when a third of its TTL has passed since the last renewal, and repeats a failed renewal.
- * The owner's own commands count as renewals, so a busy client sends none. A renewer is a thread that sends the renewals
- * of its sessions in one pipeline.
- * Invariants: `mutex` protects the list of renewers and their n_sessions, and is taken before a renewer's lock. That lock
- * protects its sessions. The connection belongs to the thread alone. */
+/* keepalive.c - a session is due when a third of its TTL has passed since its last renewal. The owner's own writes count
+ * as renewals, so a busy client sends none.
+ * Invariant: during a round, a session's `slot` is the index of its reply, or NO_SLOT. */
 #include "node/client/keepalive.h"
-#include "store/base/clock.h"
-#include "store/base/thread.h"
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
-#include <sys/queue.h>
 
 #define RETRY_MS_MIN 20
-#define ATTEMPT_MS_MAX 1000
-#define ROUND_SESSIONS_MAX 256
-#define EARLY_PARTS 12 /* A round includes the sessions that become due within this part of the TTL. */
-
-enum outcome { FAILED, RENEWED, GONE, SKIPPED };
-
-struct renewal {
-    struct keepalive *keepalive; /* NULL if it was stopped during the round. */
-    uint64_t session;
-    enum outcome outcome;
-};
+#define RETRY_MS_MAX 200
+#define EARLY_PARTS 12 /* A round includes the sessions that become due within this part of their TTL. */
+#define NO_SLOT SIZE_MAX
 
 struct keepalive {
-    TAILQ_ENTRY(keepalive) link;
-    struct renewer *renewer;
+    LIST_ENTRY(keepalive) link;
+    struct keepalives *set;
     uint64_t session;
-    int64_t renewed_ms; /* When the last renewal that was answered was sent. */
+    int64_t ttl_ms;
+    int64_t renewed_ms; /* When the last renewal that succeeded was sent. */
     uint64_t n_failures;
-    bool is_gone;            /* A node has reported that the session has ended. */
-    struct renewal *renewal; /* During a round that includes this session. */
+    bool is_gone; /* A node has reported that the session has ended. */
+    size_t slot;
 };
 
-struct renewer {
-    LIST_ENTRY(renewer) link;
-    unsigned ttl_ms;
-    char cluster[LEADER_CONN_CLUSTER_MAX];
-    struct client_login login;
-    size_t n_sessions;
-    struct leader_conn leader_conn;
-
-    struct thread thread;
-    TAILQ_HEAD(, keepalive) sessions;
-    int64_t wake_ms; /* The thread sleeps until this time; 0 if it needs no wakeup for a new session. */
-    struct renewal round[ROUND_SESSIONS_MAX];
-};
-
-static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
-static LIST_HEAD(, renewer) renewers;
 static bool (*_Atomic renewal_condition)(void);
 
 void keepalive_renew_only_if(bool (*may_renew)(void))
@@ -57,263 +29,174 @@ void keepalive_renew_only_if(bool (*may_renew)(void))
     renewal_condition = may_renew;
 }
 
-/* ---- The thread ---- */
-
-static int send_round(struct renewer *r, size_t n, int64_t deadline_ms)
+static int64_t clamp(int64_t n, int64_t least, int64_t most)
 {
-    struct buf out = {0};
-    for (size_t i = 0; i < n; i++) {
-        char session[24];
-        snprintf(session, sizeof session, "%llu", (unsigned long long)r->round[i].session);
-        leader_conn_encode(&out, 3, (const char *const[]){"SESSION", "KEEPALIVE", session}, NULL);
-    }
-    int rc = out.failed ? CHANNEL_ENOMEM : channel_send(&r->leader_conn.channel, out.text, out.len, deadline_ms);
-    buf_release(&out);
-    return rc;
-}
-
-/* One attempt at one node. False if any renewal has failed. */
-static bool renew(struct renewer *r, size_t n)
-{
-    unsigned third = r->ttl_ms / 3;
-    int64_t deadline_ms = channel_now_ms() + (third < ATTEMPT_MS_MAX ? third : ATTEMPT_MS_MAX);
-    size_t n_answered = 0;
-    bool is_logged_out = false;
-    int rc = leader_conn_open(&r->leader_conn, deadline_ms);
-    if (rc == 0)
-        rc = send_round(r, n, deadline_ms);
-    for (size_t i = 0; i < n; i++) {
-        struct resp_value *reply = NULL;
-        if (rc == 0)
-            rc = channel_receive(&r->leader_conn.channel, deadline_ms, &reply);
-        if (rc == 0 && leader_conn_reply_is(reply, "SESSIONEXPIRED"))
-            r->round[i].outcome = GONE;
-        else
-            r->round[i].outcome = rc == 0 && reply->type != RESP_ERROR ? RENEWED : FAILED;
-        is_logged_out |= rc == 0 && leader_conn_reply_is(reply, "NOAUTH");
-        n_answered += r->round[i].outcome != FAILED;
-        resp_value_free(reply);
-    }
-    if (n_answered == n)
-        leader_conn_served(&r->leader_conn);
-    else if (!is_logged_out || !leader_conn_renew_login(&r->leader_conn))
-        leader_conn_move_on(&r->leader_conn, rc != 0);
-    return n_answered == n;
-}
-
-static int64_t due_ms(const struct keepalive *k)
-{
-    return k->is_gone ? INT64_MAX : k->renewed_ms + k->renewer->ttl_ms / 3;
-}
-
-static int64_t first_due_ms(const struct renewer *r)
-{
-    int64_t first_ms = INT64_MAX;
-    for (const struct keepalive *k = TAILQ_FIRST(&r->sessions); k != NULL; k = TAILQ_NEXT(k, link))
-        first_ms = due_ms(k) < first_ms ? due_ms(k) : first_ms;
-    return first_ms;
-}
-
-/* The chosen sessions move to the end of the list, so that failing ones cannot keep the others out of every round. */
-static size_t begin_round(struct renewer *r, int64_t now_ms)
-{
-    size_t n = 0;
-    for (struct keepalive *k = TAILQ_FIRST(&r->sessions), *next; k != NULL && k->renewal == NULL; k = next) {
-        next = TAILQ_NEXT(k, link);
-        if (due_ms(k) > now_ms + r->ttl_ms / EARLY_PARTS)
-            continue;
-        r->round[n] = (struct renewal){k, k->session, SKIPPED};
-        k->renewal = &r->round[n++];
-        TAILQ_REMOVE(&r->sessions, k, link);
-        TAILQ_INSERT_TAIL(&r->sessions, k, link);
-        if (n == ROUND_SESSIONS_MAX)
-            break;
-    }
-    return n;
-}
-
-static void end_round(struct renewer *r, size_t n, int64_t sent_ms)
-{
-    for (struct renewal *renewal = r->round; renewal < r->round + n; renewal++) {
-        struct keepalive *k = renewal->keepalive;
-        if (k == NULL)
-            continue;
-        if (renewal->outcome == RENEWED && sent_ms > k->renewed_ms)
-            k->renewed_ms = sent_ms;
-        k->n_failures += renewal->outcome == GONE || renewal->outcome == FAILED;
-        k->is_gone |= renewal->outcome == GONE;
-        k->renewal = NULL;
-    }
-}
-
-/* A thread cannot wait by the channel's clock. */
-static void wait_for(struct renewer *r, int64_t ms)
-{
-    thread_wait_until(&r->thread, clock_monotonic_ms() + (uint64_t)(ms < r->ttl_ms ? ms : r->ttl_ms));
-}
-
-/* Under the lock, but for the renewals themselves. */
-static void keep(struct renewer *r)
-{
-    int64_t now_ms = channel_now_ms(), first_ms = first_due_ms(r);
-    if (now_ms < first_ms) {
-        r->wake_ms = first_ms;
-        wait_for(r, first_ms - now_ms);
-        r->wake_ms = 0;
-        return;
-    }
-    size_t n = begin_round(r, now_ms);
-    thread_unlock(&r->thread);
-    bool (*may_renew)(void) = renewal_condition;
-    bool is_renewed = (may_renew == NULL || may_renew()) && renew(r, n);
-    thread_lock(&r->thread);
-    end_round(r, n, now_ms);
-    if (!is_renewed && !r->thread.stopping)
-        wait_for(r, r->ttl_ms / 50 > RETRY_MS_MIN ? r->ttl_ms / 50 : RETRY_MS_MIN);
-}
-
-static void *renewer_main(void *arg)
-{
-    struct renewer *r = arg;
-    thread_lock(&r->thread);
-    while (!r->thread.stopping)
-        keep(r);
-    thread_unlock(&r->thread);
-    return NULL;
-}
-
-/* ---- The renewers of the process ---- */
-
-static void lock(void)
-{
-    pthread_mutex_lock(&mutex);
-}
-
-static void unlock(void)
-{
-    pthread_mutex_unlock(&mutex);
-}
-
-/* The threads may have been changing their memory, so the child does not free it. */
-static void in_child(void)
-{
-    for (struct renewer *r = LIST_FIRST(&renewers); r != NULL; r = LIST_NEXT(r, link))
-        channel_abandon(&r->leader_conn.channel);
-    LIST_INIT(&renewers);
-    unlock();
-}
-
-static void watch_forks(void)
-{
-    pthread_atfork(lock, unlock, in_child);
-}
-
-static void renewer_free(struct renewer *r)
-{
-    thread_release(&r->thread);
-    leader_conn_release(&r->leader_conn);
-    explicit_bzero(&r->login, sizeof r->login);
-    free(r);
-}
-
-static int find_or_start_renewer(const struct leader_conn *like, unsigned ttl_ms, struct renewer **ret)
-{
-    struct renewer *r;
-    for (r = LIST_FIRST(&renewers); r != NULL; r = LIST_NEXT(r, link))
-        if (r->leader_conn.group == like->group && r->ttl_ms == ttl_ms && strcmp(r->cluster, like->cluster) == 0 &&
-            client_login_equal(&r->login, &like->login)) {
-            *ret = r;
-            return 0;
-        }
-    if ((r = calloc(1, sizeof *r)) == NULL)
-        return CLIENT_ENOMEM;
-    r->ttl_ms = ttl_ms;
-    r->login = like->login;
-    memcpy(r->cluster, like->cluster, sizeof r->cluster);
-    leader_conn_init_like(&r->leader_conn, like);
-    TAILQ_INIT(&r->sessions);
-    thread_init(&r->thread);
-    if (!thread_start(&r->thread, renewer_main, r)) {
-        renewer_free(r);
-        return CLIENT_EUNAVAILABLE;
-    }
-    LIST_INSERT_HEAD(&renewers, r, link);
-    *ret = r;
-    return 0;
+    return n < least ? least : n > most ? most : n;
 }
 
 /* ---- The owner ---- */
 
-int keepalive_start(const struct leader_conn *like, uint64_t session, unsigned ttl_ms, int64_t renewed_ms,
-                    struct keepalive **ret)
+struct keepalive *keepalive_start(struct keepalives *set, uint64_t session, unsigned ttl_ms, int64_t renewed_ms)
 {
-    static pthread_once_t once = PTHREAD_ONCE_INIT;
-    struct renewer *r = NULL;
-    struct keepalive *k = calloc(1, sizeof *k);
+    struct keepalive *k = malloc(sizeof *k);
     if (k == NULL)
-        return CLIENT_ENOMEM;
-    pthread_once(&once, watch_forks);
-    lock();
-    int rc = find_or_start_renewer(like, ttl_ms, &r);
-    if (rc == 0)
-        r->n_sessions++;
-    unlock();
-    if (rc != 0) {
-        free(k);
-        return rc;
-    }
-    *k = (struct keepalive){.renewer = r, .session = session, .renewed_ms = renewed_ms};
-    thread_lock(&r->thread);
-    TAILQ_INSERT_HEAD(&r->sessions, k, link);
-    if (due_ms(k) < r->wake_ms)
-        thread_wake(&r->thread);
-    thread_unlock(&r->thread);
-    *ret = k;
-    return 0;
+        return NULL;
+    *k =
+        (struct keepalive){.set = set, .session = session, .ttl_ms = ttl_ms, .renewed_ms = renewed_ms, .slot = NO_SLOT};
+    pthread_mutex_lock(&set->mutex);
+    LIST_INSERT_HEAD(&set->all, k, link);
+    pthread_mutex_unlock(&set->mutex);
+    return k;
 }
 
 void keepalive_stop(struct keepalive *k)
 {
     if (k == NULL)
         return;
-    struct renewer *r = k->renewer;
-    thread_lock(&r->thread);
-    TAILQ_REMOVE(&r->sessions, k, link);
-    if (k->renewal != NULL)
-        k->renewal->keepalive = NULL;
-    thread_unlock(&r->thread);
+    pthread_mutex_lock(&k->set->mutex);
+    LIST_REMOVE(k, link);
+    pthread_mutex_unlock(&k->set->mutex);
     free(k);
-    lock();
-    bool was_last = --r->n_sessions == 0;
-    if (was_last)
-        LIST_REMOVE(r, link);
-    unlock();
-    if (was_last)
-        renewer_free(r);
 }
 
 void keepalive_renewed(struct keepalive *k, int64_t sent_ms)
 {
-    thread_lock(&k->renewer->thread);
+    pthread_mutex_lock(&k->set->mutex);
     if (sent_ms > k->renewed_ms)
         k->renewed_ms = sent_ms;
-    thread_unlock(&k->renewer->thread);
+    pthread_mutex_unlock(&k->set->mutex);
 }
 
 uint64_t keepalive_failures(struct keepalive *k)
 {
     if (k == NULL)
         return 0;
-    thread_lock(&k->renewer->thread);
+    pthread_mutex_lock(&k->set->mutex);
     uint64_t n = k->n_failures;
-    thread_unlock(&k->renewer->thread);
+    pthread_mutex_unlock(&k->set->mutex);
     return n;
 }
 
 int64_t keepalive_left_ms(struct keepalive *k)
 {
-    thread_lock(&k->renewer->thread);
-    int64_t left_ms = k->is_gone ? 0 : k->renewed_ms + k->renewer->ttl_ms - channel_now_ms();
-    thread_unlock(&k->renewer->thread);
+    pthread_mutex_lock(&k->set->mutex);
+    int64_t left_ms = k->is_gone ? 0 : k->renewed_ms + k->ttl_ms - channel_now_ms();
+    pthread_mutex_unlock(&k->set->mutex);
     return left_ms > 0 ? left_ms : 0;
+}
+
+/* ---- The heartbeat ---- */
+
+void keepalives_init(struct keepalives *set)
+{
+    pthread_mutex_init(&set->mutex, NULL);
+    LIST_INIT(&set->all);
+}
+
+void keepalives_release(struct keepalives *set)
+{
+    pthread_mutex_destroy(&set->mutex);
+}
+
+/* A supervised command is stopped in the last quarter of the TTL. If commits are slow, a renewal begins so early that
+ * it may take twice the usual time, and still ends before that quarter. */
+static int64_t due_ms(const struct keepalive *k, int64_t commit_ms)
+{
+    return k->is_gone ? INT64_MAX
+                      : k->renewed_ms + clamp(k->ttl_ms * 3 / 4 - 2 * commit_ms, k->ttl_ms / 6, k->ttl_ms / 3);
+}
+
+int64_t keepalives_due_ms(struct keepalives *set, const struct client_group *group)
+{
+    int64_t first_ms = INT64_MAX, commit_ms = client_group_latency_ms(group, LATENCY_COMMIT);
+    pthread_mutex_lock(&set->mutex);
+    for (const struct keepalive *k = LIST_FIRST(&set->all); k != NULL; k = LIST_NEXT(k, link))
+        first_ms = due_ms(k, commit_ms) < first_ms ? due_ms(k, commit_ms) : first_ms;
+    pthread_mutex_unlock(&set->mutex);
+    return first_ms;
+}
+
+/* Returns the number of sessions, and their shortest TTL. */
+static size_t begin_round(struct keepalives *set, int64_t until_ms, int64_t commit_ms, struct buf *out,
+                          int64_t *ret_ttl_ms)
+{
+    size_t n = 0;
+    *ret_ttl_ms = UINT32_MAX;
+    pthread_mutex_lock(&set->mutex);
+    for (struct keepalive *k = LIST_FIRST(&set->all); k != NULL; k = LIST_NEXT(k, link)) {
+        char session[24];
+        k->slot = due_ms(k, commit_ms) <= until_ms + k->ttl_ms / EARLY_PARTS ? n++ : NO_SLOT;
+        if (k->slot == NO_SLOT)
+            continue;
+        snprintf(session, sizeof session, "%" PRIu64, k->session);
+        leader_conn_encode(out, 3, (const char *const[]){"SESSION", "KEEPALIVE", session}, NULL);
+        *ret_ttl_ms = k->ttl_ms < *ret_ttl_ms ? k->ttl_ms : *ret_ttl_ms;
+    }
+    pthread_mutex_unlock(&set->mutex);
+    return n;
+}
+
+/* Applies and frees the replies, if there are any. Returns true if each session was renewed or has ended. */
+static bool settle(struct keepalives *set, struct exchange *x)
+{
+    bool is_settled = x->conn != NULL;
+    pthread_mutex_lock(&set->mutex);
+    for (struct keepalive *k = LIST_FIRST(&set->all); k != NULL; k = LIST_NEXT(k, link)) {
+        if (k->slot == NO_SLOT)
+            continue;
+        const struct resp_value *reply = x->conn != NULL ? x->replies[k->slot] : NULL;
+        bool is_renewed = reply != NULL && reply->type != RESP_ERROR;
+        if (is_renewed && x->conn->sent_ms > k->renewed_ms)
+            k->renewed_ms = x->conn->sent_ms;
+        k->is_gone |= reply != NULL && leader_conn_reply_is(reply, "SESSIONEXPIRED");
+        k->n_failures += !is_renewed || exchange_has_had_failures(x);
+        is_settled &= is_renewed || k->is_gone;
+    }
+    pthread_mutex_unlock(&set->mutex);
+    for (size_t i = 0; x->conn != NULL && i < x->request.n; i++)
+        resp_value_free(x->replies[i]);
+    return is_settled;
+}
+
+/* After a rejection, the round goes on only while another node may still confirm it. */
+static bool run_round(struct keepalives *set, struct exchange *x, struct leader_conn *s, int *ret_node)
+{
+    for (;;) {
+        while (exchange_step(x, s) == EXCHANGE_PENDING)
+            ;
+        bool is_logged_out = x->conn != NULL && leader_conn_reply_is(x->replies[0], "NOAUTH");
+        if (settle(set, x)) {
+            *ret_node = x->conn->node;
+            cluster_pin_served(s);
+            return true;
+        }
+        if (x->conn == NULL)
+            return false;
+        if (!is_logged_out || !exchange_log_in_again(x, s))
+            exchange_retry(x, s);
+        if (exchange_count_copies(s) == 0)
+            return false;
+    }
+}
+
+int64_t keepalives_renew(struct keepalives *set, struct leader_conn *s, int64_t until_ms, int *ret_node)
+{
+    bool (*may_renew)(void) = renewal_condition;
+    struct buf out = {0};
+    int64_t ttl_ms;
+    size_t n = begin_round(set, until_ms, client_group_latency_ms(s->group, LATENCY_COMMIT), &out, &ttl_ms);
+    struct exchange x = {.kind = EXCHANGE_COMMIT,
+                         .request = {buf_bytes(&out), n, .is_patient = true},
+                         .replies = calloc(n + 1, sizeof(struct resp_value *)),
+                         .deadline_ms = channel_now_ms() + ttl_ms,
+                         .is_repeatable = true};
+    bool is_done = n == 0;
+    if (!is_done && !out.failed && x.replies != NULL && (may_renew == NULL || may_renew())) {
+        exchange_begin(&x, s);
+        is_done = run_round(set, &x, s, ret_node);
+        exchange_end(&x, s);
+    }
+    free(x.replies);
+    buf_release(&out);
+    return is_done ? 0 : channel_now_ms() + clamp(ttl_ms / 50, RETRY_MS_MIN, RETRY_MS_MAX);
 }

@@ -1,5 +1,5 @@
-/* lock_watcher.c - the thread sends new watches in rounds, and listens for their messages between the rounds. Once a
- * second it probes its node with a read that needs a quorum. A new connection gets all watches again.
+/* lock_watcher.c - the thread sends new watches in rounds, and listens for their messages between the rounds. The
+ * connection follows the group's heartbeat, which notices a failed node. A new connection gets all watches again.
  * Invariant: the connection has received the watches before `unsent`, or they are in the current round.
  * The pool's mutex protects everything but the connection and the fields after it, which belong to the thread. */
 #include "node/client/lock_watcher.h"
@@ -12,8 +12,7 @@
 #include <stdlib.h>
 
 #define ROUND_WATCHES_MAX 256
-#define PROBE_EVERY_MS 1000
-#define REPLY_MS_MAX 1500
+#define EXPIRE_EVERY_MS 1000
 #define RETRY_MS 50
 #define IDLE_MS_MAX 5000
 #define DROPPED_MAX 1024 /* The node may keep this many dropped watches, and one more for each that is pending. */
@@ -30,9 +29,10 @@ struct lock_watcher {
     int64_t used_ms;                              /* When a task last left. */
 
     struct leader_conn leader_conn;
-    size_t n_at_node; /* Watches that the node has accepted, and has not reported on. */
+    struct node_conn *conn;   /* The one that has the watches, or NULL. */
+    size_t n_at_node;         /* Watches that the node has accepted, and has not reported on. */
+    size_t n_sent, n_replied; /* Of the current round. */
     bool is_listening;
-    int64_t probe_ms;
 };
 
 static _Thread_local struct lock_watcher *self;
@@ -115,10 +115,9 @@ static bool should_end(void)
     return must_end;
 }
 
-/* A message is ["lock", name, token, state, granted]. */
-static bool take_message(struct resp_value *v)
+/* A message is ["lock", name, token, state, granted]. Takes ownership of the value if it is one. */
+static bool take_message(struct lock_watcher *w, struct resp_value *v)
 {
-    struct lock_watcher *w = self;
     char token[24];
     if (v->type != RESP_ARRAY || v->n < 5 || !bytes_is_word(bytes_at(v->parts[0].bytes, v->parts[0].len), "lock"))
         return false;
@@ -130,28 +129,6 @@ static bool take_message(struct resp_value *v)
     return true;
 }
 
-static size_t begin_round(struct lock_watcher *w, struct buf *out)
-{
-    struct channel *channel = &w->leader_conn.channel;
-    size_t n = 0;
-    pthread_mutex_lock(&w->pool->mutex);
-    if (channel->take_message == NULL) { /* The connection is new. */
-        channel->take_message = take_message;
-        w->unsent = TAILQ_FIRST(&w->tasks);
-        w->n_at_node = 0;
-    }
-    for (; w->unsent != NULL && n < ROUND_WATCHES_MAX; w->unsent = TAILQ_NEXT(w->unsent, link)) {
-        const struct client_request *args = &w->unsent->job.args;
-        leader_conn_encode(out, 4, (const char *const[]){"LOCK", "WATCH", args->argv[0], args->argv[1]},
-                           (const size_t[]){strlen("LOCK"), strlen("WATCH"), args->lens[0], args->lens[1]});
-        w->unsent->watch.slot = n;
-        w->round[n++] = w->unsent;
-    }
-    pthread_mutex_unlock(&w->pool->mutex);
-    w->n_at_node += n;
-    return n;
-}
-
 /* Is this an error that another node, or another login, may not give? An older node does not know LOCK WATCH. */
 static bool needs_new_connection(const struct resp_value *reply)
 {
@@ -159,19 +136,17 @@ static bool needs_new_connection(const struct resp_value *reply)
            (call_judge(reply, &(struct call){0}) == ATTEMPT_LATER && !leader_conn_reply_is(reply, "OVERLOADED"));
 }
 
-/* Any other error is the result of its watch. */
-static bool receive_reply(struct lock_watcher *w, size_t slot)
+/* Any other error is the result of its watch. Takes ownership of the reply. */
+static bool take_reply(struct lock_watcher *w, struct resp_value *reply)
 {
-    struct resp_value *reply = NULL;
-    bool is_served = channel_receive(&w->leader_conn.channel, channel_now_ms() + REPLY_MS_MAX, &reply) == 0 &&
-                     !needs_new_connection(reply);
+    bool is_served = w->n_replied++ < w->n_sent && !needs_new_connection(reply);
     if (!is_served || reply->type != RESP_ERROR) {
         resp_value_free(reply);
         return is_served;
     }
     w->n_at_node--;
     pthread_mutex_lock(&w->pool->mutex);
-    finish(w, w->round[slot], reply);
+    finish(w, w->round[w->n_replied - 1], reply);
     pthread_mutex_unlock(&w->pool->mutex);
     return true;
 }
@@ -179,54 +154,91 @@ static bool receive_reply(struct lock_watcher *w, size_t slot)
 static bool send_round(struct lock_watcher *w)
 {
     struct buf out = {0};
-    size_t n = begin_round(w, &out);
-    bool is_served = !out.failed && (n == 0 || channel_send(&w->leader_conn.channel, out.text, out.len,
-                                                            channel_now_ms() + REPLY_MS_MAX) == 0);
+    w->n_sent = w->n_replied = 0;
+    pthread_mutex_lock(&w->pool->mutex);
+    for (; w->unsent != NULL && w->n_sent < ROUND_WATCHES_MAX; w->unsent = TAILQ_NEXT(w->unsent, link)) {
+        const struct client_request *args = &w->unsent->job.args;
+        leader_conn_encode(&out, 4, (const char *const[]){"LOCK", "WATCH", args->argv[0], args->argv[1]},
+                           (const size_t[]){strlen("LOCK"), strlen("WATCH"), args->lens[0], args->lens[1]});
+        w->unsent->watch.slot = w->n_sent;
+        w->round[w->n_sent++] = w->unsent;
+    }
+    pthread_mutex_unlock(&w->pool->mutex);
+    w->n_at_node += w->n_sent;
+    bool is_sent = !out.failed && (w->n_sent == 0 || channel_write(&w->conn->channel, out.text, out.len) == 0);
     buf_release(&out);
-    for (size_t slot = 0; is_served && slot < n; slot++)
-        is_served = receive_reply(w, slot);
-    return is_served;
+    return is_sent;
 }
 
-/* Receives messages until there is a watch to send, or the next probe is due. */
-static bool await_messages(struct lock_watcher *w)
+/* Waits once, for messages, replies, a new watch or a move of the heartbeat. False: the connection has failed. */
+static bool listen_once(struct lock_watcher *w, int moves_fd)
 {
-    struct resp_value *unexpected = NULL;
-    w->is_listening = true;
-    int rc = channel_receive(&w->leader_conn.channel, w->probe_ms, &unexpected);
+    struct channel *channel = &w->conn->channel;
+    struct pollfd fds[3] = {channel_pollfd(channel), {.fd = moves_fd, .events = POLLIN}};
+    w->is_listening = w->n_replied == w->n_sent;
+    channel_poll(fds, 2, channel_now_ms() + EXPIRE_EVERY_MS);
     w->is_listening = false;
-    resp_value_free(unexpected);
-    return rc == CHANNEL_EDEADLINE;
+    bool is_open = channel_advance(channel, fds[0].revents) == 0;
+    for (struct resp_value *v; channel_take(channel, &v) == 0;) {
+        if (v == NULL)
+            return is_open;
+        if (!take_message(w, v) && !take_reply(w, v))
+            break;
+    }
+    return false;
 }
 
-/* See pulse.c for the choice of the command. */
-static bool probe(struct leader_conn *s)
+/* Returns 0, or an enum client_err. If the heartbeat's node is out of reach, the watcher tries it again later. */
+static int connect_to_home(struct lock_watcher *w)
 {
-    static const char *const request[] = {"DBSIZE"};
-    struct resp_value *reply = NULL;
-    bool is_served = leader_conn_ask(s, s->at, &s->channel, 1, request, channel_now_ms() + REPLY_MS_MAX, &reply) == 0 &&
-                     !needs_new_connection(reply);
-    if (is_served && reply->type != RESP_ERROR)
-        leader_conn_served(s);
-    resp_value_free(reply);
-    return is_served;
+    struct leader_conn *s = &w->leader_conn;
+    struct exchange x = {.kind = EXCHANGE_AT_NODE, .deadline_ms = channel_now_ms() + EXPIRE_EVERY_MS};
+    exchange_begin(&x, s);
+    if (s->home >= 0 && node_list_is_trusted(&s->nodes, s->home))
+        s->at = s->home;
+    while (exchange_step(&x, s) == EXCHANGE_PENDING)
+        ;
+    exchange_end(&x, s);
+    if (x.conn != NULL && s->home >= 0 && x.conn->node != s->home)
+        node_list_shun(&s->nodes, s->home);
+    w->conn = x.conn;
+    w->n_at_node = w->n_sent = w->n_replied = 0;
+    pthread_mutex_lock(&w->pool->mutex);
+    w->unsent = TAILQ_FIRST(&w->tasks);
+    pthread_mutex_unlock(&w->pool->mutex);
+    if (x.rc != 0 && x.rc != CLIENT_EUNAVAILABLE)
+        channel_pause(RETRY_MS);
+    return x.rc;
+}
+
+static void disconnect(struct lock_watcher *w)
+{
+    leader_conn_disconnect(&w->leader_conn);
+    w->conn = NULL;
 }
 
 /* Runs without the mutex. Returns 0, or an enum client_err. */
-static int serve(struct lock_watcher *w, bool is_probe_due)
+static int serve(struct lock_watcher *w)
 {
     struct leader_conn *s = &w->leader_conn;
-    int rc = leader_conn_open(s, channel_now_ms() + CLIENT_TIMEOUT_MS_DEFAULT);
-    if (rc == 0 && send_round(w) && (!is_probe_due || probe(s)) && await_messages(w))
+    int moves_fd = node_list_count_usable(&s->nodes) > 1 ? client_group_moves_fd(s->group) : -1;
+    client_group_update(s->group, s);
+    if (w->conn != NULL && s->home >= 0 && s->home != w->conn->node && node_list_is_trusted(&s->nodes, s->home))
+        disconnect(w);
+    if (w->conn == NULL)
+        return connect_to_home(w);
+    if ((w->n_replied < w->n_sent || send_round(w)) && listen_once(w, moves_fd))
         return 0;
-    leader_conn_move_on(s, true);
+    node_list_shun(&s->nodes, s->at);
+    s->at = (s->at + 1) % s->nodes.n;
+    disconnect(w);
     channel_pause(RETRY_MS);
-    return rc != 0 ? rc : CLIENT_EUNAVAILABLE;
+    return CLIENT_EUNAVAILABLE;
 }
 
 static bool is_needed(const struct lock_watcher *w)
 {
-    return w->index.n > 0 || (channel_is_open(&w->leader_conn.channel) && channel_now_ms() < w->used_ms + IDLE_MS_MAX);
+    return w->index.n > 0 || (w->conn != NULL && channel_now_ms() < w->used_ms + IDLE_MS_MAX);
 }
 
 static void *watcher_main(void *arg)
@@ -235,22 +247,20 @@ static void *watcher_main(void *arg)
     struct client_pool *p = w->pool;
     channel_on_signal(should_end);
     pthread_mutex_lock(&p->mutex);
-    w->probe_ms = channel_now_ms() + PROBE_EVERY_MS;
-    while (!p->is_stopping && is_needed(w)) {
-        bool is_probe_due = channel_now_ms() >= w->probe_ms;
-        if (is_probe_due) {
+    for (int64_t expire_ms = 0; !p->is_stopping && is_needed(w);) {
+        if (channel_now_ms() >= expire_ms) {
             expire(w);
-            w->probe_ms = channel_now_ms() + PROBE_EVERY_MS;
+            expire_ms = channel_now_ms() + EXPIRE_EVERY_MS;
         }
         if (w->n_at_node > 2 * w->index.n + DROPPED_MAX) /* Watches end only with their connection. */
-            channel_close(&w->leader_conn.channel);
+            disconnect(w);
         pthread_mutex_unlock(&p->mutex);
-        int rc = serve(w, is_probe_due);
+        int rc = serve(w);
         pthread_mutex_lock(&p->mutex);
         while (rc == CLIENT_EDENIED && !TAILQ_EMPTY(&w->tasks))
             fail(w, TAILQ_FIRST(&w->tasks), rc, w->leader_conn.message);
     }
-    channel_close(&w->leader_conn.channel);
+    disconnect(w);
     waker_close(&w->waker);
     w->is_running = false;
     pthread_cond_broadcast(&p->changed);

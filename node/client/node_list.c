@@ -1,8 +1,10 @@
 /* node_list.c - see node_list.h. */
 #include "node/client/node_list.h"
-#include "raft/net/resolver.h"
+#include "node/client/channel.h"
 #include <assert.h>
 #include <string.h>
+
+#define SHUN_MS 1000
 
 /* A slot is reused only when there is no new one, because client_node() may still point to its name. */
 static int take_slot(struct node_list *l, const struct address *address)
@@ -71,21 +73,14 @@ int node_list_count_configured(const struct node_list *l)
     return n;
 }
 
-static bool is_due(const struct node_list *l, int node, int64_t now_ms)
+void node_list_shun(struct node_list *l, int node)
 {
-    return l->all[node].is_configured || (node_list_is_usable(l, node) && now_ms >= l->all[node].skip_ms);
+    l->all[node].shun_ms = channel_now_ms() + SHUN_MS;
 }
 
-int node_list_next(struct node_list *l, int node, int64_t now_ms)
+bool node_list_is_trusted(const struct node_list *l, int node)
 {
-    int n_members = 0;
-    for (int i = 0; i < l->n; i++)
-        n_members += l->all[i].is_member && is_due(l, i, now_ms);
-    l->n_misses += l->n_misses < NODE_LIST_MAX;
-    do
-        node = (node + 1) % l->n;
-    while (!is_due(l, node, now_ms) || (l->n_misses < n_members && !l->all[node].is_member));
-    return node;
+    return node_list_is_usable(l, node) && channel_now_ms() >= l->all[node].shun_ms;
 }
 
 bool node_list_start_lookups(const struct node_list *l)

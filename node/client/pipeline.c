@@ -89,10 +89,12 @@ static void encode(struct client *c, struct pipeline_entry *entries, size_t n, e
 /* Takes ownership of the reply if that is the job's result. `reply` is NULL if none has arrived. Returns false if the
  * node could not serve the request. */
 static bool settle(struct client *c, struct pipeline_entry *entry, enum sent sent, struct resp_value **reply,
-                   int64_t sent_ms)
+                   const struct call *whole)
 {
+    int64_t sent_ms = whole->sent_ms;
     struct client_progress *progress = &entry->job->progress;
-    struct call call = {.is_write = sent == SENT_WRITE, .is_once = true, .maybe = progress->may_be_done};
+    struct call call = {
+        .is_write = sent == SENT_WRITE, .is_once = true, .maybe = progress->may_be_done || whole->maybe};
     enum attempt verdict = *reply != NULL ? call_judge(*reply, &call) : ATTEMPT_LATER;
     client_act_for(c, entry->owner);
     progress->may_be_done = sent == SENT_WRITE && (call.maybe || (*reply == NULL && sent_ms != 0));
@@ -145,7 +147,7 @@ void pipeline_run(struct client *c, struct pipeline_entry *entries, size_t n)
     bool is_served = true;
     for (size_t i = 0, at = 0; i < n; i++)
         if (sent[i] != SENT_NOTHING)
-            is_served &= settle(c, &entries[i], sent[i], &replies[at++], call.sent_ms);
+            is_served &= settle(c, &entries[i], sent[i], &replies[at++], &call);
     call_drop_replies(&call);
     if (!is_served)
         client_disconnect(c);

@@ -5,8 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#define CLOSE_MS_MAX 1000 /* For closing the session. */
-#define ONCE_ARGS 5       /* ONCE session serial ACK n */
+#define ONCE_ARGS 5 /* ONCE session serial ACK n */
 
 static void encode_number(struct buf *out, uint64_t n)
 {
@@ -35,7 +34,6 @@ void session_encode_open(struct client *c)
 int session_adopt(struct client *c, const struct resp_value *reply, int64_t sent_ms)
 {
     struct session *s = c->session;
-    struct keepalive *keepalive;
     if (reply->type != RESP_INT) {
         snprintf(c->message, sizeof c->message, "%s: cannot open a session: %s", c->node,
                  reply->type == RESP_ERROR ? reply->bytes : "unexpected reply type");
@@ -43,14 +41,15 @@ int session_adopt(struct client *c, const struct resp_value *reply, int64_t sent
     }
     if (s->id != 0) /* A nested call has opened one meanwhile. */
         return 0;
-    int rc = keepalive_start(c->leader_conn, (uint64_t)reply->n, s->ttl_ms, sent_ms, &keepalive);
-    if (rc == CLIENT_ENOMEM)
-        return client_no_memory(c);
-    if (rc != 0) {
+    struct heartbeat *heartbeat = client_group_heartbeat(c->group, c->leader_conn, NULL);
+    if (heartbeat == NULL) {
         snprintf(c->message, sizeof c->message,
                  "the request was not executed: cannot start a thread to keep the session alive (see ulimit -u)");
-        return rc;
+        return CLIENT_EUNAVAILABLE;
     }
+    struct keepalive *keepalive = heartbeat_keep(heartbeat, client_cluster(c), (uint64_t)reply->n, s->ttl_ms, sent_ms);
+    if (keepalive == NULL)
+        return client_no_memory(c);
     pthread_mutex_lock(&s->mutex);
     s->keepalive = keepalive;
     s->id = (uint64_t)reply->n;
@@ -78,8 +77,11 @@ void client_make_session_optional(struct client *c)
 static int open_session(struct client *c, int64_t deadline_ms)
 {
     struct resp_value *reply = NULL;
-    struct call call = {
-        .deadline_ms = deadline_ms, .accepts_overloaded = c->session->is_optional, .n = 1, .replies = &reply};
+    struct call call = {.deadline_ms = deadline_ms,
+                        .opens_session = true,
+                        .accepts_overloaded = c->session->is_optional,
+                        .n = 1,
+                        .replies = &reply};
     call_begin(c, 0, NULL);
     session_encode_open(c);
     int rc = run_encoded(c, &call);
@@ -112,7 +114,7 @@ uint64_t session_drop(struct client *c)
     s->id = 0;
     pthread_mutex_unlock(&s->mutex);
     s->outer_serial = 0;
-    keepalive_stop(keepalive); /* Can take a second, so it is not under the mutex. */
+    keepalive_stop(keepalive);
     return id;
 }
 
@@ -278,28 +280,20 @@ void session_encode_close(struct client *c, uint64_t id)
     encode_number(&c->out, id);
 }
 
-/* Closing twice is harmless, so each node is tried once. The deadline is short, because a session that is not closed
- * expires anyway. */
+/* Closing twice is harmless. The deadline is short, because a session that is not closed expires anyway. */
 void session_close(struct client *c, uint64_t id)
 {
     struct resp_value *reply = NULL;
-    struct call call = {.n = 1, .replies = &reply};
+    struct call call = {.closes_session = true, .n = 1, .replies = &reply};
     if (id == 0 || client_group_close_has_just_failed(c->group) || !client_prepare(c))
         return;
-    call.deadline_ms = channel_now_ms() + (c->timeout_ms < CLOSE_MS_MAX ? c->timeout_ms : CLOSE_MS_MAX);
+    unsigned ms = client_cleanup_ms(c);
+    call.deadline_ms = channel_now_ms() + (c->timeout_ms < ms ? c->timeout_ms : ms);
     call_begin(c, 0, NULL);
     session_encode_close(c, id);
-    bool again = !c->out.failed;
-    for (int i = 0; again && i < node_list_count_usable(&c->leader_conn->nodes); i++) {
-        enum attempt outcome = call_attempt(c, &call);
-        call_drop_replies(&call);
-        again = outcome == ATTEMPT_NEXT || outcome == ATTEMPT_LATER;
-        if (again && channel_now_ms() >= call.deadline_ms) {
-            if (c->timeout_ms >= CLOSE_MS_MAX)
-                client_group_set_close_failed(c->group);
-            return;
-        }
-    }
+    if (run_encoded(c, &call) != 0 && channel_now_ms() >= call.deadline_ms && c->timeout_ms >= CLIENT_CLEANUP_MS_MIN)
+        client_group_set_close_failed(c->group);
+    resp_value_free(reply);
 }
 
 void client_end_session(struct client *c)

@@ -75,12 +75,15 @@ static const char *next_line(struct fake *f, const struct resp_parser *p, struct
 static const char *answer(struct fake *f, const struct resp_parser *p, struct buf *out)
 {
     const char *line = "";
-    if (arg_is(&p->args[0], "INFO") && (strcmp(f->info, CUT) == 0 || strcmp(f->info, GARBAGE) == 0))
+    bool asks_identity = arg_is(&p->args[0], "INFO") || arg_is(&p->args[0], "MEMBER");
+    if (asks_identity && (strcmp(f->info, CUT) == 0 || strcmp(f->info, GARBAGE) == 0 || strcmp(f->info, SILENT) == 0))
         line = f->info;
-    else if (arg_is(&p->args[0], "INFO") && f->info[0] == '\0')
+    else if (asks_identity && f->info[0] == '\0')
         line = "-ERR no such section\r\n";
-    else if (arg_is(&p->args[0], "INFO"))
+    else if (asks_identity)
         resp_text(out, f->info);
+    else if (arg_is(&p->args[0], "CLIENT") || arg_is(&p->args[0], "SELECT"))
+        line = "+OK\r\n";
     else if (arg_is(&p->args[0], "AUTH"))
         note_auth(f, p), line = f->auth;
     else
@@ -108,6 +111,7 @@ static void conn_serve(struct fake *f, struct fake_conn *conn)
 {
     struct buf out = {0};
     size_t at = 0, used = 0;
+    f->n_reads++;
     bool closes = false;
     for (; !closes && resp_parse(&conn->parser, conn->in.text + at, conn->in.len - at, &used) == RESP_REQUEST;
          at += used)
@@ -126,6 +130,8 @@ static void conn_read(struct fake *f, struct fake_conn *conn)
 {
     buf_reserve(&conn->in, 1 << 20);
     ssize_t n = recv(conn->fd, conn->in.text + conn->in.len, conn->in.cap - conn->in.len, 0);
+    if (n > 0 && f->delay_ms > 0)
+        poll(NULL, 0, f->delay_ms);
     pthread_mutex_lock(&f->mutex);
     if (n > 0)
         conn->in.len += (size_t)n;

@@ -23,14 +23,16 @@ struct fake {
     pthread_cond_t changed;
     int listener;
     struct waker stop;
-    char name[32]; /* host:port */
+    char name[32];        /* host:port */
+    _Atomic int delay_ms; /* The node sleeps so long after each read. */
     /* Under the mutex: */
-    char info[256];                      /* INFO's answer; "" is an error, CUT closes, GARBAGE is said as it is. */
+    char info[256];                      /* The node's identity, or CUT, SILENT or GARBAGE; "" is an error. */
     const char *auth;                    /* AUTH's answer. */
     const char *script[FAKE_SCRIPT_MAX]; /* Answers to other requests, in order; then ECHO echoes, the rest is OK. */
     size_t n_script, at_script;
-    bool close_idle;                  /* Hang up after the next answer. */
-    int n_accepted, n_closed, n_seen; /* n_seen counts requests that are not INFO or AUTH. */
+    bool close_idle; /* Hang up after the next answer. */
+    int n_accepted, n_closed, n_reads;
+    int n_seen; /* Requests that are not part of a handshake. */
     char auth_seen[64];
     char seen[1024]; /* Those requests as text, a bar after each. */
 };

@@ -11,8 +11,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#define FINISH_MS 250   /* After an interruption, for a request that does not wait on purpose. */
-#define CLEANUP_MS 1000 /* After an interruption, for releasing a lock or leaving a queue. */
+#define FINISH_MS 250 /* After an interruption, for a request that does not wait on purpose. */
 
 /* A copy of a command in the form that node/client takes. */
 struct command {
@@ -181,7 +180,7 @@ void handle_on_interrupt(struct handle *h, struct request command)
 
 void handle_set_cleanup(struct handle *h, bool on)
 {
-    h->cleanup_until_ms = on ? channel_now_ms() + CLEANUP_MS : INTERRUPT_NEVER;
+    h->cleanup_until_ms = on ? channel_now_ms() + client_cleanup_ms(h->client) : INTERRUPT_NEVER;
 }
 
 static struct interrupt interrupt_of(const struct handle *h, int64_t until_ms)
@@ -201,7 +200,7 @@ static void reply_client_failure(const struct handle *h, int rc, bool is_write, 
 static void send_undo(struct handle *h)
 {
     struct resp_value *reply = NULL;
-    struct interrupt interrupt = interrupt_of(h, channel_now_ms() + CLEANUP_MS);
+    struct interrupt interrupt = interrupt_of(h, channel_now_ms() + client_cleanup_ms(h->client));
     interrupt_begin(&interrupt);
     client_call(h->client, true, h->undo.argc, h->undo.argv, h->undo.lens, &reply);
     interrupt_end(&interrupt);
@@ -351,7 +350,7 @@ bool handle_rest(struct handle *h)
 void handle_warn_of_locks(struct handle *h)
 {
     if (h->unreleased.n_grants > 0 && client_session(h->client) != 0) {
-        struct interrupt interrupt = interrupt_of(h, channel_now_ms() + CLEANUP_MS);
+        struct interrupt interrupt = interrupt_of(h, channel_now_ms() + client_cleanup_ms(h->client));
         interrupt_begin(&interrupt);
         struct resp_value *info = session_info(h);
         interrupt_end(&interrupt);

@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define TAKE_WAIT_MS 10000
+#define TAKE_WAIT_MS 20000
 
 static int write_once(struct job_worker *w, unsigned wait_ms, const struct client_request *r, struct resp_value **ret)
 {

@@ -158,7 +158,7 @@ static void withdraw(const struct hold *h)
     struct resp_value *reply = NULL;
     stop_request_interrupts(NULL);
     client_resume(h->client);
-    client_set_timeout(h->client, HOLD_CLEANUP_MS);
+    client_set_timeout(h->client, client_cleanup_ms(h->client));
     client_end_session(h->client);
     client_call(h->client, false, 7, argv, NULL, &reply);
     resp_value_free(reply);

@@ -15,7 +15,7 @@
 #define TTL_MS_MAX (24 * 3600 * 1000)
 #define WAIT_MS_DEFAULT 30000
 #define WAIT_MS_MAX INT32_MAX
-#define ASK_MS_MAX 1000 /* The pause between two requests for whether the hold stands, and the timeout of each. */
+#define ASK_MS_MAX 1000 /* The pause between two requests for whether the hold stands. */
 
 /* Without --wait, a --timeout bounds the wait for the cluster. */
 struct outage hold_outage(const struct ctl *ctl, const struct hold *h)
@@ -89,7 +89,7 @@ static void abandon(const struct hold *h)
     if (!has_lease(h))
         return;
     client_resume(h->client);
-    client_set_timeout(h->client, HOLD_CLEANUP_MS);
+    client_set_timeout(h->client, client_cleanup_ms(h->client));
     h->kind->release(h);
 }
 
@@ -136,7 +136,7 @@ enum ctl_exit hold_run(struct ctl *ctl, struct hold *h, char **command)
     unsigned session_ttl_ms = has_lease(h) ? TTL_MS_DEFAULT : (unsigned)ttl_ms;
     h->ttl_ms = ttl_ms;
     h->wait_until_ms = channel_now_ms() + wait_ms;
-    struct client *asker = ctl_open(ctl, 0, ASK_MS_MAX, &status);
+    struct client *asker = ctl_open(ctl, 0, ttl_ms < TTL_MS_MAX ? (unsigned)ttl_ms : TTL_MS_MAX, &status);
     h->client = ctl->client = asker != NULL ? ctl_open(ctl, session_ttl_ms, 0, &status) : NULL;
     stop_request_interrupts(h->client);
     stop_request_watch();

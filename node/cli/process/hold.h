@@ -7,8 +7,6 @@
 #define OPTION_HOLD_TTL OPTION_TTL("Set the session's TTL, from 100ms to 1d (default: 10 s).")
 // clang-format on
 
-#define HOLD_CLEANUP_MS 1000 /* The timeout of a request that only saves others from waiting for a lease. */
-
 /* What the cluster has replied about a hold. */
 enum hold_state { HOLD_HELD, HOLD_GONE, HOLD_UNKNOWN };
 

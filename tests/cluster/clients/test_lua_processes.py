@@ -35,7 +35,7 @@ end
 state.configure({ session_ttl = 3 })
 local lock = assert(state.hold("l" .. arg[1]))
 use(1)
-while #state.command("CLIENT", "LIST"):gsub("[^\\n]", "") < 6 do state.sleep(0.05) end -- All threads connect.
+while #state.command("CLIENT", "LIST"):gsub("[^\\n]", "") < 4 do state.sleep(0.05) end -- All threads connect.
 if arg[1] == "fork" and unistd.fork() ~= 0 then
   return os.exit(0)
 end

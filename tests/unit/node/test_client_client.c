@@ -20,9 +20,11 @@
 
 #define TIMEOUT_MS 1500
 #define REAL_TIMEOUT_MS 120000
-#define VIRTUAL_MS_MAX 120000 /* For all tests together. */
+#define VIRTUAL_MS_MAX 600000 /* For all tests together. */
 #define LONG_TTL_MS 600000    /* So long that no renewal comes in between. */
 #define SHORT_TTL_MS 3000
+#define DEFAULT_TTL_MS 10000
+#define HEARTBEAT_MS 1300 /* A beat, and the time to try another node. */
 
 #define NO_LEADER "-CLUSTERDOWN no leader\r\n"
 #define LOST "-UNKNOWN outcome not known: leader lost\r\n"
@@ -237,19 +239,39 @@ TEST(the_connection_is_kept)
     assert_int_equal(a.n_accepted, 1);
 }
 
-TEST(the_leader_is_followed)
+TEST(a_short_program_stays_at_a_follower_and_a_longer_one_moves_to_the_leader)
 {
     follows(&a, b.name);
     follows(&b, b.name);
     open_client(a.name, b.name);
+    expect_write_at(&a);
+    assert_int_equal(b.n_accepted, 0);
+    poll(NULL, 0, HEARTBEAT_MS);
     expect_write_at(&b);
-    assert_int_equal(a.n_seen, 0);
+}
+
+static void expect_info_at(const struct fake *node)
+{
+    struct resp_value *v = NULL;
+    assert_int_equal(client_call(client, false, 1, (const char *const[]){"INFO"}, NULL, &v), 0);
+    assert_string_equal(client_node(client), node->name);
+    resp_value_free(v);
+}
+
+TEST(a_command_about_a_node_goes_to_the_leader_at_once)
+{
+    follows(&a, b.name);
+    follows(&b, b.name);
+    open_client(a.name, b.name);
+    expect_info_at(&b);
 }
 
 TEST(a_follower_serves_if_the_leader_is_unreachable)
 {
     follows(&a, refuser);
     open_client(a.name, refuser);
+    expect_info_at(&a);
+    poll(NULL, 0, HEARTBEAT_MS);
     expect_write_at(&a);
 }
 
@@ -258,6 +280,7 @@ TEST(a_leader_that_hangs_up_at_once_gets_no_write)
     follows(&a, b.name);
     strcpy(b.info, CUT);
     open_client(a.name, b.name);
+    expect_info_at(&a);
     expect_write_at(&a);
     assert_int_equal(b.n_seen, 0);
 }
@@ -293,6 +316,7 @@ TEST(the_new_leader_is_followed_when_the_old_one_hangs_up)
     write_and_lose_connection(b.name);
     follows(&a, b.name);
     follows(&b, b.name);
+    poll(NULL, 0, HEARTBEAT_MS);
     expect_write_at(&b);
 }
 
@@ -307,12 +331,12 @@ TEST(a_node_that_was_bootstrapped_again_is_used)
 TEST(a_cluster_that_was_bootstrapped_again_is_used)
 {
     belongs_to(&a, "one");
-    open_client(a.name, b.name);
-    expect_write_at(&a);
+    write_and_lose_connection(b.name);
     belongs_to(&a, "two");
     belongs_to(&b, "two");
     fake_says(&a, NO_LEADER);
     expect_write_at(&b);
+    assert_int_equal(client_replacements(client), 1);
 }
 
 TEST(a_node_of_another_cluster_gets_no_request)
@@ -615,6 +639,143 @@ TEST(renewals_are_skipped_while_the_condition_is_false)
     expect(WRITE, 0, "OK");
     fake_await(&a, &a.n_seen, 3); /* The third request is a renewal. */
     assert_int_equal(n_asked, 4);
+}
+
+/* ---- Slow and silent nodes ---- */
+
+TEST(a_silent_node_delays_the_first_request_only_briefly)
+{
+    strcpy(a.info, SILENT);
+    open_client(a.name, b.name);
+    expect_write_at(&b);
+    assert_in_range(took_ms, 0, 150);
+}
+
+TEST(the_handshake_and_a_first_read_are_one_write)
+{
+    struct resp_value *v = NULL;
+    follows(&a, a.name);
+    open_with((struct client_options){.password = "secret", .database = "3"}, a.name, NULL);
+    client_set_name(client, "me");
+    assert_int_equal(client_call(client, false, 2, (const char *const[]){"GET", "x"}, NULL, &v), 0);
+    assert_int_equal(a.n_reads, 1);
+    resp_value_free(v);
+}
+
+TEST(a_slow_handshake_outlives_the_call_that_began_it)
+{
+    follows(&a, a.name);
+    a.delay_ms = 400;
+    open_client(a.name, NULL);
+    client_set_timeout(client, 300);
+    expect(READ, CLIENT_EUNAVAILABLE, "timed out");
+    a.delay_ms = 0;
+    expect(READ, 0, "OK");
+    assert_in_range(took_ms, 0, 150);
+}
+
+/* Opens a session at node a, and lets the client measure that node. */
+static void open_with_two_nodes(unsigned ttl_ms)
+{
+    follows(&a, a.name);
+    follows(&b, a.name);
+    fake_says(&a, SESSION_7);
+    open_with((struct client_options){.session_ttl_ms = ttl_ms}, a.name, b.name);
+    client_set_timeout(client, 0);
+    expect_write_at(&a);
+}
+
+TEST(a_slow_write_gets_a_copy_with_the_same_number)
+{
+    open_with_two_nodes(LONG_TTL_MS);
+    fake_says(&a, SILENT);
+    expect_write_at(&b);
+    assert_in_range(took_ms, 100, 150);
+    expect_seen(&b, "ONCE 7 2 ACK 1 SET x 1|");
+}
+
+/* Node b rejects its copy, and node a confirms the write much later. */
+TEST(a_rejected_copy_does_not_end_the_first_attempt)
+{
+    static const char *const rejections[] = {NO_LEADER, "-ANSWERNOTKEPT too large\r\n", "-MISCONF no space\r\n"};
+    open_with_two_nodes(LONG_TTL_MS);
+    for (size_t i = 0; i < 3; i++) {
+        b.n_script = b.at_script = 0;
+        fake_says(&b, rejections[i], REPEAT);
+        int n_seen = b.n_seen;
+        a.delay_ms = 3000;
+        expect_write_at(&a);
+        assert_true(b.n_seen > n_seen);
+        a.delay_ms = 0;
+        poll(NULL, 0, 4 * HEARTBEAT_MS);
+    }
+}
+
+TEST(a_write_with_a_silent_copy_is_unknown_if_its_session_has_ended)
+{
+    open_with_two_nodes(LONG_TTL_MS);
+    fake_says(&a, SILENT, REPEAT);
+    fake_says(&b, EXPIRED, EXPIRED);
+    expect(WRITE, CLIENT_EUNKNOWN, "session expired or was closed");
+}
+
+TEST(a_write_without_a_session_gets_no_copy)
+{
+    open_client(a.name, b.name);
+    expect_write_at(&a);
+    fake_says(&a, SILENT);
+    expect_at_deadline(WRITE, CLIENT_EUNKNOWN, "timed out");
+    assert_int_equal(b.n_seen, 0);
+}
+
+TEST(a_blocked_request_stays_while_its_node_answers_and_then_follows_the_heartbeat)
+{
+    static const char *const argv[] = {"BLPOP", "x", "5"};
+    struct resp_value *v = NULL;
+    open_with_two_nodes(LONG_TTL_MS);
+    fake_says(&a, SILENT, REPEAT);
+    client_set_timeout(client, 1);
+    assert_int_equal(client_call_wait(client, true, 5000, 3, argv, NULL, &v), CLIENT_EUNKNOWN);
+    assert_int_equal(b.n_accepted, 0);
+
+    client_set_timeout(client, 0);
+    poll(NULL, 0, HEARTBEAT_MS);
+    expect_info_at(&a);
+    strcpy(a.info, SILENT);
+    int64_t start_ms = channel_now_ms();
+    assert_int_equal(client_call_wait(client, true, 60000, 3, argv, NULL, &v), 0);
+    assert_in_range(channel_now_ms() - start_ms, 0, HEARTBEAT_MS);
+    resp_value_free(v);
+}
+
+TEST(a_session_outlives_its_ttl_at_a_slow_node)
+{
+    open_with_two_nodes(DEFAULT_TTL_MS);
+    a.delay_ms = b.delay_ms = 1200;
+    for (int i = 0; i < 300; i++) {
+        poll(NULL, 0, 100);
+        assert_true(client_session_left_ms(client, 7) > DEFAULT_TTL_MS / 5);
+    }
+    a.delay_ms = b.delay_ms = 0;
+}
+
+TEST(a_silent_renewal_is_repeated_on_a_second_connection_to_the_only_node)
+{
+    fake_says(&a, SESSION_7, "+OK\r\n", SILENT);
+    open_with_session(DEFAULT_TTL_MS);
+    expect_write_at(&a);
+    poll(NULL, 0, DEFAULT_TTL_MS);
+    assert_true(client_session_left_ms(client, 7) > DEFAULT_TTL_MS / 2);
+}
+
+TEST(an_idle_client_sends_less_than_one_command_a_second)
+{
+    open_with_two_nodes(DEFAULT_TTL_MS);
+    poll(NULL, 0, DEFAULT_TTL_MS);
+    int n_reads = a.n_reads;
+    poll(NULL, 0, 30000);
+    assert_in_range(a.n_reads - n_reads, 20, 29);
+    assert_int_equal(a.n_accepted - a.n_closed + b.n_accepted - b.n_closed, 2);
 }
 
 /* ---- Child processes ---- */
