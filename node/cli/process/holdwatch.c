@@ -1,5 +1,6 @@
-/* holdwatch.c - a pause, one request, and again. Only the thread makes calls with the client. */
+/* holdwatch.c - a pause, one request, and again. A slow request shortens the next pause. Only the thread makes calls with the client. */
 #include "node/cli/process/holdwatch.h"
+#include "store/base/clock.h"
 #include "store/base/thread.h"
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -16,10 +17,13 @@ struct holdwatch {
 static void *watch(void *arg)
 {
     struct holdwatch *w = arg;
-    while (!w->gone && thread_sleep_ms(&w->thread, w->pause_ms)) {
+    for (uint64_t took_ms = 0;
+         !w->gone && thread_sleep_ms(&w->thread, took_ms < w->pause_ms ? w->pause_ms - took_ms : 0);) {
+        uint64_t asked_ms = clock_monotonic_ms();
         w->is_asking = true;
         w->gone = w->ask(w->client, w->hold);
         w->is_asking = false;
+        took_ms = clock_monotonic_ms() - asked_ms;
     }
     return NULL;
 }

@@ -8,7 +8,7 @@ struct holdwatch;
 /* Runs on the thread. Returns true only if the cluster has replied that the hold is gone. */
 typedef bool (*holdwatch_ask)(struct client *client, const void *hold);
 
-/* Pauses for pause_ms before each request. Borrows the client and the hold until holdwatch_stop().
+/* Asks every pause_ms, or as often as the replies allow. Borrows the client and the hold until holdwatch_stop().
  * NULL: out of memory or of threads. */
 struct holdwatch *holdwatch_start(struct client *client, holdwatch_ask ask, const void *hold, unsigned pause_ms);
 /* Was the hold found gone? */
