@@ -20,6 +20,7 @@ from ._values import Word, as_bytes, as_dict
 Stop = Callable[[], bool]
 
 _NOT_NOW = ("CLUSTERDOWN", "TRYAGAIN", "OVERLOADED", "LOADING", "UNBLOCKED", "UNKNOWN")
+_OF_SECOND_COPY = ("ANSWERNOTKEPT", "SERIALPAST")  # The first copy may yet bring a reply that was too large to keep.
 _ABOUT_NODE = frozenset(b"ACL BACKUP BGSAVE CLIENT CONFIG DEBUG INFO LASTSAVE LATENCY MEMBER MEMORY PUBSUB ROLE SAVE "
                         b"SCRIPT SCRUB SHUTDOWN SLOWLOG".split())
 _SLOW_S = 0.1  # A node is slow after this time plus twice the usual latency.
@@ -358,6 +359,8 @@ class _Race:
             if not isinstance(error, Error) or error.reply_code == "OVERLOADED" and request.is_batch:
                 continue
             if error.reply_code in _NOT_NOW or error.reply_code == "MISCONF" and hides_outcome:
+                raise NodeFailed(str(error))
+            if error.reply_code in _OF_SECOND_COPY and len(self._copies) > 1:
                 raise NodeFailed(str(error))
             if error.reply_code == "NOAUTH" and request.wait and not self._may_log_in_again:
                 break  # The login has just succeeded, so this is the recorded outcome of a wait.
