@@ -1,4 +1,5 @@
 """Plays one case: sends its steps to the actors' drivers or to the cluster, and checks the results."""
+import contextlib
 import itertools
 import json
 import math
@@ -16,6 +17,7 @@ from replies import fields
 MANUAL_TICK_S, REAL_TICK_S = 60, 2 * PATIENCE  # No timer of a client fires within a manual tick.
 LONG_TICKS = 200  # For waits and sessions that must not expire.
 WAIT_S = 10
+WATCH_WAIT_S = 3
 
 
 class Skipped(Exception):
@@ -32,6 +34,7 @@ class Stage:
     has_manual_clock: bool
     variables: dict[str, Any]
     drivers: Drivers
+    is_distant: bool
 
 
 class Play:
@@ -212,6 +215,11 @@ class Play:
             node.call("SET", timer, "", "PX", round(seconds * 1000))
             wait_for(lambda: not node.call("EXISTS", timer), seconds + WAIT_S, "time to pass")
             return
+        if self.stage.is_distant and self.pending:
+            # A queued client may need some round trips to start its LOCK WATCH. If its request expired before that,
+            # the client would queue again, because its own clock has not advanced. A paused client never watches.
+            with contextlib.suppress(Failed):
+                wait_for(lambda: int(node.info("clients")["blocked_clients"]), WATCH_WAIT_S, "a blocked client")
         # A session that is shorter than a tick is the client's own choice. In real time, the client would renew it.
         short = [each for each in map(fields, node.call("SESSION", "LIST")) if each["ttl"] < self.tick_s * 1000]
         n_parts = math.ceil(max((seconds * 2000 / each["ttl"] for each in short), default=1))
