@@ -53,9 +53,12 @@ static bool needed_quorum(const struct client *c, const struct call *call)
 }
 
 /* A first request shows whether the configured nodes serve, as health checks expect. If only one node is configured,
- * a command about a node means that node. */
+ * a command about a node means that node.
+ * The node's own timeout may be shorter than a commit, so a commit gets most of the caller's time. The rest is for the
+ * node's error to arrive. A request that gets no early copy needs that error sooner, to go to the next node. */
 static void begin(struct client *c, const struct call *call, struct exchange *x)
 {
+    static const char *const may_commit[] = {"LOCK", "SESSION", NULL}; /* Their renewals are sent like reads. */
     struct node_list *nodes = &c->leader_conn->nodes;
     bool is_at_node = is_about_node(c, call), commits = call->is_write || call->opens_session || call->closes_session;
     nodes->allows_learned = call->wait_ms > 0 || (client_group_was_served(c->group) &&
@@ -69,6 +72,8 @@ static void begin(struct client *c, const struct call *call, struct exchange *x)
                            .wait_ms = call->wait_ms,
                            .is_repeatable = !call->is_write || call->is_once,
                            .is_harmless = is_harmless(c, call)};
+    x->request.timeout_ms = commits || is_command(c, call, may_commit) ? c->timeout_ms / 3 * 2 : 0;
+    x->request.needs_default = !x->is_repeatable || is_at_node;
     if (c->is_interrupted && channel_now_ms() + client_cleanup_ms(c) < x->deadline_ms)
         x->deadline_ms = channel_now_ms() + client_cleanup_ms(c);
     c->is_exchanging = true;
@@ -142,8 +147,7 @@ static bool must_await_other_copy(const struct client *c, const struct call *cal
     return false;
 }
 
-/* The whole pipeline's verdict is that of the first reply that is no answer. After UNKNOWN, the node's own timeout may
- * be too short for the cluster's disks, so the next copies go without it. */
+/* The whole pipeline's verdict is that of the first reply that is no answer. */
 static enum attempt judge_all(struct client *c, struct call *call, struct exchange *x)
 {
     call->maybe |= x->has_lost_copy;
@@ -154,7 +158,6 @@ static enum attempt judge_all(struct client *c, struct call *call, struct exchan
             continue;
         snprintf(c->message, sizeof c->message, "%s: %s", c->node, reply->bytes);
         exchange_note_error(x, RANK_REPLY, c->message);
-        x->request.is_patient |= leader_conn_reply_is(reply, "UNKNOWN");
         return verdict == ATTEMPT_DONE ? ATTEMPT_LATER : verdict;
     }
     return ATTEMPT_DONE;

@@ -148,7 +148,7 @@ static int next_node(struct exchange *x, struct leader_conn *s, int node)
     return -1;
 }
 
-static void leave(struct exchange *x, struct leader_conn *s, int node)
+void exchange_leave(struct exchange *x, struct leader_conn *s, int node)
 {
     client_group_reload(s->group);
     node_list_shun(&s->nodes, node);
@@ -201,7 +201,7 @@ static void check(struct exchange *x, struct leader_conn *s, struct node_conn *c
         rc == CLIENT_EDENIED ? x->now_ms + DENIED_PAUSE_MS : after_pause(x->nodes[node].n_failures);
     x->nodes[node].n_failures += x->nodes[node].n_failures < UINT8_MAX;
     s->nodes.all[node].is_alias = false;
-    leave(x, s, node);
+    exchange_leave(x, s, node);
     if (is_fatal(x, s, node, rc) || (was_copy && rc == CLIENT_EPROTOCOL))
         x->rc = rc;
     else if (x->has_lost_copy && !x->is_repeatable)
@@ -232,7 +232,7 @@ void exchange_stop(struct exchange *x, struct leader_conn *s, const char *why)
         if (!is_copy(c))
             continue;
         time_out(x, s, c, why);
-        leave(x, s, c->node);
+        exchange_leave(x, s, c->node);
         close_failed(x, c);
     }
     x->rc = x->has_lost_copy && !x->is_repeatable ? CLIENT_EUNKNOWN : CLIENT_EUNAVAILABLE;
@@ -255,7 +255,8 @@ static struct node_conn *connect_to(struct exchange *x, struct leader_conn *s, i
 }
 
 /* Adds a spare connection to a node whose others are silent. The first one goes on however long it takes. Beyond one
- * spare for each address of the host, the new spare replaces an earlier one. */
+ * spare for each address of the host, a new spare can only replace one that the host has not accepted. More TLS
+ * handshakes would slow down a node that is short of CPU even further. */
 static void connect_again(struct exchange *x, struct leader_conn *s, int node)
 {
     struct node_conn *latest = NULL, *spare = NULL;
@@ -263,16 +264,17 @@ static void connect_again(struct exchange *x, struct leader_conn *s, int node)
     for (struct node_conn *c = s->conns; c < end_of(s); c++) {
         if (c->state == NODE_CONN_CLOSED || c->node != node)
             continue;
-        if (c->state == NODE_CONN_RESOLVING || (!is_coming_up(c) && !s->is_heartbeat))
+        bool may_need_spare = c->channel.is_connecting || (is_coming_up(c) && c->n_endpoints > 1);
+        if (c->state == NODE_CONN_RESOLVING || !(may_need_spare || s->is_heartbeat))
             return;
         n++;
         latest = latest == NULL || c->progress_ms > latest->progress_ms ? c : latest;
-        spare = c->is_spare ? c : spare;
+        spare = c->is_spare && c->channel.is_connecting ? c : spare;
     }
-    if (n == 0 || !is_due(x, x->nodes[node].retry_ms) ||
+    if (n == 0 || (n > latest->n_endpoints && spare == NULL) || !is_due(x, x->nodes[node].retry_ms) ||
         !is_due(x, after_silence(x, latest, handshake_delay_ms(s) + (n < latest->n_endpoints ? 0 : RECONNECT_MS))))
         return;
-    if (n > latest->n_endpoints && spare != NULL)
+    if (n > latest->n_endpoints)
         node_conn_close(spare);
     client_group_reload(s->group);
     if ((spare = connect_to(x, s, node)) != NULL)
@@ -358,12 +360,16 @@ static void check_clusters(struct exchange *x, struct leader_conn *s)
 
 /* ---- Sending ---- */
 
+/* A request that blocks at the preferred node needs no other connection meanwhile. */
 static void send_copy(struct exchange *x, struct leader_conn *s, struct node_conn *c)
 {
     check(x, s, c, node_conn_send(c, s, &x->request));
     if (x->first_sent_ms == 0)
         x->first_sent_ms = c->sent_ms;
     is_due(x, next_copy_ms(x, s));
+    for (struct node_conn *other = s->conns; x->wait_ms > 0 && c->node == s->preferred && other < end_of(s); other++)
+        if (node_conn_is_idle(other))
+            node_conn_close(other);
 }
 
 static void send_handshake(struct exchange *x, struct leader_conn *s, struct node_conn *c)
@@ -538,7 +544,7 @@ void exchange_retry(struct exchange *x, struct leader_conn *s)
         x->last_send_ms = x->last_send_ms == 0 ? last_send_ms : smaller(x->last_send_ms, last_send_ms);
     x->rest_ms = after_pause(x->n_retries++);
     x->n_failures++;
-    leave(x, s, x->conn->node);
+    exchange_leave(x, s, x->conn->node);
     x->conn = NULL;
 }
 

@@ -67,6 +67,8 @@ enum exchange_status exchange_step(struct exchange *x, struct leader_conn *s);
 void exchange_retry(struct exchange *x, struct leader_conn *s);
 /* The same after NOAUTH, if the files now have other credentials. Otherwise returns false, and does nothing. */
 bool exchange_log_in_again(struct exchange *x, struct leader_conn *s);
+/* Turns to the next node, and does not prefer this one for a while. */
+void exchange_leave(struct exchange *x, struct leader_conn *s, int node);
 /* Fails the exchange as if its deadline had passed. */
 void exchange_stop(struct exchange *x, struct leader_conn *s, const char *why);
 /* Closes the connections that later requests do not need. */

@@ -59,7 +59,7 @@ static void publish(struct leader_conn *s, int node, bool serves)
 static void use_identity(struct heartbeat *h, struct exchange *x)
 {
     struct leader_conn *s = &h->leader_conn;
-    struct node_conn *c = x->conn;
+    const struct node_conn *c = x->conn;
     int old_preferred = s->preferred;
     bool has_leader = discovery_read_number(c, "leader_id", -1) != 0;
     if (has_leader) {
@@ -72,11 +72,10 @@ static void use_identity(struct heartbeat *h, struct exchange *x)
         h->search_ms = x->now_ms + SEARCH_EVERY_MS;
     }
     if (!has_leader) {
-        exchange_retry(x, s);
+        exchange_leave(x, s, c->node);
         s->preferred = s->at;
     }
     h->is_probe_early = !h->is_probe_early && s->preferred != old_preferred && s->preferred != c->node;
-    x->conn = c;
 }
 
 static void probe(struct heartbeat *h)

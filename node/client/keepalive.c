@@ -186,7 +186,7 @@ int64_t keepalives_renew(struct keepalives *set, struct leader_conn *s, int64_t 
     int64_t ttl_ms;
     size_t n = begin_round(set, until_ms, client_group_latency_ms(s->group, LATENCY_COMMIT), &out, &ttl_ms);
     struct exchange x = {.kind = EXCHANGE_COMMIT,
-                         .request = {buf_bytes(&out), n, .is_patient = true},
+                         .request = {buf_bytes(&out), n, .timeout_ms = (unsigned)ttl_ms},
                          .replies = calloc(n + 1, sizeof(struct resp_value *)),
                          .deadline_ms = channel_now_ms() + ttl_ms,
                          .is_repeatable = true};

@@ -6,7 +6,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#define PATIENT_MS "600000" /* The highest value of CLIENT DEADLINE. */
+#define NODE_TIMEOUT_MS_DEFAULT 1500
+#define NODE_TIMEOUT_MS_MAX 600000
 
 static void enter(struct node_conn *c, enum node_conn_state state)
 {
@@ -98,17 +99,24 @@ static void put_question(struct node_conn *c, struct buf *out)
     }
 }
 
+static void put_timeout(struct node_conn *c, const struct node_request *request, struct buf *out)
+{
+    unsigned ms = request->timeout_ms < NODE_TIMEOUT_MS_MAX ? request->timeout_ms : NODE_TIMEOUT_MS_MAX;
+    char text[12];
+    if (request->needs_default ? c->timeout_ms == 0 : ms <= NODE_TIMEOUT_MS_DEFAULT || ms <= c->timeout_ms)
+        return;
+    c->timeout_ms = request->needs_default ? 0 : ms;
+    snprintf(text, sizeof text, "%u", c->timeout_ms);
+    put(c, out, REPLY_IGNORED, (const char *const[]){"CLIENT", "DEADLINE", text, NULL});
+}
+
 /* A script can write and then return any error, such as TRYAGAIN. CLIENT CAPA asks the node to mark those errors, so
  * that they are not taken for its own (codes.h). Versions up to 0.4 ignore or reject it. */
 static void begin_request(struct node_conn *c, const struct node_request *request, struct buf *out)
 {
     if (request->has_script && !c->has_declared_capa)
         put(c, out, REPLY_IGNORED, (const char *const[]){"CLIENT", "CAPA", "script-errors", NULL});
-    if (request->n > 0 && request->is_patient != c->is_patient) {
-        put(c, out, REPLY_IGNORED,
-            (const char *const[]){"CLIENT", "DEADLINE", request->is_patient ? PATIENT_MS : "0", NULL});
-        c->is_patient = request->is_patient;
-    }
+    put_timeout(c, request, out);
     expect(c, REPLY_REQUEST, request->n);
     c->has_declared_capa |= request->has_script;
     c->has_request = true;

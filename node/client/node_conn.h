@@ -24,7 +24,8 @@ struct node_request {
     struct bytes bytes;
     size_t n; /* How many commands the bytes hold. May be 0. */
     bool has_script;
-    bool is_patient; /* The node's request_timeout_ms must not end the request. */
+    unsigned timeout_ms; /* The node should allow the request at least so long, whatever its request_timeout_ms is. */
+    bool needs_default;  /* The node must use its request_timeout_ms, although an earlier request has raised that. */
 };
 
 struct node_conn {
@@ -36,7 +37,8 @@ struct node_conn {
     int64_t progress_ms; /* When the connection began, or last sent or received something. */
     bool is_surveyed;    /* The exchange wants to know this node's cluster. */
     bool is_spare;       /* It was opened because another connection to the node was silent. */
-    bool is_poll, is_patient, has_declared_capa;
+    bool is_poll, has_declared_capa;
+    unsigned timeout_ms; /* Of the last CLIENT DEADLINE. */
 
     struct {
         enum reply_kind kind;

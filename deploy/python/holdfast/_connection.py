@@ -21,6 +21,7 @@ Io = Generator[None, None, T]
 Command = Sequence[bytes]
 
 _CHUNK_BYTES = 64 * 1024
+_NODE_TIMEOUT_MS_DEFAULT, _NODE_TIMEOUT_MS_MAX = 1500, 600_000
 # Without keepalives, a NAT gateway may silently drop the connection of a waiter.
 _TCP_OPTIONS = {"TCP_NODELAY": 1, "TCP_KEEPIDLE": 10, "TCP_KEEPINTVL": 5}
 
@@ -58,9 +59,12 @@ class Connection:
     def __init__(self, address: Address) -> None:
         self.address = address
         self.event = selectors.EVENT_WRITE  # The event for which the suspended method waits.
+        self.is_accepted = False  # The TCP handshake has succeeded.
         self.is_checked = False  # The node has accepted the login, and belongs to the right cluster.
         self.check_at = 0.0  # When to ask this node for the leader again.
         self.has_declared_capa = False
+        self._timeout_ms = _NODE_TIMEOUT_MS_DEFAULT
+        self._has_extra_reply = False  # That of `raise_timeout`.
         self._socket: Any = None
         self._pid = os.getpid()
         self._unsent, self._received = bytearray(), bytearray()
@@ -92,6 +96,7 @@ class Connection:
             yield
         if code not in (0, errno.EISCONN):
             raise OSError(code, os.strerror(code))
+        self.is_accepted = True
 
     def _start_tls(self, context: ssl.SSLContext) -> Io[None]:
         self._socket = context.wrap_socket(self._socket, server_hostname=self.address.host,
@@ -140,8 +145,17 @@ class Connection:
             for word in command:
                 self._unsent += b"$%d\r\n%b\r\n" % (len(word), word)
 
+    def raise_timeout(self, seconds: float) -> None:
+        """Ask the node to allow the next commands at least so long. It must owe no reply."""
+        if (timeout_ms := int(min(seconds * 1000, _NODE_TIMEOUT_MS_MAX))) > self._timeout_ms:
+            self._timeout_ms, self._has_extra_reply = timeout_ms, True
+            self.send([[b"CLIENT", b"DEADLINE", b"%d" % timeout_ms]])
+
     def receive(self) -> Io[Any]:
         """Return the next reply. An error reply is returned as an exception object."""
+        if self._has_extra_reply:
+            self._has_extra_reply = False
+            yield from self.receive()
         while (end := self._received.find(b"\r\n")) < 0:
             if not self._transfer():
                 yield

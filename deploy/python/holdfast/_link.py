@@ -177,9 +177,9 @@ class _Race:
         choices = [address for address in usable if address not in busy]
         if self._nodes.current in choices:
             choices = [self._nodes.current]
-        elif not choices:  # Only a heartbeat is sent twice to one node, whose first connection may be dead.
-            asked = set() if self._request.is_heartbeat else {copy.address for copy in self._copies}
-            choices = [address for address in usable if address not in asked]
+        elif not choices:  # More handshakes would slow down a busy node. But a heartbeat's connection may be dead.
+            accepted = Counter(attempt.address for attempt in self._attempts if attempt.connection.is_accepted)
+            choices = [address for address in usable if accepted[address] < (2 if self._request.is_heartbeat else 1)]
             slow_at += _REDIAL_S if choices else math.inf
         return max(slow_at, self._copy_at, self._retry_at), min(choices or usable, key=self._n_tries.__getitem__)
 
@@ -328,6 +328,9 @@ class _Race:
         if not connection.has_declared_capa and _may_be_script(request.commands[0]):
             yield from connection.call(b"CLIENT", b"CAPA", b"script-errors")  # A script can write and return any error.
             connection.has_declared_capa = True
+        # The node's own timeout may be shorter than a commit. A third of the time is left for its error to arrive.
+        if request.is_write or request.is_batch or self._name == b"SESSION":
+            connection.raise_timeout(request.timeout * 2 / 3)
         # If a pipelined MULTI failed, the commands after it would run on their own.
         if request.is_transaction and (reply := (yield from connection.call(b"MULTI"))) != "OK":
             return self._judge([reply])

@@ -651,6 +651,16 @@ TEST(a_silent_node_delays_the_first_request_only_briefly)
     assert_in_range(took_ms, 0, 150);
 }
 
+TEST(nodes_that_are_slow_to_shake_hands_get_one_connection_each)
+{
+    strcpy(a.info, SILENT);
+    strcpy(b.info, SILENT);
+    open_client(a.name, b.name);
+    client_set_timeout(client, 0);
+    expect(READ, CLIENT_EUNAVAILABLE, "timed out");
+    assert_true(a.n_accepted == 1 && b.n_accepted == 1);
+}
+
 TEST(the_handshake_and_a_first_read_are_one_write)
 {
     struct resp_value *v = NULL;
@@ -671,7 +681,7 @@ TEST(a_slow_handshake_outlives_the_call_that_began_it)
     expect(READ, CLIENT_EUNAVAILABLE, "timed out");
     a.delay_ms = 0;
     expect(READ, 0, "OK");
-    assert_in_range(took_ms, 0, 150);
+    assert_int_equal(a.n_accepted, 1);
 }
 
 /* Opens a session at node a, and lets the client measure that node. */
