@@ -4,7 +4,7 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 tests/lint/python.sh &
 python=$!
-grep -rlZE '^#!.*(ba)?sh$' .ci deploy tests --exclude-dir=corpus --exclude='*.py' | xargs -0 shellcheck --external-sources --severity=warning
+grep -rlIZE '^#!.*(ba)?sh$' .ci deploy tests --exclude-dir=corpus --exclude='*.py' | xargs -0 shellcheck --external-sources --severity=warning
 luacheck=(luacheck --quiet --no-color --no-max-line-length)
 # The client and its tests may use only what all Lua versions have in common.
 "${luacheck[@]}" --std min lua tests/lua --ignore 211/_ENV --exclude-files 'tests/lua/sloth/*'
