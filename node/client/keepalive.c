@@ -1,4 +1,4 @@
-/* keepalive.c - a session is due when a third of its TTL has passed since its last renewal. The owner's own writes count
+/* keepalive.c - a session is due when at most a third of its TTL has passed since its last renewal. The owner's own writes count
  * as renewals, so a busy client sends none.
  * Invariant: during a round, a session's `slot` is the index of its reply, or NO_SLOT. */
 #include "node/client/keepalive.h"
@@ -98,26 +98,31 @@ void keepalives_release(struct keepalives *set)
     pthread_mutex_destroy(&set->mutex);
 }
 
-/* A supervised command is stopped in the last quarter of the TTL. If commits are slow, a renewal begins so early that
- * it may take twice the usual time, and still ends before that quarter. */
-static int64_t due_ms(const struct keepalive *k, int64_t commit_ms)
+/* What a renewal may need after an outage: a new connection, and a commit. */
+static int64_t renewal_ms(const struct client_group *group)
 {
-    return k->is_gone ? INT64_MAX
-                      : k->renewed_ms + clamp(k->ttl_ms * 3 / 4 - 2 * commit_ms, k->ttl_ms / 6, k->ttl_ms / 3);
+    return 3 * client_group_latency_ms(group, LATENCY_ROUND_TRIP) + client_group_latency_ms(group, LATENCY_COMMIT);
+}
+
+/* A distant client begins earlier. It thus survives as long an outage as a nearby one, before its session ends or its
+ * supervised command is stopped. */
+static int64_t due_ms(const struct keepalive *k, int64_t lead_ms)
+{
+    return k->is_gone ? INT64_MAX : k->renewed_ms + clamp(k->ttl_ms / 3 - lead_ms, k->ttl_ms / 6, k->ttl_ms / 3);
 }
 
 int64_t keepalives_due_ms(struct keepalives *set, const struct client_group *group)
 {
-    int64_t first_ms = INT64_MAX, commit_ms = client_group_latency_ms(group, LATENCY_COMMIT);
+    int64_t first_ms = INT64_MAX, lead_ms = renewal_ms(group);
     pthread_mutex_lock(&set->mutex);
     for (const struct keepalive *k = LIST_FIRST(&set->all); k != NULL; k = LIST_NEXT(k, link))
-        first_ms = due_ms(k, commit_ms) < first_ms ? due_ms(k, commit_ms) : first_ms;
+        first_ms = due_ms(k, lead_ms) < first_ms ? due_ms(k, lead_ms) : first_ms;
     pthread_mutex_unlock(&set->mutex);
     return first_ms;
 }
 
 /* Returns the number of sessions, and their shortest TTL. */
-static size_t begin_round(struct keepalives *set, int64_t until_ms, int64_t commit_ms, struct buf *out,
+static size_t begin_round(struct keepalives *set, int64_t until_ms, int64_t lead_ms, struct buf *out,
                           int64_t *ret_ttl_ms)
 {
     size_t n = 0;
@@ -125,7 +130,7 @@ static size_t begin_round(struct keepalives *set, int64_t until_ms, int64_t comm
     pthread_mutex_lock(&set->mutex);
     for (struct keepalive *k = LIST_FIRST(&set->all); k != NULL; k = LIST_NEXT(k, link)) {
         char session[24];
-        k->slot = due_ms(k, commit_ms) <= until_ms + k->ttl_ms / EARLY_PARTS ? n++ : NO_SLOT;
+        k->slot = due_ms(k, lead_ms) <= until_ms + k->ttl_ms / EARLY_PARTS ? n++ : NO_SLOT;
         if (k->slot == NO_SLOT)
             continue;
         snprintf(session, sizeof session, "%" PRIu64, k->session);
@@ -184,7 +189,7 @@ int64_t keepalives_renew(struct keepalives *set, struct leader_conn *s, int64_t 
     bool (*may_renew)(void) = renewal_condition;
     struct buf out = {0};
     int64_t ttl_ms;
-    size_t n = begin_round(set, until_ms, client_group_latency_ms(s->group, LATENCY_COMMIT), &out, &ttl_ms);
+    size_t n = begin_round(set, until_ms, renewal_ms(s->group), &out, &ttl_ms);
     struct exchange x = {.kind = EXCHANGE_COMMIT,
                          .request = {buf_bytes(&out), n, .timeout_ms = (unsigned)ttl_ms},
                          .replies = calloc(n + 1, sizeof(struct resp_value *)),
