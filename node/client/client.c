@@ -309,9 +309,15 @@ int client_continue_call(struct client *c, bool is_write, unsigned wait_ms, cons
                         .replies = &reply};
     client_check_process(c);
     int rc = is_write && c->session->ttl_ms != 0 ? call_once(c, &call, request) : call_many(c, &call, request);
+    c->sent_ms = call.sent_ms;
     if (rc == 0)
         *ret = reply;
     return rc;
+}
+
+int64_t client_sent_ms(const struct client *c)
+{
+    return c->sent_ms;
 }
 
 int client_call_wait(struct client *c, bool is_write, unsigned wait_ms, int argc, const char *const *argv,

@@ -119,6 +119,9 @@ int client_call(struct client *c, bool is_write, int argc, const char *const *ar
 /* The same for a command that the server answers only after up to wait_ms, on top of the deadline. */
 int client_call_wait(struct client *c, bool is_write, unsigned wait_ms, int argc, const char *const *argv,
                      const size_t *lens, struct resp_value **ret);
+/* After one of these two has returned 0: when its request was first sent, as in channel_now_ms(). A lease counts from
+ * then, and not from before the connection was made. */
+int64_t client_sent_ms(const struct client *c);
 /* Call this after a write that got no reply, and then send that write again: the retry has the same serial number, so
  * the cluster runs it at most once in this session. */
 void client_repeat_write(struct client *c);

@@ -30,6 +30,7 @@ struct client {
     const char *_Atomic node; /* Name of the last node that answered. */
     struct session own_session;
     struct session *session; /* That of the calls: see client_act_for(). */
+    int64_t sent_ms;         /* See client_sent_ms(). */
     int64_t lookup_ms;       /* See client_lookup_ms(). */
     volatile sig_atomic_t is_interrupted;
     char message[CLIENT_CONFIG_WHY_MAX];

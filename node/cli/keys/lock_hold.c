@@ -87,10 +87,9 @@ static enum hold_state extend_or_release(struct client *client, const struct hol
 static enum hold_state extend(struct client *client, const struct hold *h)
 {
     struct grant *g = h->ctx;
-    int64_t sent_ms = channel_now_ms();
     enum hold_state state = extend_or_release(client, h, true);
     if (state == HOLD_HELD)
-        g->lease_end_ms = sent_ms + h->ttl_ms;
+        g->lease_end_ms = client_sent_ms(client) + h->ttl_ms;
     return state;
 }
 
@@ -173,9 +172,9 @@ static int ask_for_lock(const struct ctl *ctl, const struct hold *h, struct resp
     bool is_requeued;
     int rc;
     do {
-        g->sent_ms = channel_now_ms();
-        int64_t left_ms = h->wait_until_ms - g->sent_ms;
+        int64_t left_ms = h->wait_until_ms - channel_now_ms();
         rc = request_lock(ctl, h, left_ms > 0 ? left_ms : 0, ret);
+        g->sent_ms = client_sent_ms(h->client);
         is_requeued = (rc == CLIENT_EUNKNOWN || rc == CLIENT_EUNAVAILABLE) && left_ms > 0 &&
                       client_session(h->client) == 0 && client_sessions_lost(h->client) > sessions_lost;
     } while (stop_request_signal() == 0 && (outage_should_retry(&outage, h->client, rc) || is_requeued));

@@ -769,6 +769,17 @@ TEST(a_session_outlives_its_ttl_at_a_slow_node)
     a.delay_ms = b.delay_ms = 0;
 }
 
+TEST(a_lease_counts_from_its_request_and_not_from_the_handshake)
+{
+    a.delay_ms = 400;
+    fake_says(&a, SESSION_7);
+    open_with_session(LONG_TTL_MS);
+    expect_write_at(&a);
+    assert_true(took_ms >= 800);
+    assert_in_range(channel_now_ms() - client_sent_ms(client), 400, 800);
+    a.delay_ms = 0;
+}
+
 TEST(a_silent_renewal_is_repeated_on_a_second_connection_to_the_only_node)
 {
     fake_says(&a, SESSION_7, "+OK\r\n", SILENT);
