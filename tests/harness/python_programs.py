@@ -1,6 +1,4 @@
-"""Runs Python programs with the client of deploy/python, and makes that package importable.
-
-To try another version of redis-py, start run.py with an interpreter that has it."""
+"""Runs Python programs with the client of deploy/python, and makes that package importable."""
 import contextlib
 import logging
 import os
