@@ -4,6 +4,7 @@ from ._client import Client
 from ._errors import (Canceled, CommandError, Denied, Error, Failed, Lost, NotFound, NoVersion, ProtocolError,
                       QueueFull, Refused, SessionExpired, StepsChanged, Stopped, Timeout, TooLarge, Unavailable,
                       Unknown, WrongType)
+from ._execute import ExecuteResult
 from ._jobs import Job, Transaction
 from ._limits import RateLimit
 from ._locks import Lock, RunLock
@@ -20,11 +21,11 @@ from ._workflows import Definition, Run, RunInfo
 __version__ = "0.6.0"  # Must equal lua/state/version.lua.
 
 __all__ = [
-    "Canceled", "Change", "Client", "CommandError", "Counts", "Definition", "Denied", "Error", "Failed", "Finding",
-    "Job", "JobInfo", "Lock", "Lost", "Mismatch", "NO_VALUE", "NoVersion", "NotFound", "PrefixRevert", "ProtocolError",
-    "Queue", "QueueFull", "RateLimit", "Refused", "Run", "RunInfo", "RunLock", "Sender", "Session", "SessionExpired",
-    "Step", "StepsChanged", "Stopped", "Timeout", "TooLarge", "Transaction", "Unavailable", "Unknown", "Version",
-    "VersionRule", "Workflow", "WrongType", "as_bytes", "as_dict",
+    "Canceled", "Change", "Client", "CommandError", "Counts", "Definition", "Denied", "Error", "ExecuteResult",
+    "Failed", "Finding", "Job", "JobInfo", "Lock", "Lost", "Mismatch", "NO_VALUE", "NoVersion", "NotFound",
+    "PrefixRevert", "ProtocolError", "Queue", "QueueFull", "RateLimit", "Refused", "Run", "RunInfo", "RunLock",
+    "Sender", "Session", "SessionExpired", "Step", "StepsChanged", "Stopped", "Timeout", "TooLarge", "Transaction",
+    "Unavailable", "Unknown", "Version", "VersionRule", "Workflow", "WrongType", "as_bytes", "as_dict",
 ]
 
 for _error in (Error, *Error.__subclasses__()):  # Tracebacks show the public names.

@@ -13,6 +13,7 @@ from typing import Any
 from ._backend import Backend
 from ._dispatcher import Pause, Steps
 from ._errors import TEMPORARY, Error, Lost, Refused, SessionExpired, Timeout, Unavailable
+from ._execute import Supervisor
 from ._link import Request, encode, unwrap
 from ._nodes import now
 from ._sessions import Lease
@@ -86,6 +87,7 @@ class Claim:
         self.expires_at = math.inf
         self.is_granted = self.is_lost = False
         self.ended = threading.Lock()  # Only the first release acquires it.
+        self.supervisors: set[Supervisor] = set()
         self._thread = threading.current_thread()
         self._timeout = backend.settings.timeout
         self._lease: Lease | None = None
@@ -146,6 +148,7 @@ class Claim:
 
     def release(self, was_reported_lost: bool, was_alive: bool, only_entry: bool) -> Steps[None]:
         """Raise `Lost` unless the lock was still held."""
+        yield from self._stop_commands()
         if self.terms.owner:
             was_held = yield from self._release_owner(only_entry)
         else:
@@ -162,6 +165,7 @@ class Claim:
 
     def abandon(self) -> Steps[None]:
         """Free the lock or the place in its queue: now if possible, and otherwise by expiry."""
+        yield from self._stop_commands()
         self.is_granted = False
         lease = self._lease
         with contextlib.suppress(Error):
@@ -174,6 +178,10 @@ class Claim:
         with contextlib.suppress(Error):
             if self._entry:
                 yield from self._release_owner(only_entry=True)
+
+    def _stop_commands(self) -> Steps[None]:
+        while any([supervisor.stop() for supervisor in list(self.supervisors)]):
+            yield Pause()
 
     def _request(self, blocks: bool) -> Steps[str]:
         """Return "held", "timeout", or "canceled" if the request must be repeated."""

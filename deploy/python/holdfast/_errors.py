@@ -81,7 +81,7 @@ class QueueFull(Error):
 
 
 class Failed(Error):
-    """A job, a step or a run has failed."""
+    """A job, a step, a run or a command of `execute` has failed."""
 
     code = "failed"
 

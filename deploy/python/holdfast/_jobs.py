@@ -1,6 +1,9 @@
 """One attempt at a job. The token fences every request, so a worker can repeat it until an outage has ended."""
 import contextlib
 import inspect
+import math
+import threading
+import time
 import traceback
 from collections import Counter
 from collections.abc import Callable
@@ -11,8 +14,10 @@ from typing import TYPE_CHECKING, Any, Literal, TypeVar
 from . import _commands
 from ._backend import Backend
 from ._errors import TEMPORARY, Error, Lost, Refused, Unavailable, Unknown
+from ._execute import CommandLine, ExecuteResult, Hold, Supervisor, execute
 from ._link import Request, Stop, encode, unwrap
 from ._nodes import now
+from ._sessions import Lease
 from ._values import Key, Word, as_dict, check_function, decode, duration, flags, optional, options
 
 if TYPE_CHECKING:
@@ -69,13 +74,15 @@ class Transaction:
 
 class Attempt:
     def __init__(self, backend: Backend, queue: bytes, fields: dict[str, Any], is_stopping: Stop,
-                 excuses: Counter[object]) -> None:
+                 excuses: Counter[object], lease: Lease | None = None) -> None:
         self.backend, self.queue, self.fields, self.is_stopping = backend, queue, fields, is_stopping
         self.held: tuple[Word, ...] = (queue, fields["id"], fields["token"])
         self.ended: Ending | None = None
         self.failure: BaseException | None = None  # Fails the job even if its function returns.
         self.mismatch: str | None = None  # Why the job was left to a worker with other code.
-        self._excuses = excuses
+        self._excuses, self._lease = excuses, lease
+        self._supervisors: set[Supervisor] = set()
+        self._giving_back = threading.RLock()  # The worker must not close its session while the drain returns the job.
 
     def __str__(self) -> str:
         return f"job {self.fields['id']!r} of queue {self.queue.decode(errors='replace')!r}"
@@ -135,6 +142,34 @@ class Attempt:
         job = as_dict(self.read("QUEUE", "GET", *self.held[:2], "BRIEF"))
         return job.get("state") == "active" and job["token"] == self.fields["token"]
 
+    def hold(self, variables: dict[str, Word | None], step: dict[str, Any] | None = None,
+             run: tuple[Word, Word] = ("", 0)) -> Hold:
+        """Describe this attempt for `execute`, or a `step` of the `run` that it holds."""
+        assert self._lease
+        link, lease = self.backend.link, self._lease
+        spans = [self.fields["timeout"], step and step["due-in"]]
+        ends = [math.inf, math.inf]
+
+        def is_held(timeout: float) -> bool:
+            """A grant may follow a long wait, so only a later reply shows when a timeout ends."""
+            sent_at = now()
+            records = [job := as_dict(link.call("QUEUE", "GET", *self.held[:2], "BRIEF", timeout=timeout))]
+            is_current = (job.get("state"), job.get("token")) == ("active", self.fields["token"])
+            if step:
+                found = as_dict(link.call("WORKFLOW", "GET", run[0], "BRIEF", timeout=timeout))
+                records.append(as_dict(found.get("step")))
+                is_current &= (found.get("token"), records[1].get("state")) == (run[1], "running")
+            for i, record in enumerate(records):
+                if spans[i] and record.get("due-in") is not None:
+                    ends[i] = min(ends[i], sent_at + min(record["due-in"], spans[i]) / 1000)
+            return is_current
+
+        return Hold(f"step {step['name']!r} of workflow {run[0]!r}" if step else str(self), link, variables,
+                    lambda: bool(self.ended) or not lease.is_usable(), is_held,
+                    lambda: [("session", now() + lease.left(), lease.pool.ttl),
+                             *(("timeout", end, span / 1000) for end, span in zip(ends, spans) if span)],
+                    self._supervisors)
+
     def is_excused(self, error: BaseException | None, part: object = None) -> bool:
         """Is the cluster to blame for this exception? If so, the failure costs no attempt."""
         seen = set()
@@ -174,8 +209,11 @@ class Attempt:
         if reason is None and self.fields["attempts"] == 1:
             reason = "the worker stopped before the job had finished"
         words = ("RELEASE", *self.held) if reason is None else ("FAIL", *self.held, reason)
-        if not self.ended:
-            with contextlib.suppress(Error):
+        with self._giving_back, contextlib.suppress(Error):
+            if not self.ended:
+                self.ended = "released" if reason is None else "failed"
+                while any([supervisor.stop() for supervisor in list(self._supervisors)]):
+                    time.sleep(0.01)
                 self.backend.link.call("QUEUE", *words, timeout=self.backend.link.cleanup_timeout())
 
 
@@ -204,6 +242,13 @@ class Job:
     def progress(self, text: Word) -> None:
         """Store up to 256 bytes for people to read. Raises `Lost` if the worker no longer holds the job."""
         self._attempt.write("QUEUE", "PROGRESS", *self._attempt.held, text)
+
+    def execute(self, command: CommandLine, **options: Any) -> ExecuteResult:
+        """Run a command as `Lock.execute` does. It is also stopped at the job's timeout, which raises `Timeout`."""
+        return execute(self._attempt.hold({
+            "HOLDFAST_JOB_QUEUE": self._attempt.queue, "HOLDFAST_JOB_ID": self.id, "HOLDFAST_JOB_TOKEN": self.token,
+            "HOLDFAST_JOB_ATTEMPT": self.attempt, "HOLDFAST_JOB_GROUP": self.group, "HOLDFAST_JOB_PAYLOAD": None,
+        }), command, **options)
 
     def complete(self, result: object = None, effects: Effects | None = None) -> None:
         """Complete the job now. The writes that `effects(tx)` adds commit with the completion, exactly once."""

@@ -2,6 +2,7 @@
 import asyncio
 import threading
 from collections.abc import Callable, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 from . import _abandoned, _deadlocks, _scope
@@ -10,7 +11,9 @@ from ._claims import Claim, Terms, check_owner, is_unsupported, owners_unsupport
 from ._connection import has_green_sockets
 from ._dispatcher import Operation, Steps, run_here
 from ._errors import Error, Lost
-from ._values import Key, Word, check_seconds
+from ._execute import CommandLine, ExecuteResult, Hold, execute
+from ._nodes import now
+from ._values import Key, Word, as_dict, check_seconds
 
 
 class Lock:
@@ -41,6 +44,39 @@ class Lock:
     def release(self) -> None:
         """Release the lock, and raise `Lost` if it was lost before. A second call does nothing."""
         self._release(only_entry=False)
+
+    def execute(self, command: CommandLine, **options: Any) -> ExecuteResult:
+        """Run a command, and stop it with its descendants if the lock is lost or this process dies. Raises `Lost`.
+
+        A string runs in /bin/sh. The options are `input` (the standard input), `output` (return the standard output),
+        `env` (variables to add), `grace` (seconds between SIGTERM and SIGKILL), and `check=False`, without which an
+        exit status other than 0 raises `Failed`."""
+        return execute(self._hold(lambda: False), command, **options)
+
+    async def execute_async(self, command: CommandLine, **options: Any) -> ExecuteResult:
+        """As `execute`, without blocking the event loop. A canceled task stops the command, and waits for its end."""
+        canceled, thread = threading.Event(), ThreadPoolExecutor(1)  # The loop's executor has only a few threads.
+        future = asyncio.wrap_future(thread.submit(execute, self._hold(canceled.is_set), command, **options))
+        thread.shutdown(wait=False)
+        try:
+            return await asyncio.shield(future)
+        except asyncio.CancelledError:
+            canceled.set()
+            await asyncio.shield(asyncio.gather(future, return_exceptions=True))
+            raise
+
+    def _hold(self, is_canceled: Callable[[], bool]) -> Hold:
+        claim, link = self._claim, self._claim.pool.link
+
+        def is_held(timeout: float) -> bool:
+            holders = as_dict(link.call("LOCK", "INFO", claim.full_name, timeout=timeout)).get("holders", ())
+            claim.is_lost |= all(as_dict(holder)["token"] != self.token for holder in holders)
+            return not claim.is_lost
+
+        return Hold(f"lock {self.name!r}", link, {"HOLDFAST_LOCK": claim.full_name, "HOLDFAST_TOKEN": self.token},
+                    lambda: is_canceled() or not self.alive(), is_held,
+                    lambda: [("session", now() + claim._session_left(), claim.pool.ttl),
+                             ("lease", claim.expires_at, claim.terms.ttl or 0)], claim.supervisors)
 
     def _acquire(self) -> None:
         while not self.alive():  # The grant can expire before this thread runs again.

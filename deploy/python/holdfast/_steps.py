@@ -1,9 +1,11 @@
 """One attempt at a step of a workflow."""
 import contextlib
+import time
 from collections.abc import Callable
 from typing import Any
 
-from ._errors import Lost, Refused, from_reply
+from ._errors import Error, Lost, Refused, Timeout, from_reply
+from ._execute import CommandLine, ExecuteResult, execute
 from ._execution import Bug, Execution, Record
 from ._jobs import Effects, describe
 from ._values import Word, as_text, decode, decode_field, duration, encode, flags, is_none, options, typed
@@ -44,7 +46,7 @@ class Step:
         self.attempt: int = record["attempt"]
         self.token: int = execution.run["token"]
         self.checkpoint: Any = decode_field(record, "checkpoint")
-        self._execution, self._position = execution, record["position"]
+        self._execution, self._record, self._position = execution, record, record["position"]
         self._ended: str | None = None
         self._result: Any = None
         self._failure: Exception | None = None
@@ -75,6 +77,22 @@ class Step:
         """Fail this attempt. `delay` replaces the step's backoff, and `final` gives up the remaining attempts."""
         self._check_open()
         self._fail(str(reason)[:4096], *options(DELAY=duration("delay", delay)), *flags(FINAL=final))
+
+    def execute(self, command: CommandLine, **options: Any) -> ExecuteResult:
+        """Run a command as `Lock.execute` does. If the run is lost or the step times out, the worker leaves the run."""
+        self._execution.check_held()
+        self._check_open()
+        run = self._execution.held
+        hold = self._execution.attempt.hold({
+            "HOLDFAST_WORKFLOW": run[0], "HOLDFAST_WORKFLOW_TOKEN": run[1], "HOLDFAST_STEP": self.name,
+            "HOLDFAST_STEP_ATTEMPT": self.attempt}, self._record, run)
+        try:
+            return execute(hold, command, **options)
+        except (Lost, Timeout) as error:  # The command may have done half of its work, so the step is interrupted.
+            with contextlib.suppress(Error):  # The cluster is about to record the timeout.
+                while isinstance(error, Timeout) and hold.is_held(hold.link.settings.timeout):
+                    time.sleep(0.05)
+            self._execution.leave(Lost(str(error)))
 
     def _check_open(self) -> None:
         if self._ended:

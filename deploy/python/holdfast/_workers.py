@@ -118,7 +118,7 @@ class Worker:
         name = as_bytes(fields.get("queue") or self._sources[0].queue)
         while self._sources[-1].queue != name:
             self._sources.append(self._sources.pop(0))
-        return Attempt(self._backend, name, fields, self._is_stopping, self._excuses)
+        return Attempt(self._backend, name, fields, self._is_stopping, self._excuses, self._lease)
 
     def _run_attempt(self, attempt: Attempt) -> str:
         try:
