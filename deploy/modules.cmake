@@ -146,11 +146,11 @@ module(node/server/web store/codec store/jobs raft/io node/resp node/client node
 module(node/server raft/net node/settings node/server/logging node/server/tls node/server/guards node/server/member
   node/server/conn node/server/monitor node/server/commands node/server/web lib_uv lib_sockets)
 
-# starting another program: its environment, streams and exit status
+# starting another program: its environment, streams and exit status; whether a process has exited
 module(node/cli/spawn)
 
 # `holdfast bridge`, which serves Lua hosts that cannot load C modules
-module(node/cli/bridge node/resp node/client lib_sockets)
+module(node/cli/bridge node/resp node/client node/cli/spawn lib_sockets)
 
 # downloading backups, atomic file creation, progress of long jobs, cleanup after signals
 module(node/cli/transfer store/files node/resp node/client lib_sockets)

@@ -8,7 +8,7 @@ static _Thread_local struct interrupt *current;
 
 bool interrupt_heartbeat(struct pipes *pipes, const struct host *host)
 {
-    if (host_state(host) == HOST_STOPPED)
+    if (host_state(host) == PROCESS_STOPPED)
         return true;
     return pipes_unread(pipes) < UNREAD_HEARTBEATS_MAX && pipes_send(pipes, "\n", 1);
 }

@@ -1,12 +1,11 @@
 /* orphan.c - does what clean_up() in lua/state/process/child.lua does. The wait has a limit, because the supervisor
  * kills the command at the last deadline that Lua has written. */
 #include "node/cli/bridge/orphan.h"
+#include "node/cli/spawn/proc_stat.h"
 #include <fcntl.h>
 #include <poll.h>
 #include <stdbool.h>
-#include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
 #define POLL_MS 10
@@ -22,14 +21,6 @@ static bool read_text(int directory_fd, const char *name, char *text, size_t siz
     return len > 0;
 }
 
-static bool is_running(long pid)
-{
-    char path[32], stat[512];
-    snprintf(path, sizeof path, "/proc/%ld/stat", pid);
-    const char *name_end = read_text(AT_FDCWD, path, stat, sizeof stat) ? strrchr(stat, ')') : NULL;
-    return name_end != NULL && name_end[1] == ' ' && name_end[2] != 'Z' && name_end[2] != 'X';
-}
-
 void orphan_stop(const char *directory)
 {
     static const char *const files[] = {"deadline", "deadline.new", "stop",   "input", "environment",
@@ -43,7 +34,7 @@ void orphan_stop(const char *directory)
         close(stop_fd);
     for (int ms = 0; !read_text(fd, "pid", pid, sizeof pid) && ms < START_MS_MAX; ms += POLL_MS)
         poll(NULL, 0, POLL_MS);
-    while (is_running(strtol(pid, NULL, 10)))
+    while (proc_stat_of(atoi(pid)).state != PROCESS_EXITED)
         poll(NULL, 0, POLL_MS);
     for (size_t i = 0; i < sizeof files / sizeof files[0]; i++)
         unlinkat(fd, files[i], 0);

@@ -39,7 +39,7 @@ bool server_is_same_user(int fd)
 
 static bool host_is_running(void)
 {
-    return host_state(server.host) == HOST_RUNNING;
+    return host_state(server.host) == PROCESS_RUNNING;
 }
 
 /* Each Lua state sends its own settings, so the environment of the state that started the bridge must not apply. */
@@ -151,7 +151,7 @@ bool server_run(int listener, const struct host *host)
         poll(fds, 2, host->pid_fd >= 0 ? -1 : HOST_POLL_MS);
         if (fds[0].revents != 0)
             accept_one(listener);
-        has_exited = fds[1].revents != 0 || host_state(host) == HOST_EXITED;
+        has_exited = fds[1].revents != 0 || host_state(host) == PROCESS_EXITED;
     }
     stop_workers();
     return true;

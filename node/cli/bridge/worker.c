@@ -294,7 +294,7 @@ static int rest_handles(struct worker *w)
 static bool await_first_request(struct worker *w)
 {
     enum pipes_input input = PIPES_QUIET;
-    for (int s = 0; input == PIPES_QUIET && s < FIRST_REQUEST_SECONDS_MAX; s += host_state(w->host) != HOST_STOPPED)
+    for (int s = 0; input == PIPES_QUIET && s < FIRST_REQUEST_SECONDS_MAX; s += host_state(w->host) != PROCESS_STOPPED)
         input = pipes_wait(w->pipes, 1000);
     return input == PIPES_INPUT;
 }

@@ -2,7 +2,7 @@
  * the directory belongs to a running `holdfast dev`. */
 #include "node/cli/dev/dev_cluster.h"
 #include "node/cli/process/stop_request.h"
-#include "node/cli/spawn/spawn.h"
+#include "node/cli/spawn/proc_stat.h"
 #include "store/base/file.h"
 #include <errno.h>
 #include <fcntl.h>
@@ -127,7 +127,7 @@ static bool has_process(const struct local_node *n)
     ssize_t len = file_read_into(path, arguments, sizeof arguments);
     local_node_path(n, "", path);
     return len >= 0 && (len == 0 || memmem(arguments, (size_t)len, path, strlen(path) + 1) != NULL) &&
-           spawn_is_running(pid);
+           proc_stat_of(pid).state != PROCESS_EXITED;
 }
 
 /* A node that exits releases its lock before its log file and its ports. */

@@ -3,6 +3,7 @@
 #include "node/cli/full/daemon.h"
 #include "node/cli/setup/settings_edit.h"
 #include "store/base/clock.h"
+#include "node/cli/spawn/proc_stat.h"
 #include "node/cli/spawn/spawn.h"
 #include <errno.h>
 #include <fcntl.h>
@@ -123,7 +124,7 @@ enum ctl_exit service_stop(const struct service *s)
     if (pid != 0 && kill(pid, SIGTERM) != 0 && errno != ESRCH)
         return ctl_say(CTL_OUTPUT, "cannot stop the node, process %d: %s", pid, strerror(errno));
     uint64_t deadline_ms = clock_monotonic_ms() + STOP_MS;
-    for (; daemon_pid(s->layout) != 0 || spawn_is_running(pid); poll(NULL, 0, STOP_POLL_MS))
+    for (; daemon_pid(s->layout) != 0 || proc_stat_of(pid).state != PROCESS_EXITED; poll(NULL, 0, STOP_POLL_MS))
         if (clock_monotonic_ms() > deadline_ms)
             return ctl_say(CTL_TIMED_OUT, "the node has not exited after %d s; read %s, or run 'kill -KILL %d'",
                            STOP_MS / 1000, s->layout->log.text, pid);

@@ -26,7 +26,7 @@ static void wait_while_guard_is_stopped(void)
     struct host guard;
     if (!host_open(&guard, getppid()))
         return;
-    while (!stop_request_is_closing() && host_state(&guard) == HOST_STOPPED)
+    while (!stop_request_is_closing() && host_state(&guard) == PROCESS_STOPPED)
         channel_pause(JOB_WORKER_PAUSE_MS);
     host_close(&guard);
 }

@@ -80,7 +80,7 @@ static bool is_asked_to_stop(const struct supervision *s)
 static struct deadline current_deadline(void *ctx)
 {
     const struct supervision *s = ctx;
-    if (host_state(&s->host) == HOST_EXITED)
+    if (host_state(&s->host) == PROCESS_EXITED)
         return deadline_now(STOP_ABANDONED, 0);
     struct deadline d = read_deadline(s);
     return is_asked_to_stop(s) ? deadline_min(d, deadline_now(STOP_REVOKED, s->grace_ms)) : d;
@@ -145,7 +145,7 @@ static enum ctl_exit run(struct supervision *s, const char *path, char **argv)
     child_block_signals();
     execution_run(&e);
     enum ctl_exit status = CTL_OK;
-    if (host_state(&s->host) == HOST_EXITED)
+    if (host_state(&s->host) == PROCESS_EXITED)
         remove_directory(s, path);
     else if (!write_results(s, &e))
         status = ctl_say(CTL_OUTPUT, "cannot write the results to %s: %s", path, strerror(errno));

@@ -1,5 +1,6 @@
 /* offspring.c - the tree of processes as /proc has it. */
 #include "node/cli/process/offspring.h"
+#include "node/cli/spawn/proc_stat.h"
 #include "store/base/file.h"
 #include <dirent.h>
 #include <errno.h>
@@ -23,6 +24,7 @@ struct process {
 struct processes {
     struct process *all;
     size_t n, cap;
+    bool has_gaps; /* After a transient failure, a descendant may be missing. */
 };
 
 void offspring_adopt(void)
@@ -30,28 +32,24 @@ void offspring_adopt(void)
     prctl(PR_SET_CHILD_SUBREAPER, 1);
 }
 
-/* "PID (NAME) STATE PARENT ...", where the name may have anything in it. */
-static bool read_process(const char *pid, struct process *ret)
+static void add(struct processes *p, pid_t pid)
 {
-    char path[64], text[512];
-    snprintf(path, sizeof path, "/proc/%.20s/stat", pid);
-    file_read_text(path, text, sizeof text);
-    const char *behind = strrchr(text, ')');
-    char state = '\0';
-    int parent = 0;
-    if (behind == NULL || sscanf(behind + 1, " %c %d", &state, &parent) != 2)
-        return false;
-    *ret = (struct process){.pid = (pid_t)atoi(pid), .parent = parent, .has_ended = state == 'Z' || state == 'X'};
-    return true;
+    struct proc_stat stat = proc_stat_of(pid);
+    if (stat.error == 0 && vec_reserve(&p->all, &p->cap, p->n + 1))
+        p->all[p->n++] = (struct process){pid, stat.parent, .has_ended = stat.state == PROCESS_EXITED};
+    else if (stat.state != PROCESS_EXITED)
+        p->has_gaps = true;
 }
 
 static void list(struct processes *ret)
 {
     DIR *proc = opendir("/proc");
+    ret->has_gaps = proc == NULL && errno != ENOENT;
     if (proc == NULL)
         return;
-    for (struct dirent *e; (e = readdir(proc)) != NULL && vec_reserve(&ret->all, &ret->cap, ret->n + 1);)
-        ret->n += e->d_name[0] >= '1' && e->d_name[0] <= '9' && read_process(e->d_name, &ret->all[ret->n]);
+    for (struct dirent *e; (e = readdir(proc)) != NULL;)
+        if (atoi(e->d_name) > 0)
+            add(ret, atoi(e->d_name));
     closedir(proc);
 }
 
@@ -94,7 +92,7 @@ size_t offspring_signal(int signal)
         kill(p.all[i].pid, signal);
     }
     free(p.all);
-    return n;
+    return n + p.has_gaps;
 }
 
 /* `field` starts a line of /proc/PID/status that holds a set of signals. */
@@ -110,7 +108,7 @@ static bool is_immune(const struct process *one, int signal)
     char path[64], status[8192];
     snprintf(path, sizeof path, "/proc/%ld/status", (long)one->pid);
     if (file_read_text(path, status, sizeof status) <= 0)
-        return true; /* It has been reaped meanwhile. */
+        return proc_stat_of(one->pid).state == PROCESS_EXITED; /* It may have been reaped meanwhile. */
     if (has_signal(status, "\nSigIgn:", signal))
         return true;
     return one->has_ended && !has_signal(status, "\nSigCgt:", signal) && !has_signal(status, "\nSigBlk:", signal);
@@ -121,7 +119,7 @@ bool offspring_are_immune(pid_t child, int signal)
     struct processes p = {0};
     list(&p);
     find_ours(&p);
-    bool are_immune = is_ours(&p, child); /* /proc may hide a process of another user. */
+    bool are_immune = !p.has_gaps && is_ours(&p, child); /* /proc may hide a process of another user. */
     for (size_t i = 0; i < p.n && are_immune; i++)
         are_immune = !p.all[i].is_ours || is_immune(&p.all[i], signal);
     free(p.all);

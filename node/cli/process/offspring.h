@@ -8,7 +8,7 @@
 
 /* From here on orphans are ours. */
 void offspring_adopt(void);
-/* To each that lives; how many do. Signal 0 only counts. A process of another user may not take it. */
+/* Signals each live descendant that permits it. Returns 0 only if none is alive. Signal 0 only checks. */
 size_t offspring_signal(int signal);
 /* Is it certain that the signal cannot affect this unreaped child or any other descendant? That is so if each of them
  * ignores the signal, or has exited and had no way to handle it. */

@@ -1,6 +1,5 @@
 /* spawn.c - fork and exec. The environment is built before the fork, because other threads may be running. */
 #include "node/cli/spawn/spawn.h"
-#include "store/base/file.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
@@ -86,17 +85,6 @@ int spawn_wait(pid_t pid)
     while (pid > 0 && waitpid(pid, &status, 0) < 0 && errno == EINTR)
         continue;
     return status;
-}
-
-/* A process is shown as a zombie once its main thread has exited, but its last thread closes its files. */
-bool spawn_is_running(pid_t pid)
-{
-    char path[32], status[8192];
-    snprintf(path, sizeof path, "/proc/%d/status", pid);
-    if (file_read_text(path, status, sizeof status) <= 0)
-        return false;
-    const char *threads = strstr(status, "\nThreads:");
-    return strstr(status, "\nState:\tZ") == NULL || (threads != NULL && atoi(threads + strlen("\nThreads:")) > 1);
 }
 
 bool spawn_redirect(int fd, const char *path, int flags)

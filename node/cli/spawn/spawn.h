@@ -23,8 +23,5 @@ struct spawn {
 pid_t spawn_start(const struct spawn *s);
 /* Waits for a result of spawn_start(), even -1. Returns the wait status, or -1 with errno. */
 int spawn_wait(pid_t pid);
-/* Has the process not exited yet? It need not be a child. A process that has exited holds no file, lock or port, which
- * a free lock alone does not prove. Returns false if /proc does not show the process. */
-bool spawn_is_running(pid_t pid);
 /* For prepare(): opens `path` as the descriptor `fd`. */
 bool spawn_redirect(int fd, const char *path, int flags);
