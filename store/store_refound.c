@@ -3,9 +3,13 @@
  * hold of an owner. */
 #include "store/store_refound.h"
 #include "store/store_internal.h"
+#include "store/base/escape.h"
 #include "store/base/little.h"
-#include "store/coordination/session_row.h"
+#include "store/coordination/lock_rows.h"
+#include "store/coordination/session.h"
 #include "store/coordination/users.h"
+#include "store/coordination/waiter.h"
+#include "store/jobs/job_holds.h"
 #include "store/jobs/schedule.h"
 #include "store/jobs/workflow_job.h"
 #include "store/jobs/workflow_locks.h"
@@ -139,19 +143,56 @@ static int refound_jobs(struct store *s, const struct refound *r)
     return store_check_run(s, &unused);
 }
 
-static bool note_lock_ttl(void *ctx, const struct row *row)
+/* A walk must not look up other rows, so the keys are collected first. */
+static bool collect_key(void *keys, const struct row *row)
 {
-    uint64_t *longest_ms = ctx;
-    if (session_parse(row).n_locks > 0 && (uint64_t)row->wall_ms > *longest_ms)
-        *longest_ms = (uint64_t)row->wall_ms;
-    return true;
+    uint8_t len[WAITER_LENGTH_BYTES];
+    little_put_u32(len, row->key_len);
+    return buf_append(keys, len, sizeof len) && buf_append(keys, row->key, row->key_len);
 }
 
-uint64_t store_longest_lock_ttl_ms(struct store *s)
+/* A run's lock protects the steps that a worker is running, and that worker relies on its session. */
+static void note_session(struct family *f, struct bytes key, struct longest_hold *longest)
 {
-    uint64_t longest_ms = 0;
-    rows_walk_in(s->rows, SPACE_SESSIONS, 0, note_lock_ttl, &longest_ms);
-    return longest_ms;
+    int64_t id;
+    const struct row *row = rows_get_in(f->rows, SPACE_SESSIONS, key.base, key.len);
+    int64_t ttl_ms = row != NULL ? row->wall_ms : 0;
+    if (ttl_ms > longest->ms && number_read_int(key.base, key.len, &id) &&
+        (session_lock_count(row) > 0 || job_holds_count(f, (uint64_t)id) > 0))
+        *longest = (struct longest_hold){.ms = ttl_ms};
+}
+
+/* The copy may lack the last extension, or a waiter's grant, so the full lease counts. More than that is left if the
+ * last extension was shorter than an earlier one. */
+static void note_lease(struct family *f, struct bytes key, struct longest_hold *longest)
+{
+    struct bytes name;
+    uint64_t token;
+    struct lock_record r;
+    if (!lock_record_key_parse(key, &name, &token) || !lock_peek(f->rows, name, token, &r))
+        return;
+    int64_t left_ms = r.holds ? r.until_ms - (int64_t)f->clock_ms : 0, ms = left_ms > r.lease_ms ? left_ms : r.lease_ms;
+    if (lock_record_has_entries(&r) && ms > longest->ms) {
+        longest->ms = ms;
+        escape_line(name, longest->lock, sizeof longest->lock);
+    }
+}
+
+int store_longest_hold(struct store *s, struct longest_hold *longest)
+{
+    struct outcome_buf unused = {0};
+    struct family f = store_family(s, &unused, s->clock_ms);
+    struct buf keys = {0};
+    rows_walk_in(s->rows, SPACE_SESSIONS, 0, collect_key, &keys);
+    rows_walk_in(s->rows, SPACE_WAITS, 0, collect_key, &keys);
+    for (size_t at = 0; !keys.failed && at < keys.len;) {
+        struct bytes key = waiter_next_key(bytes_at(keys.base, keys.len), &at);
+        note_session(&f, key, longest); /* Each ignores the keys of other rows. */
+        note_lease(&f, key, longest);
+    }
+    int rc = keys.failed ? store_fail(s, STORE_ENOMEM, "out of memory") : store_check_run(s, &unused);
+    buf_release(&keys);
+    return rc;
 }
 
 int store_refound_user(struct store *s, struct bytes name, const struct bytes *text)

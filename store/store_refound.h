@@ -14,10 +14,15 @@ struct refound {
     void *ctx;
 };
 
+struct longest_hold {
+    int64_t ms;
+    char lock[256]; /* The escaped name of the lock, if that time is an owner's lease and not a session's TTL. */
+};
+
 /* Applies entries of the next term that no log has. All sessions and waits end, with their locks, keys and attempts.
  * Errors: as store_apply(). */
 int store_refound(struct store *s, const struct refound *r);
 /* Afterward, before any node has run: gives a user this text (store/codec/user.h), or deletes it if that is NULL. */
 int store_refound_user(struct store *s, struct bytes name, const struct bytes *text);
-/* Before store_refound(): the longest TTL of a session that holds or awaits a lock, or 0. */
-uint64_t store_longest_lock_ttl_ms(struct store *s);
+/* Before store_refound(): raises *longest to the time for which an old client may still rely on a lock or a job. */
+int store_longest_hold(struct store *s, struct longest_hold *longest);

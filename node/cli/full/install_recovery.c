@@ -82,15 +82,17 @@ enum ctl_exit install_recovery_run(const struct service *s, const struct bundle 
 
 enum ctl_exit install_recovery_await_locks(const struct ctl *ctl, const struct layout *l)
 {
-    int64_t left_ms = handoff_read(l->data_dir.text).locks_free_ms - clock_wall_ms(), left_s = (left_ms + 999) / 1000;
+    const struct handoff h = handoff_read(l->data_dir.text);
+    int64_t left_ms = h.locks_free_ms - clock_wall_ms(), left_s = (left_ms + 999) / 1000;
     if (left_ms <= 0)
         return CTL_OK;
-    if (left_ms > ctl->timeout_ms)
+    if (left_ms > ctl->timeout_ms || left_ms > INT_MAX)
         return ctl_say(CTL_TIMED_OUT,
                        "the data is recovered, but the node was not started, because old clients may rely on their "
-                       "locks for another %" PRId64 " s; repeat this command then, or stop them and add --force",
-                       left_s);
-    printf("Waiting %" PRId64 " s, until the sessions of the old lock holders have expired.\n", left_s);
+                       "locks for another %" PRId64
+                       " s, until %s; repeat this command then, or stop those clients and add --force",
+                       left_s, h.until);
+    printf("Waiting %" PRId64 " s, until %s.\n", left_s, h.until);
     fflush(stdout);
     poll(NULL, 0, (int)left_ms);
     return CTL_OK;

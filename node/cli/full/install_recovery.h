@@ -8,5 +8,5 @@
 
 /* Stops the node, and gives it the recovered data. The old data is moved aside only when the new is complete. */
 enum ctl_exit install_recovery_run(const struct service *s, const struct bundle *b);
-/* Waits until the sessions of the old lock holders have expired. Fails at once if that exceeds the timeout. */
+/* Waits until the sessions and leases of the old holders have expired. Fails at once if that exceeds the timeout. */
 enum ctl_exit install_recovery_await_locks(const struct ctl *ctl, const struct layout *l);

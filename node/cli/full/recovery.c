@@ -196,6 +196,7 @@ static void print_users(const struct recovery *v)
 static void print_rebuilt(const struct rebuild *b)
 {
     const struct join *j = &b->join;
+    int64_t left_ms = b->handoff.locks_free_ms - clock_wall_ms();
     char id[40], contents[SHOW_CONTENTS_BYTES];
     printf("\n%s is node %" PRIu64 " of the new cluster %s, with %s. Sessions closed and their locks released: %" PRIu64
            ".\n",
@@ -205,9 +206,9 @@ static void print_rebuilt(const struct rebuild *b)
         return;
     if (b->successor != SUCCESSOR_CLONE)
         printf("Starting this node can stop the old cluster. For a rehearsal, recover with --clone instead.\n"
-               "Old clients may rely on their locks for another %" PRId64 " s, so do not start it earlier.\n",
-               b->handoff.locks_free_ms > clock_wall_ms() ? (b->handoff.locks_free_ms - clock_wall_ms()) / 1000 + 1
-                                                          : 0);
+               "Old clients may rely on their locks for another %" PRId64 " s, until %s.\n"
+               "Do not start it earlier, unless you have stopped those clients.\n",
+               left_ms > 0 ? left_ms / 1000 + 1 : 0, b->handoff.until);
     if (b->successor != SUCCESSOR_CLONE && is_on_setup_machine(b)) {
         print_setup_steps(b);
         return;
@@ -272,8 +273,9 @@ static enum ctl_exit print_json(const struct recovery *v)
     for (size_t i = 0; i < v->n && !v->all[i].is_joined; i++)
         json_array_append_new(copies, json_remains(&v->all[i]));
     json_t *made = b->into == NULL ? json_null()
-                                   : json_pack("{s:s, s:I, s:I}", "cluster_id", b->join.cluster_id, "id",
-                                               (json_int_t)b->join.node_id, "keys", (json_int_t)b->keys);
+                                   : json_pack("{s:s, s:I, s:I, s:I}", "cluster_id", b->join.cluster_id, "id",
+                                               (json_int_t)b->join.node_id, "keys", (json_int_t)b->keys,
+                                               "locks_free_ms", (json_int_t)b->handoff.locks_free_ms);
     json_object_set(made, "users", v->users);
     json_t *time = planned_time_ms(v) != 0 ? json_integer(planned_time_ms(v)) : json_null();
     return ctl_print_json(json_pack("{s:o, s:o, s:o, s:o, s:b, s:I, s:I, s:b, s:o, s:o, s:o, s:o}", "copies", copies,

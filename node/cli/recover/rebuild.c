@@ -203,8 +203,11 @@ static bool refound(struct rebuild *b, struct store *s)
     if (member_list_encode(members, b->join.n_members, b->error, &conf) != 0)
         return false;
     b->sessions = store_sessions(s);
-    uint64_t ttl_ms = store_longest_lock_ttl_ms(s);
-    b->handoff.locks_free_ms = clock_wall_ms() + (int64_t)(ttl_ms > LOCK_TTL_MS_MIN ? ttl_ms : LOCK_TTL_MS_MIN);
+    struct longest_hold longest = {.ms = LOCK_TTL_MS_MIN};
+    int rc = store_longest_hold(s, &longest);
+    b->handoff.locks_free_ms = clock_wall_ms() + longest.ms;
+    snprintf(b->handoff.until, sizeof b->handoff.until,
+             longest.lock[0] != '\0' ? HANDOFF_UNTIL_LEASE : HANDOFF_UNTIL_SESSIONS, longest.lock);
     const struct remains *source = plan_source(b->plan);
     int64_t made_ms = copy_made_ms(source->has_state ? source->state_path : source->path, &source->copy);
     const struct refound r = {.revision = revision_after_restore(store_revision(s), made_ms, clock_wall_ms()),
@@ -215,7 +218,7 @@ static bool refound(struct rebuild *b, struct store *s)
                               .pauses = b->pauses,
                               .was_paused = b->was_paused,
                               .ctx = b->ctx};
-    int rc = store_refound(s, &r);
+    rc = rc == 0 ? store_refound(s, &r) : rc;
     blob_unref(conf);
     if (rc == 0)
         store_each_user(s, b->has_user, b->ctx);

@@ -17,7 +17,7 @@ struct rebuild {
     bool pauses;                                                        /* All queues and schedules. */
     void (*was_paused)(void *ctx, bool is_schedule, struct bytes name); /* As in struct refound. */
     void (*has_user)(void *ctx, struct bytes name, const struct user *u);
-    struct handoff handoff; /* locks_free_ms is filled in. */
+    struct handoff handoff; /* locks_free_ms and `until` are filled in. */
     void (*progress)(void *ctx, uint64_t index);
     void *ctx;
 

@@ -217,6 +217,17 @@ def test_a_recovery_is_not_undone_by_half() -> None:
         expect(Path(m.shared, "cluster/cluster.json").read_bytes() == before, "the directory has changed")
 
 
+def test_the_wait_covers_the_lease_of_an_owner() -> None:
+    with Machines("n1") as m:
+        start_cluster(m, "n1")
+        m.run(ADMIN + "lock acquire shop:lock --owner o --ttl 365d; " + ADMIN + "backup backup.db")
+        lose(m, "n1")
+        m.run("holdfast setup recover cluster n1 $PWD/backup.db")
+        for _ in range(2):
+            install(m, "n1", status=TIMED_OUT, says="until the lease of lock 'shop:lock' has expired")
+        install(m, "n1", "--force", says="is serving clients")
+
+
 def test_the_wait_covers_the_longest_lock_and_an_order_expires() -> None:
     with Machines("n1") as m:
         start_cluster(m, "n1")

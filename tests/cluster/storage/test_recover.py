@@ -5,8 +5,9 @@ import shutil
 import signal
 import subprocess
 import tarfile
+import time
 
-from cli import answer, holdfast
+from cli import answer, begin, holdfast
 from cluster import Cluster, expect, wait_for
 from load import Load
 from members import wait_voters
@@ -218,6 +219,37 @@ def test_a_directory_of_the_released_version():
         (first,), _ = recovered(c, "old")
         expect(int(first.call("GET", "load")) >= int(read(c.dir + "/old/acknowledged")), "writes are lost")
         expect(all(alike(first.call(*ask), want) for _, ask, want in ROWS), "rows are lost")
+
+
+def test_the_wait_for_old_holders_covers_leases_and_running_jobs(node):
+    def expect_wait(seconds, until):
+        backup = "backup-%d.db" % seconds
+        holdfast(node, "backup", backup)
+        apply = ("recover", "apply", backup, "--members", "1=127.0.0.1:7501", "--into")
+        holdfast(node, *apply, "text-%d" % seconds, says=until)
+        began = time.time()
+        free = answer(node, *apply, "json-%d" % seconds)["made"]["locks_free_ms"] / 1000
+        expect(began - 1 <= free - seconds <= time.time() + 1, "the wait is %d s, not %d s", free - began, seconds)
+
+    def request(lock, owner, seconds):
+        return ("LOCK", "REQUEST", lock, session, "OWNER", owner, "TTL", seconds * 1000)
+
+    session, worker = (node.call("SESSION", "OPEN", "TTL", ms) for ms in (250_000, 400_000))
+    node.call(*request("a", "o", 300))
+    node.advance(200)  # The copy may lack a later extension.
+    expect_wait(300, "the lease of lock 'a'")
+    node.call("QUEUE", "PUT", "q", "x")
+    expect(node.call("QUEUE", "TAKE", "q", worker), "no job was taken")
+    expect_wait(400, "the sessions of the old lock holders")
+    node.call(*request("b", "o", 500))
+    node.call("LOCK", "EXTEND", "b", "OWNER", "o", "TTL", 1000)  # It does not shorten the lease.
+    expect_wait(500, "the lease of lock 'b'")
+    with begin(node, "lock", "acquire", "a", "--owner", "other", "--ttl", "3650d", "--wait", "1h") as waiter:
+        try:
+            wait_for(lambda: node.call("LOCK", "INFO", "a")[-1], 20, "the owner to wait")
+            expect_wait(3650 * 86400, "the lease of lock 'a'")
+        finally:
+            waiter.terminate()
 
 
 def test_addresses_keep_their_ids_and_directories_their_owner():
