@@ -80,7 +80,7 @@ static enum ctl_exit set_value(const struct ctl *ctl, struct condition condition
 
 static enum ctl_exit cmd_set(struct ctl *ctl)
 {
-    if (condition_check(ctl) != CTL_OK || fence_check(ctl) != CTL_OK)
+    if (condition_check(ctl) != CTL_OK || fence_check(ctl, ctl->argv[0]) != CTL_OK)
         return CTL_USAGE;
     if (option_given(ctl->options, "ttl") && option_given(ctl->options, "keep-ttl"))
         return ctl_say(CTL_USAGE, "--ttl and --keep-ttl cannot be used together");
@@ -113,7 +113,7 @@ static enum ctl_exit cmd_incr(struct ctl *ctl)
     const char *by = ctl->argc > 1 ? ctl->argv[1] : "1";
     const char *const argv[] = {"INCRBY", namespace_key(ctl->argv[0]), by};
     int64_t value = 0;
-    enum ctl_exit status = fence_check(ctl);
+    enum ctl_exit status = fence_check(ctl, ctl->argv[0]);
     if (status == CTL_OK)
         status = write_integer(ctl, 3, argv, &value);
     return status == CTL_OK ? show_integer(ctl, "value", value) : status;
@@ -150,14 +150,14 @@ static enum ctl_exit delete_keys(const struct ctl *ctl)
 
 static enum ctl_exit cmd_del(struct ctl *ctl)
 {
-    bool selects = option_given(ctl->options, "prefix") || option_given(ctl->options, "match");
-    if (condition_check(ctl) != CTL_OK || fence_check(ctl) != CTL_OK)
+    const char *selection = option_text(ctl->options, option_given(ctl->options, "prefix") ? "prefix" : "match");
+    if (condition_check(ctl) != CTL_OK || fence_check(ctl, ctl->argc > 0 ? ctl->argv[0] : selection) != CTL_OK)
         return CTL_USAGE;
     if (condition_is_given(ctl) && ctl->argc != 1)
         return ctl_say(CTL_USAGE, "--if-value and --if-version need exactly one KEY");
-    if (ctl->argc == 0 && selects)
+    if (ctl->argc == 0 && selection != NULL)
         return scan_delete(ctl);
-    if (ctl->argc == 0 || selects || option_given(ctl->options, "dry-run"))
+    if (ctl->argc == 0 || selection != NULL || option_given(ctl->options, "dry-run"))
         return ctl_usage(ctl->command, NULL);
     for (int i = 0; i < ctl->argc; i++)
         ctl->argv[i] = namespace_key(ctl->argv[i]);

@@ -4,6 +4,7 @@
 #include "node/cli/base/operator.h"
 #include "node/cli/base/show.h"
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 
 #define OWNER_BYTES_MAX 255
@@ -21,6 +22,7 @@ static enum ctl_exit run_under_lock(struct ctl *ctl)
 {
     if (option_given(ctl->options, "reason"))
         return ctl_say(CTL_USAGE, "--reason applies only to 'holdfast lock break'");
+    setenv("HOLDFAST_LOCK_PREFIX", namespace_prefix(), 1);
     return lock_hold(ctl, namespace_name(ctl->argv[0]), ctl->argv + 1, &(int64_t){0});
 }
 
@@ -248,8 +250,10 @@ const struct ctl_command lock_command = {
         .summary = "Run a command under a lock, or manage locks",
         .details = "Acquires the lock NAME, runs COMMAND, and releases the lock when COMMAND exits. COMMAND "
                    "receives the lock's full name, with any namespace, in HOLDFAST_LOCK and its fencing token in "
-                   "HOLDFAST_TOKEN. Signals are forwarded to COMMAND, so closing the terminal sends it SIGHUP unless "
-                   "you use nohup. If holdfast is terminated while it waits for the lock, it leaves the wait queue.\n"
+                   "HOLDFAST_TOKEN. HOLDFAST_LOCK_PREFIX has the namespace and its colon, or is empty. COMMAND does "
+                   "not inherit --namespace. Signals are forwarded to COMMAND, so closing the terminal sends it "
+                   "SIGHUP unless you use nohup. If holdfast is terminated while it waits for the lock, it leaves the "
+                   "wait queue.\n"
                    "The lock belongs to a session that holdfast renews in the background. If the session cannot be "
                    "renewed, COMMAND receives SIGTERM, and then SIGKILL before the session's TTL expires. COMMAND "
                    "therefore stops before another client can acquire the lock. If the lock is broken or the session "
