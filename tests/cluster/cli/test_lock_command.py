@@ -111,6 +111,18 @@ def test_a_lock_that_is_lost_just_before_the_command_ends_gives_122(node):
     expect(cli.holdfast(node, "lock", "l", "--", "sh", "-c", "exit 122", status=122) == "", "the command's own 122 was taken for a loss")
 
 
+def test_a_loss_is_reported_after_a_signal(node):
+    """The command breaks its lock in its handler, and then dies of the signal."""
+    script = 'trap \'"$0" lock break l; trap - $1; kill -$1 $$\' $1; echo; sleep 600 & wait'
+    for options in [], ["--owner", "o"]:
+        for name in "TERM", "INT", "HUP":
+            held = cli.begin(node, "lock", "l", "--ttl", "1h", *options, "--", "sh", "-c", script, HOLDFAST, name, start_new_session=True)
+            held.stdout.readline()
+            held.send_signal(signal.Signals["SIG" + name])
+            said = held.communicate(timeout=60 * PATIENCE)[0]
+            expect(held.returncode == LOST and "was lost" in said, "%s %s: %d: %s", options, name, held.returncode, said)
+
+
 def test_a_release_without_a_reply(node):
     with losing_reply(node, b"RELEASE") as relay:
         expect(cli.holdfast(node, "--nodes", relay.nodes, "lock", "l", "--", "true") == "", "a retried release was taken for a loss")
