@@ -10,6 +10,7 @@ from typing import Any, ParamSpec, TypeVar, cast
 from . import _deadlocks
 from ._errors import Error
 from ._locks import Lock
+from ._sessions import log
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -51,10 +52,11 @@ class Block:
             return
         try:
             await self._lock._release_async()
-        except Error:
+        except Error as error:
             await self._abandon(Error)
             if kind is None:
                 raise
+            log.warning("%s", error)
 
     def __call__(self, function: Callable[P, T]) -> Callable[P, T]:
         if _is(inspect.isgeneratorfunction, function) or _is(inspect.isasyncgenfunction, function):
@@ -94,8 +96,10 @@ def _locked(create: Callable[[], Lock]) -> Iterator[Lock]:
         try:
             yield lock
         except Exception:
-            with contextlib.suppress(Error):
+            try:
                 lock._release(only_entry=True)
+            except Error as error:
+                log.warning("%s", error)
             raise
         lock._release(only_entry=True)
     finally:

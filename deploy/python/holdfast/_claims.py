@@ -16,7 +16,7 @@ from ._errors import TEMPORARY, Error, Lost, Refused, SessionExpired, Timeout, U
 from ._execute import Supervisor
 from ._link import Request, encode, unwrap
 from ._nodes import now
-from ._sessions import Lease
+from ._sessions import Lease, log
 from ._values import Key, Word, as_bytes, as_dict, check_seconds, duration, flags, milliseconds, options
 from ._watches import Watch
 
@@ -88,7 +88,7 @@ class Claim:
         self.is_granted = self.is_lost = False
         self.ended = threading.Lock()  # Only the first release acquires it.
         self.supervisors: set[Supervisor] = set()
-        self._thread = threading.current_thread()
+        self.thread = threading.current_thread()
         self._timeout = backend.settings.timeout
         self._lease: Lease | None = None
         self._closing: Lease | None = None  # An operation can be stopped before it has sent SESSION CLOSE.
@@ -130,6 +130,8 @@ class Claim:
                 yield Pause()
         if self.terms.owner:
             self._put_back()
+        else:
+            self.pool.claims.add(self)
 
     def renew(self, ttl: float) -> Steps[None]:
         """Extend the lease and the session, or set `is_lost`."""
@@ -146,11 +148,21 @@ class Claim:
         elif lease:
             lease.renewed(sent_at)
 
+    def verify(self, timeout: float) -> Steps[None]:
+        """Set `is_lost` unless the cluster lists this holder."""
+        [info] = yield Request([encode(("LOCK", "INFO", self.full_name))], timeout)
+        if all(as_dict(holder)["token"] != self.token for holder in as_dict(unwrap(info)).get("holders", ())):
+            self.is_lost = True
+
     def release(self, was_reported_lost: bool, was_alive: bool, only_entry: bool) -> Steps[None]:
         """Raise `Lost` unless the lock was still held."""
-        yield from self._stop_commands()
+        yield from self._end()
         if self.terms.owner:
-            was_held = yield from self._release_owner(only_entry)
+            try:
+                was_held = yield from self._release_owner(only_entry)
+            except Error:
+                if not was_reported_lost:
+                    raise
         else:
             try:
                 words: list[Word] = ["LOCK", "RELEASE", self.full_name, "-", "TOKEN", self.token]
@@ -163,10 +175,22 @@ class Claim:
         if was_reported_lost or not was_held:
             raise Lost(f"lock {self.name!r} was lost before it was released")
 
+    def end_with_warning(self, deadline: float) -> Steps[None]:
+        """For the ways to end a hold that cannot raise `Lost`. The caller frees the lock."""
+        yield from self._end()
+        try:
+            if not self.is_lost:
+                yield from self.verify(max(deadline - now(), 0.001))
+        except Error:
+            self.is_lost = self._session_left() <= 0 or now() >= self.expires_at
+        if self.is_lost:
+            log.warning("lock %r was lost before it was released", self.name)
+
     def abandon(self) -> Steps[None]:
         """Free the lock or the place in its queue: now if possible, and otherwise by expiry."""
-        yield from self._stop_commands()
-        self.is_granted = False
+        if self.is_granted and self.ended.locked():  # `release` has not run, and no new request follows.
+            yield from self.end_with_warning(now() + self.pool.link.cleanup_timeout())
+        yield from self._end()
         lease = self._lease
         with contextlib.suppress(Error):
             if lease and (lease.is_usable() or lease is self._closing):
@@ -179,9 +203,12 @@ class Claim:
             if self._entry:
                 yield from self._release_owner(only_entry=True)
 
-    def _stop_commands(self) -> Steps[None]:
+    def _end(self) -> Steps[None]:
+        """Every hold ends here, before its lock is freed. The caller reports a loss."""
         while any([supervisor.stop() for supervisor in list(self.supervisors)]):
             yield Pause()
+        self.is_granted = False
+        self.pool.claims.discard(self)
 
     def _request(self, blocks: bool) -> Steps[str]:
         """Return "held", "timeout", or "canceled" if the request must be repeated."""
@@ -279,7 +306,7 @@ class Claim:
             yield Request([], self._timeout)
         else:
             lease = Lease(self.pool, unwrap((yield from self._call(*self.pool.opening()))), sent_at)
-        return self.pool.use(lease, self._thread)
+        return self.pool.use(lease, self.thread)
 
     def _put_back(self) -> None:
         lease, self._lease = self._lease, None

@@ -13,7 +13,8 @@ from ._dispatcher import Operation, Steps, run_here
 from ._errors import Error, Lost
 from ._execute import CommandLine, ExecuteResult, Hold, execute
 from ._nodes import now
-from ._values import Key, Word, as_dict, check_seconds
+from ._sessions import log
+from ._values import Key, Word, check_seconds
 
 
 class Lock:
@@ -69,8 +70,7 @@ class Lock:
         claim, link = self._claim, self._claim.pool.link
 
         def is_held(timeout: float) -> bool:
-            holders = as_dict(link.call("LOCK", "INFO", claim.full_name, timeout=timeout)).get("holders", ())
-            claim.is_lost |= all(as_dict(holder)["token"] != self.token for holder in holders)
+            run_here(link, claim.verify(timeout))
             return not claim.is_lost
 
         return Hold(f"lock {self.name!r}", link, {"HOLDFAST_LOCK": claim.full_name, "HOLDFAST_TOKEN": self.token},
@@ -111,6 +111,8 @@ class Lock:
                 await self._wait_async(operation)
             except asyncio.CancelledError:
                 await self._await_cleanup(operation)
+                if operation.error:
+                    log.warning("%s", operation.error)
                 raise
 
     def _begin_release(self, only_entry: bool) -> Steps[None] | None:

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Any
 from ._errors import TEMPORARY, Lost, Refused, TooLarge, Unavailable, Unknown
 from ._locks import Lock
 from ._nodes import now
+from ._sessions import log
 from ._values import Key, check_function, check_seconds, duration, encode
 
 if TYPE_CHECKING:
@@ -36,6 +37,8 @@ def run(client: "Client", key: Key, function: Callable[[Lock], object], ttl: flo
         except Lost:  # A record counts even if its lock was lost.
             if not is_releasing or value is _MISSING and now() >= deadline:
                 raise
+            if ran:
+                log.warning("lock %r was lost, so another worker may also have run the function of once", key)
         wait = max(deadline - now(), 0)
     return value, ran
 

@@ -13,20 +13,27 @@ import socket
 import threading
 import time
 from collections.abc import Sequence
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from . import _scope
 from ._commands import is_script
-from ._dispatcher import Dispatcher
+from ._dispatcher import Dispatcher, run_here
 from ._errors import CommandError, Denied, Error, SessionExpired, Unavailable, Unknown, from_reply
 from ._link import Link, Request, Stop, encode, unwrap
 from ._nodes import now
 from ._values import Word, check_seconds, milliseconds
 
+if TYPE_CHECKING:
+    from ._claims import Claim
+
 _HEARTBEAT_S = 1.1
 _RENEWALS_MAX = 1000  # In one request.
 
 log = logging.getLogger("holdfast")
+
+
+def _is_busy(thread: threading.Thread | None) -> bool:
+    return thread is not None and thread.is_alive() and thread is not threading.current_thread()
 
 
 class Session:
@@ -130,6 +137,7 @@ class Sessions:
         self.dispatcher = Dispatcher(link)
         self.has_old_nodes_until = 0.0  # They do not know LOCK REQUEST.
         self.is_closed = False
+        self.claims: set[Claim] = set()  # The held locks that end with their sessions.
         self._mutex = threading.RLock()  # The garbage collector can end a `with client.lock` at any point.
         self._idle: list[Lease] = []
         self._in_use: set[Lease] = set()
@@ -236,12 +244,13 @@ class Sessions:
                                        min(self.link.cleanup_timeout(), self.link.settings.timeout)))
 
     def close_all(self, spare_other_threads: bool) -> None:
+        deadline = now() + self.link.cleanup_timeout()
+        for claim in list(self.claims):
+            if not (spare_other_threads and _is_busy(claim.thread)):
+                run_here(self.link, claim.end_with_warning(deadline))
         with self._mutex:
             leases, self._idle = self._idle, []
-            for lease in list(self._in_use):
-                is_busy = lease.thread and lease.thread.is_alive() and lease.thread is not threading.current_thread()
-                if not (is_busy and spare_other_threads):
-                    leases.append(lease)
+            leases += [lease for lease in list(self._in_use) if not (spare_other_threads and _is_busy(lease.thread))]
         self.close(leases)
 
     def _start_renewing(self) -> None:

@@ -162,8 +162,9 @@ async def main():
     async with client.lock('l') as lock:
         await %s(os.environ['TREE'], grace=0.3)
 asyncio.run(main())"""
+    closes = "import signal; signal.signal(signal.SIGTERM, lambda *_: client.close())\n" + UNDER_LOCK
     for program, signum in ((UNDER_LOCK, signal.SIGINT), (IN_JOB, signal.SIGINT), (IN_STEP, signal.SIGINT),
-                            (IN_JOB, signal.SIGTERM),
+                            (IN_JOB, signal.SIGTERM), (closes, signal.SIGTERM),
                             (in_task % "lock.execute_async", signal.SIGINT),
                             (in_task % "(lambda *a, **k: asyncio.to_thread(lock.execute, *a, **k))", signal.SIGINT)):
         with Cluster(1) as c, host(c, program) as (process, pids):
