@@ -9,17 +9,20 @@
  * to 32 ms pieces are one ms long and it is exact. When a call brings another `per`, what was counted moves to the new
  * pieces, each to the one its last ms is in.
  *
- *     GCRA:   u8 0, u8[7] zero, i64 paid off at (ns)
- *     window: u8 1, u8[7] zero, i64 piece ms, i64 number of the newest piece, u32 counts, newest first, up to the
+ * Reservations: a call that may wait is counted as if it were made at its slot, the first ms in which it fits. The value
+ * then describes the limit at that future time, so no later call gets an earlier slot. That is the arrival order.
+ *
+ *     head:   u8 enum limit_algo, u56 slot of the last call (ms), or 0 if that call did not have to wait
+ *     GCRA:   head, i64 paid off at (ns)
+ *     window: head, i64 piece ms, i64 number of the newest piece, u32 counts, newest first, up to the
  *             oldest that is not 0
  *
  * A call that is refused, or costs nothing, changes nothing. */
 #include "store/ops/limit.h"
 #include "store/base/little.h"
 #include "store/context/family.h"
-#include <string.h>
 
-enum { NUM_ALGO, NUM_RATE, NUM_PER, NUM_BURST, NUM_COST };
+enum { NUM_ALGO, NUM_RATE, NUM_PER, NUM_BURST, NUM_COST, NUM_RESERVE /* Optional. */ };
 
 #define NS_PER_MS 1000000
 #define HEAD_BYTES 8
@@ -30,22 +33,20 @@ enum { NUM_ALGO, NUM_RATE, NUM_PER, NUM_BURST, NUM_COST };
 #define WINDOW_BYTES_MAX (WINDOW_HEAD_BYTES + 4 * PIECES_MAX)
 
 struct limit {
-    int64_t rate, per_ms, burst, cost, now_ms;
+    int64_t algo, rate, per_ms, burst, cost;
+    int64_t clock_ms;
+    int64_t last_ms;        /* No call that is counted has a later slot. */
+    int64_t now_ms;         /* When the limit is evaluated: at the clock, or at a later slot. */
+    int64_t left, reset_ms; /* The result of counting, at now_ms. */
 };
 
-static void answer(struct family *f, bool allowed, int64_t left, int64_t retry_ms, int64_t reset_ms)
+/* Fills in the head of the value, and stores the value until the limit is unused. */
+static void keep(struct family *f, struct bytes key, const struct row *old, const struct limit *l, uint8_t *value,
+                 size_t len)
 {
-    outcome_array(f->out, 4);
-    outcome_int(f->out, allowed);
-    outcome_int(f->out, left);
-    outcome_int(f->out, retry_ms);
-    outcome_int(f->out, reset_ms);
-}
-
-static void keep(struct family *f, struct bytes key, const struct row *old, const uint8_t *value, size_t len,
-                 int64_t left_ms)
-{
-    struct expiry ends = family_expiry(f, left_ms, 0);
+    int64_t slot_ms = l->now_ms > l->clock_ms ? l->now_ms : 0;
+    little_put_u64(value, (uint64_t)(slot_ms << 8 | l->algo));
+    struct expiry ends = family_expiry(f, l->now_ms - l->clock_ms + l->reset_ms, 0);
     family_put(f, key, old, VALUE_LIMIT, (struct bytes){.base = value, .len = len}, ends);
 }
 
@@ -73,30 +74,34 @@ bool limit_burst_too_long(int64_t rate, int64_t per_ms, int64_t burst)
     return burst > LIMIT_BURST_MS_MAX * NS_PER_MS / gcra_each_ns(rate, per_ms);
 }
 
-static void gcra(struct family *f, struct bytes key, const struct row *row, const struct limit *l)
+/* In how many ms the cost fits. */
+static int64_t gcra_retry_ms(const struct row *row, const struct limit *l)
+{
+    int64_t now_ns = l->now_ms * NS_PER_MS;
+    int64_t spare_ns = (l->burst - l->cost) * gcra_each_ns(l->rate, l->per_ms);
+    int64_t excess_ns = gcra_paid_ns(row, now_ns) - now_ns - spare_ns;
+    return excess_ns > 0 ? ms_up(excess_ns) : 0;
+}
+
+static void gcra_count(struct family *f, struct bytes key, const struct row *row, struct limit *l)
 {
     int64_t now_ns = l->now_ms * NS_PER_MS;
     int64_t each_ns = gcra_each_ns(l->rate, l->per_ms);
     int64_t room_ns = l->burst * each_ns;
-    int64_t ahead_ns = gcra_paid_ns(row, now_ns) - now_ns;
-    int64_t then_ns = ahead_ns + l->cost * each_ns;
-    if (then_ns > room_ns && l->cost > 0) {
-        int64_t left = room_ns > ahead_ns ? (room_ns - ahead_ns) / each_ns : 0;
-        answer(f, false, left, ms_up(then_ns - room_ns), ms_up(ahead_ns));
-        return;
-    }
+    int64_t then_ns = gcra_paid_ns(row, now_ns) - now_ns + l->cost * each_ns;
+    l->left = room_ns > then_ns ? (room_ns - then_ns) / each_ns : 0;
+    l->reset_ms = ms_up(then_ns);
     if (l->cost > 0) {
-        uint8_t value[GCRA_BYTES] = {LIMIT_GCRA};
+        uint8_t value[GCRA_BYTES];
         little_put_u64(value + HEAD_BYTES, (uint64_t)(now_ns + then_ns));
-        keep(f, key, row, value, sizeof value, ms_up(then_ns));
+        keep(f, key, row, l, value, sizeof value);
     }
-    answer(f, true, room_ns > then_ns ? (room_ns - then_ns) / each_ns : 0, 0, ms_up(then_ns));
 }
 
 /* ---- Window ---- */
 
 struct window {
-    int64_t piece_ms, newest;
+    int64_t piece_ms, newest, used;
     int64_t counts[PIECES_MAX]; /* Newest first. */
 };
 
@@ -108,10 +113,12 @@ static int64_t piece_last_ms(const struct window *w, int64_t number)
 /* Count n things of the piece whose last ms this is; what has left the window is dropped. */
 static void window_add(struct window *w, const struct limit *l, int64_t last_ms, int64_t n)
 {
-    int64_t at_ms = last_ms < l->now_ms ? last_ms : l->now_ms;
+    int64_t at_ms = last_ms < l->last_ms ? last_ms : l->last_ms;
     int64_t back = w->newest - at_ms / w->piece_ms;
-    if (back >= 0 && back < PIECES_MAX && piece_last_ms(w, at_ms / w->piece_ms) > l->now_ms - l->per_ms)
+    if (back >= 0 && back < PIECES_MAX && piece_last_ms(w, at_ms / w->piece_ms) > l->now_ms - l->per_ms) {
         w->counts[back] += n;
+        w->used += n;
+    }
 }
 
 static void window_read(struct window *w, const struct row *row, const struct limit *l)
@@ -127,10 +134,10 @@ static void window_read(struct window *w, const struct row *row, const struct li
         window_add(w, l, piece_last_ms(&old, newest - (int64_t)i), little_u32(row->value + WINDOW_HEAD_BYTES + 4 * i));
 }
 
-static void window_write(struct family *f, struct bytes key, const struct row *row, const struct window *w,
-                         int64_t left_ms)
+static void window_write(struct family *f, struct bytes key, const struct row *row, const struct limit *l,
+                         const struct window *w)
 {
-    uint8_t value[WINDOW_BYTES_MAX] = {LIMIT_WINDOW};
+    uint8_t value[WINDOW_BYTES_MAX];
     size_t n = 0;
     for (size_t i = 0; i < PIECES_MAX; i++) {
         little_put_u32(value + WINDOW_HEAD_BYTES + 4 * i, (uint32_t)w->counts[i]);
@@ -138,7 +145,7 @@ static void window_write(struct family *f, struct bytes key, const struct row *r
     }
     little_put_u64(value + HEAD_BYTES, (uint64_t)w->piece_ms);
     little_put_u64(value + HEAD_BYTES + 8, (uint64_t)w->newest);
-    keep(f, key, row, value, WINDOW_HEAD_BYTES + 4 * n, left_ms);
+    keep(f, key, row, l, value, WINDOW_HEAD_BYTES + 4 * n);
 }
 
 /* In how many ms the i-th newest piece leaves the window. */
@@ -148,9 +155,9 @@ static int64_t piece_left_ms(const struct window *w, const struct limit *l, size
 }
 
 /* In how many ms no more than `most` are counted. */
-static int64_t window_falls_ms(const struct window *w, const struct limit *l, int64_t used, int64_t most)
+static int64_t window_falls_ms(const struct window *w, const struct limit *l, int64_t most)
 {
-    int64_t ms = 0;
+    int64_t ms = 0, used = w->used;
     for (size_t i = PIECES_MAX; used > most && i-- > 0;) {
         used -= w->counts[i];
         ms = w->counts[i] > 0 ? piece_left_ms(w, l, i) : ms;
@@ -158,21 +165,23 @@ static int64_t window_falls_ms(const struct window *w, const struct limit *l, in
     return ms;
 }
 
-static void window(struct family *f, struct bytes key, const struct row *row, const struct limit *l)
+static int64_t window_retry_ms(const struct row *row, const struct limit *l)
 {
     struct window w;
-    int64_t used = 0;
     window_read(&w, row, l);
-    for (size_t i = 0; i < PIECES_MAX; i++)
-        used += w.counts[i];
-    bool allowed = used + l->cost <= l->rate || l->cost == 0;
-    if (allowed && l->cost > 0) {
-        w.counts[0] += l->cost;
-        used += l->cost;
-        window_write(f, key, row, &w, window_falls_ms(&w, l, used, 0));
-    }
-    answer(f, allowed, used < l->rate ? l->rate - used : 0,
-           allowed ? 0 : window_falls_ms(&w, l, used, l->rate - l->cost), window_falls_ms(&w, l, used, 0));
+    return window_falls_ms(&w, l, l->rate - l->cost);
+}
+
+static void window_count(struct family *f, struct bytes key, const struct row *row, struct limit *l)
+{
+    struct window w;
+    window_read(&w, row, l);
+    w.counts[0] += l->cost;
+    w.used += l->cost;
+    l->left = w.used < l->rate ? l->rate - w.used : 0;
+    l->reset_ms = window_falls_ms(&w, l, 0);
+    if (l->cost > 0)
+        window_write(f, key, row, l, &w);
 }
 
 /* ---- The command ---- */
@@ -187,24 +196,48 @@ static bool is_sound(const struct command *c)
            !limit_burst_too_long(n[NUM_RATE], n[NUM_PER], n[NUM_BURST]);
 }
 
+/* Counts the call if its slot is at most reserve_ms away, and replies. */
+static void decide(struct family *f, struct bytes key, const struct row *row, struct limit *l, int64_t reserve_ms)
+{
+    bool is_gcra = l->algo == LIMIT_GCRA;
+    int64_t slot_ms = l->now_ms + (is_gcra ? gcra_retry_ms(row, l) : window_retry_ms(row, l));
+    int64_t wait_ms = l->cost > 0 ? slot_ms - l->clock_ms : 0;
+    bool is_allowed = wait_ms <= reserve_ms && (is_gcra || l->cost <= l->rate);
+    if (is_allowed && l->cost > 0)
+        l->now_ms = slot_ms;
+    else
+        l->cost = 0;
+    (is_gcra ? gcra_count : window_count)(f, key, row, l);
+    bool is_behind_waiters = l->cost == 0 && l->now_ms > l->clock_ms;
+    outcome_array(f->out, 4);
+    outcome_int(f->out, is_allowed);
+    outcome_int(f->out, is_behind_waiters ? 0 : l->left);
+    outcome_int(f->out, wait_ms);
+    outcome_int(f->out, l->now_ms - l->clock_ms + l->reset_ms);
+}
+
 static void limit_take(struct family *f, const struct command *c)
 {
-    if (!is_sound(c)) {
+    int64_t reserve_ms = f->level >= LEVEL_SIXTH && c->n_nums > NUM_RESERVE ? c->nums[NUM_RESERVE] : 0;
+    if (!is_sound(c) || reserve_ms < 0 || reserve_ms > LIMIT_RESERVE_MS_MAX) {
         family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
         return;
     }
     const struct row *row = family_live_for_write(f, c->args[0]);
-    const struct limit l = {.rate = c->nums[NUM_RATE],
-                            .per_ms = c->nums[NUM_PER],
-                            .burst = c->nums[NUM_BURST],
-                            .cost = c->nums[NUM_COST],
-                            .now_ms = f->clock_ms < CLOCK_MS_MAX ? (int64_t)f->clock_ms : CLOCK_MS_MAX};
-    if (row != NULL && row->value_len > 0 && row->value[0] != c->nums[NUM_ALGO])
+    int64_t clock_ms = f->clock_ms < CLOCK_MS_MAX ? (int64_t)f->clock_ms : CLOCK_MS_MAX;
+    int64_t reserved_ms = row != NULL && row->value_len >= HEAD_BYTES ? (int64_t)(little_u64(row->value) >> 8) : 0;
+    struct limit l = {.algo = c->nums[NUM_ALGO],
+                      .rate = c->nums[NUM_RATE],
+                      .per_ms = c->nums[NUM_PER],
+                      .burst = c->nums[NUM_BURST],
+                      .cost = c->nums[NUM_COST],
+                      .clock_ms = clock_ms,
+                      .last_ms = reserved_ms > 0 ? reserved_ms : clock_ms,
+                      .now_ms = reserved_ms > clock_ms ? reserved_ms : clock_ms};
+    if (row != NULL && row->value_len > 0 && row->value[0] != l.algo)
         family_refuse(f, REFUSAL_LIMIT_ALGO);
-    else if (c->nums[NUM_ALGO] == LIMIT_GCRA)
-        gcra(f, c->args[0], row, &l);
     else
-        window(f, c->args[0], row, &l);
+        decide(f, c->args[0], row, &l, reserve_ms);
 }
 
 const struct op_row limit_ops[] = {

@@ -8,6 +8,7 @@ struct option {
     const char *word;
     int64_t least, most;
     int64_t value; /* What it is when it is not given; 0: it must be. */
+    unsigned level;
 };
 
 static int option_read(struct encoding *e, size_t i, struct option *o)
@@ -34,7 +35,7 @@ static int options_read(struct encoding *e, size_t i, struct option *options, si
 {
     for (; i < e->argc; i += 2) {
         struct option *o = option_find(&e->argv[i], options, n);
-        if (o == NULL)
+        if (o == NULL || !encoding_has_level(e, o->level))
             return encode_refuse(e, REPLY_SYNTAX);
         if (option_read(e, i + 1, o) != 0)
             return -1;
@@ -42,15 +43,16 @@ static int options_read(struct encoding *e, size_t i, struct option *options, si
     return 0;
 }
 
-/* LIMIT key ALGO gcra|window RATE n PER ms [BURST b] [COST c] */
+/* LIMIT key ALGO gcra|window RATE n PER ms [BURST b] [COST c] [RESERVE ms] */
 static int encode_limit(struct encoding *e)
 {
-    enum { RATE, PER, BURST, COST, N };
+    enum { RATE, PER, BURST, COST, RESERVE, N };
     struct option options[N] = {
         {"RATE", 1, LIMIT_RATE_MAX, 0},
         {"PER", 1, LIMIT_PER_MS_MAX, 0},
         {"BURST", 1, LIMIT_RATE_MAX, 0},
         {"COST", 0, LIMIT_RATE_MAX, 1},
+        {"RESERVE", 0, LIMIT_RESERVE_MS_MAX, 0, LEVEL_SIXTH},
     };
     bool is_window = arg_is(&e->argv[3], "window");
     if (!arg_is(&e->argv[2], "algo") || (!is_window && !arg_is(&e->argv[3], "gcra")))
@@ -68,6 +70,8 @@ static int encode_limit(struct encoding *e)
                             options[COST].value};
     for (size_t i = 0; i < sizeof nums / sizeof *nums; i++)
         encode_num(e, nums[i]);
+    if (options[RESERVE].value > 0)
+        encode_num(e, options[RESERVE].value);
     encode_arg(e, e->argv[1]);
     return encode_op(e, OP_LIMIT);
 }
@@ -110,7 +114,8 @@ static int encode_breaker(struct encoding *e)
 const struct command_row limits_commands[] = {
     {"limit", -8, WRITE | OOM | FAST, ONE_KEY(KEYS_RW_UPDATE), DATA(encode_limit), "limit", "7.2.0", "O(1)",
      "Check a rate limit and count the request if it is allowed",
-     "key ALGO (GCRA | WINDOW) RATE count:int PER milliseconds:int [BURST count:int] [COST count:int]"},
+     "key ALGO (GCRA | WINDOW) RATE count:int PER milliseconds:int [BURST count:int] [COST count:int] "
+     "[RESERVE milliseconds:int]"},
     {"breaker", -3, WRITE | OOM | FAST, ONE_KEY(KEYS_RW_UPDATE), DATA(encode_breaker), "limit", "7.2.0",
      "O(N) in the FAILURES threshold", "Query a shared circuit breaker, or report the result of a call",
      "key (ALLOW | SUCCESS | FAILURE | STATE | RESET) [FAILURES count:int] [WINDOW milliseconds:int] [COOLDOWN "

@@ -2,7 +2,8 @@
  * not jump. Two limits are never used up, so that what they have left counts all calls, and two are used up all the
  * time.
  *   - a call counts once: what is left is what is not taken by calls that were answered or could be done;
- *   - no more is let through in any stretch of time than the limit says: each call falls between its asking and answer;
+ *   - no more is let through in any stretch of time than the limit says: each call falls between its asking and answer,
+ *     plus the wait for a slot that it has reserved;
  *   - in a calm cluster a call is not held back for calls that are long over. */
 #include "tests/sim/workloads/workload.h"
 
@@ -10,6 +11,7 @@
 #define COST_MAX 3
 #define CALLS_MAX 65536 /* Of one limit, in a run. */
 #define SLACK_US 500000
+#define RESERVE_MS 300
 
 static const struct {
     const char *key, *algo;
@@ -22,7 +24,7 @@ static const struct {
 
 /* A call that was let through, or may have been. */
 static struct call_seen {
-    uint64_t asked_us, over_us, cost;
+    uint64_t asked_us, over_us, cost, wait_ms;
     bool told;
 } calls[LIMITS][CALLS_MAX];
 
@@ -32,8 +34,12 @@ static struct limit_seen {
     uint64_t pending[CLIENTS]; /* Cost of the call under way. */
 } seen[LIMITS];
 
+static bool may_reserve; /* In every other run, once a client has seen feature level 6. */
+static bool reserves[CLIENTS];
+
 static void begin(void)
 {
+    may_reserve = false;
     memset(seen, 0, sizeof seen);
 }
 
@@ -46,13 +52,23 @@ static void choose(struct op *op)
     op->floor = l->told;
     l->begun += op->value;
     l->pending[op->client] = op->value;
+    may_reserve |= world.seed % 2 == 0 && store_level(nodes[op->node].cluster->store) >= LEVEL_SIXTH;
+    reserves[op->client] = may_reserve && percent(CHANCE_CLIENTS, 50);
 }
 
 static long encode(const struct op *op, struct buf *buf)
 {
     const char *rate = digits(limits[op->kind].rate), *per = digits(limits[op->kind].per_ms);
     const char *burst = digits(limits[op->kind].burst), *cost = digits(op->value), *key = limits[op->kind].key;
-    if (strcmp(limits[op->kind].algo, "window") == 0)
+    const char *algo = limits[op->kind].algo;
+    bool is_window = strcmp(algo, "window") == 0;
+    if (reserves[op->client] && is_window)
+        return words_encode(buf, WORDS("LIMIT", key, "ALGO", algo, "RATE", rate, "PER", per, "COST", cost, "RESERVE",
+                                       digits(RESERVE_MS)));
+    if (reserves[op->client])
+        return words_encode(buf, WORDS("LIMIT", key, "ALGO", algo, "RATE", rate, "PER", per, "BURST", burst, "COST",
+                                       cost, "RESERVE", digits(RESERVE_MS)));
+    if (is_window)
         return words_encode(buf, WORDS("LIMIT", key, "ALGO", "window", "RATE", rate, "PER", per, "COST", cost));
     return words_encode(buf,
                         WORDS("LIMIT", key, "ALGO", "gcra", "RATE", rate, "PER", per, "BURST", burst, "COST", cost));
@@ -66,6 +82,19 @@ static uint64_t told_since(int limit, uint64_t since_us)
         if (calls[limit][i].told && calls[limit][i].asked_us >= since_us)
             sum += calls[limit][i].cost;
     return sum;
+}
+
+/* By how much the waits of those calls differ. */
+static uint64_t wait_spread_ms(int limit, uint64_t since_us)
+{
+    uint64_t least = RESERVE_MS, most = 0;
+    for (const struct call_seen *c = calls[limit]; c < calls[limit] + seen[limit].n; c++) {
+        if (c->told && c->asked_us >= since_us) {
+            least = c->wait_ms < least ? c->wait_ms : least;
+            most = c->wait_ms > most ? c->wait_ms : most;
+        }
+    }
+    return most > least ? most - least : 0;
 }
 
 /* Costs of all that may have been let through since then. */
@@ -102,17 +131,18 @@ static void check_most(int limit)
         if (us > 3 * limits[limit].per_ms * 1000)
             return;
         uint64_t sum = first->told ? told_since(limit, first->asked_us) : 0;
-        if (sum > most_in(limit, clock_most_ms(us)))
+        uint64_t spread_ms = may_reserve ? wait_spread_ms(limit, first->asked_us) : 0;
+        if (sum > most_in(limit, clock_most_ms(us) + spread_ms))
             fail("%s has let %llu through within %.3f ms", limits[limit].key, (unsigned long long)sum,
                  (double)us / 1e3);
     }
 }
 
-static void remember(const struct op *op, bool told)
+static void remember(const struct op *op, bool told, uint64_t wait_ms)
 {
     struct limit_seen *l = &seen[op->kind];
     if (l->n < CALLS_MAX && op->value > 0)
-        calls[op->kind][l->n++] = (struct call_seen){op->began_us, world.now_us, op->value, told};
+        calls[op->kind][l->n++] = (struct call_seen){op->began_us, world.now_us, op->value, wait_ms, told};
 }
 
 static void check_count(const struct op *op, uint64_t left)
@@ -129,7 +159,7 @@ static uint64_t memory_us(int limit)
     uint64_t ms = strcmp(limits[limit].algo, "window") == 0
                       ? limits[limit].per_ms * 34 / 32
                       : limits[limit].per_ms * limits[limit].burst / limits[limit].rate;
-    return longest_us(ms) + SLACK_US;
+    return longest_us(ms + (may_reserve ? RESERVE_MS : 0)) + SLACK_US;
 }
 
 static void check_held_back(const struct op *op)
@@ -144,7 +174,7 @@ static void check_held_back(const struct op *op)
 
 static void answered(struct op *op, struct response r)
 {
-    enum { IS_ALLOWED, REMAINING, N_FIELDS = 4 };
+    enum { IS_ALLOWED, REMAINING, WAIT_MS, N_FIELDS = 4 };
     struct limit_seen *l = &seen[op->kind];
     response_tuple(r, N_FIELDS);
     l->pending[op->client] = 0;
@@ -155,7 +185,11 @@ static void answered(struct op *op, struct response r)
         return;
     }
     l->told += op->value;
-    remember(op, true);
+    uint64_t wait_ms = response_int(response_at(r, WAIT_MS));
+    if (wait_ms > (reserves[op->client] ? RESERVE_MS : 0))
+        fail("%s makes a call wait %llu ms", limits[op->kind].key, (unsigned long long)wait_ms);
+    remember(op, true, wait_ms);
+    tally("limit: slots reserved", wait_ms > 0);
     tally("limit: calls allowed", 1);
     if (limits[op->kind].counts)
         check_count(op, response_int(response_at(r, REMAINING)));
@@ -170,7 +204,7 @@ static void ended(struct op *op, enum op_end how)
     if (how == OP_REFUSED)
         l->begun -= op->value;
     else
-        remember(op, false);
+        remember(op, false, 0);
 }
 
 const struct workload work_limit = {"limit", 1, begin, choose, encode, answered, ended};
