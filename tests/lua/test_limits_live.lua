@@ -109,6 +109,27 @@ add("a wait that cannot succeed fails at once", function(s, namespace)
   check.equal(raising.rate_limit("k", 1, 86400), false)
 end)
 
+add("a waiter sends one request, and sleeps until its slot", function()
+  local state, wire = require("fake").new()
+  function wire.answer()
+    return true, { 1, 2, 1200, 2200 }
+  end
+  check.returns({ true, 2, 0.0 }, state.rate_limit("k", 10, 1, { wait = 10 }))
+  check.equal({ wire.calls, wire.now_ms }, { { "w LIMIT k ALGO window RATE 10 PER 1000 RESERVE 10000" }, 1200 })
+end)
+
+add("a waiter polls a cluster that lacks RESERVE", function()
+  local state, wire = require("fake").new()
+  function wire.answer()
+    if wire.calls[#wire.calls]:find("RESERVE") then
+      return false, "ERR syntax error", "protocol"
+    end
+    return true, wire.now_ms < 500 and { 0, 0, 500, 500 } or { 1, 0, 0, 1000 }
+  end
+  check.returns({ true, 0, 0.0 }, state.rate_limit("k", 1, 1, { wait = 10 }))
+  check.equal(#wire.calls, 3)
+end)
+
 add("waiters that lose the race spread their retries", function()
   local state, wire = require("fake").new()
   local times = {}

@@ -129,11 +129,11 @@ class Client(VersionCalls):
         """Count a call against a limit of `limit` calls in `window` seconds. The result is true if it is allowed.
 
         The call counts as `cost` calls. `algo="gcra"` spaces calls evenly, and allows `burst` calls at once. With
-        `wait`, retry until the call is allowed, and raise `Timeout` as soon as that cannot happen in time."""
+        `wait`, sleep until the next free slot, in arrival order. Raise `Timeout` at once if no slot is free in time."""
         words = _limits.arguments(limit, window, cost, algo, burst)
         if wait is None:
             return _limits.take(self._backend, key, words)
-        return _limits.take_within(self._backend, key, words, wait, window * cost / limit)
+        return _limits.take_within(self._backend, key, words, wait)
 
     def once(self, key: Key, function: Callable[[Lock], object], *, ttl: float | None = None, wait: float = 30,
              record_timeout: float = 300) -> tuple[Any, bool]:

@@ -12,7 +12,7 @@ local shutdown = require "state.loops.shutdown"
 local reasons = require "state.runtime.reasons"
 local threads = require "state.runtime.threads"
 
-local ipairs, tonumber, type = ipairs, tonumber, type
+local ipairs, type = ipairs, type
 local min = math.min
 local format = string.format
 local unpack = compat.unpack
@@ -23,7 +23,7 @@ local write = link.write
 local RATE_MAX = 1000000
 local PERIOD_SECONDS_MAX = 366 * 86400
 local REFILL_SECONDS_MAX = 10 * PERIOD_SECONDS_MAX
-local FIRST_SPREAD_MS_MAX, SPREAD_MS_MAX = 100, 5000 -- Bounds of the random delay that a waiter adds to `retry_after`.
+local SPREAD_MS_MAX = 5000 -- Bounds the random delay that a polling waiter adds to `retry_after`.
 local LIMIT_OPTIONS = { cost = true, burst = true, algo = true, wait = true }
 local CIRCUIT_OPTIONS = { failures = true, window = true, cooldown = true, probes = true }
 
@@ -80,32 +80,44 @@ local function circuit_fault(options)
     or out_of_range("circuit", 2, "cooldown: at most %d seconds (366 days)", options.cooldown, PERIOD_SECONDS_MAX)
 end
 
---- Repeats LIMIT until it allows the call. All waiters get the same `retry_after`, so each adds a random delay. The
---- delay starts small, so that a single waiter gets almost the full rate, and grows each time that another caller was
---- faster.
+--- Reserves a slot, and sleeps until its time. Below feature level 6, RESERVE is an ERR and the caller polls. All such
+--- waiters get the same `retry_after`, so each adds a random delay, which grows whenever another caller was faster.
 ---@param conn table
 ---@param words string[] the arguments of LIMIT
 ---@param wait_ms integer
----@param interval_ms number the average time between two allowed calls
 ---@return boolean ok
 ---@return any reply the last one; or message
 ---@return holdfast.Code? code
-local function take_within(conn, words, wait_ms, interval_ms)
-  local deadline, spread_ms = core.now_ms() + wait_ms, min(interval_ms / 10, FIRST_SPREAD_MS_MAX)
+local function take_within(conn, words, wait_ms)
+  local deadline, spread_ms, reserves = core.now_ms() + wait_ms, 1, true
   local function request()
+    local left_ms = deadline - core.now_ms()
+    if reserves and left_ms > 0 then
+      local reserving = compat.move({ "RESERVE", format("%d", left_ms) }, 1, 2, #words + 1, { unpack(words) })
+      local ok, reply, code = write(conn, "LIMIT", reserving)
+      if ok or not link.is_err_reply(reply, code) then
+        return ok, reply, code
+      end
+      reserves = false -- An ERR for another reason recurs without RESERVE.
+    end
     return write(conn, "LIMIT", words)
   end
   while true do
     local ok, reply, code = link.patiently(conn, deadline, request)
-    local slack_ms = ok and reply[1] == 0 and deadline - core.now_ms() - reply[3]
-    if not slack_ms or slack_ms < 0 then
+    if not ok or reply[3] == 0 then
       return ok, reply, code
     end
-    loop.sleep(conn, reply[3] + min(spread_ms, slack_ms) * core.random(), shutdown.is_due)
+    local is_reserved, slack_ms = reply[1] == 1, deadline - core.now_ms() - reply[3]
+    if not is_reserved and slack_ms < 0 then
+      return true, reply
+    end
+    loop.sleep(conn, reply[3] + (is_reserved and 0 or min(spread_ms, slack_ms) * core.random()), shutdown.is_due)
     if shutdown.is_due() then
       return false, shutdown.interrupt()
+    elseif is_reserved then
+      return true, { 1, reply[2], 0 }
     end
-    spread_ms = min(spread_ms * 2 + 1, SPREAD_MS_MAX)
+    spread_ms = min(spread_ms * 2, SPREAD_MS_MAX)
   end
 end
 
@@ -229,9 +241,10 @@ local function bind_limits(state, conn)
   --- the call is allowed). On failure, returns `nil, message, code`. The code is `too_large` if `cost` exceeds the limit,
   --- so that no wait could allow the call.
   ---
-  --- With the option `wait`, the function retries until the call is allowed. Waiters are not served in order. A denied
-  --- call is then a failure: `false, message, "timeout"` and the seconds to wait. The function returns that failure as
-  --- soon as the limit cannot allow the call in time.
+  --- With the option `wait`, the function reserves the next free slot and sleeps until its time. Waiters are served in
+  --- arrival order, and no later call overtakes them. The slot of an interrupted waiter stays unused. Below feature
+  --- level 6, waiters poll and have no order. If no slot is free in time, the function fails at once: it returns
+  --- `false, message, "timeout"` and the seconds to wait.
   ---
   --- ```lua
   --- for _ = 1, 3 do
@@ -267,8 +280,7 @@ local function bind_limits(state, conn)
     if fault then
       return nil, fault, "too_large"
     end
-    local ok, answer, code = take_within(conn, { full, "ALGO", algo, "RATE", rate, "PER", per, unpack(words) }, wait_ms,
-      tonumber(per) * (options.cost or 1) / limit)
+    local ok, answer, code = take_within(conn, { full, "ALGO", algo, "RATE", rate, "PER", per, unpack(words) }, wait_ms)
     if not ok then -- The arguments are valid, so ERR means that the key has a limit with the other algorithm.
       return nil, answer, link.is_err_reply(answer, code) and "wrong_type" or code
     elseif answer[1] == 0 and options.wait then
