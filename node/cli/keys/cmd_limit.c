@@ -1,8 +1,12 @@
 /* cmd_limit.c - one more of something that is limited in rate. */
 #include "node/cli/base/namespace.h"
+#include "node/cli/base/outage.h"
+#include "node/client/channel.h"
+#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <time.h>
 
 #define PER_MS_DEFAULT 1000
 
@@ -21,12 +25,11 @@ static bool is_answer(const struct resp_value *reply)
 
 static enum ctl_exit tell(const struct ctl *ctl, const struct resp_value *reply)
 {
-    if (!is_answer(reply))
-        return ctl_surprised();
     const struct resp_value *p = reply->parts;
+    int64_t slept_ms = p[ALLOWED].n != 0 ? p[RETRY_MS].n : 0;
     if (ctl->options->json)
         printf("{\"allowed\":%s,\"left\":%" PRId64 ",\"retry_ms\":%" PRId64 ",\"reset_ms\":%" PRId64 "}\n",
-               p[ALLOWED].n != 0 ? "true" : "false", p[LEFT].n, p[RETRY_MS].n, p[RESET_MS].n);
+               p[ALLOWED].n != 0 ? "true" : "false", p[LEFT].n, p[RETRY_MS].n - slept_ms, p[RESET_MS].n - slept_ms);
     else if (p[ALLOWED].n != 0)
         printf("allowed, %" PRId64 " left\n", p[LEFT].n);
     else
@@ -39,40 +42,78 @@ static bool has_nine_digits_at_most(const char *text)
     return strlen(text) <= 9;
 }
 
+/* Sends LIMIT, and repeats it during an outage. The reply may be an error. */
+static enum ctl_exit ask(const struct ctl *ctl, struct outage *outage, bool reserves, struct resp_value **ret)
+{
+    char rate[24], per[24], reserve[24];
+    const char *const argv[] = {"LIMIT", ctl->argv[0], "ALGO", "window", "RATE", rate, "PER", per, "RESERVE", reserve};
+    int rc;
+    snprintf(rate, sizeof rate, "%" PRId64, option_number(ctl->options, "rate", 0));
+    snprintf(per, sizeof per, "%" PRId64, option_number(ctl->options, "per", PER_MS_DEFAULT));
+    do {
+        int64_t left_ms = outage->deadline_ms - channel_now_ms();
+        if (left_ms <= 0)
+            return ctl_call(ctl, true, 8, argv, NULL, ret);
+        snprintf(reserve, sizeof reserve, "%" PRId64, left_ms);
+        rc = client_call(ctl->client, true, reserves ? 10 : 8, argv, NULL, ret);
+    } while (outage_should_retry(outage, ctl->client, rc));
+    return rc == 0 ? CTL_OK : ctl_failed(ctl, rc);
+}
+
+/* Sleeps until the reserved slot, or until a retry that is not too late. Returns whether the reply is final. */
+static bool await_slot(const struct resp_value *reply, int64_t deadline_ms)
+{
+    int64_t ms = reply->parts[RETRY_MS].n;
+    bool is_allowed = reply->parts[ALLOWED].n != 0, retries = !is_allowed && ms <= deadline_ms - channel_now_ms();
+    struct timespec left = {.tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000};
+    while ((is_allowed || retries) && nanosleep(&left, &left) != 0 && errno == EINTR)
+        continue;
+    return !retries;
+}
+
+/* Below feature level 6, RESERVE is an ERR and the command polls. Any other ERR recurs without RESERVE. */
 static enum ctl_exit cmd_limit(struct ctl *ctl)
 {
-    const struct command_line *o = ctl->options;
-    char rate[24], per[24];
-    const char *const argv[] = {"LIMIT", namespace_key(ctl->argv[0]), "ALGO", "window", "RATE", rate, "PER", per};
+    struct outage outage = {.deadline_ms = channel_now_ms() + option_number(ctl->options, "wait", 0)};
     struct resp_value *reply;
-    if (!option_given(o, "rate"))
+    enum ctl_exit status;
+    if (!option_given(ctl->options, "rate"))
         return ctl_usage(ctl->command, NULL);
-    snprintf(rate, sizeof rate, "%" PRId64, option_number(o, "rate", 0));
-    snprintf(per, sizeof per, "%" PRId64, option_number(o, "per", PER_MS_DEFAULT));
-    enum ctl_exit status = ctl_ask(ctl, true, 8, argv, NULL, &reply);
-    if (status != CTL_OK)
-        return status;
-    status = tell(ctl, reply);
+    ctl->argv[0] = namespace_key(ctl->argv[0]);
+    for (bool reserves = option_given(ctl->options, "wait");; reserves = false) {
+        if ((status = ask(ctl, &outage, reserves, &reply)) != CTL_OK)
+            return status;
+        bool is_err = reply->type == RESP_ERROR && strncmp(reply->bytes, "ERR ", 4) == 0;
+        if (is_answer(reply) ? await_slot(reply, outage.deadline_ms) : !(is_err && reserves))
+            break;
+        resp_value_free(reply);
+    }
+    if ((status = ctl_reply(&reply)) == CTL_OK)
+        status = is_answer(reply) ? tell(ctl, reply) : ctl_surprised();
     resp_value_free(reply);
     return status;
 }
 
 // clang-format off
 const struct ctl_command limit_command = {
-    .name = "limit", .usage = "KEY --rate N [--per TIME]", .group = GROUP_COORDINATION, .run = cmd_limit,
-    .args_min = 1, .args_max = 1, .has_json = true,
+    .name = "limit", .usage = "KEY --rate N [--per TIME] [--wait TIME]", .group = GROUP_COORDINATION,
+    .run = cmd_limit, .args_min = 1, .args_max = 1, .has_json = true,
     .options = OPTIONS(
         {"rate", "N", OPTION_INTEGER, 1, 999999999, .is_valid = has_nine_digits_at_most,
          .help = "Allow N requests per window (required)."},
         {"per", "TIME", OPTION_DURATION, .expected = "a duration such as 1s or 500ms",
          .help = "Set the length of the window (default: 1 s)."},
+        {"wait", "TIME", OPTION_DURATION_OR_ZERO, .writes_once = true,
+         .help = "Wait at most TIME for a free slot, in arrival order (default: 0). If no slot is free in time, "
+                 "exit at once."},
         OPTION_DATABASE, OPTION_NAMESPACE),
     .help = {
         .summary = "Count one request against a rate limit",
         .details = "Allows at most N requests for KEY in any window of length TIME, across all clients of the "
                    "cluster. The limit is shared with 'state.rate_limit' in Lua. A limit that is no longer used "
                    "expires automatically.",
-        .examples = "holdfast limit alerts --rate 5 --per 1m && echo 'send the alert'",
+        .examples = "holdfast limit alerts --rate 5 --per 1m && echo 'send the alert'\n"
+                    "holdfast limit mail --rate 10 --wait 1m && echo 'send the mail'",
         .exits = "0\tThe request is allowed.\n"
                  "1\tThe limit is exceeded. The output shows how long to wait."}};
 // clang-format on

@@ -7,6 +7,7 @@ import subprocess
 import sys
 import tempfile
 import threading
+import time
 
 from cli import begin, command_line, tool
 from cluster import HOLDFAST, PATIENCE, Cluster, expect, wait_for
@@ -200,6 +201,20 @@ def test_limit(node):
     refused = json.loads(gives(node, NO, "-o", "json", *call))
     expect(refused["allowed"] is False and refused["retry_ms"] > 0, "the third of two: %s", refused)
     expect(node.call("LIMIT", "k", "ALGO", "window", "RATE", 2, "PER", 3600000)[0] == 0, "as Lua asks for it")
+
+
+def test_limit_waits_with_and_without_reservations():
+    for level in (5, 6):
+        with Cluster(1, feature_level_max=level) as c:
+            started = time.monotonic()
+            for _ in range(3):
+                reply = read_json(c, "limit", "k", "--rate", "1", "--per", "200ms", "--wait", "1m")
+                expect(reply["allowed"] and reply["retry_ms"] == 0 and reply["reset_ms"] < 210, "level %d: %s", level, reply)
+            expect(time.monotonic() - started >= 0.39, "two windows have not passed at level %d", level)
+            for status in (0, NO):
+                gives(c, status, "limit", "daily", "--rate", "1", "--per", "1d", "--wait", "1h")
+            c.nodes[0].call("LIMIT", "other", "ALGO", "gcra", "RATE", 1, "PER", 3600000)
+            gives(c, REFUSED, "limit", "other", "--rate", "1", "--wait", "1h")
 
 
 def test_a_busy_node_is_no_missing_one():

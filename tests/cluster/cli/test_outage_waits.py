@@ -29,7 +29,7 @@ def test_waiting_outlasts_a_cluster_that_is_down_and_then_has_no_leader():
         programs = {name: lua.start(c, "local s = state.connect { timeout = 4 } " + call) for name, call in CALLS.items()}
         commands = [begin(c, *words.split()) for words in (
             "lock shell --wait 1h -- true", "wait k v --timeout 1h", "queue work q --stop-after 1 -- true",
-            "queue wait q missing", "workflow wait missing")]
+            "queue wait q missing", "workflow wait missing", "limit waited --rate 1 --wait 1h")]
         watch, limit = begin(c, "watch", "", "--initial"), begin(c, "limit", "shell", "--rate", "1", "--timeout", "1h")
         everything = [*programs.values(), *commands, watch, limit]
         for process in everything:
@@ -47,7 +47,7 @@ def test_waiting_outlasts_a_cluster_that_is_down_and_then_has_no_leader():
         run(HOLDFAST, "queue", "put", "q", "x", HOLDFAST_NODES=c.addresses())
         for process in programs.values():
             lua.finish(process)
-        for process, status in zip((*commands, limit), (0, 0, 0, 1, 1, 0), strict=True):
+        for process, status in zip((*commands, limit), (0, 0, 0, 1, 1, 0, 0), strict=True):
             expect(process.wait(WAIT_S) == status, "%s exited with %d: %s", process.args, process.returncode, process.stderr.read())
         expect(any(" listed " in line for line in watch.stdout), "the watch has ended")
 

@@ -217,15 +217,15 @@ class ShellActor(Actor):
             return results(self.call("PEXPIRE", key, round(ttl * 1000), lock=lock) == 1)
         return results(self.call("PERSIST", key, lock=lock) == 1 or self.call("EXISTS", key) == 1)
 
-    def do_rate_limit(self, key: str, limit: int, window: float, **options: Any) -> Reply:
-        if "wait" in options:
-            return {"skip": "cli: holdfast limit does not wait"}
+    def do_rate_limit(self, key: str, limit: int, window: float, wait: float | None = None, **options: Any) -> Reply:
         if options:
             words = [word for option in ({"algo": "window"} | options).items() for word in option]
             allowed, left, retry_ms, _ = self.call("LIMIT", key, *words, "RATE", limit, "PER", round(window * 1000))
             return results(allowed == 1, left, retry_ms / 1000)
-        process = self.start("limit", key, *flags({"rate": limit, "per": window, "output": "json"}))
+        process = self.start("limit", key, *flags({"rate": limit, "per": window, "wait": wait, "output": "json"}))
         status, output = finish(process, allowed=(0, 1))
+        if status == 1 and wait is not None:
+            return {"error": ["timeout"], "message": output}
         return results(status == 0, json.loads(output)["left"], json.loads(output)["retry_ms"] / 1000)
 
 
