@@ -73,6 +73,18 @@ function context.until_true(condition, what)
   end
 end
 
+-- Calls fn(...). -> what it has written to standard error
+function context.stderr_of(fn, ...)
+  local stderr, parts = io.stderr, {}
+  rawset(io, "stderr", { write = function(_, text) parts[#parts + 1] = text end })
+  local ok, err = runtime.pcall(fn, ...)
+  rawset(io, "stderr", stderr)
+  if not ok then
+    error(err, 0)
+  end
+  return table.concat(parts)
+end
+
 -- The module of fork.c, compiled for this runtime. A test that calls this needs "fork".
 function context.fork_module()
   if not current.fork then

@@ -239,6 +239,26 @@ add("unlock does not release the lock of another coroutine", function(client, lo
   })
 end)
 
+add("unlock reports a loss to its own coroutine, even after that has given up its session", function(client, loop)
+  local step = {}
+  loop.run({
+    function()
+      local lock = assert(client.hold("broken"))
+      context.call("LOCK", "BREAK", client.key("broken"))
+      check.equal(lock.extend(1), false)
+      assert(client.hold("other").release())
+      step.lost = true
+      pass_until(loop, function() return step.tried end)
+      check.returns({ false, "lock not held by this session", "lost" }, client.unlock("broken"))
+    end,
+    function()
+      pass_until(loop, function() return step.lost end)
+      check.returns({ false, "lock not held by this session" }, client.unlock("broken"))
+      step.tried = true
+    end,
+  })
+end)
+
 add("a lock object works in another coroutine while its owner waits", function(client, loop)
   local shared = {}
   loop.run({

@@ -1,6 +1,7 @@
 --- state/session/client.lua - the client itself: what the cluster says of itself, and the end.
 local _ENV = require "state.runtime.standard"()
 local check = require "state.session.check"
+local holds = require "state.session.holds"
 local integers = require "state.runtime.integers"
 local link = require "state.session.link"
 local client_options = require "state.session.options"
@@ -112,7 +113,7 @@ local function bind_client(state, conn)
   --- Closes the connection and the session, which releases all locks of the client and deletes its ephemeral keys. A
   --- client from `state.connect` raises an error if you use it afterwards. The default client reconnects at its next call.
   ---
-  --- Returns nothing.
+  --- Returns nothing. Writes a warning for a lock whose session had ended. Only a release detects `LOCK BREAK`.
   ---
   --- ```lua
   --- local client = state.connect()
@@ -121,6 +122,7 @@ local function bind_client(state, conn)
   --- print(state.is_locked("deploy")) --> false
   --- ```
   function s.close()
+    holds.end_all(conn)
     owners.close(conn)
     conn.closed = conn.closed or not conn.reopens
   end

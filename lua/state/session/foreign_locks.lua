@@ -94,7 +94,7 @@ local function apply(item)
   local lease = hold.named or hold
   if item.event == "releasing" then
     holds.drop(hold)
-    lease.over = true
+    lease.over, lease.has_ended = true, true
   elseif item.event == "release_failed" then
     holds.abandon(hold)
   elseif hold.until_ms then

@@ -8,6 +8,7 @@ local core = require "state.transport"
 local compat = require "state.runtime.compat"
 local integers = require "state.runtime.integers"
 local owners = require "state.session.owners"
+local raising = require "state.runtime.raising"
 local threads = require "state.runtime.threads"
 
 local ipairs, next = ipairs, next
@@ -29,11 +30,13 @@ local INFINITY = compat.INFINITY
 ---@field number? integer `holds.n_added` after this hold was added
 ---@field pinned? boolean a function is running under the lock
 ---@field releasing? boolean
+---@field has_ended? boolean the program has ended the hold, so a later loss is not reported
 ---@field over? boolean the lock is no longer alive
 ---@field dropped? boolean the lock is no longer in `owner.held`
 
-local holds = { NOT_HELD = "lock not held by this session", n_added = 0 }
+local holds = { NOT_HELD = "lock not held by this session", LOST = "lock '%s' was lost before it was released", n_added = 0 }
 
+local UNRELEASED_MAX = 1000 -- A program may let any number of leases expire, and never release them.
 local MAIN_THREAD = {}
 local task_of = setmetatable({}, { __mode = "kv" }) -- The task that has acquired a hold, for all clients.
 
@@ -231,6 +234,31 @@ function holds.call_on_lost(hold)
   end
 end
 
+--- Keeps a hold that is lost, or that belongs to a name, for a release that does not have the lock's object.
+---@param hold holdfast.Hold
+function holds.remember(hold)
+  local conn, kept = hold.owner.conn, { hold }
+  for _, older in ipairs(conn.unreleased) do
+    kept[#kept + 1] = #kept < UNRELEASED_MAX and not older.has_ended and older ~= hold and older or nil
+  end
+  conn.unreleased = kept
+end
+
+--- The remembered holds that the program has not ended.
+---@param conn table
+---@param full? string only those of this lock
+---@param owner_name? string those that belong to this name (default: those of the caller's sessions)
+---@return holdfast.Hold[]
+function holds.unreleased(conn, full, owner_name)
+  local found, task = {}, not owner_name and conn.event_loop and threads.task(true) or nil
+  for _, hold in ipairs(conn.unreleased) do
+    local thread = hold.owner.thread -- The task may have a new owner by now.
+    local is_callers = hold.ask.owner_name == owner_name and (not thread and not task or task and thread and thread[1] == task)
+    found[#found + 1] = is_callers and not hold.has_ended and hold.full == (full or hold.full) and hold or nil
+  end
+  return found
+end
+
 --- From here on the lock is not alive. A pinned lock stays in `owner.held` until it is released, because its function is
 --- still running: giving it back would let in another worker that the cluster might have kept out.
 ---@param hold holdfast.Hold
@@ -239,6 +267,7 @@ function holds.lose(hold)
     return
   end
   hold.over = true
+  holds.remember(hold)
   if not hold.pinned then
     holds.abandon(hold)
   end
@@ -256,6 +285,21 @@ end
 function holds.is_alive(hold)
   local handle = hold.owner.handle
   return not hold.over and (hold.named ~= nil or handle ~= nil and handle:alive(hold.session)) and not lease_has_expired(hold)
+end
+
+--- Ends the caller's holds, before the client closes. An expired lease is left out, because that may be its purpose.
+---@param conn table
+function holds.end_all(conn)
+  local all = holds.unreleased(conn)
+  for _, held in next, (owners.find(conn) or {}).held or {}, nil do
+    compat.move(held, 1, #held, #all + 1, all)
+  end
+  for _, hold in ipairs(all) do
+    if not (hold.has_ended or lease_has_expired(hold) or holds.is_alive(hold)) then
+      raising.warn(holds.LOST:format(hold.lock.name))
+    end
+    hold.has_ended = hold.has_ended or not lease_has_expired(hold)
+  end
 end
 
 --- Finds a lock that the running task has acquired, and still relies on.

@@ -85,7 +85,7 @@ end
 ---@param conn table
 ---@return table state
 function pages.bind(conn)
-  conn.running = {} -- See link.lua.
+  conn.running, conn.unreleased = {}, {} -- See link.lua and holds.lua.
   conn.named_leases, conn.named_watch = setmetatable({}, { __mode = "v" }), {} -- See named_locks.lua and holds.lua.
   conn.functions = bind_all(conn, FUNCTIONS)
   return conn.functions

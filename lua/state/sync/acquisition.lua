@@ -8,6 +8,7 @@ local errors = require "state.runtime.errors"
 local grants = require "state.sync.grants"
 local holds = require "state.session.holds"
 local integers = require "state.runtime.integers"
+local job_link = require "state.session.job_link"
 local link = require "state.session.link"
 local lock_objects = require "state.sync.lock_objects"
 local owners = require "state.session.owners"
@@ -18,7 +19,7 @@ local getmetatable, type = getmetatable, type
 local format, sub = string.format, string.sub
 local fenced = check.fenced
 local read, read_version, write = link.read, link.read_version, link.write
-local holder_key, release, release_after_error = lock_objects.holder_key, lock_objects.release, lock_objects.release_after_error
+local holder_key, release, leave_and_report = lock_objects.holder_key, lock_objects.release, lock_objects.leave_and_report
 
 local GRANTS_MAX = 4 -- For one call. Only a lease that is shorter than a commit or two expires that often before its use.
 local EXPIRED = "the lease or the session expired before the lock could be used: "
@@ -29,15 +30,6 @@ local function write_holder(conn, full, lock, ask)
   write(fenced(conn, "lock", lock), "VSET", holder_key(full), bytes, "TYPE", kind, "PX", ask.ttl_ms)
 end
 
--- RESP2 has no maps: names and values by turns.
-local function fields_of(flat)
-  local fields = {}
-  for i = 1, #flat, 2 do
-    fields[flat[i]] = flat[i + 1]
-  end
-  return fields
-end
-
 -- -> holder's fields or false, waiters; or nil, message, code
 local function lock_state(conn, full)
   local ok, info, code = read(conn, "LOCK", "INFO", full)
@@ -46,9 +38,9 @@ local function lock_state(conn, full)
   elseif not info then
     return false, {}
   end
-  local fields = fields_of(info)
+  local fields = job_link.fields(info --[[@as table]])
   local first = fields.holders[1]
-  return first and fields_of(first) or false, fields.waiters
+  return first and job_link.fields(first) or false, fields.waiters
 end
 
 local function holder_name(holder)
@@ -145,7 +137,7 @@ end
 local function abandon(attempt, err)
   local owner = attempt.owner
   if attempt.lock then
-    release_after_error(attempt.lock, err)
+    leave_and_report(attempt.lock, err)
   elseif owner then
     grants.add_doubt(attempt)
     attempt.owner = nil
@@ -207,7 +199,7 @@ local function while_held(conn, full, ask, body)
     return body(lock)
   end, function(err)
     if attempt.lock then
-      release_after_error(attempt.lock, err)
+      leave_and_report(attempt.lock, err)
     end
     cleanups[attempt] = nil
   end))

@@ -14,6 +14,7 @@ local job_link = require "state.session.job_link"
 local link = require "state.session.link"
 local named_locks = require "state.sync.named_locks"
 local owners = require "state.session.owners"
+local raising = require "state.runtime.raising"
 
 local getmetatable, ipairs, setmetatable, tonumber, type = getmetatable, ipairs, setmetatable, tonumber, type
 local format, sub = string.format, string.sub
@@ -129,17 +130,19 @@ local function release_named(hold, entry)
   return false, named_locks.NOT_HELD, "lost"
 end
 
---- Releases a lock, or its entry if it belongs to a name. Whatever the result, the object is no longer alive.
+--- Ends a hold: every release of a lock object goes through this function. Whatever the result, the object is no longer alive.
 ---@param lock holdfast.Lock
+---@param frees_all? boolean free a lock that belongs to a name, instead of leaving only this entry
 ---@return boolean ok
 ---@return string? message
 ---@return holdfast.Code? code
-function lock_objects.release(lock)
+function lock_objects.release(lock, frees_all)
   local hold = getmetatable(lock).hold
-  if hold.named and (hold.named.releasing or not hold.entry) then
+  hold.has_ended = true
+  if hold.named and not frees_all and (hold.named.releasing or not hold.entry) then
     return false, named_locks.NOT_HELD, "lost"
   elseif hold.named then
-    return release_named(hold, hold.entry)
+    return release_named(hold, not frees_all and hold.entry or nil)
   elseif not hold.owner.handle then -- The session was closed.
     holds.lose(hold)
     holds.drop(hold)
@@ -156,21 +159,35 @@ function lock_objects.release(lock)
   end)
 end
 
---- After Ctrl-C the release gets little time. If it fails, the next request or the end of the session frees the lock.
+--- Releases a lock at the end of a block. A lock that looks expired counts as lost, unless the cluster still had it.
+---@param lock holdfast.Lock
+---@return boolean is_lost
+function lock_objects.leave(lock)
+  local hold = getmetatable(lock).hold
+  local may_be_lost = not hold.has_ended and not holds.is_alive(hold)
+  local released, _, code = lock_objects.release(lock)
+  return code == "lost" or may_be_lost and not released
+end
+
+--- As `leave`, for a block that has no result for a loss. After Ctrl-C the release gets little time. If it fails, the
+--- next request or the end of the session frees the lock.
 ---@param lock holdfast.Lock
 ---@param err any the error that is being raised, if any
-function lock_objects.release_after_error(lock, err)
-  local handle = getmetatable(lock).hold.owner.handle
-  if not handle or not errors.is_interrupt(err) then
-    lock_objects.release(lock)
-    return
-  end
-  errors.finally(function()
+---@param may_raise? boolean raise a loss, instead of writing a warning
+function lock_objects.leave_and_report(lock, err, may_raise)
+  local hold = getmetatable(lock).hold
+  local handle, had_ended = errors.is_interrupt(err) and hold.owner.handle, hold.has_ended
+  local is_lost = handle and errors.finally(function()
     handle:set_cleanup(true)
-    lock_objects.release(lock)
+    return lock_objects.leave(lock)
   end, function()
     handle:set_cleanup(false)
-  end)
+  end) or not handle and lock_objects.leave(lock)
+  if is_lost and not had_ended and may_raise then
+    raising.failure("lost", format(holds.LOST, lock.name))
+  elseif is_lost and not had_ended then
+    raising.warn(format(holds.LOST, lock.name))
+  end
 end
 
 --- A renewal or an extension applies to every entry of a reentrant hold.
@@ -367,10 +384,7 @@ local function functions_of(hold)
   ---@return string? message
   ---@return holdfast.Code? code
   function lock.release()
-    if hold.named then
-      return release_named(hold)
-    end
-    return lock_objects.release(hold.lock)
+    return lock_objects.release(hold.lock, true)
   end
 
   --- Extends the lease, so that it lasts at least `seconds` from now. The fencing token stays the same. The call never
@@ -481,7 +495,10 @@ function lock_objects.new(owner, full, grant, ask)
     ask = ask,
     on_lost = {},
   }
-  local meta = { __name = "holdfast.Lock", __close = lock_objects.release_after_error, hold = hold }
+  local meta = { __name = "holdfast.Lock", hold = hold }
+  function meta.__close(lock, err) -- A loss must not replace the error that is leaving the block.
+    lock_objects.leave_and_report(lock, err, err == nil and owner.conn.raises)
+  end
   hold.lock = setmetatable(api.expose(owner.conn, "lock", functions_of(hold)), meta)
   if ask.owner_name then
     named_locks.add(hold)

@@ -10,19 +10,17 @@ local lock_objects = require "state.sync.lock_objects"
 local named_locks = require "state.sync.named_locks"
 local owners = require "state.session.owners"
 
-local getmetatable, ipairs, type = getmetatable, ipairs, type
+local ipairs, type = ipairs, type
 local unpack = compat.unpack
 local format = string.format
 local bad_argument, expected, milliseconds = check.bad_argument, check.expected, check.milliseconds
 local check_ttl, check_fields = check.ttl, check.fields
 local check_lock_name, wait_milliseconds = check.lock_name, check.wait_milliseconds
-local release = lock_objects.release
 local acquire, while_held, lock_state, told_name = acquisition.acquire, acquisition.while_held, acquisition.lock_state, acquisition.told_name
 
 local LOCK_OPTIONS = { ttl = true, timeout = true, wait = true, reentrant = true, shared = true, owner = true, held = true }
 local UNLOCK_OPTIONS = { owner = true }
 local OWNER_BYTES_MAX = 255
-local NOT_HELD = holds.NOT_HELD
 
 ---@param name string the function
 ---@param owner any
@@ -103,12 +101,10 @@ end
 -- What `fn` returns when called with a lock that is released afterwards; or nil, message, code.
 local function run_locked(conn, lock, fn)
   local results = errors.try(fn, lock)
-  local hold = getmetatable(lock).hold
-  local may_be_lost = not hold.dropped and not holds.is_alive(hold)
-  local released, _, code = release(lock)
   if not results[1] then
+    lock_objects.leave_and_report(lock)
     return errors.failure(conn, results)
-  elseif code == "lost" or may_be_lost and not released then
+  elseif lock_objects.leave(lock) then
     return nil, format("lock '%s' was lost before the function returned", lock.name), "lost"
   end
   return unpack(results, 2, results.n)
@@ -199,6 +195,9 @@ local function bind_locks(state, conn)
   --- variable to release the lock at the end of the block, even after an error. With the option `owner`, the end of
   --- the block leaves only this entry, as in `state.with_lock`.
   ---
+  --- If the lock was lost, the end of the block writes a warning to standard error. With `raise = true` it raises `lost`
+  --- instead, unless another error is leaving the block. A lock that you have already released is not reported.
+  ---
   --- Returns a lock object. On failure, returns `nil, message, code`.
   ---
   --- ```lua
@@ -227,8 +226,9 @@ local function bind_locks(state, conn)
   --- the locks of the calling coroutine. A lock that has an owner is released only with the option `owner`. Any client
   --- can do that, and the lock is freed no matter how often the owner has entered it.
   ---
-  --- Returns `true`. If the client or the owner holds no such lock, returns `false` and a message without a code. On
-  --- failure, returns `false, message, code`, as `lock.release` does.
+  --- Returns `true`. On failure, returns `false, message, code`. The code is `lost` if this client had acquired the lock
+  --- and has lost it. The client remembers its latest 1,000 unreleased locks that are lost or have an owner. For any other
+  --- lock that is not held, the call returns `false` and a message without a code.
   ---
   --- ```text
   --- state.unlock(name [, options])
@@ -255,15 +255,20 @@ local function bind_locks(state, conn)
     end
     local owner = owners.find(conn)
     local held = owner and owner.held[full]
-    local hold = held and held[#held]
-    if owner and not hold and owner.doubts[full] then
+    local hold = held and (not options or held[#held].ask.holder == options) and held[#held]
+    for _, lost in ipairs(holds.unreleased(conn, full)) do
+      if (not options or lost.ask.holder == options) and (not hold or lost.number > hold.number) then
+        hold = lost
+      end
+    end
+    if hold then
+      return lock_objects.release(hold.lock)
+    elseif owner and not held and owner.doubts[full] then
       return owners.using(owner, function()
         return holds.give_back(owner, full)
       end)
-    elseif not hold or options and hold.ask.holder ~= options then
-      return false, NOT_HELD
     end
-    return release(hold.lock)
+    return false, holds.NOT_HELD
   end
 
   --- Waits for a lock, calls a function, and releases the lock. The lock provides mutual exclusion among all clients
@@ -273,7 +278,7 @@ local function bind_locks(state, conn)
   ---
   --- Returns the results of `fn`. On failure, returns `nil, message, code`. The code is `timeout` if the wait timed
   --- out, and `lost` if the lock was lost before `fn` returned. If `fn` raises an error, returns
-  --- `nil, "Function execution failed: ..."` without a code, even if the lock was lost. A function that returns nothing
+  --- `nil, "Function execution failed: ..."` without a code, and writes a warning if the lock was lost. A function that returns nothing
   --- makes `assert` fail, so use [`raise = true`](#raising-failures) to stop at a failure.
   ---
   --- ```text

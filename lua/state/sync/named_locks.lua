@@ -1,9 +1,10 @@
 --- state/sync/named_locks.lua - what the client knows about locks that belong to a name, which the option `owner` gives.
 --
 -- Such a lock is in no session, so its holds are in no `owner.held`. All holds of a client with the same token inherit the
--- fields of one lease. The client forgets the lease when the program has dropped those lock objects.
+-- fields of one lease. The client forgets the lease when neither the program nor `holds.remember` has those holds.
 local _ENV = require "state.runtime.standard"()
 local grants = require "state.sync.grants"
+local holds = require "state.session.holds"
 local link = require "state.session.link"
 
 ---@class holdfast.NamedLease
@@ -12,6 +13,7 @@ local link = require "state.session.link"
 ---@field until_ms number
 ---@field over? boolean the client has begun to free the lock
 ---@field releasing? boolean the same
+---@field has_ended? boolean the same
 
 local named_locks = { NOT_HELD = "lock not held by this owner" }
 
@@ -33,14 +35,14 @@ function named_locks.add(hold)
   end
   lease.lease_ms = hold.lease_ms
   hold.named, hold.lease_ms, hold.session = lease, nil, nil
-  setmetatable(hold, { __index = lease })
+  holds.remember(setmetatable(hold, { __index = lease }))
 end
 
 --- Call this function before a request that frees the lock. Its objects are not alive from now on.
 ---@param lease? holdfast.NamedLease
 function named_locks.give_up(lease)
   if lease then
-    lease.over, lease.releasing = true, true
+    lease.over, lease.releasing, lease.has_ended = true, true, true
   end
 end
 
@@ -52,16 +54,22 @@ end
 ---@return string? message
 ---@return holdfast.Code? code
 function named_locks.unlock(conn, full, name)
+  local unreleased = holds.unreleased(conn, full, name)
   named_locks.give_up(conn.named_leases[key_of(full, name)])
   local ok, released, code = link.write(conn, "LOCK", "RELEASE", full, "OWNER", name)
   if not ok and link.is_err_reply(released --[[@as string]], code) then
     return false, grants.NEEDS_LEVEL, "refused"
   elseif not ok then
     return false, released, code
-  elseif released == 0 then
+  elseif released > 0 then
+    return true
+  elseif not unreleased[1] then
     return false, named_locks.NOT_HELD
   end
-  return true
+  for _, hold in ipairs(unreleased) do
+    named_locks.give_up(hold.named)
+  end
+  return false, named_locks.NOT_HELD, "lost"
 end
 
 return named_locks

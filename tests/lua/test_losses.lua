@@ -1,0 +1,223 @@
+--- test_losses.lua - every way to end a hold reports a loss. The cluster is a model on a virtual clock.
+local context = ...
+local check, runtime = context.check, context.runtime
+local fake = require "fake"
+
+local tests, add = context.tests()
+
+local LOST = "lock 'l' was lost before it was released"
+
+-- A client, its wire, and a server that grants every lock. `server.holds` is the set of the tokens that it still has.
+local function modelled(options)
+  local state, wire = fake.new()
+  local server = { holds = {}, token = 0 }
+  function wire.answer(name, verb, ...)
+    if name == "GUARD" then
+      return true, 1
+    elseif name ~= "LOCK" then
+      return nil
+    elseif verb == "INFO" then
+      return true, nil
+    elseif verb == "REQUEST" then
+      server.token = server.token + 1
+      server.holds[server.token] = true
+      return true, server.token
+    end
+    local token = tonumber(table.concat({ ... }, " "):match("TOKEN (%d+)") or "") or next(server.holds) or 0
+    local was_held = server.holds[token]
+    server.holds[token] = verb ~= "RELEASE" and was_held or nil
+    return true, was_held and 1 or 0
+  end
+  state.configure(options or {})
+  return state, wire, server
+end
+
+local LOSSES = {
+  expiry = function(wire, server) wire.now_ms, server.holds = wire.now_ms + 6000, {} end,
+  session = function(wire, server) wire.session, server.holds = wire.session + 1, {} end,
+  ["LOCK BREAK"] = function(_, server) server.holds = {} end,
+}
+
+local BETWEEN = {
+  nothing = function() end,
+  request = function(state) state.get("k") end,
+  alive = function(_, lock) lock.alive() end,
+  extend = function(_, lock) runtime.pcall(lock.extend, 1) end,
+  on_lost = function(state, lock)
+    lock.on_lost(function() end)
+    state.get("k")
+  end,
+  ["the same lock"] = function(state) state.with_lock("l", function() end, { shared = true }) end,
+}
+
+-- Each way acquires the lock, calls work(lock), and returns the results of its release.
+local WAYS = {
+  release = function(state, work)
+    local lock = state.hold("l", { ttl = 5 })
+    work(lock)
+    return lock.release()
+  end,
+  unlock = function(state, work)
+    work(state.hold("l", { ttl = 5 }))
+    return state.unlock("l")
+  end,
+  holder = function(state, work)
+    work(select(2, state.lock("l", "me", 5)))
+    return state.unlock("l", "me")
+  end,
+  owner = function(state, work)
+    work(state.hold("l", { owner = "o", ttl = 5 }))
+    collectgarbage()
+    return state.unlock("l", { owner = "o" })
+  end,
+  with_lock = function(state, work) return state.with_lock("l", work, { ttl = 5 }) end,
+  semaphore = function(state, work)
+    local semaphore = state.semaphore("l", 2)
+    work(select(2, semaphore.acquire({ ttl = 5 })))
+    return semaphore.release()
+  end,
+  election = function(state, work)
+    local election = state.election("l")
+    work(select(2, election.campaign()))
+    return election.resign()
+  end,
+}
+
+-- Calls fn(state, work, what) for each loss, each call in between, and a new client with the options.
+local function each_loss(options, fn)
+  for loss_name, loss in pairs(LOSSES) do
+    for between_name, between in pairs(BETWEEN) do
+      local state, wire, server = modelled(options)
+      fn(state, function(lock)
+        loss(wire, server)
+        between(state, lock)
+      end, loss_name .. ", " .. between_name)
+    end
+  end
+end
+
+local function closing(state, options, work)
+  return assert(load("local state, options, work = ... local lock <close> = state.hold('l', options) work(lock)"))(state, options, work)
+end
+
+for name, way in pairs(WAYS) do
+  add(name .. " reports each loss once, whatever came in between", function()
+    each_loss({}, function(state, work, what)
+      check.equal(context.stderr_of(function()
+        check.equal(select(3, way(state, work)), "lost", what)
+        check.returns({ false, "lock not held by this session" }, state.unlock("l"))
+        check.returns({ false, "lock not held by this owner" }, state.unlock("l", { owner = "o" }))
+        state.close()
+      end), "", what)
+    end)
+  end)
+end
+
+add("with raise, every way raises the loss", function()
+  for name, way in pairs(WAYS) do
+    local state, wire, server = modelled({ raise = true })
+    local _, err = runtime.pcall(way, state, function()
+      LOSSES.session(wire, server)
+      state.get("k")
+    end)
+    check.equal(err.code, "lost", name)
+  end
+end)
+
+add("<close> raises a loss, or warns of it, and never replaces an error", function()
+  for _, options in ipairs({ { ttl = 5 }, { ttl = 5, owner = "o" } }) do
+    each_loss({ raise = true }, function(state, work, what)
+      check.equal(select(2, pcall(closing, state, options, work)).code, "lost", what)
+      check.contains(context.stderr_of(check.raises, "mine", closing, state, options, function(lock)
+        work(lock)
+        error("mine")
+      end), LOST)
+    end)
+    each_loss({}, function(state, work)
+      check.contains(context.stderr_of(closing, state, options, work), LOST)
+    end)
+  end
+end, "close")
+
+add("<close> is silent after the program has ended the hold", function()
+  local state, wire, server = modelled({ raise = true })
+  check.equal(context.stderr_of(function()
+    closing(state, {}, function(lock) lock.release() end)
+    closing(state, {}, function() state.unlock("l") end)
+    closing(state, {}, state.close)
+    closing(state, { ttl = 5, owner = "o" }, function(lock) lock.release() end)
+    closing(state, { ttl = 5, owner = "o" }, function() state.unlock("l", { owner = "o" }) end)
+    closing(state, {}, function()
+      LOSSES.session(wire, server)
+      state.get("k")
+      check.raises("(lost)", state.unlock, "l")
+    end)
+  end), "")
+end, "close")
+
+add("with_lock warns of a loss if its function raises an error", function()
+  each_loss({}, function(state, work)
+    check.contains(context.stderr_of(function()
+      check.returns({ nil, "Function execution failed: mine", n = 2 }, state.with_lock("l", function(lock)
+        work(lock)
+        error("mine", 0)
+      end, { ttl = 5 }))
+    end), LOST)
+  end)
+end)
+
+add("a lease that only the client's clock has ended is released without a loss", function()
+  for _, name in ipairs({ "release", "unlock", "holder", "owner", "semaphore" }) do
+    for _, between in ipairs({ BETWEEN.nothing, BETWEEN.alive }) do
+      local state, wire = modelled()
+      check.returns({ true }, WAYS[name](state, function(lock)
+        wire.now_ms = 6000
+        between(state, lock)
+      end))
+    end
+  end
+end)
+
+add("unlock ends lost and held locks in the reverse order of their grants", function()
+  local state, wire, server = modelled()
+  for _, ttl in ipairs({ 5, 60, 5, 60 }) do
+    state.lock("l", { shared = true, ttl = ttl })
+  end
+  wire.now_ms, server.holds[1], server.holds[3] = 6000, nil, nil
+  state.get("k")
+  for _, want in ipairs({ true, "lost", true, "lost", false }) do
+    local ok, _, code = state.unlock("l")
+    check.equal(code or ok, want)
+  end
+end)
+
+add("close warns of a lock whose session has ended, but not of an expired lease", function()
+  for _, between in ipairs({ BETWEEN.nothing, BETWEEN.request }) do
+    local state, wire, server = modelled()
+    state.lock("l")
+    state.try_lock("cooldown", { ttl = 5 })
+    LOSSES.expiry(wire, server)
+    LOSSES.session(wire, server)
+    between(state)
+    local text = context.stderr_of(state.close)
+    check.truthy(text:find("^holdfast: [^\n]*" .. LOST .. "\n$"), text)
+  end
+end)
+
+add("leases that are never released take bounded memory", function()
+  local state, wire, server = modelled()
+  local locks = setmetatable({}, { __mode = "k" })
+  for i = 1, 1500 do
+    locks[state.hold("l" .. i, { ttl = 5, owner = i % 2 == 0 and "o" or nil })] = true
+    LOSSES.expiry(wire, server)
+  end
+  collectgarbage()
+  local n = 0
+  for _ in pairs(locks) do
+    n = n + 1
+  end
+  check.truthy(n < 1100, n)
+  check.equal(select(3, state.unlock("l1001")), "lost")
+end, "collector")
+
+return tests
