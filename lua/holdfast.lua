@@ -39,6 +39,9 @@
 -- key, and likewise any call that finds nothing and returns no code. `once`, `cached` and circuit breakers need a true result,
 -- so always give a message when you mean a failure.
 --
+-- A job, a step or a workflow that returns a bare `false` writes a warning to standard error, once per line of your program.
+-- So does one that returns any other table with `success = false`, or with an `exit_code` or `status` that is not 0 and is below 200.
+--
 -- ### Raising failures
 --
 -- With `state.configure({ raise = true })` or `HOLDFAST_RAISE=1`, a call raises every failure that it would have
@@ -225,7 +228,8 @@ end
 --- the default client, which is also that of `require "holdfast"`.
 ---
 --- The functions are those of this module, with three differences. `get` returns only `nil` for a missing key. `lock`
---- returns `false` and a message if another client keeps the lock, except in the form with a holder name. `get` and
+--- returns `false` and a message if another client keeps the lock, except in the form with a holder name. It then also
+--- writes a warning to standard error, once per line of your program. `get` and
 --- `compare_swap` read Sloth Runner's text for a large number, such as `1e+06`, as that number.
 ---
 --- Returns the table that both names now refer to.

@@ -63,6 +63,7 @@ add("as_state keeps types, defaults and TTLs, and raises failures", function(cli
   assert(client.lock("taken"))
   client.command("MSET", client.key("old"), "1e+06", client.key("older"), "1.798596e+09")
   check.equal(run_after("as_state", namespace, [[
+    io.stderr = nil -- test_warnings_live.lua checks the warning of state.lock.
     state.set("config", { debug = true }, 3600)
     state.set("n", 1000000)
     state.set("text", "1e+06")

@@ -112,7 +112,7 @@ end
 -- -> packed results; or nil, reason, code
 local function run(job, lock)
   local got = errors.try(job.fn, lock)
-  local reason = got[1] and got[2] and reasons.of(got)
+  local reason = got[1] and got[2] and reasons.of(got, job.is_once and "step")
   if not got[1] then
     job.raised = got -- With `raise = true`, `fail` raises it once the failure is shared and the lock is released.
     return nil, errors.describe(got)

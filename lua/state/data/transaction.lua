@@ -186,6 +186,7 @@ local function tx_new(conn, command)
   function tx.set(key, value, ttl)
     local full = check_key(conn, "set", key)
     local bytes, kind = check_value("set", value, 2)
+    check.warn_of_count("set", type(value) == "string" and ttl, 3)
     local seconds = check.option_or_value("set", ttl, 3, "ttl")
     if seconds == nil then
       queue(full, value, bytes, kind)

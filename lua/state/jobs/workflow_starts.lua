@@ -73,7 +73,7 @@ end
 ---@param outcome holdfast.Outcome
 ---@return holdfast.WorkflowEnd
 local function finish(hold, outcome)
-  local words, reason = { integers.text(workflow_replay.count_reached(hold)) }, reasons.of(outcome)
+  local words, reason = { integers.text(workflow_replay.count_reached(hold)) }, reasons.of(outcome, "workflow")
   local fault, result
   if not reason then
     fault, result = workflow_steps.add_result(words, outcome[2])

@@ -341,7 +341,7 @@ local function run_attempt(hold, fields, fn)
   bugs.note(nil) -- A bug inside a step is an ordinary failure.
   workflow_link.check_held(hold)
   check_stored(attempt)
-  local reason = reasons.of(outcome) or attempt.failure
+  local reason = reasons.of(outcome, not (attempt.ended or attempt.failure) and "step") or attempt.failure
   if not attempt.ended and reason then
     if outages.excuse(hold.conn, attempt, "WORKFLOW", hold.full, attempt.position) then
       workflow_link.write(hold, "RELEASE", { "REASON", reason }) -- The step counts as interrupted, not as failed.

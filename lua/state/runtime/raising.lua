@@ -15,6 +15,8 @@ local CODES = compat.set_of [[unavailable unknown timeout refused lost session_e
 
 local raising = {}
 
+local seen = {} ---@type table<string, true>
+
 ---@param value any
 ---@return boolean
 function raising.is_code(value)
@@ -57,6 +59,16 @@ function raising.warn(message)
   if io and io.stderr then
     io.stderr:write("holdfast: " .. gsub(caller_position() .. message, "%c", " ") .. "\n")
   end
+end
+
+--- Limits a warning to once per line of the program.
+---@param topic string
+---@return boolean is_new this is the first call for the topic from the caller's line
+function raising.is_new_place(topic)
+  local key = caller_position() .. topic
+  local is_new = not seen[key]
+  seen[key] = true
+  return is_new
 end
 
 --- Raises a message about a caller's mistake.

@@ -113,11 +113,21 @@ local function is_failed_run(result)
     and (type(rawget(result, "exit_code")) == "number" or type(rawget(result, "stderr")) == "string")
 end
 
+--- A guess, for a warning. `execute` reports a `status`, but so do HTTP clients, from 200 up.
+---@param result any
+---@return boolean
+local function looks_failed(result)
+  local fields = type(result) == "table" and result or {}
+  local status = rawget(fields, "exit_code") or rawget(fields, "status")
+  return result == false or rawget(fields, "success") == false or type(status) == "number" and status ~= 0 and status < 200
+end
+
 --- The one rule for jobs, steps, workflows, `once`, `cached` and circuit breakers: see "Failures of your functions" in
 --- holdfast.lua. Call it from the function that has called errors.try.
 ---@param outcome holdfast.Outcome
+---@param kind? string|false what the function runs, such as "job", for a warning about a success that looks like a failure
 ---@return string? reason nil if the function has not failed; cut to about the length that the server stores
-function reasons.of(outcome)
+function reasons.of(outcome, kind)
   local result, message, code = outcome[2], outcome[3], outcome[4]
   local is_failure_value = not result or (result == -1 or result == 0) and raising.is_code(code) -- As from list_push.
   if not outcome[1] then
@@ -130,6 +140,9 @@ function reasons.of(outcome)
     return "the function returned the result of a command that " .. how .. (output and ": " .. output or "")
   elseif commands.has_returned_failure(outcome.watch, result) then
     return format("the function returned %d, the status of a failed os.execute", result)
+  elseif kind and looks_failed(result) and raising.is_new_place(kind) then
+    raising.warn(format("the %s counts as done, although its function returned %s; to fail, return nil and a message", kind,
+      result and "the record of a failure" or "false"))
   end
   return nil
 end

@@ -99,14 +99,10 @@ local function bind_writes(sloth, state, conn)
     return true
   end
 
-  local warned = setmetatable({}, { __mode = "k" }) -- The functions that have got the warning.
-
   --- Sloth Runner ignores the count in `set(key, text:gsub(...))`. As a TTL, that count would delete the key.
   function sloth.set(key, value, ttl)
     local may_be_count = type(value) == "string" and integers.whole(ttl) and ttl > 0 and ttl <= COUNT_MAX
-    local caller = may_be_count and ((raising.caller() or {}).func or sloth)
-    if caller and not warned[caller] then
-      warned[caller] = true
+    if may_be_count and raising.is_new_place("ignored count") then
       raising.warn("state.set: the third argument, " .. ttl .. ", is ignored, because it may be the count of gsub; "
         .. "if it is a TTL, call set_with_ttl")
     end

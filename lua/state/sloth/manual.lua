@@ -4,6 +4,7 @@ local check = require "state.session.check"
 local compat = require "state.runtime.compat"
 local integers = require "state.runtime.integers"
 local link = require "state.session.link"
+local raising = require "state.runtime.raising"
 
 --- Sloth Runner stores a number from a million up, such as a Unix time, as text like "1e+06". Imported keys have that
 --- text, and so have those that `adopt` of version 0.4 has written.
@@ -53,6 +54,9 @@ local function bind(sloth, conn)
   function sloth.lock(name, options, secs)
     local ok, lock, code = state.lock(name, options, secs)
     if not code or type(options) ~= "string" and (code == "timeout" or code == "refused") then
+      if code and raising.is_new_place("lock") then
+        raising.warn("state.lock: " .. lock .. "; the task continues without the lock, so check the result or use state.with_lock")
+      end
       return ok, lock
     end
     return false, lock, code

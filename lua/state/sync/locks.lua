@@ -150,6 +150,7 @@ local function bind_locks(state, conn)
   ---@return holdfast.Code? code
   function s.try_lock(name, options)
     local full = check_lock_name(conn, "try_lock", name)
+    check.warn_of_count("try_lock", options, 2)
     local ask = check_lock_options("try_lock", options, 2, "ttl", 0)
     return acquire(conn, full, ask)
   end
