@@ -118,6 +118,7 @@ function child_process.start(process, argv, grace_ms)
   return pipe ~= nil, message
 end
 
+--- The supervisor's main thread never exits alone, so the state Z means that the whole process has ended.
 ---@param process holdfast.ChildProcess
 ---@return boolean? is_running nil until the shell has written the process ID
 function child_process.is_running(process)
