@@ -40,12 +40,15 @@ class Supervisor:
     def __init__(self) -> None:
         self.directory = Path(tempfile.mkdtemp(prefix="holdfast-"))
         self.process: subprocess.Popen[bytes] | None = None
+        self.has_files = True
 
     def stop(self) -> bool:
         """Ask for the end of the command, and return whether it still runs. Any thread may call this method."""
+        if self.process and (self.process.poll() is not None or (self.directory / "result").exists()):
+            return False
         with contextlib.suppress(OSError):
             (self.directory / "stop").touch()
-        return self.process is not None and self.process.poll() is None and not (self.directory / "result").exists()
+        return self.process is not None
 
     def set_deadlines(self, deadlines: list[Deadline]) -> None:
         lines = [f"{kind} {int(end * 1000)} {math.ceil(span * 1000)}\n" for kind, end, span in deadlines
@@ -97,9 +100,10 @@ def execute(hold: Hold, command: CommandLine, *, input: str | bytes = b"", outpu
             if supervisor.process:
                 supervisor.stop()
                 supervisor.process.wait()
-            hold.supervisors.discard(supervisor)
         finally:  # After a second interrupt, the missing deadline kills the command.
             shutil.rmtree(directory, ignore_errors=True)
+            supervisor.has_files = False
+        hold.supervisors.discard(supervisor)
 
 
 def _attend(hold: Hold, supervisor: Supervisor, process: "subprocess.Popen[bytes]") -> None:

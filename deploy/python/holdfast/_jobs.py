@@ -212,8 +212,8 @@ class Attempt:
         with self._giving_back, contextlib.suppress(Error):
             if not self.ended:
                 self.ended = "released" if reason is None else "failed"
-                while any([supervisor.stop() for supervisor in list(self._supervisors)]):
-                    time.sleep(0.01)
+                while any([each.stop() or each.has_files for each in list(self._supervisors)]):
+                    time.sleep(0.01)  # A drain ends the process next, so `execute` must clean up first.
                 self.backend.link.call("QUEUE", *words, timeout=self.backend.link.cleanup_timeout())
 
 
