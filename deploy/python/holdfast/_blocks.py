@@ -24,6 +24,7 @@ class Block:
     def __init__(self, create: Callable[[], Lock]) -> None:
         self._create, self._manager = create, _locked(create)
         self._entered = threading.Lock()
+        self._note_use: Callable[[], object] = lambda: None
 
     def __enter__(self) -> Lock:
         self._enter_once()
@@ -59,6 +60,7 @@ class Block:
             log.warning("%s", error)
 
     def __call__(self, function: Callable[P, T]) -> Callable[P, T]:
+        self._note_use()
         if _is(inspect.isgeneratorfunction, function) or _is(inspect.isasyncgenfunction, function):
             raise TypeError("client.lock() cannot decorate a generator, whose body runs after the call has returned; "
                             "use `with` or `async with` inside it")
@@ -75,6 +77,7 @@ class Block:
         return cast(Callable[P, T], functools.wraps(function)(wrapper))
 
     def _enter_once(self) -> None:
+        self._note_use()
         if not self._entered.acquire(blocking=False):
             raise RuntimeError("the result of client.lock() can be entered only once; call client.lock() in each "
                                "with statement")

@@ -5,7 +5,7 @@ import threading
 from collections.abc import Callable, Collection, Iterator, Sequence
 from typing import Any
 
-from . import _commands, _limits, _locks, _once
+from . import _commands, _limits, _locks, _once, _warnings
 from ._backend import Backend
 from ._blocks import Block
 from ._claims import Terms
@@ -156,14 +156,18 @@ class Client(VersionCalls):
         """Apply a write or a script exactly once. `wait` is the time for which the command may block."""
         return _locks.write(self._backend, lock, _commands.checked(command), check_seconds("wait", wait))
 
-    @contextlib.contextmanager
-    def session(self) -> Iterator[Session]:
+    def session(self) -> contextlib.AbstractContextManager[Session]:
         """Open a session for commands that name one. The client renews it until the end of the `with` block."""
-        lease = self._backend.sessions.take()
-        try:
-            yield Session(lease)
-        finally:
-            lease.close()
+        @contextlib.contextmanager
+        def opened() -> Iterator[Session]:
+            note_use()
+            with contextlib.closing(self._backend.sessions.take()) as lease:
+                yield Session(lease)
+
+        manager = opened()
+        note_use = _warnings.unless_entered(manager, "client.session() was never entered, so it opened no session; "
+                                                     "use `with client.session() as session:`")
+        return manager
 
     def hold(self, name: Key, *, wait: float = 30, ttl: float | None = None, shared: bool = False,
              permits: tuple[int, int] | None = None, owner: Key | None = None, held: bool = False) -> Lock:
@@ -179,7 +183,10 @@ class Client(VersionCalls):
 
         With `owner` and `ttl`, the lock belongs to that name and outlives the process. If the owner already holds the
         lock, the block enters it and does not free it. With `held`, the block only enters, or raises `Lost`."""
-        return Block(lambda: Lock(self._backend, name, Terms(wait, ttl, shared, permits, owner, held)))
+        block = Block(lambda: Lock(self._backend, name, Terms(wait, ttl, shared, permits, owner, held)))
+        block._note_use = _warnings.unless_entered(block, "client.lock() was never entered, so it locked nothing; "
+                                                          "use `with client.lock(name):` or client.hold(name)")
+        return block
 
     def unlock(self, name: Key, *, owner: Key) -> bool:
         """Free the lock of an owner, from any process. Return whether the owner held the lock."""

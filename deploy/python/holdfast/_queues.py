@@ -4,7 +4,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
-from . import _commands, _locks
+from . import _commands, _locks, _warnings
 from ._backend import Backend
 from ._errors import Canceled, Error, Failed, Unavailable, Unknown
 from ._jobs import Attempt, Job, describe
@@ -93,6 +93,9 @@ class Queue:
                 raise attempt.failure
             if attempt.ended:
                 return
+            if result is False:
+                _warnings.about_function(handler, "the handler returned False, so its job counts as done; to fail the "
+                                                  "job, raise an exception or call job.fail(reason)")
             try:
                 words = result_words(result)
             except (Error, TypeError, ValueError) as error:  # For an item of a map, this code stops the run.
