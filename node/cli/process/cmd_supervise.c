@@ -1,4 +1,4 @@
-/* cmd_supervise.c - `holdfast supervise`, which runs a command for the Lua module. It never contacts the cluster: the
+/* cmd_supervise.c - `holdfast supervise`, which runs a command for Lua or Python. It never contacts the cluster: the
  * host process keeps writing how long its hold is certain to last, and the command ends if that time is not moved. The
  * two talk through files, because plain Lua cannot poll a pipe. docs/internals/client.md has the protocol. */
 #include "node/cli/bridge/host.h"
@@ -176,7 +176,7 @@ static enum ctl_exit cmd_supervise(struct ctl *ctl)
     struct supervision s = {.grace_ms = option_number(o, "grace", deadline_default_grace_ms(INT64_MAX))};
     if (strcmp(ctl->argv[0], PROTOCOL) != 0)
         return ctl_say(CTL_USAGE,
-                       "version %s speaks supervise protocol %s, not '%s'; install the Lua module and the program from "
+                       "version %s speaks supervise protocol %s, not '%s'; install the client and the program from "
                        "the same release",
                        HOLDFAST_VERSION, PROTOCOL, ctl->argv[0]);
     if (o->n_before != 4)
@@ -201,8 +201,8 @@ const struct ctl_command supervise_command = {
     .options = OPTIONS(
         {"grace", "TIME", OPTION_DURATION, .help = "Wait at most TIME between SIGTERM and SIGKILL (default: 2 s)."}),
     .help = {
-        .summary = "Run a command for the Lua module, until a deadline",
-        .details = "The Lua module runs this command by itself, for the 'execute' function of a lock, a job or a "
+        .summary = "Run a command for Lua or Python, until a deadline",
+        .details = "The Lua and Python clients run this command for the 'execute' function of a lock, a job or a "
                    "workflow step. Process PID keeps writing to a file in DIR how long its hold is certain to last. "
                    "COMMAND and its descendants are stopped before that time, or when process PID exits. The "
                    "results are written to DIR. PROTOCOL is the version of the format of these files.",
