@@ -107,7 +107,7 @@ static void put_timeout(struct node_conn *c, const struct node_request *request,
         return;
     c->timeout_ms = request->needs_default ? 0 : ms;
     snprintf(text, sizeof text, "%u", c->timeout_ms);
-    put(c, out, REPLY_IGNORED, (const char *const[]){"CLIENT", "DEADLINE", text, NULL});
+    put(c, out, REPLY_IGNORED, (const char *const[]){"CLIENT", "DEADLINE", text, c->timeout_ms > 0 ? "GT" : NULL, NULL});
 }
 
 /* A script can write and then return any error, such as TRYAGAIN. CLIENT CAPA asks the node to mark those errors, so

@@ -149,7 +149,7 @@ class Connection:
         """Ask the node to allow the next commands at least so long. It must owe no reply."""
         if (timeout_ms := int(min(seconds * 1000, _NODE_TIMEOUT_MS_MAX))) > self._timeout_ms:
             self._timeout_ms, self._has_extra_reply = timeout_ms, True
-            self.send([[b"CLIENT", b"DEADLINE", b"%d" % timeout_ms]])
+            self.send([[b"CLIENT", b"DEADLINE", b"%d" % timeout_ms, b"GT"]])
 
     def receive(self) -> Io[Any]:
         """Return the next reply. An error reply is returned as an exception object."""

@@ -346,6 +346,11 @@ static void run_client_capa(struct call *call)
 static void run_client_deadline(struct call *call)
 {
     int64_t ms;
+    bool only_raises = call->n == 4 && arg_is(&call->args[3], "gt");
+    if (call->n > 3 && !only_raises) {
+        resp_errorf(call->out, REPLY_ARITY, call->row->name);
+        return;
+    }
     if (!arg_int(&call->args[2], &ms)) {
         resp_error(call->out, REPLY_NOT_INTEGER);
         return;
@@ -354,7 +359,8 @@ static void run_client_deadline(struct call *call)
         resp_errorf(call->out, REPLY_DEADLINE_RANGE, DEADLINE_MS_MAX);
         return;
     }
-    call->facts->deadline_ms = (unsigned)ms;
+    if (!only_raises || (uint64_t)ms > conn_timeout_ms(call->conn))
+        call->facts->deadline_ms = (unsigned)ms;
     resp_ok(call->out);
 }
 
@@ -386,8 +392,8 @@ const struct command_row connection_commands[] = {
      "Choose whether the next command is tracked", "(YES | NO)"},
     {"client|capa", -3, CONN, NO_KEYS, LOCAL(run_client_capa), "connection", "7.2.0", "O(1)",
      "Declare the capabilities of the client", "capability..."},
-    {"client|deadline", 3, CONN, NO_KEYS, LOCAL(run_client_deadline), "connection", "7.2.0", "O(1)",
-     "Set the request timeout of this connection", "milliseconds:int"},
+    {"client|deadline", -3, CONN, NO_KEYS, LOCAL(run_client_deadline), "connection", "7.2.0", "O(1)",
+     "Set the request timeout of this connection", "milliseconds:int [GT]"},
     {"client|getname", 2, CONN, NO_KEYS, LOCAL(run_client_getname), "connection", "2.6.9", "O(1)",
      "Return the name of this connection"},
     {"client|getredir", 2, CONN, NO_KEYS, LOCAL(run_client_getredir), "connection", "6.0.0", "O(1)",

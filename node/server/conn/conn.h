@@ -75,6 +75,8 @@ const struct pipeline *conn_pipeline(const struct conn *c);
 struct bytes conn_sessions(const struct conn *c);
 struct subscriptions *conn_subscriptions(struct conn *c);
 struct lock_watcher *conn_lock_watcher(struct conn *c);
+/* CLIENT DEADLINE, or else the setting. */
+uint64_t conn_timeout_ms(const struct conn *c);
 /* Is it a RESP2 connection with a subscription, which may do little else? */
 bool conn_only_listens(const struct conn *c);
 

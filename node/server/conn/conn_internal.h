@@ -150,8 +150,6 @@ enum conn_hold conn_run_request(struct conn *c, size_t len);
 struct call conn_call(struct conn *c, const struct command_row *row);
 
 /* submit.c */
-/* CLIENT DEADLINE, or else the setting. */
-uint64_t conn_timeout_ms(const struct conn *c);
 void conn_note_session(struct conn *c, int64_t session);
 
 /* answer.c */
