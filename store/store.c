@@ -20,6 +20,7 @@
 #include "store/jobs/jobs.h"
 #include "store/jobs/workflow_locks.h"
 #include "store/coordination/lock.h"
+#include "store/coordination/lock_absence.h"
 #include "store/ops/op_table.h"
 #include "store/coordination/session.h"
 #include "store/coordination/users.h"
@@ -561,6 +562,11 @@ bool store_session_times(struct store *s, uint64_t id, uint64_t *ret_ttl_ms, uin
 uint64_t store_lock_granted_ms(struct store *s, struct bytes name, uint64_t token)
 {
     return s->fatal == 0 ? lock_granted_ms(s->rows, name, token) : 0;
+}
+
+bool store_lock_is_absent(struct store *s, struct bytes name, uint64_t token)
+{
+    return s->fatal == 0 && lock_is_absent(s->rows, name, token);
 }
 
 int store_lock_standing(struct store *s, const void *name, size_t len, uint64_t token, enum store_standing *ret,

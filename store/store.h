@@ -164,6 +164,7 @@ bool store_keeps_versions(struct store *s, unsigned database, const struct bytes
 /* After a failed read these return 0 and false, and the next store_apply() reports the failure. */
 uint32_t store_lock_waiters(struct store *s, struct bytes name);
 uint64_t store_lock_granted_ms(struct store *s, struct bytes name, uint64_t token);
+bool store_lock_is_absent(struct store *s, struct bytes name, uint64_t token);
 bool store_session_times(struct store *s, uint64_t id, uint64_t *ret_ttl_ms, uint64_t *ret_expire_ms);
 
 /* Where the request for a lock with this token stands now. left_ms: what is left of its hold or of its wait on the

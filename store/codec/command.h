@@ -309,8 +309,9 @@ enum command_op {
     OP_SCHEDULE_NOW = 89,
 
     /* Limits and breakers: keys of kinds of their own. */
-    OP_LIMIT = 90, /* args: key; nums: enum limit_algo, rate, per ms, burst, cost; ARRAY of allowed (1/0), what is left,
-                      ms until the same may be asked again (0 when allowed), ms until nothing is used any more */
+    /* args: key; nums: enum limit_algo, rate, per ms, burst, cost [reserve ms, from level 6]; ARRAY of allowed (1/0), what
+     * is left, ms until the reserved slot or a retry, ms until nothing is used any more */
+    OP_LIMIT = 90,
     OP_BREAKER = 91, /* args: key; nums: enum breaker_verb, failures, window ms, cooldown ms, probes; ARRAY of its
                         state, a reason, may a call be made (1/0), ms until it is worth asking again */
 
@@ -360,9 +361,10 @@ enum command_op {
     OP_QUEUE_CANCELMANY = 272,
     OP_QUEUE_WORKERS = 273,
     /* Feature level 5. */
-    OP_LOCK_REQUEST =
-        274,              /* As OP_LOCK_ACQUIRE. args: name [owner]; one more num: entry; CMD_BLOCKS, CMD_ONLY_ENTERS */
-    OP_LOCK_CANCEL = 275, /* args: name; nums: session token; returns 1/0 */
+    /* As OP_LOCK_ACQUIRE. args: name [owner]; more nums: entry [first lease, from level 6]; CMD_BLOCKS,
+     * CMD_ONLY_ENTERS */
+    OP_LOCK_REQUEST = 274,
+    OP_LOCK_CANCEL = 275,        /* args: name; nums: session token; returns 1/0 */
     OP_LOCK_OWNER_RELEASE = 276, /* args: name owner; nums: token (0: any), entry (0: all); returns 1/0 */
     OP_LOCK_OWNER_EXTEND = 277,  /* args: name owner; nums: token (0: any) lease (ms); returns 1/0 */
     OP_WORKFLOW_LOCK = 278,
@@ -380,6 +382,10 @@ enum command_op {
     OP_VERSIONS_ERASE = 289,        /* args: key */
     OP_VERSIONS_LOAD = 290,         /* args: key, and the versions as the client sent them */
     OP_SESSION_KILL = 291,          /* args: user */
+    /* Feature level 6. Only nodes propose these three (lock_absence.h). args: name; each returns 1/0. */
+    OP_LOCK_ABSENT = 292,  /* nums: token, grace ms (0: the default), the session's version */
+    OP_LOCK_PRESENT = 293, /* nums: token */
+    OP_LOCK_EVICT = 294,   /* nums: token, the session's end when the request became absent */
     OP_END,
 };
 

@@ -13,6 +13,7 @@ enum store_event_kind {
     STORE_WAIT_TIMED_OUT, /* Its time to wait is over. */
     STORE_WAIT_ENDED,     /* It does not wait any more: its node or session counts as gone. */
     STORE_ASKED_AGAIN,    /* Whoever waits with this token has asked for it once more, through ONCE. */
+    STORE_LOCK_ABSENT,    /* A connection of this request has closed (lock_absence.h). */
 };
 
 struct store_event {
@@ -20,5 +21,6 @@ struct store_event {
     uint64_t token;
     uint64_t clock_ms; /* Of a lock's event: the replicated clock, or 0 if an older node has reported it. */
     struct bytes name;
-    struct bytes reason, who; /* Of a break. */
+    struct bytes reason, who;          /* Of a break. */
+    uint64_t grace_ms, session_end_ms; /* Of an absence. */
 };

@@ -33,12 +33,20 @@ static void notify_run(struct family *f, const struct lock_record *r)
         f->hooks->workflow_lock_changed(f, lock_record_owner(r));
 }
 
-/* Removes a record. If it is a waiter, its client gets an event with the reason. */
+/* The client of an absent request has not learned of its grant. */
+static bool is_grant_withheld(const struct lock_record *r)
+{
+    return r->holds && (r->flags & RECORD_ABSENT) != 0;
+}
+
+/* Removes a record. If its client still waits, that client gets an event with the reason. */
 static void take_out(struct family *f, struct lock *l, const struct lock_record *r, enum store_event_kind why)
 {
     lock_remove(f, l, r);
     if (!r->holds)
         tell(f, why, l, r->token);
+    if (is_grant_withheld(r))
+        tell(f, STORE_LOCK_WITHDRAWN, l, r->token);
     disown_if_last(f, l, r->session);
     notify_run(f, r);
 }
@@ -119,7 +127,8 @@ static void grant(struct family *f, struct lock *l)
             return;
         begin_hold(f, &r);
         lock_promote(f, l, &r);
-        tell(f, STORE_LOCK_GRANTED, l, r.token);
+        if (!is_grant_withheld(&r))
+            tell(f, STORE_LOCK_GRANTED, l, r.token);
         notify_run(f, &r);
         if (lock_record_has_entries(&r))
             pass_to_owner(f, l, &r);
@@ -169,7 +178,7 @@ static bool has_fifth_level(struct family *f)
 
 /* ---- Acquiring: LOCK ACQUIRE and LOCK REQUEST have the same rules, but different replies ---- */
 
-enum { NUM_SESSION, NUM_LEASE, NUM_WAIT, NUM_LONGEST, NUM_PERMITS, NUM_OF, NUM_ENTRY };
+enum { NUM_SESSION, NUM_LEASE, NUM_WAIT, NUM_LONGEST, NUM_PERMITS, NUM_OF, NUM_ENTRY, NUM_FIRST_LEASE };
 
 /* The entries of requests that give no ID. A client cannot name either. */
 #define ENTRY_OF_FIRST_REQUEST (UINT64_MAX - 1)
@@ -234,6 +243,14 @@ static void reply(struct family *f, const struct lock *l, const struct command *
         outcome_lock_reply(f->out, r->holds, r->token, f->clock_ms, r->holds ? f->clock_ms : 0);
 }
 
+/* The longest first lease of an owner's request that must wait. Its client may be dead or frozen by the grant. */
+static int64_t first_lease_ms(const struct family *f, const struct command *c)
+{
+    if (f->level >= LEVEL_SIXTH && c->n_nums > NUM_FIRST_LEASE && c->nums[NUM_FIRST_LEASE] > 0)
+        return c->nums[NUM_FIRST_LEASE];
+    return may_block(c) ? LOCK_MS_MAX : LOCK_UNCLAIMED_MS;
+}
+
 /* Among the holders, or at the end of the queue. */
 static void acquire_new(struct family *f, struct lock *l, const struct command *c)
 {
@@ -261,8 +278,8 @@ static void acquire_new(struct family *f, struct lock *l, const struct command *
     }
     r = record_new(f, c);
     r.session = session;
-    if (!at_once && has_owner(c) && !may_block(c))
-        r.lease_ms = earlier(r.lease_ms, LOCK_UNCLAIMED_MS);
+    if (!at_once && has_owner(c))
+        r.lease_ms = earlier(r.lease_ms, first_lease_ms(f, c));
     r.until_ms = after(f->clock_ms, wait_ms);
     if (at_once)
         begin_hold(f, &r);
@@ -369,6 +386,10 @@ static void withdraw(struct family *f, struct lock *l, uint64_t session)
 static bool leave_entry(struct family *f, struct lock *l, struct lock_record *hold, uint64_t id)
 {
     uint16_t before = hold->depth;
+    if (is_grant_withheld(hold) && id == hold->entry) {
+        hold->flags |= RECORD_WITHDRAWN;
+        tell(f, STORE_LOCK_WITHDRAWN, l, hold->token);
+    }
     row_queue_remove(f, lock_queue_of_entries(l, hold), id);
     hold->depth = (uint16_t)row_queue_length(f, lock_queue_of_entries(l, hold));
     if (hold->depth > 0)
@@ -464,22 +485,24 @@ static void lock_owner_extend(struct family *f, const struct command *c)
     finish(f, &l, holds);
 }
 
-/* Takes back a request, whether it waits or has been granted. Others may have entered an owner's hold meanwhile, so
- * that hold loses only the request's own entry. nums: session token */
-void lock_leave(struct family *f, const struct command *c)
+/* Others may have entered an owner's hold meanwhile, so that hold loses only the request's own entry. */
+void lock_take_back(struct family *f, struct bytes name, uint64_t session, uint64_t token)
 {
     struct lock l;
     struct lock_record r;
-    uint64_t session = (uint64_t)c->nums[0];
-    if (!lock_open(f, c->args[0], &l))
+    if (!lock_open(f, name, &l))
         return;
-    bool found = find_live(f, &l, (uint64_t)c->nums[1], &r) && session != 0 &&
-                 session == (r.owner_len > 0 ? r.requester : r.session);
+    bool found = find_live(f, &l, token, &r) && session != 0 && session == (r.owner_len > 0 ? r.requester : r.session);
     if (found && r.session == 0)
         found = leave_entry(f, &l, &r, r.entry);
     else if (found)
         take_out(f, &l, &r, STORE_LOCK_WITHDRAWN);
     finish(f, &l, found);
+}
+
+void lock_leave(struct family *f, const struct command *c)
+{
+    lock_take_back(f, c->args[0], (uint64_t)c->nums[0], (uint64_t)c->nums[1]);
 }
 
 static void lock_cancel(struct family *f, const struct command *c)
@@ -588,16 +611,16 @@ static void lock_guard(struct family *f, const struct command *c)
 enum lock_standing lock_standing(struct rows *rows, struct bytes name, uint64_t token, int64_t *ret_until_ms)
 {
     struct lock_record r;
-    if (!lock_peek(rows, name, token, &r))
+    if (!lock_peek(rows, name, token, &r) || (r.flags & RECORD_WITHDRAWN) != 0)
         return LOCK_GONE;
     *ret_until_ms = r.until_ms;
-    return r.holds ? LOCK_HELD : LOCK_WAITING;
+    return r.holds && !is_grant_withheld(&r) ? LOCK_HELD : LOCK_WAITING;
 }
 
 uint64_t lock_granted_ms(struct rows *rows, struct bytes name, uint64_t token)
 {
     struct lock_record r;
-    return lock_peek(rows, name, token, &r) && r.holds ? r.since_ms : 0;
+    return lock_peek(rows, name, token, &r) && r.holds && !is_grant_withheld(&r) ? r.since_ms : 0;
 }
 
 uint32_t lock_n_waiters(struct rows *rows, struct bytes name)

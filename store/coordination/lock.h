@@ -23,7 +23,7 @@
 
 enum lock_standing {
     LOCK_GONE,    /* Neither holds nor waits (any more). */
-    LOCK_WAITING, /* In the queue. */
+    LOCK_WAITING, /* In the queue, or granted while it was absent (lock_absence.h). */
     LOCK_HELD,
 };
 /* Where the request with this token stands. ret_until_ms: until when on the replicated clock, ROW_NO_EXPIRY for ever;
@@ -43,6 +43,8 @@ void lock_drop_session(struct family *f, struct bytes name, uint64_t session);
 /* The row of a record of a spread lock has expired: removes that holder or waiter. */
 void lock_expire_record(struct family *f, struct bytes name, uint64_t token);
 
+/* Takes back the session's request, whether it waits or has been granted. Replies 1, or 0 if there is none. */
+void lock_take_back(struct family *f, struct bytes name, uint64_t session, uint64_t token);
 /* OP_LOCK_LEAVE. */
 void lock_leave(struct family *f, const struct command *c);
 

@@ -16,7 +16,12 @@
 
 #define LOCK_PACKED_MAX 4
 
-enum lock_record_flag { RECORD_SHARED = 1, RECORD_OF_RUN = 2 /* lock_runs.h */ };
+enum lock_record_flag {
+    RECORD_SHARED = 1,
+    RECORD_OF_RUN = 2,    /* lock_runs.h */
+    RECORD_ABSENT = 4,    /* lock_absence.h */
+    RECORD_WITHDRAWN = 8, /* The absent request has left an owner's hold that other requests had entered. */
+};
 
 struct lock_record {
     uint64_t session, token; /* The session is 0 for an owner's hold, and for a run. */

@@ -626,19 +626,35 @@ uint64_t session_version(struct rows *rows, uint64_t id, int64_t *ret_ttl_ms)
     return row == NULL ? 0 : row->version;
 }
 
+static bool forget_wait(struct family *f, const struct session_key *key, const struct row *row, uint64_t token)
+{
+    size_t at, end;
+    struct session s = session_parse(row);
+    if (!find_later(&s, token, &at, &end))
+        return false;
+    put_without(f, key, row, &s, at, end);
+    return true;
+}
+
+void session_forget_wait(struct family *f, uint64_t id, uint64_t token)
+{
+    struct session_key key;
+    key_of(id, &key);
+    const struct row *row = session_row(f, &key);
+    if (row != NULL)
+        forget_wait(f, &key, row, token);
+}
+
 /* Forgotten, it may be asked again, and runs anew: it has left nothing behind. */
 static void session_once_leave(struct family *f, const struct command *c)
 {
     struct session_key key;
-    size_t at, end;
     key_of((uint64_t)c->nums[0], &key);
     const struct row *row = session_row(f, &key);
-    struct session s = row == NULL ? (struct session){0} : session_parse(row);
-    if (row == NULL || row->version != (uint64_t)c->nums[2] || !find_later(&s, (uint64_t)c->nums[1], &at, &end)) {
+    if (row == NULL || row->version != (uint64_t)c->nums[2] || !forget_wait(f, &key, row, (uint64_t)c->nums[1])) {
         outcome_int(f->out, 0);
         return;
     }
-    put_without(f, &key, row, &s, at, end);
     if (c->args[0].len > 0)
         lock_leave(f, c);
     else

@@ -33,7 +33,7 @@ void apply_event(void *ctx, const struct store_event *e)
         listeners_event(&c->listeners, e);
         if (e->kind == STORE_LOCK_GRANTED)
             note_event(c, EVENTS_CLOCK, e->clock_ms);
-        if (e->kind != STORE_ASKED_AGAIN)
+        if (e->kind <= STORE_WAIT_ENDED)
             note_event(c, e->kind, e->token);
         return;
     }

@@ -437,6 +437,9 @@ void cluster_housekeep(struct cluster *c)
     snapshot_room_tick(c);
     slow_disk_tick(c);
     lock_waiters_expire(&c->listeners.lock_waiters, cluster_now_ms(c));
+    uint64_t leader = replica_leader(c->replica);
+    absences_expire(&c->listeners.absences, cluster_now_ms(c), leader != 0 ? replica_term(c->replica) : 0,
+                    leader == c->id);
 }
 
 /* ---- Life ---- */

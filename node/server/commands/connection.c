@@ -64,14 +64,14 @@ static void run_reset(struct call *call)
     facts->database = 0;
     facts->no_evict = facts->no_touch = facts->capa_redirect = facts->capa_script_errors = false;
     facts->reply_mode = CONN_REPLY_ON;
-    facts->deadline_ms = 0;
+    facts->deadline_ms = facts->lock_grace_ms = 0;
     facts->name[0] = '\0';
     login_reset(call->conn);
     monitors_remove(call->conn);
     tracker_close(call->conn);
     tx_reset(call->tx);
     pubsub_drop(&node_listeners(call->node)->pubsub, conn_subscriptions(call->conn));
-    lock_watches_drop(&node_listeners(call->node)->lock_watches, conn_lock_watcher(call->conn));
+    lock_watches_drop(&node_listeners(call->node)->lock_watches, conn_lock_watcher(call->conn), 0);
     resp_simple(call->out, "RESET");
 }
 

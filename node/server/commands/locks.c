@@ -53,7 +53,7 @@ static int read_ms(struct encoding *e, size_t i, const char *option, int64_t lea
 /* ---- LOCK ACQUIRE and LOCK REQUEST ---- */
 
 struct acquire {
-    int64_t ttl_ms, wait_ms, longest_ms, permits, of, entry;
+    int64_t ttl_ms, wait_ms, longest_ms, permits, of, entry, first_lease_ms;
     const struct bytes *owner;
 };
 
@@ -93,6 +93,8 @@ static int acquire_option(struct encoding *e, size_t *i, struct acquire *a)
     }
     if (is_request && arg_is(arg, "entry"))
         return read_entry(e, *i, &a->entry);
+    if (is_request && arg_is(arg, "firstlease") && encoding_has_level(e, LEVEL_SIXTH))
+        return read_ms(e, *i, "FIRSTLEASE", 1, &a->first_lease_ms);
     if (arg_is(arg, "ttl"))
         return read_ms(e, *i, "TTL", 1, &a->ttl_ms);
     if (arg_is(arg, "wait"))
@@ -115,12 +117,16 @@ static int encode_lock_acquire(struct encoding *e)
     bool suits_owner = a.ttl_ms > 0 && a.longest_ms == 0 && (e->flags & CMD_REENTRANT) == 0;
     if (a.owner != NULL ? !suits_owner : (e->flags & CMD_ONLY_ENTERS) != 0 || a.entry != 0)
         return encode_refuse(e, REPLY_LOCK_OWNER_OPTIONS);
+    if (a.owner == NULL && a.first_lease_ms > 0)
+        return encode_refuse(e, REPLY_LOCK_FIRST_LEASE);
     const int64_t nums[] = {a.ttl_ms, a.wait_ms, a.longest_ms, a.permits, a.of};
     for (size_t i = 0; i < sizeof nums / sizeof *nums; i++)
         encode_num(e, nums[i]);
     e->op = e->row->op;
     if (e->op == OP_LOCK_REQUEST)
         encode_num(e, a.entry);
+    if (a.first_lease_ms > 0)
+        encode_num(e, a.first_lease_ms);
     e->blocks = a.wait_ms > 0 && (e->op == OP_LOCK_ACQUIRE || (e->flags & CMD_BLOCKS) != 0);
     return a.owner != NULL ? put_owner(e, a.owner) : 0;
 }
@@ -222,6 +228,18 @@ static void run_lock_watch(struct call *call)
         resp_simple(call->out, "OK");
 }
 
+/* LOCK GRACE ms */
+static void run_lock_grace(struct call *call)
+{
+    int64_t ms;
+    if (!arg_int(&call->args[2], &ms) || ms < 0 || ms > ABSENCE_GRACE_MS_MAX) {
+        resp_errorf(call->out, REPLY_LOCK_GRACE, ABSENCE_GRACE_MS_MAX);
+        return;
+    }
+    call->facts->lock_grace_ms = (unsigned)ms;
+    resp_ok(call->out);
+}
+
 /* LOCK BREAK name [REASON text] */
 static int encode_lock_break(struct encoding *e)
 {
@@ -283,11 +301,13 @@ const struct command_row locks_commands[] = {
     {"lock|request", -4, WRITE | OOM | ROW_NOSCRIPT | ROW_BLOCKING, NO_KEYS, DATA(encode_lock_acquire), "session",
      "7.2.0", "O(1)", "Acquire a lock, or join its queue without blocking the connection",
      "name session [TTL milliseconds:int] [WAIT milliseconds:int] [MAXHOLD milliseconds:int] [REENTRANT] [SHARED | "
-     "PERMITS count:int OF total:int] [OWNER owner [HELD] [ENTRY id:int]] [BLOCK]",
+     "PERMITS count:int OF total:int] [OWNER owner [HELD] [ENTRY id:int] [FIRSTLEASE milliseconds:int]] [BLOCK]",
      .level = LEVEL_FIFTH, .reach = REACH_LOCK, .op = OP_LOCK_REQUEST, .permitted_as = "lock|acquire"},
     {"lock|watch", 4, FAST | ROW_NOSCRIPT | ROW_NO_MULTI, NO_KEYS, LOCAL(run_lock_watch), "session", "7.2.0", "O(1)",
      "Receive a message when a queued request is decided", "name token:int", .level = LEVEL_FIFTH, .reach = REACH_LOCK,
      .view = VIEW_LOCKS, .permitted_as = "lock|acquire"},
+    {"lock|grace", 3, FAST | ROW_NOSCRIPT | ROW_NO_MULTI, NO_KEYS, LOCAL(run_lock_grace), "session", "7.2.0", "O(1)",
+     "Set how long this connection's waiters stay after it closes", "milliseconds:int", .permitted_as = "lock|acquire"},
     {"lock|cancel", 6, WRITE | FAST | ROW_NOSCRIPT, NO_KEYS, DATA(encode_lock_release), "session", "7.2.0", "O(1)",
      "Take back a request, whether it is queued or has been granted", "name session TOKEN token:int",
      .level = LEVEL_FIFTH, .reach = REACH_LOCK, .op = OP_LOCK_CANCEL, .permitted_as = "lock|release"},

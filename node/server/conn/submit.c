@@ -100,6 +100,7 @@ void conn_submit(struct conn *c, const struct encoding *e, bool may_be_stale)
     r->path = path_of(c, e, may_be_stale);
     c->catch_up.covered_bytes = 0;
     c->pipeline.timeout_ms = conn_timeout_ms(c);
+    c->pipeline.lock_grace_ms = c->facts.lock_grace_ms;
     pipeline_submit(&c->pipeline, r);
     if (op_answers_values(e->op, e->flags) && c->pipeline.n * c->reply_guess >= REPLY_BYTES_MAX)
         c->input.hold = HOLD_REPLIES;

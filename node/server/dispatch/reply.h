@@ -217,6 +217,8 @@
 #define REPLY_LOCK_TIME "ERR invalid expire time in '%s' command: %s must be from %lld to %lld milliseconds"
 #define REPLY_LOCK_OWNER "ERR the name of a lock's owner must be 1 to %d bytes long, not %zu"
 #define REPLY_LOCK_OWNER_OPTIONS "ERR OWNER needs TTL, and excludes REENTRANT and MAXHOLD; HELD and ENTRY need OWNER"
+#define REPLY_LOCK_FIRST_LEASE "ERR FIRSTLEASE needs OWNER"
+#define REPLY_LOCK_GRACE "ERR the grace period must be from 1 to %d milliseconds, or 0 for the default"
 #define REPLY_LOCK_ENTRY "ERR the ID of an entry must be a positive integer"
 #define REPLY_LOCK_WATCHES "OVERLOADED the connection watches too many lock requests (limit: %d); nothing was done"
 #define REPLY_TOKEN "ERR the fencing token must be a positive integer"

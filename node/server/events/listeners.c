@@ -20,7 +20,7 @@ void listeners_init(struct listeners *l, struct store *store, const struct conn_
     *l = (struct listeners){
         .store = store,
         .feed = {.receivers = receivers, .ctx = l},
-        .lock_watches = {.store = store, .conns = conns},
+        .lock_watches = {.store = store, .conns = conns, .absences = &l->absences},
         .pubsub = {.conns = conns, .changed = audience_changed, .ctx = l, .key_events = KEY_EVENTS_ALL}};
     tracking_init(&l->tracking);
 }
@@ -38,6 +38,7 @@ void listeners_release(struct listeners *l)
     key_waiters_release(&l->key_waiters);
     lock_waiters_release(&l->lock_waiters);
     hashtable_release(&l->lock_watches.by_token);
+    absences_release(&l->absences);
     pubsub_release(&l->pubsub);
     audience_release(&l->audience);
     tracking_release(&l->tracking);
@@ -78,6 +79,12 @@ static void hand_out(struct listeners *l, const struct feed_item *item, uint64_t
 
 void listeners_event(struct listeners *l, const struct store_event *event)
 {
+    if (event->kind == STORE_LOCK_ABSENT) {
+        absences_note(&l->absences, event,
+                      lock_waiters_find(&l->lock_waiters, event->token, &(uint64_t){0}) != NULL ||
+                          lock_watches_has(&l->lock_watches, event->token));
+        return;
+    }
     lock_waiters_changed(&l->lock_waiters, event);
     lock_watches_changed(&l->lock_watches, event);
 }

@@ -16,6 +16,7 @@ struct listeners {
     struct pubsub pubsub;
     struct audience audience;       /* At the other nodes. */
     struct key_waiters key_waiters; /* requests_open() initializes these two. */
+    struct absences absences;
     struct lock_waiters lock_waiters;
     struct lock_watches lock_watches;
     struct history history;

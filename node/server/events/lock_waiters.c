@@ -1,7 +1,6 @@
 /* lock_waiters.c - a hash table by token, and a heap by deadline. Whoever takes a waiter out gives its request back.
  * A request that a session remembers (ONCE) does not leave the queue as soon as its connection is lost: its client may
- * ask again, through another node; until then it is a stray. When it has asked more than once, nobody knows which of
- * its connections is the last, and the request waits until its session ends. */
+ * retry through another node (absences.h). */
 #include "node/server/events/lock_waiters.h"
 #include "store/base/hashtable.h"
 #include <assert.h>
@@ -14,6 +13,7 @@ struct waiting {
     struct request *request;
     uint64_t token, session;
     uint64_t requested_ms; /* On the replicated clock, no earlier than the request. */
+    unsigned grace_ms;
     bool is_lock_request;
     bool kept;
     bool again; /* It has been asked for more than once. */
@@ -75,8 +75,8 @@ static void answer_grant(const struct lock_waiters *w, const struct waiting *x, 
 {
     uint8_t bytes[OUTCOME_LOCK_REPLY_BYTES_MAX];
     struct outcome_buf out = {.base = bytes, .cap = sizeof bytes};
-    if (x->is_lock_request)
-        outcome_lock_reply(&out, true, x->token, x->requested_ms, granted_ms);
+    if (x->is_lock_request) /* Equal times mean that a request has not waited, and has its whole lease. */
+        outcome_lock_reply(&out, true, x->token, x->requested_ms + (x->requested_ms == granted_ms), granted_ms);
     else
         outcome_int(&out, (int64_t)x->token);
     answer(w, x->request, &out);
@@ -110,10 +110,18 @@ static void leave(struct lock_waiters *w, const struct waiting *x)
         w->calls->leave(w->ctx, name_of(x), x->session, x->token);
 }
 
-static void stray(struct lock_waiters *w, const struct waiting *x)
+static void lose_client(struct lock_waiters *w, const struct waiting *x, struct bytes name)
 {
-    if (x->kept && !x->again)
-        strays_add(&w->strays, name_of(x), x->session, x->token);
+    if (!x->kept)
+        w->calls->leave(w->ctx, name, x->session, x->token);
+    else
+        absences_report(w->absences, name, x->token, x->grace_ms, x->again ? 0 : x->session);
+}
+
+static void attend(struct lock_waiters *w, const struct waiting *x, struct bytes name)
+{
+    if (x->again && !waits_for_list(name.len))
+        absences_attend(w->absences, name, x->token);
 }
 
 static void end_wait(struct lock_waiters *w, const struct waiting *x, const struct store_event *event)
@@ -140,6 +148,7 @@ static void end_wait(struct lock_waiters *w, const struct waiting *x, const stru
         answer_nothing(w, x, REFUSAL_LOCK_TIMEOUT);
         return;
     case STORE_ASKED_AGAIN:
+    case STORE_LOCK_ABSENT:
         return;
     }
 }
@@ -170,8 +179,7 @@ void lock_waiters_gone(struct lock_waiters *w, uint64_t token, struct request *r
 {
     struct waiting *x = find(w, token, request);
     unlink_waiting(w, x);
-    leave(w, x);
-    stray(w, x);
+    lose_client(w, x, name_of(x));
     /* The cluster may have granted the lock in an entry that this node has not applied. */
     w->calls->fail(request, x->name_len > 0 || x->kept ? REQUEST_UNKNOWN : REQUEST_UNBLOCKED);
     free(x);
@@ -250,7 +258,7 @@ static void end_decided(struct lock_waiters *w, const struct waiting *x, struct 
 }
 
 void lock_waiters_add(struct lock_waiters *w, struct request *request, bool is_lock_request,
-                      const struct outcome *later, uint64_t deadline_ms)
+                      const struct outcome *later, unsigned grace_ms, uint64_t deadline_ms)
 {
     enum store_standing standing = STORE_GONE;
     uint64_t left_ms = 0;
@@ -263,6 +271,7 @@ void lock_waiters_add(struct lock_waiters *w, struct request *request, bool is_l
                               .token = (uint64_t)later->n,
                               .session = later->session,
                               .requested_ms = store_clock_ms(w->store),
+                              .grace_ms = grace_ms,
                               .is_lock_request = is_lock_request,
                               .kept = later->kept,
                               .again = later->again,
@@ -274,8 +283,10 @@ void lock_waiters_add(struct lock_waiters *w, struct request *request, bool is_l
         leave_later(w, later);
         w->calls->fail(request, REQUEST_UNBLOCKED);
     } else if (rc != 0 || !w->calls->has_client(request) || !wait_on(w, &x, name, plus(deadline_ms, left_ms))) {
-        leave_later(w, later);
+        lose_client(w, &x, name);
         w->calls->fail(request, REQUEST_UNKNOWN);
+    } else {
+        attend(w, &x, name);
     }
 }
 
@@ -317,14 +328,16 @@ void lock_waiters_recheck(struct lock_waiters *w)
     size_t chain = 0;
     for (struct waiting *x; (x = take_decided(w, &chain)) != NULL; free(x))
         end_decided(w, x, name_of(x), standing_of(w, x));
-    for (size_t i = 0; i < w->by_token.cap; i++) /* Perhaps it has. */
-        for (struct hashtable_link *x = w->by_token.list[i]; x != NULL; x = x->next)
-            of_token(x)->again = true;
+    for (size_t i = 0; i < w->by_token.cap; i++) {
+        for (struct hashtable_link *x = w->by_token.list[i]; x != NULL; x = x->next) {
+            of_token(x)->again = true; /* Perhaps it has. */
+            attend(w, of_token(x), name_of(of_token(x)));
+        }
+    }
 }
 
 void lock_waiters_expire(struct lock_waiters *w, uint64_t now_ms)
 {
-    strays_expire(&w->strays, now_ms, w->calls->stray, w->ctx);
     for (struct waiting *x; (x = take_up_to(w, now_ms)) != NULL; free(x)) {
         leave(w, x);
         w->calls->fail(x->request, REQUEST_UNKNOWN);
@@ -340,15 +353,15 @@ void lock_waiters_end(struct lock_waiters *w)
     }
 }
 
-void lock_waiters_init(struct lock_waiters *w, struct store *store, const struct waiter_calls *calls, void *ctx)
+void lock_waiters_init(struct lock_waiters *w, struct store *store, struct absences *absences,
+                       const struct waiter_calls *calls, void *ctx)
 {
-    *w = (struct lock_waiters){.store = store, .calls = calls, .ctx = ctx, .strays = {.store = store}};
+    *w = (struct lock_waiters){.store = store, .calls = calls, .absences = absences, .ctx = ctx};
 }
 
 void lock_waiters_release(struct lock_waiters *w)
 {
     lock_waiters_end(w);
-    strays_release(&w->strays);
     hashtable_release(&w->by_token);
     *w = (struct lock_waiters){0};
 }

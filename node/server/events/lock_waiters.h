@@ -3,10 +3,10 @@
  * the answer. They are woken by the events of the store, never by looking again; ten thousand of them cost memory. A
  * wait that has nobody to hear its end is told to the cluster, so that it leaves the queue. Loop thread. */
 #pragma once
+#include "node/server/events/absences.h"
 #include "node/server/events/waiter_calls.h"
 #include "store/base/hashtable.h"
 #include "store/base/min_heap.h"
-#include "node/server/events/strays.h"
 #include "store/store.h"
 
 #define LOCK_WAITERS_TAKE_MS 5000 /* How long taking an offer may take: as long as it stands. */
@@ -15,22 +15,24 @@ struct lock_waiters {
     struct store *store;
     const struct waiter_calls *calls;
     void *ctx;
-    struct strays strays;
+    struct absences *absences;
     struct hashtable by_token;
     struct min_heap by_deadline;
     bool ended; /* Nobody waits any more. */
 };
 
-void lock_waiters_init(struct lock_waiters *w, struct store *store, const struct waiter_calls *calls, void *ctx);
+void lock_waiters_init(struct lock_waiters *w, struct store *store, struct absences *absences,
+                       const struct waiter_calls *calls, void *ctx);
 /* Those that are left end. */
 void lock_waiters_release(struct lock_waiters *w);
 
 /* The request was applied just now, and has this OUTCOME_LATER. It is answered at once if its wait has been decided
  * meanwhile. A NULL request has already failed, and only its waiter is removed.
  * is_lock_request: it gets the replies of LOCK REQUEST, not those of LOCK ACQUIRE.
+ * grace_ms: the connection's LOCK GRACE.
  * deadline_ms: when it fails if the cluster does not decide it in its own time, which is added. */
 void lock_waiters_add(struct lock_waiters *w, struct request *request, bool is_lock_request,
-                      const struct outcome *later, uint64_t deadline_ms);
+                      const struct outcome *later, unsigned grace_ms, uint64_t deadline_ms);
 /* The request that waits under this token, and since when on the replicated clock. NULL: there is none. */
 const struct request *lock_waiters_find(const struct lock_waiters *w, uint64_t token, uint64_t *ret_since_ms);
 /* While an entry is applied. */

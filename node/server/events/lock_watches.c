@@ -44,8 +44,10 @@ static bool decide_from_state(struct lock_watches *w, struct lock_watch *x)
     pulse_add(PULSE_LOOKUP);
     if (x->token > store_revision(w->store) ||
         store_lock_standing(w->store, x->name, x->name_len, x->token, &standing, &left_ms) != 0 ||
-        standing == STORE_WAITING)
+        standing == STORE_WAITING) {
+        absences_attend(w->absences, bytes_at(x->name, x->name_len), x->token);
         return false;
+    }
     decide(w, x, standing == STORE_HELD ? "held" : "canceled",
            store_lock_granted_ms(w->store, bytes_at(x->name, x->name_len), x->token));
     return true;
@@ -66,11 +68,13 @@ bool lock_watches_add(struct lock_watches *w, struct lock_watcher *of, struct co
     return true;
 }
 
-void lock_watches_drop(struct lock_watches *w, struct lock_watcher *of)
+void lock_watches_drop(struct lock_watches *w, struct lock_watcher *of, unsigned grace_ms)
 {
     for (struct lock_watch *x = LIST_FIRST(&of->watches), *next; x != NULL; x = next) {
         next = LIST_NEXT(x, of_conn);
         unlink_watch(w, x);
+        if (grace_ms > 0)
+            absences_report(w->absences, bytes_at(x->name, x->name_len), x->token, grace_ms, 0);
         free(x);
     }
 }
@@ -81,6 +85,11 @@ static struct lock_watch *find(const struct lock_watches *w, uint64_t token)
     while (x != NULL && watch_of(x)->token != token)
         x = hashtable_next(x);
     return watch_of(x);
+}
+
+bool lock_watches_has(const struct lock_watches *w, uint64_t token)
+{
+    return find(w, token) != NULL;
 }
 
 void lock_watches_changed(struct lock_watches *w, const struct store_event *event)

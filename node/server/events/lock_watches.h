@@ -1,6 +1,7 @@
 /* lock_watches.h - LOCK WATCH: the connections of this node that get a message when a queued request for a lock is
- * decided. A watch has no effect on its request, so a client can watch again at any node. Loop thread. */
+ * decided. A client can watch again at any node. After LOCK GRACE, it must do so when a connection closes. Loop thread. */
 #pragma once
+#include "node/server/events/absences.h"
 #include "node/server/events/conn_calls.h"
 #include "store/base/hashtable.h"
 #include "store/store.h"
@@ -11,6 +12,7 @@
 struct lock_watches {
     struct store *store;
     const struct conn_calls *conns;
+    struct absences *absences;
     struct hashtable by_token;
 };
 
@@ -23,7 +25,9 @@ struct lock_watcher {
 /* Sends the message at once if the request is decided. False: out of memory. */
 bool lock_watches_add(struct lock_watches *w, struct lock_watcher *of, struct conn *c, struct bytes name,
                       uint64_t token);
-void lock_watches_drop(struct lock_watches *w, struct lock_watcher *of);
+/* The requests become absent, unless grace_ms is 0. */
+void lock_watches_drop(struct lock_watches *w, struct lock_watcher *of, unsigned grace_ms);
+bool lock_watches_has(const struct lock_watches *w, uint64_t token);
 /* May be called while an entry is applied. */
 void lock_watches_changed(struct lock_watches *w, const struct store_event *event);
 /* The state has jumped ahead, and events were missed. */

@@ -33,6 +33,4 @@ struct waiter_calls {
     void (*take)(void *ctx, struct request *r, uint64_t token);
     /* Removes a waiter from the replicated queue of a lock, or from that of a list if the name is empty. */
     void (*leave)(void *ctx, struct bytes name, uint64_t session, uint64_t token);
-    /* The same for a request that its session remembers, unless the session has another version by now. */
-    void (*stray)(void *ctx, struct bytes name, uint64_t session, uint64_t token, uint64_t version);
 };

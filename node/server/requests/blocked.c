@@ -23,13 +23,11 @@ static void on_leave(void *ctx, struct bytes name, uint64_t session, uint64_t to
         requests_post(ctx, OP_LOCK_LEAVE, nums, 2, name);
 }
 
-/* Below this feature level, the waiter stays until its session ends. */
-static void on_stray(void *ctx, struct bytes name, uint64_t session, uint64_t token, uint64_t version)
+static void post(void *ctx, enum command_op op, const int64_t *nums, uint8_t n_nums, struct bytes name)
 {
-    const struct requests *q = ctx;
-    const int64_t nums[] = {(int64_t)session, (int64_t)token, (int64_t)version};
-    if (store_level(q->store) >= LEVEL_DATABASES)
-        requests_post(ctx, OP_ONCE_LEAVE, nums, 3, name);
+    struct requests *q = ctx;
+    if (!q->owner->listeners->lock_waiters.ended) /* The clients of a node that shuts down move to another. */
+        requests_post(q, op, nums, n_nums, name);
 }
 
 /* The request becomes a write that takes the offered element. If it cannot, the element goes to the next waiter. */
@@ -54,9 +52,11 @@ static void on_offer(void *ctx, struct request *r, uint64_t token)
 
 void blocked_init(struct requests *q)
 {
-    static const struct waiter_calls calls = {on_answer, pipeline_fail, has_client, on_offer, on_leave, on_stray};
-    lock_waiters_init(&q->owner->listeners->lock_waiters, q->store, &calls, q);
-    key_waiters_init(&q->owner->listeners->key_waiters, q->store, &calls);
+    static const struct waiter_calls calls = {on_answer, pipeline_fail, has_client, on_offer, on_leave};
+    struct listeners *l = q->owner->listeners;
+    l->absences = (struct absences){.store = q->store, .post = post, .ctx = q};
+    lock_waiters_init(&l->lock_waiters, q->store, &l->absences, &calls, q);
+    key_waiters_init(&l->key_waiters, q->store, &calls);
 }
 
 /* ---- Beginning to wait ---- */
@@ -75,7 +75,7 @@ void blocked_add(struct requests *q, struct request *r, struct bytes outcome, bo
     buf_release(&r->bytes);
     r->command_len = 0;
     if (is_from_log)
-        lock_waiters_add(&l->lock_waiters, r, r->op == OP_LOCK_REQUEST, &later,
+        lock_waiters_add(&l->lock_waiters, r, r->op == OP_LOCK_REQUEST, &later, r->pipeline->lock_grace_ms,
                          q->owner->has_manual_clock ? UINT64_MAX : r->deadline_ms);
     else
         key_waiters_add(&l->key_waiters, r, &later, requests_wait_clock_ms(q));
@@ -85,7 +85,7 @@ void blocked_withdraw(struct requests *q, struct bytes outcome)
 {
     struct outcome later;
     outcome_next(outcome.base, outcome.len, &later);
-    lock_waiters_add(&q->owner->listeners->lock_waiters, NULL, false, &later, 0);
+    lock_waiters_add(&q->owner->listeners->lock_waiters, NULL, false, &later, 0, 0);
 }
 
 /* ---- Ending a wait ---- */

@@ -26,7 +26,7 @@ struct pipeline {
     /* A request expires this long after its arrival, or after the pipeline's last outcome if that is later. So a long
      * pipeline goes on at the pace of the cluster, and still fails in time when the cluster stops. */
     uint64_t timeout_ms;
-    unsigned user_slot; /* The connection keeps it up to date. */
+    unsigned user_slot, lock_grace_ms; /* The connection keeps both up to date. */
 
     struct request *first, *last, *first_queued;
     size_t n, n_pending, n_sent;

@@ -1,6 +1,7 @@
 /* program_locks.c - clients take leases on one lock with LOCK REQUEST, for their sessions or for an owner. A client waits
  * with BLOCK, or watches its request and moves the watch to another node after a failure. It relies on its hold until
- * the deadline that the reply implies, and often lets the lease expire.
+ * the deadline that the reply implies, and often lets the lease expire. Some watches have a short LOCK GRACE, so that
+ * their requests are evicted while the client moves.
  *   - While a client relies on its hold, no other token is granted, and GUARD accepts its own.
  *   - An owner's hold outlasts the session, and the entries and cancellations of the owner's other clients.
  *   - A request never times out early, and every watch gets its message in a calm cluster.
@@ -19,7 +20,7 @@
 
 static struct request {
     long long session, entry, token, requested_ms, granted_ms;
-    unsigned wait_ms, lease_ms;
+    unsigned wait_ms, lease_ms, grace_ms;
     const char *owner; /* NULL: none. */
     enum { QUEUED, HELD, TIMED_OUT, GONE } state;
     uint64_t sent_us, relies_until_us;
@@ -61,8 +62,14 @@ static void watch(struct connection *c, struct request *r)
 {
     if (percent(CHANCE_CLIENTS, 50))
         connection_close(c);
-    if (!connection_open(c) || connection_call(c, "LOCK WATCH locks:l %lld", r->token) != RESULT_DONE)
+    if (!connection_open(c) || connection_call(c, "LOCK GRACE %u", r->grace_ms) != RESULT_DONE ||
+        connection_call(c, "LOCK WATCH locks:l %lld", r->token) != RESULT_DONE)
         return;
+    if (r->state == QUEUED && r->grace_ms > 0 && percent(CHANCE_CLIENTS, 50)) {
+        connection_close(c);
+        process_sleep_us(below(CHANCE_CLIENTS, 1500 * r->grace_ms));
+        return;
+    }
     bool is_calm = c->is_calm;
     for (unsigned ms = 0; r->state == QUEUED && connection_is_open(c) && ms < MESSAGE_MS; ms += 5)
         connection_listen(c, 5);
@@ -125,6 +132,7 @@ static void run(struct connection *c)
                               .entry = value_number(c->reply),
                               .wait_ms = (unsigned)between(CHANCE_CLIENTS, 10, WAIT_MS_MAX),
                               .lease_ms = (unsigned)between(CHANCE_CLIENTS, 20, LEASE_MS_MAX),
+                              .grace_ms = percent(CHANCE_CLIENTS, 50) ? (unsigned)between(CHANCE_CLIENTS, 1, 150) : 0,
                               .owner = owners[below(CHANCE_CLIENTS, sizeof owners / sizeof *owners)]};
         send_request(c, r);
         if (r->state == QUEUED && percent(CHANCE_CLIENTS, 20))

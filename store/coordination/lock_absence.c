@@ -1,0 +1,109 @@
+/* lock_absence.c - the mark is a flag of the request's record. A renewal of the session also prevents an eviction, and
+ * OP_LOCK_PRESENT renews the session. The timer of an earlier absence therefore cannot cut a later one short. */
+#include "store/coordination/lock_absence.h"
+#include "store/coordination/lock_rows.h"
+#include "store/coordination/session.h"
+
+enum { NUM_TOKEN, NUM_GRACE, NUM_VERSION, NUM_SESSION_END = 1 };
+
+static uint64_t session_of(const struct lock_record *r)
+{
+    return r->owner_len > 0 ? r->requester : r->session;
+}
+
+/* Changes with each renewal. Unlike the session's version, it does not change with the session's locks. */
+static uint64_t session_end_ms(struct family *f, uint64_t session)
+{
+    uint64_t ttl_ms, end_ms = 0;
+    session_times(f->rows, session, &ttl_ms, &end_ms);
+    return end_ms;
+}
+
+static bool is_absent(const struct lock_record *r)
+{
+    return (r->flags & (RECORD_ABSENT | RECORD_WITHDRAWN)) == RECORD_ABSENT;
+}
+
+bool lock_is_absent(struct rows *rows, struct bytes name, uint64_t token)
+{
+    struct lock_record r;
+    return lock_peek(rows, name, token, &r) && is_absent(&r);
+}
+
+static bool find_request(struct family *f, const struct command *c, struct lock *l, struct lock_record *ret)
+{
+    return f->level >= LEVEL_SIXTH && lock_load(f, c->args[0], l) &&
+           lock_find(f, l, (uint64_t)c->nums[NUM_TOKEN], ret) && session_of(ret) != 0 && !lock_record_expired(f, ret);
+}
+
+/* The version is the session's when the request's only connection closed, or 0 if the request may have had others. If
+ * the session still has that version, the client has not retried, so it cannot know of a grant. Without LOCK GRACE, a
+ * client keeps its place by renewing the session. */
+static bool may_be_gone(struct family *f, const struct command *c, const struct lock_record *r)
+{
+    int64_t ttl_ms;
+    uint64_t version = (uint64_t)c->nums[NUM_VERSION];
+    if (version != 0 && version == session_version(f->rows, session_of(r), &ttl_ms))
+        return true;
+    return !r->holds && (version == 0 || c->nums[NUM_GRACE] > 0);
+}
+
+static void mark_absent(struct family *f, const struct command *c)
+{
+    struct lock l;
+    struct lock_record r;
+    bool is_marked = find_request(f, c, &l, &r) && may_be_gone(f, c, &r);
+    if (is_marked) {
+        r.flags |= RECORD_ABSENT;
+        lock_update(f, &l, &r);
+        lock_save(f, &l);
+        family_tell(f, &(struct store_event){.kind = STORE_LOCK_ABSENT,
+                                             .token = r.token,
+                                             .name = c->args[0],
+                                             .grace_ms = (uint64_t)c->nums[NUM_GRACE],
+                                             .session_end_ms = session_end_ms(f, session_of(&r))});
+    }
+    outcome_int(f->out, is_marked);
+}
+
+static void mark_present(struct family *f, const struct command *c)
+{
+    struct lock l;
+    struct lock_record r;
+    if (!find_request(f, c, &l, &r) || !is_absent(&r)) {
+        outcome_int(f->out, 0);
+        return;
+    }
+    r.flags &= ~RECORD_ABSENT;
+    lock_update(f, &l, &r);
+    lock_save(f, &l);
+    const struct store_event grant = {STORE_LOCK_GRANTED, r.token, .clock_ms = r.since_ms, .name = c->args[0]};
+    if (r.holds)
+        family_tell(f, &grant);
+    if (session_end_ms(f, session_of(&r)) == 0 || session_touch(f, session_of(&r)))
+        outcome_int(f->out, 1);
+}
+
+/* An owner's hold may have outlived its session. */
+static void evict(struct family *f, const struct command *c)
+{
+    struct lock l;
+    struct lock_record r;
+    bool is_marked = find_request(f, c, &l, &r) && is_absent(&r);
+    uint64_t session = is_marked ? session_of(&r) : 0, end_ms = session_end_ms(f, session);
+    if (!is_marked || (end_ms != 0 && end_ms != (uint64_t)c->nums[NUM_SESSION_END])) {
+        outcome_int(f->out, 0);
+        return;
+    }
+    session_forget_wait(f, session, r.token);
+    lock_take_back(f, c->args[0], session, r.token);
+}
+
+#define OF_NODES (TRAIT_FREES_SPACE | TRAIT_ALONE | TRAIT_NO_USER)
+
+const struct op_row lock_absence_ops[] = {
+    {OP_LOCK_ABSENT, mark_absent, 1, 1, 3, ANY_KIND, OF_NODES},
+    {OP_LOCK_PRESENT, mark_present, 1, 1, 1, ANY_KIND, OF_NODES},
+    {OP_LOCK_EVICT, evict, 1, 1, 2, ANY_KIND, OF_NODES},
+    {0},
+};
