@@ -74,6 +74,7 @@ static void begin(struct client *c, const struct call *call, struct exchange *x)
                            .is_harmless = is_harmless(c, call)};
     x->request.timeout_ms = commits || is_command(c, call, may_commit) ? c->timeout_ms / 3 * 2 : 0;
     x->request.needs_default = !x->is_repeatable || is_at_node;
+    x->request.lock_grace_ms = c->has_lock && call->wait_ms > 0 ? client_group_lock_grace_ms(c->group) : 0;
     if (c->is_interrupted && channel_now_ms() + client_cleanup_ms(c) < x->deadline_ms)
         x->deadline_ms = channel_now_ms() + client_cleanup_ms(c);
     c->is_exchanging = true;
@@ -290,12 +291,14 @@ int call_run(struct client *c, struct call *call)
     return verdict == ATTEMPT_DONE ? 0 : failure(c, call, &x);
 }
 
-/* An argument that looks like the name of a script command only costs one command. */
+/* An argument that looks like the name of a command only costs one more command. */
 void call_note_request(struct client *c, const struct client_request *request)
 {
-    for (int i = 0; i < request->argc && i <= COMMAND_NAME_AT_MAX; i++)
-        c->has_script |=
-            (request->lens == NULL || request->lens[i] >= 4) && strncasecmp(request->argv[i], "EVAL", 4) == 0;
+    for (int i = 0; i < request->argc && i <= COMMAND_NAME_AT_MAX; i++) {
+        size_t len = request->lens != NULL ? request->lens[i] : strlen(request->argv[i]);
+        c->has_script |= len >= 4 && strncasecmp(request->argv[i], "EVAL", 4) == 0;
+        c->has_lock |= len == 4 && strncasecmp(request->argv[i], "LOCK", 4) == 0;
+    }
 }
 
 /* The start of every call. */
@@ -306,7 +309,7 @@ int call_begin(struct client *c, size_t n, const struct client_request *requests
     if (c->out.failed || c->out.cap > OUT_BYTES_KEPT)
         buf_release(&c->out);
     c->out.len = 0;
-    c->has_script = false;
+    c->has_script = c->has_lock = false;
     for (size_t i = 0; i < n; i++) {
         assert(requests[i].argc > 0);
         call_note_request(c, &requests[i]);

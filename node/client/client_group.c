@@ -13,7 +13,9 @@
 
 #define RELOAD_EVERY_MS 100
 #define CLOSE_SKIP_MS 100
-#define LATENCY_STEP_MS 200 /* One sample raises a latency to at most twice its value, plus this. */
+#define LOCK_GRACE_MS_MIN 2000
+#define RETRANSMISSION_MS 1000 /* Of a lost SYN. */
+#define LATENCY_STEP_MS 200    /* One sample raises a latency to at most twice its value, plus this. */
 
 struct client_group {
     LIST_ENTRY(client_group) link;
@@ -330,6 +332,12 @@ void client_group_note_latency(struct client_group *g, enum latency kind, int64_
 int64_t client_group_latency_ms(const struct client_group *g, enum latency kind)
 {
     return g->latency_ms[kind];
+}
+
+unsigned client_group_lock_grace_ms(const struct client_group *g)
+{
+    int64_t ms = RETRANSMISSION_MS + 5 * g->latency_ms[LATENCY_ROUND_TRIP];
+    return ms > LOCK_GRACE_MS_MIN ? (unsigned)ms : LOCK_GRACE_MS_MIN;
 }
 
 void client_group_set_served(struct client_group *g)

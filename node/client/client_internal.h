@@ -27,6 +27,7 @@ struct client {
     bool is_exchanging;       /* The connection may owe a reply. */
     struct buf out;           /* The call under way as bytes. */
     bool has_script;          /* `out` may have a request that runs a script. */
+    bool has_lock;            /* The same for LOCK. */
     const char *_Atomic node; /* Name of the last node that answered. */
     struct session own_session;
     struct session *session; /* That of the calls: see client_act_for(). */

@@ -33,6 +33,7 @@ struct lock_watcher {
     size_t n_at_node;         /* Watches that the node has accepted, and has not reported on. */
     size_t n_sent, n_replied; /* Of the current round. */
     bool is_listening;
+    bool awaits_grace_reply;
 };
 
 static _Thread_local struct lock_watcher *self;
@@ -139,6 +140,11 @@ static bool needs_new_connection(const struct resp_value *reply)
 /* Any other error is the result of its watch. Takes ownership of the reply. */
 static bool take_reply(struct lock_watcher *w, struct resp_value *reply)
 {
+    if (w->awaits_grace_reply) { /* An older node rejects LOCK GRACE. */
+        w->awaits_grace_reply = false;
+        resp_value_free(reply);
+        return true;
+    }
     bool is_served = w->n_replied++ < w->n_sent && !needs_new_connection(reply);
     if (!is_served || reply->type != RESP_ERROR) {
         resp_value_free(reply);
@@ -151,10 +157,22 @@ static bool take_reply(struct lock_watcher *w, struct resp_value *reply)
     return true;
 }
 
+/* If this process dies, its requests leave their queues. */
+static void put_grace(struct lock_watcher *w, struct buf *out)
+{
+    char text[12];
+    w->conn->lock_grace_ms = client_group_lock_grace_ms(w->leader_conn.group);
+    snprintf(text, sizeof text, "%u", w->conn->lock_grace_ms);
+    leader_conn_encode(out, 3, (const char *const[]){"LOCK", "GRACE", text}, NULL);
+    w->awaits_grace_reply = true;
+}
+
 static bool send_round(struct lock_watcher *w)
 {
     struct buf out = {0};
     w->n_sent = w->n_replied = 0;
+    if (w->conn->lock_grace_ms == 0)
+        put_grace(w, &out);
     pthread_mutex_lock(&w->pool->mutex);
     for (; w->unsent != NULL && w->n_sent < ROUND_WATCHES_MAX; w->unsent = TAILQ_NEXT(w->unsent, link)) {
         const struct client_request *args = &w->unsent->job.args;
@@ -165,7 +183,7 @@ static bool send_round(struct lock_watcher *w)
     }
     pthread_mutex_unlock(&w->pool->mutex);
     w->n_at_node += w->n_sent;
-    bool is_sent = !out.failed && (w->n_sent == 0 || channel_write(&w->conn->channel, out.text, out.len) == 0);
+    bool is_sent = !out.failed && (out.len == 0 || channel_write(&w->conn->channel, out.text, out.len) == 0);
     buf_release(&out);
     return is_sent;
 }

@@ -107,7 +107,18 @@ static void put_timeout(struct node_conn *c, const struct node_request *request,
         return;
     c->timeout_ms = request->needs_default ? 0 : ms;
     snprintf(text, sizeof text, "%u", c->timeout_ms);
-    put(c, out, REPLY_IGNORED, (const char *const[]){"CLIENT", "DEADLINE", text, c->timeout_ms > 0 ? "GT" : NULL, NULL});
+    put(c, out, REPLY_IGNORED,
+        (const char *const[]){"CLIENT", "DEADLINE", text, c->timeout_ms > 0 ? "GT" : NULL, NULL});
+}
+
+static void put_lock_grace(struct node_conn *c, const struct node_request *request, struct buf *out)
+{
+    char text[12];
+    if (request->lock_grace_ms == 0 || request->lock_grace_ms == c->lock_grace_ms)
+        return;
+    c->lock_grace_ms = request->lock_grace_ms;
+    snprintf(text, sizeof text, "%u", c->lock_grace_ms);
+    put(c, out, REPLY_IGNORED, (const char *const[]){"LOCK", "GRACE", text, NULL});
 }
 
 /* A script can write and then return any error, such as TRYAGAIN. CLIENT CAPA asks the node to mark those errors, so
@@ -117,6 +128,7 @@ static void begin_request(struct node_conn *c, const struct node_request *reques
     if (request->has_script && !c->has_declared_capa)
         put(c, out, REPLY_IGNORED, (const char *const[]){"CLIENT", "CAPA", "script-errors", NULL});
     put_timeout(c, request, out);
+    put_lock_grace(c, request, out);
     expect(c, REPLY_REQUEST, request->n);
     c->has_declared_capa |= request->has_script;
     c->has_request = true;

@@ -26,6 +26,7 @@ struct node_request {
     bool has_script;
     unsigned timeout_ms; /* The node should allow the request at least so long, whatever its request_timeout_ms is. */
     bool needs_default;  /* The node must use its request_timeout_ms, although an earlier request has raised that. */
+    unsigned lock_grace_ms; /* 0 unless the request may wait for a lock. */
 };
 
 struct node_conn {
@@ -38,7 +39,7 @@ struct node_conn {
     bool is_surveyed;    /* The exchange wants to know this node's cluster. */
     bool is_spare;       /* It was opened because another connection to the node was silent. */
     bool is_poll, has_declared_capa;
-    unsigned timeout_ms; /* Of the last CLIENT DEADLINE. */
+    unsigned timeout_ms, lock_grace_ms; /* Of the last CLIENT DEADLINE and LOCK GRACE. */
 
     struct {
         enum reply_kind kind;

@@ -165,7 +165,12 @@ class Play:
         driver = self.driver(actor)
         expect(driver not in self.shared.values(), "%s needs its own process, so begin with '%s connect'", call, actor)
         if call == "kill":
+            is_only_waiter = list(self.pending) == [actor]
+            if is_only_waiter:  # No node can notice the death of a waiter before its first LOCK WATCH.
+                wait_for(self.has_waiting_connection, WAIT_S, "a connection that waits")
             driver.kill()
+            if is_only_waiter:
+                wait_for(lambda: not self.has_waiting_connection(), WAIT_S, "the connection to close")
             self.pending.pop(actor, None)
         elif call == "exit":
             expect(driver.exit() == 0, "the driver's exit status is not 0")
@@ -208,6 +213,10 @@ class Play:
         """The holders or the waiters of a lock."""
         info = self.stage.node.call("LOCK", "INFO", self.key(name))
         return [fields(member) for member in fields(info)[role]] if info else []
+
+    def has_waiting_connection(self) -> bool:
+        node = self.stage.node
+        return int(node.info("clients")["blocked_clients"]) > 0 or "cmd=lock|watch" in str(node.call("CLIENT", "LIST"))
 
     def advance(self, seconds: float) -> None:
         node, timer = self.stage.node, self.key("timer")

@@ -22,7 +22,7 @@ from ._watches import Watch
 
 _RENEWALS_MAX = 6  # Of a late grant. Only a lease that is shorter than a few commits needs them all.
 _OWNER_BYTES_MAX = 255
-_UNCLAIMED_S = 10  # The longest first lease of an owner's request that was queued.
+_FIRST_LEASE_MAX_S = 10  # Of an owner's request that has waited. Nodes of 0.5 use this value by themselves.
 _OLD_NODES_S = 10  # For how long the client does not try LOCK REQUEST again.
 _CROWD = 100  # LOCK INFO lists every waiter, so a crowd of waiters that time out must not send it.
 
@@ -94,6 +94,7 @@ class Claim:
         self._closing: Lease | None = None  # An operation can be stopped before it has sent SESSION CLOSE.
         self._entry = 0  # The ID of an entry that the owner has or may get, and that this claim must leave.
         self._n_expired = 0
+        self._sends_first_lease = bool(terms.owner and terms.wait)  # Until the cluster rejects the option.
 
     def alive(self) -> bool:
         if self.ended.locked() or not self.is_granted:
@@ -218,6 +219,9 @@ class Claim:
         if self.terms.owner:
             self._entry = 1 + secrets.randbits(62)
             words += ["ENTRY", self._entry]
+        first_lease = min(self.pool.ttl, _FIRST_LEASE_MAX_S)  # A frozen owner costs no more than a frozen session.
+        if self._sends_first_lease:
+            words += ["FIRSTLEASE", milliseconds(first_lease)]
         if not self.terms.owner and now() < self.pool.has_old_nodes_until:
             reply = yield from self._write(lease, ("LOCK", "ACQUIRE", *words), self._timeout, wait)
             if is_unsupported(reply):  # The arguments were at fault, not the nodes.
@@ -229,6 +233,9 @@ class Claim:
                                            self._timeout + wait - blocked, blocked)
             if isinstance(reply, Error) and not isinstance(reply, TEMPORARY):
                 self._entry = 0
+            if is_unsupported(reply) and self._sends_first_lease:
+                self._sends_first_lease = False
+                return "canceled"
             if is_unsupported(reply) and self.terms.owner:
                 raise owners_unsupported(reply)
             if is_unsupported(reply):
@@ -241,8 +248,9 @@ class Claim:
         state: str
         state, self.token, requested, granted = unwrap(reply)
         ttl = self.terms.ttl or math.inf
+        if self.terms.owner and (state == "queued" or granted != requested):
+            ttl = min(ttl, first_lease)
         if state == "queued":
-            ttl = min(ttl, _UNCLAIMED_S) if self.terms.owner else ttl
             state, granted = yield Watch(self.full_name, self.token), self.deadline + self._timeout
         self.expires_at = sent_at + max(granted - requested, 0) / 1000 + ttl
         self._entry = self._entry if state == "held" else 0

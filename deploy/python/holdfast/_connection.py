@@ -21,6 +21,8 @@ Io = Generator[None, None, T]
 Command = Sequence[bytes]
 
 _CHUNK_BYTES = 64 * 1024
+_LOCK_GRACE_MS_MIN = 2000
+_RETRANSMISSION_MS = 1000  # Of a lost SYN.
 _NODE_TIMEOUT_MS_DEFAULT, _NODE_TIMEOUT_MS_MAX = 1500, 600_000
 # Without keepalives, a NAT gateway may silently drop the connection of a waiter.
 _TCP_OPTIONS = {"TCP_NODELAY": 1, "TCP_KEEPIDLE": 10, "TCP_KEEPINTVL": 5}
@@ -64,7 +66,8 @@ class Connection:
         self.check_at = 0.0  # When to ask this node for the leader again.
         self.has_declared_capa = False
         self._timeout_ms = _NODE_TIMEOUT_MS_DEFAULT
-        self._has_extra_reply = False  # That of `raise_timeout`.
+        self._lock_grace_ms = 0
+        self._n_extra_replies = 0  # Those of `raise_timeout` and `set_lock_grace`, which older nodes reject.
         self._socket: Any = None
         self._pid = os.getpid()
         self._unsent, self._received = bytearray(), bytearray()
@@ -148,13 +151,21 @@ class Connection:
     def raise_timeout(self, seconds: float) -> None:
         """Ask the node to allow the next commands at least so long. It must owe no reply."""
         if (timeout_ms := int(min(seconds * 1000, _NODE_TIMEOUT_MS_MAX))) > self._timeout_ms:
-            self._timeout_ms, self._has_extra_reply = timeout_ms, True
+            self._timeout_ms = timeout_ms
+            self._n_extra_replies += 1
             self.send([[b"CLIENT", b"DEADLINE", b"%d" % timeout_ms, b"GT"]])
+
+    def set_lock_grace(self, round_trip: float) -> None:
+        """Let this connection's lock waiters stay only as long as a new connection may take. It must owe no reply."""
+        if (grace_ms := max(int(_RETRANSMISSION_MS + 5000 * round_trip), _LOCK_GRACE_MS_MIN)) != self._lock_grace_ms:
+            self._lock_grace_ms = grace_ms
+            self._n_extra_replies += 1
+            self.send([[b"LOCK", b"GRACE", b"%d" % grace_ms]])
 
     def receive(self) -> Io[Any]:
         """Return the next reply. An error reply is returned as an exception object."""
-        if self._has_extra_reply:
-            self._has_extra_reply = False
+        n_extra, self._n_extra_replies = self._n_extra_replies, 0
+        for _ in range(n_extra):
             yield from self.receive()
         while (end := self._received.find(b"\r\n")) < 0:
             if not self._transfer():

@@ -331,6 +331,8 @@ class _Race:
         # The node's own timeout may be shorter than a commit. A third of the time is left for its error to arrive.
         if request.is_write or request.is_batch or self._name == b"SESSION":
             connection.raise_timeout(request.timeout * 2 / 3)
+        if request.wait and b"LOCK" in request.commands[0][:9]:
+            connection.set_lock_grace(self._nodes.latency.get("round trip", 0))
         # If a pipelined MULTI failed, the commands after it would run on their own.
         if request.is_transaction and (reply := (yield from connection.call(b"MULTI"))) != "OK":
             return self._judge([reply])

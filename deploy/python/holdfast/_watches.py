@@ -53,7 +53,7 @@ class Watches:
             self._followed_at = now()
         if not self.connection and self._wanted and now() >= self._connect_at:
             self.connection, self._followed_at = nodes.take(nodes.current), now()
-            self._unsent = deque(self._wanted)
+            self._unsent.clear()
             self._steps = self._listen(self.connection)
         if connection := self.connection:
             try:
@@ -76,6 +76,8 @@ class Watches:
         if not connection.is_checked:
             self._n_connections += 1
             yield from self._link.nodes.check(connection, self._n_connections - 1)
+        connection.set_lock_grace(self._link.nodes.latency.get("round trip", 0))
+        self._unsent = deque(self._wanted)
         while True:
             self._send(connection)
             reply = yield from connection.receive()

@@ -22,7 +22,7 @@ local max, min = math.max, math.min
 local REQUEUE_PAUSE_MS = 100 -- Upper bound of the random pause before a request with a new session.
 local FALLBACK_MS = 10000 -- After a cluster has rejected LOCK REQUEST, the client does not try it for this long.
 local SLACK_MS, ACQUIRE_SLACK_MS = 1000, 50 -- See holdfast.Grant. With LOCK ACQUIRE, the wait itself uses up the slack.
-local UNCLAIMED_MS = 10000 -- The longest first lease of an owner's request that was queued.
+local FIRST_LEASE_MS_MAX = 10000 -- Of an owner's request that has waited. Nodes of 0.5 use this value by themselves.
 local SHARED_WIDTH = 3 -- How many coroutines wait in LOCK ACQUIRE for the same shared lock or semaphore.
 
 ---@class holdfast.LockAttempt
@@ -32,6 +32,7 @@ local SHARED_WIDTH = 3 -- How many coroutines wait in LOCK ACQUIRE for the same 
 ---@field owner? holdfast.Owner while a request is in progress
 ---@field queued? integer the token of that request, while it is known to be queued
 ---@field entry? string[] the entry that the request makes for its owner: see `holds.add_stray`
+---@field lacks_first_lease? boolean the cluster has rejected FIRSTLEASE
 ---@field lock? holdfast.Lock
 
 ---@class holdfast.Grant
@@ -55,6 +56,13 @@ local function session_of(owner)
   return owner.handle and owner.handle:session() or 0
 end
 
+--- An owner's hold outlives the session. If this process is frozen at the grant, the lock must not wait any longer for it.
+---@param owner holdfast.Owner
+---@return integer
+local function first_lease_ms(owner)
+  return min(owner.conn.options.session_ttl_ms, FIRST_LEASE_MS_MAX)
+end
+
 ---@param attempt holdfast.LockAttempt
 ---@param verb "REQUEST"|"ACQUIRE"
 ---@param wait_ms integer
@@ -69,6 +77,10 @@ local function send(attempt, verb, wait_ms)
     attempt.entry = { full, "OWNER", ask.owner_name, "ENTRY", id }
     insert(words, "ENTRY")
     insert(words, id)
+  end
+  if ask.owner_name and wait_ms > 0 and not attempt.lacks_first_lease then
+    insert(words, "FIRSTLEASE")
+    insert(words, integers.text(first_lease_ms(owner)))
   end
   if ask.ttl_ms then
     insert(words, "TTL")
@@ -146,8 +158,9 @@ local function request(attempt)
     return nil, message, code
   end
   local began_ms = min(sent_ms + max(granted - reply[3], 0), core.now_ms())
-  if reply[1] == "queued" and attempt.entry then -- The short first lease counts as a late grant, so it is renewed.
-    began_ms = began_ms - max(tonumber(attempt.ask.ttl_ms) - UNCLAIMED_MS, 0)
+  local has_waited = reply[1] == "queued" or granted ~= reply[3]
+  if has_waited and attempt.entry then -- The short first lease counts as a late grant, so it is renewed.
+    began_ms = began_ms - max(tonumber(attempt.ask.ttl_ms) - first_lease_ms(assert(attempt.owner)), 0)
   end
   return { token = reply[2], session = session, entry = attempt.entry, began_ms = began_ms, slack_ms = SLACK_MS }
 end
@@ -200,6 +213,9 @@ local function request_or_acquire(attempt)
     local grant, message, code = request(attempt)
     if grant or not link.is_err_reply(message --[[@as string]], code) then
       return grant, message, code
+    elseif has_owner and not attempt.lacks_first_lease then
+      attempt.lacks_first_lease = true
+      return request_or_acquire(attempt)
     elseif has_owner then
       return nil, grants.NEEDS_LEVEL, "refused"
     end

@@ -14,16 +14,19 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define LATE_MS 50       /* A grant whose reply took longer is checked before the command starts. */
-#define LAST_TRIES_MAX 6 /* Requests after --wait has passed, if each grant ends before it can be used. */
+#define LATE_MS 50           /* A grant whose reply took longer is checked before the command starts. */
+#define FIRST_LEASE_MS 10000 /* Of an owner that has waited: as long as the session in which it waits. */
+#define LAST_TRIES_MAX 6     /* Requests after --wait has passed, if each grant ends before it can be used. */
 
 /* The reply to LOCK REQUEST. */
 enum { STATE, TOKEN, REQUESTED_MS, GRANTED_MS, N_FIELDS };
 
 struct grant {
-    const char *owner; /* NULL: the lock belongs to the session. */
-    bool uses_acquire; /* The cluster has rejected LOCK REQUEST. */
-    int64_t sent_ms;   /* Of the last request. */
+    const char *owner;      /* NULL: the lock belongs to the session. */
+    bool uses_acquire;      /* The cluster has rejected LOCK REQUEST. */
+    bool lacks_first_lease; /* The cluster has rejected FIRSTLEASE. */
+    bool needs_extension;   /* The grant has only the first lease. */
+    int64_t sent_ms;        /* Of the last request. */
     int64_t token;
     char entry[24]; /* The ID of this process in an owner's hold. */
     _Atomic int64_t lease_end_ms;
@@ -122,8 +125,8 @@ static int request_lock(const struct ctl *ctl, const struct hold *h, int64_t wai
 {
     const struct command_line *o = ctl->options;
     const struct grant *g = h->ctx;
-    char wait[24], ttl[24], permits[16], of[16];
-    const char *argv[18] = {"LOCK", g->uses_acquire ? "ACQUIRE" : "REQUEST", h->name, "-"};
+    char wait[24], ttl[24], permits[16], of[16], first_lease[16];
+    const char *argv[20] = {"LOCK", g->uses_acquire ? "ACQUIRE" : "REQUEST", h->name, "-"};
     int argc = 4;
     unsigned n = 0, n_all = 0;
     bool has_permits = option_given(o, "permits") && read_permits(option_text(o, "permits"), &n, &n_all);
@@ -131,13 +134,17 @@ static int request_lock(const struct ctl *ctl, const struct hold *h, int64_t wai
     snprintf(ttl, sizeof ttl, "%" PRId64, h->ttl_ms);
     snprintf(permits, sizeof permits, "%u", n);
     snprintf(of, sizeof of, "%u", n_all);
+    snprintf(first_lease, sizeof first_lease, "%d", FIRST_LEASE_MS);
     const struct {
         bool is_sent;
         const char *words[7];
-    } clauses[] = {
-        {wait_ms > 0, {"WAIT", wait}},           {has_permits, {"PERMITS", permits, "OF", of}},
-        {option_given(o, "shared"), {"SHARED"}}, {g->owner != NULL, {"TTL", ttl, "OWNER", g->owner, "ENTRY", g->entry}},
-        {option_given(o, "held"), {"HELD"}},     {!g->uses_acquire, {"BLOCK"}}};
+    } clauses[] = {{wait_ms > 0, {"WAIT", wait}},
+                   {has_permits, {"PERMITS", permits, "OF", of}},
+                   {option_given(o, "shared"), {"SHARED"}},
+                   {g->owner != NULL, {"TTL", ttl, "OWNER", g->owner, "ENTRY", g->entry}},
+                   {option_given(o, "held"), {"HELD"}},
+                   {!g->uses_acquire, {"BLOCK"}},
+                   {g->owner != NULL && !g->lacks_first_lease, {"FIRSTLEASE", first_lease}}};
     for (size_t i = 0; i < sizeof clauses / sizeof *clauses; i++)
         for (const char *const *word = clauses[i].words; clauses[i].is_sent && *word != NULL; word++)
             argv[argc++] = *word;
@@ -205,7 +212,9 @@ static enum ctl_exit read_grant(const struct ctl *ctl, struct hold *h, const str
     if (reply->type == RESP_ARRAY && reply->n == N_FIELDS && reply->parts[TOKEN].type == RESP_INT) {
         int64_t waited_ms = reply->parts[GRANTED_MS].n - reply->parts[REQUESTED_MS].n;
         g->token = reply->parts[TOKEN].n;
-        g->lease_end_ms = g->sent_ms + (waited_ms > 0 ? waited_ms : 0) + h->ttl_ms;
+        g->needs_extension = g->owner != NULL && !g->lacks_first_lease && waited_ms != 0 && h->ttl_ms > FIRST_LEASE_MS;
+        g->lease_end_ms =
+            g->sent_ms + (waited_ms > 0 ? waited_ms : 0) + (g->needs_extension ? FIRST_LEASE_MS : h->ttl_ms);
     } else if (reply->type == RESP_INT && g->uses_acquire) {
         g->token = reply->n;
     } else {
@@ -217,29 +226,33 @@ static enum ctl_exit read_grant(const struct ctl *ctl, struct hold *h, const str
 }
 
 /* This process may have been paused since the grant, so the hold may be gone or close to its end. Only the latter needs
- * a write. Returns CTL_NO if the hold is gone. */
+ * a write. Returns CTL_NO if the request is to be repeated, which enters an owner's hold that still stands. */
 static enum ctl_exit confirm(const struct hold *h)
 {
     const struct grant *g = h->ctx;
     enum hold_state state = HOLD_HELD;
-    if (channel_now_ms() - g->sent_ms > LATE_MS && hold_left_ms(h) > h->ttl_ms / 2)
+    if (!g->needs_extension && channel_now_ms() - g->sent_ms > LATE_MS && hold_left_ms(h) > h->ttl_ms / 2)
         state = ask(h->client, h);
-    if (state != HOLD_GONE && hold_left_ms(h) <= h->ttl_ms / 2)
+    if (state != HOLD_GONE && (g->needs_extension || hold_left_ms(h) <= h->ttl_ms / 2))
         state = extend(h->client, h);
-    if (state == HOLD_UNKNOWN && hold_left_ms(h) == 0 && stop_request_signal() == 0)
+    bool has_failed = state == HOLD_UNKNOWN && stop_request_signal() == 0;
+    if (has_failed && g->needs_extension && channel_now_ms() < h->wait_until_ms)
+        return CTL_NO;
+    if (has_failed && (g->needs_extension || hold_left_ms(h) == 0))
         return ctl_say(CTL_UNKNOWN, "lock '%s' was granted, but may have expired and could not be renewed", h->name);
     return state == HOLD_GONE ? CTL_NO : CTL_OK;
 }
 
-/* A cluster below feature level 5 does not know LOCK REQUEST. */
+/* A cluster below feature level 5 does not know LOCK REQUEST, and one below level 6 does not know FIRSTLEASE. */
 static enum ctl_exit try_to_acquire(const struct ctl *ctl, struct hold *h)
 {
     struct grant *g = h->ctx;
     struct resp_value *reply = NULL;
     int rc = ask_for_lock(ctl, h, &reply);
     enum ctl_exit status = CTL_NO;
-    if (rc == 0 && leader_conn_reply_is(reply, "ERR") && g->owner == NULL && !g->uses_acquire)
-        g->uses_acquire = true;
+    bool *falls_back = g->owner == NULL ? &g->uses_acquire : &g->lacks_first_lease;
+    if (rc == 0 && leader_conn_reply_is(reply, "ERR") && !*falls_back)
+        *falls_back = true;
     else
         status = rc == 0 ? read_grant(ctl, h, reply) : hold_failed(ctl, rc);
     if (rc == CLIENT_EUNKNOWN && g->owner != NULL)
