@@ -385,7 +385,7 @@ enum command_op {
     /* Feature level 6. Only nodes propose these three (lock_absence.h). args: name; each returns 1/0. */
     OP_LOCK_ABSENT = 292,  /* nums: token, grace ms (0: the default), the session's version */
     OP_LOCK_PRESENT = 293, /* nums: token */
-    OP_LOCK_EVICT = 294,   /* nums: token, the session's end when the request became absent */
+    OP_LOCK_EVICT = 294,   /* nums: token, grace ms, the session's end when the grace period began */
     OP_END,
 };
 

@@ -1,10 +1,10 @@
-/* lock_absence.c - the mark is a flag of the request's record. A renewal of the session also prevents an eviction, and
+/* lock_absence.c - the mark is a flag of the request's record. A renewal of the session also averts an eviction, and
  * OP_LOCK_PRESENT renews the session. The timer of an earlier absence therefore cannot cut a later one short. */
 #include "store/coordination/lock_absence.h"
 #include "store/coordination/lock_rows.h"
 #include "store/coordination/session.h"
 
-enum { NUM_TOKEN, NUM_GRACE, NUM_VERSION, NUM_SESSION_END = 1 };
+enum { NUM_TOKEN, NUM_GRACE, NUM_VERSION, NUM_SESSION_END = NUM_VERSION };
 
 static uint64_t session_of(const struct lock_record *r)
 {
@@ -48,6 +48,15 @@ static bool may_be_gone(struct family *f, const struct command *c, const struct 
     return !r->holds && (version == 0 || c->nums[NUM_GRACE] > 0);
 }
 
+static void begin_grace(struct family *f, const struct command *c, const struct lock_record *r)
+{
+    family_tell(f, &(struct store_event){.kind = STORE_LOCK_ABSENT,
+                                         .token = r->token,
+                                         .name = c->args[0],
+                                         .grace_ms = (uint64_t)c->nums[NUM_GRACE],
+                                         .session_end_ms = session_end_ms(f, session_of(r))});
+}
+
 static void mark_absent(struct family *f, const struct command *c)
 {
     struct lock l;
@@ -57,11 +66,7 @@ static void mark_absent(struct family *f, const struct command *c)
         r.flags |= RECORD_ABSENT;
         lock_update(f, &l, &r);
         lock_save(f, &l);
-        family_tell(f, &(struct store_event){.kind = STORE_LOCK_ABSENT,
-                                             .token = r.token,
-                                             .name = c->args[0],
-                                             .grace_ms = (uint64_t)c->nums[NUM_GRACE],
-                                             .session_end_ms = session_end_ms(f, session_of(&r))});
+        begin_grace(f, c, &r);
     }
     outcome_int(f->out, is_marked);
 }
@@ -84,19 +89,22 @@ static void mark_present(struct family *f, const struct command *c)
         outcome_int(f->out, 1);
 }
 
-/* An owner's hold may have outlived its session. */
+/* An owner's hold may have outlived its session. With LOCK GRACE, a renewal earns only another grace period, because it
+ * may have been the last act of a dying client. */
 static void evict(struct family *f, const struct command *c)
 {
     struct lock l;
     struct lock_record r;
     bool is_marked = find_request(f, c, &l, &r) && is_absent(&r);
-    uint64_t session = is_marked ? session_of(&r) : 0, end_ms = session_end_ms(f, session);
-    if (!is_marked || (end_ms != 0 && end_ms != (uint64_t)c->nums[NUM_SESSION_END])) {
-        outcome_int(f->out, 0);
+    uint64_t end_ms = is_marked ? session_end_ms(f, session_of(&r)) : 0;
+    if (is_marked && (end_ms == 0 || end_ms == (uint64_t)c->nums[NUM_SESSION_END])) {
+        session_forget_wait(f, session_of(&r), r.token);
+        lock_take_back(f, c->args[0], session_of(&r), r.token);
         return;
     }
-    session_forget_wait(f, session, r.token);
-    lock_take_back(f, c->args[0], session, r.token);
+    if (is_marked && c->nums[NUM_GRACE] > 0)
+        begin_grace(f, c, &r);
+    outcome_int(f->out, 0);
 }
 
 #define OF_NODES (TRAIT_FREES_SPACE | TRAIT_ALONE | TRAIT_NO_USER)
@@ -104,6 +112,6 @@ static void evict(struct family *f, const struct command *c)
 const struct op_row lock_absence_ops[] = {
     {OP_LOCK_ABSENT, mark_absent, 1, 1, 3, ANY_KIND, OF_NODES},
     {OP_LOCK_PRESENT, mark_present, 1, 1, 1, ANY_KIND, OF_NODES},
-    {OP_LOCK_EVICT, evict, 1, 1, 2, ANY_KIND, OF_NODES},
+    {OP_LOCK_EVICT, evict, 1, 1, 3, ANY_KIND, OF_NODES},
     {0},
 };

@@ -58,9 +58,10 @@ void absences_attend(struct absences *a, struct bytes name, uint64_t token)
 
 void absences_note(struct absences *a, const struct store_event *event, bool is_attended)
 {
-    const struct absence x = {.grace_ms = event->grace_ms > 0 ? event->grace_ms : ABSENCE_GRACE_MS_DEFAULT,
-                              .op = OP_LOCK_EVICT,
-                              .nums = {(int64_t)event->token, (int64_t)event->session_end_ms}};
+    const struct absence x = {
+        .grace_ms = event->grace_ms > 0 ? event->grace_ms : ABSENCE_GRACE_MS_DEFAULT,
+        .op = OP_LOCK_EVICT,
+        .nums = {(int64_t)event->token, (int64_t)event->grace_ms, (int64_t)event->session_end_ms}};
     if (is_attended)
         a->post(a->ctx, OP_LOCK_PRESENT, x.nums, 1, event->name);
     else
