@@ -156,18 +156,14 @@ class Client(VersionCalls):
         """Apply a write or a script exactly once. `wait` is the time for which the command may block."""
         return _locks.write(self._backend, lock, _commands.checked(command), check_seconds("wait", wait))
 
-    def session(self) -> contextlib.AbstractContextManager[Session]:
+    @contextlib.contextmanager
+    def session(self) -> Iterator[Session]:
         """Open a session for commands that name one. The client renews it until the end of the `with` block."""
-        @contextlib.contextmanager
-        def opened() -> Iterator[Session]:
-            note_use()
-            with contextlib.closing(self._backend.sessions.take()) as lease:
-                yield Session(lease)
-
-        manager = opened()
-        note_use = _warnings.unless_entered(manager, "client.session() was never entered, so it opened no session; "
-                                                     "use `with client.session() as session:`")
-        return manager
+        lease = self._backend.sessions.take()
+        try:
+            yield Session(lease)
+        finally:
+            lease.close()
 
     def hold(self, name: Key, *, wait: float = 30, ttl: float | None = None, shared: bool = False,
              permits: tuple[int, int] | None = None, owner: Key | None = None, held: bool = False) -> Lock:

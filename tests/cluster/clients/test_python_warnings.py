@@ -7,15 +7,14 @@ def warnings_of(node, program):
     return python.run(node, "logging.disable(logging.NOTSET)\n" + program).splitlines()
 
 
-def test_a_context_manager_that_is_never_entered_warns_once_per_place(node):
+def test_a_lock_that_is_never_entered_warns_once_per_place(node):
     lines = warnings_of(node, """for _ in range(2):
     client.lock("l")
-    client.session()
-    with client.lock("l"), client.session():
+    with client.lock("l"):
         client.lock("decorates")(print)
 kept = client.lock("l")""")
     same([(line.partition(": ")[0], "use `with client." in line) for line in lines],
-         [("<string>:6", True), ("<string>:7", True), ("<string>:10", True)])
+         [("<string>:6", True), ("<string>:9", True)])
 
 
 def test_a_failure_that_counts_as_done_warns_once_per_place(node):
