@@ -24,7 +24,7 @@ end
 
 add("a command gets its arguments, input and variables, and returns its output", function(client, namespace)
   local lock = assert(client.hold("l"))
-  local script = 'printf "%s|" "$1" "$2" "$HOLDFAST_LOCK" "$HOLDFAST_TOKEN" "$COLOR"; cat'
+  local script = 'printf "%s|" "$1" "$2" "${HOLDFAST_LOCK_PREFIX?}${HOLDFAST_LOCK#"$HOLDFAST_LOCK_PREFIX"}" "$HOLDFAST_TOKEN" "$COLOR"; cat'
   local result = assert(lock.execute({ "sh", "-c", script, "-", "it's $(x)\n", 7 },
     { output = true, input = "a\0b", env = { COLOR = "dark red" } }))
   check.equal(result.output, "it's $(x)\n|7|" .. namespace .. ":l|" .. tostring(lock.token) .. "|dark red|a\0b")

@@ -73,8 +73,9 @@ class Lock:
             run_here(link, claim.verify(timeout))
             return not claim.is_lost
 
-        return Hold(f"lock {self.name!r}", link, {"HOLDFAST_LOCK": claim.full_name, "HOLDFAST_TOKEN": self.token},
-                    lambda: is_canceled() or not self.alive(), is_held,
+        variables: dict[str, Word] = {"HOLDFAST_LOCK": claim.full_name, "HOLDFAST_TOKEN": self.token,
+                                      "HOLDFAST_LOCK_PREFIX": claim.backend.settings.prefix}
+        return Hold(f"lock {self.name!r}", link, variables, lambda: is_canceled() or not self.alive(), is_held,
                     lambda: [("session", now() + claim._session_left(), claim.pool.ttl),
                              ("lease", claim.expires_at, claim.terms.ttl or 0)], claim.supervisors)
 

@@ -177,12 +177,17 @@ end
 function lock_objects.leave_and_report(lock, err, may_raise)
   local hold = getmetatable(lock).hold
   local handle, had_ended = errors.is_interrupt(err) and hold.owner.handle, hold.has_ended
-  local is_lost = handle and errors.finally(function()
-    handle:set_cleanup(true)
-    return lock_objects.leave(lock)
-  end, function()
-    handle:set_cleanup(false)
-  end) or not handle and lock_objects.leave(lock)
+  local is_lost
+  if handle then
+    is_lost = errors.finally(function()
+      handle:set_cleanup(true)
+      return lock_objects.leave(lock)
+    end, function()
+      handle:set_cleanup(false)
+    end)
+  else
+    is_lost = lock_objects.leave(lock)
+  end
   if is_lost and not had_ended and may_raise then
     raising.failure("lost", format(holds.LOST, lock.name))
   elseif is_lost and not had_ended then
@@ -315,7 +320,7 @@ local function execute(hold, command, options)
     label = format("lock '%s'", hold.lock.name),
     owner = hold.owner,
     session = hold.session,
-    variables = { HOLDFAST_LOCK = hold.full, HOLDFAST_TOKEN = integers.text(hold.token) },
+    variables = { HOLDFAST_LOCK = hold.full, HOLDFAST_LOCK_PREFIX = hold.owner.conn.prefix, HOLDFAST_TOKEN = integers.text(hold.token) },
     question = { "LOCK", "INFO", hold.full },
     is_held = function(info) return has_holder(info, hold.token) end,
     is_over = function() return hold.releasing or not holds.is_alive(hold) end,
@@ -408,7 +413,8 @@ local function functions_of(hold)
   end
 
   --- Runs a command, and stops it with all its descendants if the lock is lost or this process dies. A string runs in
-  --- `/bin/sh`, and an array of arguments runs without a shell. The command receives `HOLDFAST_LOCK` and `HOLDFAST_TOKEN`.
+  --- `/bin/sh`, and an array of arguments runs without a shell. The command receives `HOLDFAST_LOCK`, `HOLDFAST_TOKEN`
+  --- and `HOLDFAST_LOCK_PREFIX`, as under `holdfast lock`.
   --- Processes that it leaves behind are stopped. The function needs the `holdfast` program. The
   --- section [Stopping a command](#stopping-a-command) lists the guarantees.
   ---

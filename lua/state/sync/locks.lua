@@ -161,6 +161,9 @@ local function bind_locks(state, conn)
   --- lease expires, even if the process exits. Any client that gives the same owner enters the lock at once: it gets the
   --- same token, and the lease restarts with its `ttl`, but never becomes shorter. The cluster must be at feature level 5.
   ---
+  --- From feature level 6, a waiter leaves the queue about 2 s after its process has ended. A frozen or unreachable
+  --- waiter delays the next one by at most its `session_ttl`, also with an owner.
+  ---
   --- Returns `true` and a lock object. On failure, returns `false, message, code`. The code is `timeout` if the wait
   --- timed out, and `refused` if `wait` is 0 and the lock is not free. A wait for a lock that the caller itself holds
   --- fails at once with `timeout`.
@@ -279,8 +282,8 @@ local function bind_locks(state, conn)
   ---
   --- Returns the results of `fn`. On failure, returns `nil, message, code`. The code is `timeout` if the wait timed
   --- out, and `lost` if the lock was lost before `fn` returned. If `fn` raises an error, returns
-  --- `nil, "Function execution failed: ..."` without a code, and writes a warning if the lock was lost. A function that returns nothing
-  --- makes `assert` fail, so use [`raise = true`](#raising-failures) to stop at a failure.
+  --- `nil, "Function execution failed: ..."` without a code, and writes a warning if the lock was lost. A function
+  --- that returns nothing makes `assert` fail, so use [`raise = true`](#raising-failures) to stop at a failure.
   ---
   --- ```text
   --- state.with_lock(name, fn [, options])

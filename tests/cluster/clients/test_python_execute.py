@@ -56,6 +56,7 @@ def succeed(c, program):
 def test_options_and_results(node):
     with connect(node, namespace="app") as client, client.lock("l") as lock:
         same(lock.execute(["true"]), holdfast.ExecuteResult(0, "", False))
+        same(lock.execute("printenv HOLDFAST_LOCK_PREFIX", output=True).output, "app:\n")
         same(lock.execute('cat; echo " $HOLDFAST_LOCK $HOLDFAST_TOKEN $N"', input="in", env={"N": 1}, output=True),
              holdfast.ExecuteResult(0, "in %s %d 1\n" % (client.key("l"), lock.token), False))
         same(lock.execute("head -c 17000000 /dev/zero", output=True).truncated, True)
