@@ -61,6 +61,7 @@ def open_stage(release: str | None, link: Link | None = None) -> Iterator[Stage]
     with cluster, contextlib.closing(Drivers(distant)) as drivers, socket.socket() as deaf:
         wait_level(cluster, level)
         set_user(cluster, "guest", "on >guest +@all ~*:public")
+        set_user(cluster, "basic", "on >basic +@all -lock|extend ~*")
         deaf.bind(("127.0.0.1", 0))
         variables = {"$nowhere": "%s:%d" % deaf.getsockname(), "$too_long": "x" * (VALUE_BYTES_MAX + 1)}
         yield Stage(cluster.wait_leader(), cluster.addresses(), level, not release, variables, drivers, bool(link))

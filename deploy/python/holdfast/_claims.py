@@ -12,7 +12,7 @@ from typing import Any
 
 from ._backend import Backend
 from ._dispatcher import Pause, Steps
-from ._errors import TEMPORARY, Error, Lost, Refused, SessionExpired, Timeout, Unavailable
+from ._errors import TEMPORARY, Denied, Error, Lost, Refused, SessionExpired, Timeout, Unavailable
 from ._execute import Supervisor
 from ._link import Request, encode, unwrap
 from ._nodes import now
@@ -122,6 +122,10 @@ class Claim:
                     raise (yield from self._not_granted(None))
                 if state == "held":
                     yield from self._refresh()
+            except Denied:
+                if not (self.is_granted and self._sends_first_lease):
+                    raise
+                self.is_granted = self._sends_first_lease = False  # Entering again extends without LOCK EXTEND.
             except TEMPORARY as error:
                 yield from self.abandon()
                 # The cluster may have closed an idle session, which must not fail even a request that does not wait.
@@ -217,7 +221,7 @@ class Claim:
         wait, sent_at, self.token = max(self.deadline - now(), 0), now(), 0
         words: list[Word] = [self.full_name, "-", *self._words, "WAIT", milliseconds(wait)]
         if self.terms.owner:
-            self._entry = 1 + secrets.randbits(62)
+            self._entry = self._entry or 1 + secrets.randbits(62)
             words += ["ENTRY", self._entry]
         first_lease = min(self.pool.ttl, _FIRST_LEASE_MAX_S)  # A frozen owner costs no more than a frozen session.
         if self._sends_first_lease:

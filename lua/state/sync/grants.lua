@@ -63,6 +63,12 @@ local function first_lease_ms(owner)
   return min(owner.conn.options.session_ttl_ms, FIRST_LEASE_MS_MAX)
 end
 
+---@param attempt holdfast.LockAttempt with an owner
+---@return boolean
+local function needs_first_lease(attempt)
+  return not attempt.lacks_first_lease and tonumber(attempt.ask.ttl_ms) > first_lease_ms(assert(attempt.owner))
+end
+
 ---@param attempt holdfast.LockAttempt
 ---@param verb "REQUEST"|"ACQUIRE"
 ---@param wait_ms integer
@@ -78,7 +84,7 @@ local function send(attempt, verb, wait_ms)
     insert(words, "ENTRY")
     insert(words, id)
   end
-  if ask.owner_name and wait_ms > 0 and not attempt.lacks_first_lease then
+  if ask.owner_name and wait_ms > 0 and needs_first_lease(attempt) then
     insert(words, "FIRSTLEASE")
     insert(words, integers.text(first_lease_ms(owner)))
   end
@@ -213,7 +219,7 @@ local function request_or_acquire(attempt)
     local grant, message, code = request(attempt)
     if grant or not link.is_err_reply(message --[[@as string]], code) then
       return grant, message, code
-    elseif has_owner and not attempt.lacks_first_lease then
+    elseif has_owner and needs_first_lease(attempt) then
       attempt.lacks_first_lease = true
       return request_or_acquire(attempt)
     elseif has_owner then

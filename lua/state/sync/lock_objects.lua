@@ -293,7 +293,16 @@ function lock_objects.renew_if_late(lock, owner, slack_ms)
   end
   local ttl_ms = lease_ms or 1 -- A hold without a lease does not get one.
   return extend_by(hold, ttl_ms, function()
-    return owners.send(owner, "write", "LOCK", "EXTEND", words_of(hold, "TTL", integers.text(ttl_ms)))
+    local ttl = integers.text(ttl_ms)
+    local ok, reply, code = owners.send(owner, "write", "LOCK", "EXTEND", words_of(hold, "TTL", ttl))
+    if code == "denied" and hold.entry then -- Entering again needs no further permission, and restarts the lease too.
+      local words = { "HELD", "ENTRY", hold.entry[5], "TTL", ttl, compat.unpack(hold.ask.words) }
+      ok, reply, code = owners.send(owner, "write", "LOCK", "REQUEST", hold.full, "-", words)
+      if ok or code == "lost" then
+        return true, ok and reply[2] == hold.token and 1 or 0, nil
+      end
+    end
+    return ok, reply, code
   end)
 end
 
