@@ -191,7 +191,7 @@ add("unlock ends lost and held locks in the reverse order of their grants", func
   end
 end)
 
-add("close warns of a lock whose session has ended, but not of an expired lease", function()
+add("close warns of a lock whose session or lease has ended", function()
   for _, between in ipairs({ BETWEEN.nothing, BETWEEN.request }) do
     local state, wire, server = modelled()
     state.lock("l")
@@ -200,7 +200,7 @@ add("close warns of a lock whose session has ended, but not of an expired lease"
     LOSSES.session(wire, server)
     between(state)
     local text = context.stderr_of(state.close)
-    check.truthy(text:find("^holdfast: [^\n]*" .. LOST .. "\n$"), text)
+    check.truthy(text:find(LOST) and text:find("lock 'cooldown' was lost") and select(2, text:gsub("\n", "")) == 2, text)
   end
 end)
 

@@ -14,7 +14,9 @@ from ._errors import Error, Lost
 from ._execute import CommandLine, ExecuteResult, Hold, execute
 from ._nodes import now
 from ._sessions import log
-from ._values import Key, Word, check_seconds
+from ._values import Key, Word, as_bytes, check_seconds
+
+_OWNED_MAX = 1000  # A program may leave any number of locks to other processes.
 
 
 class Lock:
@@ -211,6 +213,11 @@ def hold(backend: Backend, name: Key, terms: Terms) -> Lock:
     try:
         lock._acquire()
         _abandoned.free_if_canceled(lock, lock._claim)
+        if terms.owner:
+            owned = backend.sessions.owned
+            owned[lock._claim.full_name, as_bytes(terms.owner)] = lock._claim
+            for oldest in list(owned)[:-_OWNED_MAX]:
+                owned.pop(oldest, None)
         return lock
     except BaseException:
         lock._abandon()
@@ -219,9 +226,13 @@ def hold(backend: Backend, name: Key, terms: Terms) -> Lock:
 
 def unlock(backend: Backend, name: Key, owner: Key) -> bool:
     try:
-        return bool(backend.write("LOCK", "RELEASE", backend.name(name), "OWNER", check_owner(owner)))
+        was_held = bool(backend.write("LOCK", "RELEASE", backend.name(name), "OWNER", check_owner(owner)))
     except Error as error:
         raise owners_unsupported(error) if is_unsupported(error) else error from None
+    claim = backend.sessions.owned.pop((backend.name(name), as_bytes(owner)), None)
+    if claim and not was_held and not claim.ended.locked():
+        log.warning("lock %r was lost before it was released", name)
+    return was_held
 
 
 def write(backend: Backend, lock: Fence | None, words: Sequence[Word], wait: float = 0) -> Any:

@@ -138,6 +138,7 @@ class Sessions:
         self.has_old_nodes_until = 0.0  # They do not know LOCK REQUEST.
         self.is_closed = False
         self.claims: set[Claim] = set()  # The held locks that end with their sessions.
+        self.owned: dict[tuple[bytes, bytes], Claim] = {}  # The latest locks of `hold` with an owner, for `unlock`.
         self._mutex = threading.RLock()  # The garbage collector can end a `with client.lock` at any point.
         self._idle: list[Lease] = []
         self._in_use: set[Lease] = set()

@@ -287,7 +287,7 @@ function holds.is_alive(hold)
   return not hold.over and (hold.named ~= nil or handle ~= nil and handle:alive(hold.session)) and not lease_has_expired(hold)
 end
 
---- Ends the caller's holds, before the client closes. An expired lease is left out, because that may be its purpose.
+--- Ends the caller's holds, before the client closes.
 ---@param conn table
 function holds.end_all(conn)
   local all = holds.unreleased(conn)
@@ -295,10 +295,10 @@ function holds.end_all(conn)
     compat.move(held, 1, #held, #all + 1, all)
   end
   for _, hold in ipairs(all) do
-    if not (hold.has_ended or lease_has_expired(hold) or holds.is_alive(hold)) then
+    if not (hold.has_ended or holds.is_alive(hold)) then
       raising.warn(holds.LOST:format(hold.lock.name))
     end
-    hold.has_ended = hold.has_ended or not lease_has_expired(hold)
+    hold.has_ended = true
   end
 end
 

@@ -28,6 +28,10 @@ def release(work, options, _):
     work(lock)
     lock.release()
 
+def unlock(work, options, _):
+    work(client.hold("l", **options))
+    client.unlock("l", owner="o")
+
 def close(work, options, _):
     with holdfast.Client() as other:
         work(other.hold("l", **options))
@@ -37,8 +41,9 @@ def once(work, *_):
     client.delete("l")
 
 OWNER = {"owner": "o", "ttl": 600}
-ENDS = [(release, {}, None), (release, OWNER, None), (close, {}, None), (once, {}, None), *itertools.product(
-    (leave_block, leave_async_block), ({}, OWNER), (None, ValueError, SystemExit, asyncio.CancelledError))]
+ENDS = [(release, {}, None), (release, OWNER, None), (unlock, OWNER, None), (close, {}, None), (once, {}, None),
+        *itertools.product((leave_block, leave_async_block), ({}, OWNER),
+                           (None, ValueError, SystemExit, asyncio.CancelledError))]
 CALLS = (lambda lock: None, holdfast.Lock.alive, holdfast.Lock.check, lambda lock: lock.extend(60),
          lambda lock: client.set("k", 1, lock=lock))
 
@@ -54,7 +59,7 @@ for (end, options, kind), call, is_lost in itertools.product(ENDS, CALLS, (False
         end(work, options, kind)
     except BaseException as error:
         raised = type(error)
-    must_warn = is_lost and (kind is not None or end in (close, once))
+    must_warn = is_lost and (kind is not None or end in (unlock, close, once))
     wanted = (holdfast.Lost if is_lost and not must_warn else kind, [True] * must_warn)
     if (raised, ["lock 'l' was lost" in text for text in warnings]) != wanted:
         print(end.__name__, options, kind, CALLS.index(call), is_lost, raised, warnings)
