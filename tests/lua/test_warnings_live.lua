@@ -63,13 +63,14 @@ add("a result that looks like a failure still counts as done, with one warning p
     state.workflow("v", function() return false end)
     queue.work(function() end, put())
     queue.work(function() return { status = 200 } end, put())
+    queue.work(function() return { order = 7, status = 2 } end, put())
     queue.work(function() return { exit_code = 0, success = true } end, put())
     queue.work(function(job) job.complete() return false end, put())
     assert(not state.once("refused", function() return false end))
   ]])
   check.equal(lines, "3 4 5 6 8 10", output)
   check.contains(output, "the job counts as done, although its function returned false; to fail, return nil and a message")
-  check.equal(client.queue("q").counts().done, 14)
+  check.equal(client.queue("q").counts().done, 16)
 end)
 
 add("after as_state, a lock that is not granted gets one warning per line", function(client, namespace)
@@ -81,7 +82,7 @@ add("after as_state, a lock that is not granted gets one warning per line", func
     assert(state.lock("free", 60) and not state.try_lock("taken"))
   ]])
   check.equal(lines, "2 3", output)
-  check.contains(output, "use state.with_lock")
+  check.contains(output, "prefer state.with_lock")
 end, "real_clock")
 
 return tests

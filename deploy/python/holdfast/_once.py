@@ -1,6 +1,5 @@
 """Runs a step once. As in Lua, the step runs under the lock with its key's name, and the key records its result."""
 import inspect
-import subprocess
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
@@ -34,9 +33,7 @@ def run(client: "Client", key: Key, function: Callable[[Lock], object], ttl: flo
                 value = _load(client, key, started_at)
                 if value is _MISSING and lock.alive():
                     value, ran = _result_of(key, function(lock)), True
-                    if isinstance(value, subprocess.CompletedProcess) and value.returncode:
-                        _warnings.about_function(function, "the function returned a failed command, which once records "
-                                                           "as done; use lock.execute, or pass check=True")
+                    _warnings.if_failure("step", function, value)
                     _record(client, key, value, ttl, lock, now() + record_timeout)
                 is_releasing = True
         except Lost:  # A record counts even if its lock was lost.

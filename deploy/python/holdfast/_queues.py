@@ -93,15 +93,13 @@ class Queue:
                 raise attempt.failure
             if attempt.ended:
                 return
-            if result is False:
-                _warnings.about_function(handler, "the handler returned False, so its job counts as done; to fail the "
-                                                  "job, raise an exception or call job.fail(reason)")
             try:
                 words = result_words(result)
             except (Error, TypeError, ValueError) as error:  # For an item of a map, this code stops the run.
                 log.warning("%s: cannot store the result: %s", attempt, error)
                 job.fail("BADRESULT " + describe(error)[0].decode())
             else:
+                _warnings.if_failure("job", handler, result)
                 attempt.end("done", "COMPLETE", *words)
 
         return Source(self._full_name, self._configure, run, is_plain=True)

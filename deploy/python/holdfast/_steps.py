@@ -4,6 +4,7 @@ import time
 from collections.abc import Callable
 from typing import Any
 
+from . import _warnings
 from ._errors import Error, Lost, Refused, Timeout, from_reply
 from ._execute import CommandLine, ExecuteResult, execute
 from ._execution import Bug, Execution, Record
@@ -124,6 +125,7 @@ class Step:
                 self.complete(result)
             except Exception as error:  # Another attempt would repeat the step's effects in vain.
                 self._stop(error)
+            _warnings.if_failure("step", function, result)
 
     def _stop(self, error: Exception) -> None:
         self._execution.leave(UnstoredStep(error, f"cannot store the result of step {self.name!r}: "))

@@ -113,12 +113,16 @@ local function is_failed_run(result)
     and (type(rawget(result, "exit_code")) == "number" or type(rawget(result, "stderr")) == "string")
 end
 
---- A guess, for a warning. `execute` reports a `status`, but so do HTTP clients, from 200 up.
+--- A guess, for a warning. Many records have a `status`, so that counts only in the shape that `execute` returns.
 ---@param result any
 ---@return boolean
 local function looks_failed(result)
   local fields = type(result) == "table" and result or {}
-  local status = rawget(fields, "exit_code") or rawget(fields, "status")
+  local status = rawget(fields, "status")
+  for name in next, fields, nil do
+    status = (name == "status" or name == "output" or name == "truncated") and status
+  end
+  status = rawget(fields, "exit_code") or status
   return result == false or rawget(fields, "success") == false or type(status) == "number" and status ~= 0 and status < 200
 end
 

@@ -55,7 +55,7 @@ local function bind(sloth, conn)
     local ok, lock, code = state.lock(name, options, secs)
     if not code or type(options) ~= "string" and (code == "timeout" or code == "refused") then
       if code and raising.is_new_place("lock") then
-        raising.warn("state.lock: " .. lock .. "; the task continues without the lock, so check the result or use state.with_lock")
+        raising.warn("state.lock: " .. lock .. "; a task that ignores this result runs without the lock, so prefer state.with_lock")
       end
       return ok, lock
     end

@@ -22,6 +22,8 @@ def test_a_failure_that_counts_as_done_warns_once_per_place(node):
 queue = client.queue("q", attempts=1)
 for handler, state in ((lambda job: False, "done"), (lambda job: 0, "done"),
                        (functools.partial(lambda value, job: value, False), "done"),
+                       (lambda job: holdfast.ExecuteResult(3, "", False), "done"),
+                       (lambda job: {"exit_code": 1}, "done"), (lambda job: {"status": 2}, "done"),
                        (lambda job: subprocess.run("false"), "dead")):
     ids = [queue.put(""), queue.put("")]
     queue.work(handler, until_empty=True)
@@ -29,5 +31,6 @@ for handler, state in ((lambda job: False, "done"), (lambda job: 0, "done"),
 for key in ("false", "false", "true"):
     assert client.once(key, lambda lock: subprocess.run(key))[1]
     client.delete(key)""")
-    same([(line.partition(": ")[0], "check=True" in line) for line in lines if "cannot store" not in line],
-         [("<string>:7", False), ("partial", False), ("<string>:14", True)])
+    same([(line.partition(": ")[0], "the record of a failure" in line) for line in lines if "cannot store" not in line],
+         [("<string>:7", False), ("partial", False), ("<string>:9", True), ("<string>:10", True),
+          ("<string>:16", True)])
