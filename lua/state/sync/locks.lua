@@ -162,7 +162,8 @@ local function bind_locks(state, conn)
   --- same token, and the lease restarts with its `ttl`, but never becomes shorter. The cluster must be at feature level 5.
   ---
   --- From feature level 6, a waiter leaves the queue about 2 s after its process has ended. A frozen or unreachable
-  --- waiter delays the next one by at most its `session_ttl`, also with an owner.
+  --- waiter delays the next one by at most its `session_ttl`. So an owner that has waited must notice its grant within
+  --- that time, and within 10 s, or it queues again.
   ---
   --- Returns `true` and a lock object. On failure, returns `false, message, code`. The code is `timeout` if the wait
   --- timed out, and `refused` if `wait` is 0 and the lock is not free. A wait for a lock that the caller itself holds
