@@ -50,7 +50,7 @@ int client_group_moves_fd(struct client_group *g);
 /* A latency follows the slower samples at once, and the faster ones gradually. It is -1 before the first sample. */
 void client_group_note_latency(struct client_group *g, enum latency kind, int64_t ms);
 int64_t client_group_latency_ms(const struct client_group *g, enum latency kind);
-/* For LOCK GRACE: the time in which a waiter can replace its connection, even if a packet is lost. */
+/* For CLIENT LOCKGRACE: the time in which a waiter can replace its connection, even if a packet is lost. */
 unsigned client_group_lock_grace_ms(const struct client_group *g);
 /* The cluster has executed a request of the group. */
 void client_group_set_served(struct client_group *g);

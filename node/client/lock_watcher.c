@@ -140,7 +140,7 @@ static bool needs_new_connection(const struct resp_value *reply)
 /* Any other error is the result of its watch. Takes ownership of the reply. */
 static bool take_reply(struct lock_watcher *w, struct resp_value *reply)
 {
-    if (w->awaits_grace_reply) { /* An older node rejects LOCK GRACE. */
+    if (w->awaits_grace_reply) { /* An older node rejects CLIENT LOCKGRACE. */
         w->awaits_grace_reply = false;
         resp_value_free(reply);
         return true;
@@ -163,7 +163,7 @@ static void put_grace(struct lock_watcher *w, struct buf *out)
     char text[12];
     w->conn->lock_grace_ms = client_group_lock_grace_ms(w->leader_conn.group);
     snprintf(text, sizeof text, "%u", w->conn->lock_grace_ms);
-    leader_conn_encode(out, 3, (const char *const[]){"LOCK", "GRACE", text}, NULL);
+    leader_conn_encode(out, 3, (const char *const[]){"CLIENT", "LOCKGRACE", text}, NULL);
     w->awaits_grace_reply = true;
 }
 

@@ -118,7 +118,7 @@ static void put_lock_grace(struct node_conn *c, const struct node_request *reque
         return;
     c->lock_grace_ms = request->lock_grace_ms;
     snprintf(text, sizeof text, "%u", c->lock_grace_ms);
-    put(c, out, REPLY_IGNORED, (const char *const[]){"LOCK", "GRACE", text, NULL});
+    put(c, out, REPLY_IGNORED, (const char *const[]){"CLIENT", "LOCKGRACE", text, NULL});
 }
 
 /* A script can write and then return any error, such as TRYAGAIN. CLIENT CAPA asks the node to mark those errors, so

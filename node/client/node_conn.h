@@ -39,7 +39,7 @@ struct node_conn {
     bool is_surveyed;    /* The exchange wants to know this node's cluster. */
     bool is_spare;       /* It was opened because another connection to the node was silent. */
     bool is_poll, has_declared_capa;
-    unsigned timeout_ms, lock_grace_ms; /* Of the last CLIENT DEADLINE and LOCK GRACE. */
+    unsigned timeout_ms, lock_grace_ms; /* Of the last CLIENT DEADLINE and CLIENT LOCKGRACE. */
 
     struct {
         enum reply_kind kind;

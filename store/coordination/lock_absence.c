@@ -37,8 +37,8 @@ static bool find_request(struct family *f, const struct command *c, struct lock 
 }
 
 /* The version is the session's when the request's only connection closed, or 0 if the request may have had others. If
- * the session still has that version, the client has not retried, so it cannot know of a grant. Without LOCK GRACE, a
- * client keeps its place by renewing the session. */
+ * the session still has that version, the client has not retried, so it cannot know of a grant. Without CLIENT
+ * LOCKGRACE, a client keeps its place by renewing the session. */
 static bool may_be_gone(struct family *f, const struct command *c, const struct lock_record *r)
 {
     int64_t ttl_ms;
@@ -89,8 +89,8 @@ static void mark_present(struct family *f, const struct command *c)
         outcome_int(f->out, 1);
 }
 
-/* An owner's hold may have outlived its session. With LOCK GRACE, a renewal earns only another grace period, because it
- * may have been the last act of a dying client. */
+/* An owner's hold may have outlived its session. With CLIENT LOCKGRACE, a renewal earns only another grace period,
+ * because it may have been the last act of a dying client. */
 static void evict(struct family *f, const struct command *c)
 {
     struct lock l;

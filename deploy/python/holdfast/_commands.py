@@ -8,7 +8,7 @@ from ._values import Word, as_bytes, check_seconds, duration, encode, flags, opt
 # The client shares its connections among calls, and replaces them after a failure.
 _CHANGES_CONNECTION = re.compile(
     rb"(MULTI|EXEC|DISCARD|(UN)?WATCH|[PS]?(UN)?SUBSCRIBE|MONITOR|SELECT|AUTH|HELLO|QUIT|RESET|READONLY|READWRITE|"
-    rb"CLIENT (REPLY|TRACKING|CACHING|DEADLINE)|LOCK WATCH)(?= |$)")
+    rb"CLIENT (REPLY|TRACKING|CACHING|DEADLINE|LOCKGRACE)|LOCK WATCH)(?= |$)")
 
 # The writes that ONCE can wrap. A test compares this list with the server's.
 _WRITES = re.compile(

@@ -160,7 +160,7 @@ class Connection:
         if (grace_ms := max(int(_RETRANSMISSION_MS + 5000 * round_trip), _LOCK_GRACE_MS_MIN)) != self._lock_grace_ms:
             self._lock_grace_ms = grace_ms
             self._n_extra_replies += 1
-            self.send([[b"LOCK", b"GRACE", b"%d" % grace_ms]])
+            self.send([[b"CLIENT", b"LOCKGRACE", b"%d" % grace_ms]])
 
     def receive(self) -> Io[Any]:
         """Return the next reply. An error reply is returned as an exception object."""

@@ -20,7 +20,7 @@ local ALTERNATIVES = {
   ["use state.transaction, state.set_many or EVAL"] = set_of "multi exec discard watch unwatch",
   ["use state.watch, or a Redis client"] = set_of [[subscribe psubscribe unsubscribe punsubscribe monitor client|tracking
     client|caching ssubscribe sunsubscribe]],
-  ["use state.lock, or a Redis client"] = set_of "lock|watch",
+  ["use state.lock, or a Redis client"] = set_of "lock|watch client|lockgrace",
   ["use the option database of state.connect"] = set_of "select",
   ["use the options user and password of state.connect"] = set_of "auth hello",
   ["use the option name of state.connect"] = set_of "client|setname",

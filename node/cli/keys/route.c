@@ -17,7 +17,7 @@ static const struct {
     {"multi exec discard watch unwatch", "send a script with EVAL"},
     {"subscribe psubscribe ssubscribe unsubscribe punsubscribe sunsubscribe client|tracking client|caching",
      "use 'holdfast watch' or a Redis client"},
-    {"lock|watch", "use 'holdfast lock' or a Redis client"},
+    {"lock|watch client|lockgrace", "use 'holdfast lock' or a Redis client"},
     {"select", "use --database"},
     {"auth hello", "use --user or the client profile"},
     {"client|deadline", "use --timeout"},

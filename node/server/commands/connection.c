@@ -364,6 +364,17 @@ static void run_client_deadline(struct call *call)
     resp_ok(call->out);
 }
 
+static void run_client_lockgrace(struct call *call)
+{
+    int64_t ms;
+    if (!arg_int(&call->args[2], &ms) || ms < 0 || ms > ABSENCE_GRACE_MS_MAX) {
+        resp_errorf(call->out, REPLY_LOCK_GRACE, ABSENCE_GRACE_MS_MAX);
+        return;
+    }
+    call->facts->lock_grace_ms = (unsigned)ms;
+    resp_ok(call->out);
+}
+
 const struct command_row connection_commands[] = {
     {"ping", -1, FAST | ROW_SUBSCRIBER | ROW_CONNECTION, NO_KEYS, LOCAL(run_ping), "connection", "1.0.0", "O(1)",
      "Check that the node responds", "[message]", .view = VIEW_MESSAGES},
@@ -394,6 +405,8 @@ const struct command_row connection_commands[] = {
      "Declare the capabilities of the client", "capability..."},
     {"client|deadline", -3, CONN, NO_KEYS, LOCAL(run_client_deadline), "connection", "7.2.0", "O(1)",
      "Set the request timeout of this connection", "milliseconds:int [GT]"},
+    {"client|lockgrace", 3, CONN, NO_KEYS, LOCAL(run_client_lockgrace), "connection", "7.2.0", "O(1)",
+     "Set how long this connection's lock waiters outlast it", "milliseconds:int", .permitted_as = "lock|acquire"},
     {"client|getname", 2, CONN, NO_KEYS, LOCAL(run_client_getname), "connection", "2.6.9", "O(1)",
      "Return the name of this connection"},
     {"client|getredir", 2, CONN, NO_KEYS, LOCAL(run_client_getredir), "connection", "6.0.0", "O(1)",

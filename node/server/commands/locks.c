@@ -228,18 +228,6 @@ static void run_lock_watch(struct call *call)
         resp_simple(call->out, "OK");
 }
 
-/* LOCK GRACE ms */
-static void run_lock_grace(struct call *call)
-{
-    int64_t ms;
-    if (!arg_int(&call->args[2], &ms) || ms < 0 || ms > ABSENCE_GRACE_MS_MAX) {
-        resp_errorf(call->out, REPLY_LOCK_GRACE, ABSENCE_GRACE_MS_MAX);
-        return;
-    }
-    call->facts->lock_grace_ms = (unsigned)ms;
-    resp_ok(call->out);
-}
-
 /* LOCK BREAK name [REASON text] */
 static int encode_lock_break(struct encoding *e)
 {
@@ -306,8 +294,6 @@ const struct command_row locks_commands[] = {
     {"lock|watch", 4, FAST | ROW_NOSCRIPT | ROW_NO_MULTI, NO_KEYS, LOCAL(run_lock_watch), "session", "7.2.0", "O(1)",
      "Receive a message when a queued request is decided", "name token:int", .level = LEVEL_FIFTH, .reach = REACH_LOCK,
      .view = VIEW_LOCKS, .permitted_as = "lock|acquire"},
-    {"lock|grace", 3, FAST | ROW_NOSCRIPT | ROW_NO_MULTI, NO_KEYS, LOCAL(run_lock_grace), "session", "7.2.0", "O(1)",
-     "Set how long this connection's waiters stay after it closes", "milliseconds:int", .permitted_as = "lock|acquire"},
     {"lock|cancel", 6, WRITE | FAST | ROW_NOSCRIPT, NO_KEYS, DATA(encode_lock_release), "session", "7.2.0", "O(1)",
      "Take back a request, whether it is queued or has been granted", "name session TOKEN token:int",
      .level = LEVEL_FIFTH, .reach = REACH_LOCK, .op = OP_LOCK_CANCEL, .permitted_as = "lock|release"},

@@ -44,7 +44,7 @@ struct conn_facts {
     enum conn_reply_mode reply_mode;
     enum sentinel_mode sentinel_mode;
     unsigned deadline_ms;         /* CLIENT DEADLINE; 0: the setting. */
-    unsigned lock_grace_ms;       /* LOCK GRACE; 0: not set. */
+    unsigned lock_grace_ms;       /* CLIENT LOCKGRACE; 0: not set. */
     uint64_t created_ms, last_ms; /* loop clock */
     uint64_t commands;
     const struct command_row *last_row;       /* NULL before the first command. */

@@ -16,7 +16,7 @@ struct absences {
 };
 
 /* A connection has closed while it waited. `name` is that of the lock, or empty for a list or a queue. grace_ms is the
- * connection's LOCK GRACE. `session` is 0 unless this was the request's only connection. */
+ * connection's CLIENT LOCKGRACE. `session` is 0 unless this was the request's only connection. */
 void absences_report(struct absences *a, struct bytes name, uint64_t token, unsigned grace_ms, uint64_t session);
 /* A connection waits for this request of a lock. Call it when the wait begins, and after events were missed. */
 void absences_attend(struct absences *a, struct bytes name, uint64_t token);

@@ -29,7 +29,7 @@ void lock_waiters_release(struct lock_waiters *w);
 /* The request was applied just now, and has this OUTCOME_LATER. It is answered at once if its wait has been decided
  * meanwhile. A NULL request has already failed, and only its waiter is removed.
  * is_lock_request: it gets the replies of LOCK REQUEST, not those of LOCK ACQUIRE.
- * grace_ms: the connection's LOCK GRACE.
+ * grace_ms: the connection's CLIENT LOCKGRACE.
  * deadline_ms: when it fails if the cluster does not decide it in its own time, which is added. */
 void lock_waiters_add(struct lock_waiters *w, struct request *request, bool is_lock_request,
                       const struct outcome *later, unsigned grace_ms, uint64_t deadline_ms);

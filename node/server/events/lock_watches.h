@@ -1,5 +1,6 @@
 /* lock_watches.h - LOCK WATCH: the connections of this node that get a message when a queued request for a lock is
- * decided. A client can watch again at any node. After LOCK GRACE, it must do so when a connection closes. Loop thread. */
+ * decided. A client can watch again at any node. After CLIENT LOCKGRACE, it must do so when a connection closes. Loop
+ * thread. */
 #pragma once
 #include "node/server/events/absences.h"
 #include "node/server/events/conn_calls.h"

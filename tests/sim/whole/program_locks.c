@@ -1,7 +1,7 @@
-/* program_locks.c - clients take leases on one lock with LOCK REQUEST, for their sessions or for an owner. A client waits
- * with BLOCK, or watches its request and moves the watch to another node after a failure. It relies on its hold until
- * the deadline that the reply implies, and often lets the lease expire. Some watches have a short LOCK GRACE, so that
- * their requests are evicted while the client moves.
+/* program_locks.c - clients take leases on one lock with LOCK REQUEST, for their sessions or for an owner. A client
+ * waits with BLOCK, or watches its request and moves the watch to another node after a failure. It relies on its hold
+ * until the deadline that the reply implies, and often lets the lease expire. Some watches have a short CLIENT
+ * LOCKGRACE, so that their requests are evicted while the client moves.
  *   - While a client relies on its hold, no other token is granted, and GUARD accepts its own.
  *   - An owner's hold outlasts the session, and the entries and cancellations of the owner's other clients.
  *   - A request never times out early, and every watch gets its message in a calm cluster.
@@ -62,7 +62,7 @@ static void watch(struct connection *c, struct request *r)
 {
     if (percent(CHANCE_CLIENTS, 50))
         connection_close(c);
-    if (!connection_open(c) || connection_call(c, "LOCK GRACE %u", r->grace_ms) != RESULT_DONE ||
+    if (!connection_open(c) || connection_call(c, "CLIENT LOCKGRACE %u", r->grace_ms) != RESULT_DONE ||
         connection_call(c, "LOCK WATCH locks:l %lld", r->token) != RESULT_DONE)
         return;
     if (r->state == QUEUED && r->grace_ms > 0 && percent(CHANCE_CLIENTS, 50)) {
