@@ -302,8 +302,20 @@ static void add_entry(struct family *f, const struct lock *l, struct lock_record
     hold->depth = (uint16_t)row_queue_length(f, entries);
 }
 
+/* The reply tells the requester that it holds the lock, so the hold must no longer be evicted. */
+static void reveal_grant(struct family *f, struct lock *l, struct lock_record *hold)
+{
+    if (!is_grant_withheld(hold))
+        return;
+    hold->flags &= ~RECORD_ABSENT;
+    lock_update(f, l, hold);
+    family_tell(f, &(struct store_event){STORE_LOCK_GRANTED, hold->token, .clock_ms = hold->since_ms, .name = l->name});
+}
+
 static void enter(struct family *f, struct lock *l, const struct command *c, struct lock_record *hold)
 {
+    if (!has_owner(c) || (uint64_t)c->nums[NUM_ENTRY] == hold->entry)
+        reveal_grant(f, l, hold);
     if (has_owner(c)) {
         add_entry(f, l, hold, c->nums[NUM_ENTRY]);
         hold->lease_ms = clamp_ms(c->nums[NUM_LEASE]);
@@ -454,8 +466,10 @@ static void lock_extend(struct family *f, const struct command *c)
     if (!session_touch(f, session) || !lock_open(f, c->args[0], &l))
         return;
     bool holds = find_hold(f, &l, session, token, &r);
-    if (holds)
+    if (holds) {
+        reveal_grant(f, &l, &r);
         extend(f, &l, &r, c->nums[2]);
+    }
     finish(f, &l, holds);
 }
 
