@@ -21,6 +21,7 @@ local EXIT_INTERRUPTED = 128 + SIGINT -- The status of a shell, or of a command 
 
 local watches = setmetatable({}, { __mode = "k" }) -- Weak, because a suspended coroutine may be abandoned.
 local original, wrapper
+local has_warned = false
 
 -- Is this the wait status of such a command? Lua 5.1 and LuaJIT return only that number.
 ---@param status any
@@ -96,7 +97,8 @@ local function has_returned_failure(watch, result)
     return false
   elseif result ~= 1 or was_tail_call(failure) then
     return true
-  elseif raising.is_new_place("status") then
+  elseif not has_warned then
+    has_warned = true
     raising.warn("the function returned 1, which counts as a success, although its last os.execute failed "
       .. "with that status; to fail with a command, write 'return os.execute(...)'")
   end
