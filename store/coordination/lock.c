@@ -126,6 +126,8 @@ static void grant(struct family *f, struct lock *l)
         if (!fits(f, l, &r))
             return;
         begin_hold(f, &r);
+        if (lock_record_has_entries(&r) && f->level >= LEVEL_SIXTH)
+            r.longest_ms = 0; /* See limit_first_lease(). */
         lock_promote(f, l, &r);
         if (!is_grant_withheld(&r))
             tell(f, STORE_LOCK_GRANTED, l, r.token);
@@ -243,12 +245,14 @@ static void reply(struct family *f, const struct lock *l, const struct command *
         outcome_lock_reply(f->out, r->holds, r->token, f->clock_ms, r->holds ? f->clock_ms : 0);
 }
 
-/* The longest first lease of an owner's request that must wait. Its client may be dead or frozen by the grant. */
-static int64_t first_lease_ms(const struct family *f, const struct command *c)
+/* The client of an owner's request that must wait may be dead or frozen by the grant. An owner has no MAXHOLD, so until
+ * the grant that field holds FIRSTLEASE. The record keeps the whole lease, for which a recovery must wait. */
+static void limit_first_lease(const struct family *f, const struct command *c, struct lock_record *r)
 {
-    if (f->level >= LEVEL_SIXTH && c->n_nums > NUM_FIRST_LEASE && c->nums[NUM_FIRST_LEASE] > 0)
-        return c->nums[NUM_FIRST_LEASE];
-    return may_block(c) ? LOCK_MS_MAX : LOCK_UNCLAIMED_MS;
+    if (f->level >= LEVEL_SIXTH && c->n_nums > NUM_FIRST_LEASE)
+        r->longest_ms = clamp_ms(c->nums[NUM_FIRST_LEASE]);
+    else if (!may_block(c))
+        r->lease_ms = earlier(r->lease_ms, LOCK_UNCLAIMED_MS);
 }
 
 /* Among the holders, or at the end of the queue. */
@@ -279,7 +283,7 @@ static void acquire_new(struct family *f, struct lock *l, const struct command *
     r = record_new(f, c);
     r.session = session;
     if (!at_once && has_owner(c))
-        r.lease_ms = earlier(r.lease_ms, first_lease_ms(f, c));
+        limit_first_lease(f, c, &r);
     r.until_ms = after(f->clock_ms, wait_ms);
     if (at_once)
         begin_hold(f, &r);
