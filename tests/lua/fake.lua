@@ -112,7 +112,7 @@ local function handle_new(wire)
       return call(false, handle, ...)
     end,
     session = function() return wire.session end,
-    sessions_lost = function() return 0 end,
+    sessions_lost = function() return wire.sessions_lost or 0 end,
     replacements = function() return 0 end,
     failures = function() return 0 end,
     set_cleanup = function() end,

@@ -198,6 +198,7 @@ add("close warns of a lock whose session or lease has ended", function()
     state.try_lock("cooldown", { ttl = 5 })
     LOSSES.expiry(wire, server)
     LOSSES.session(wire, server)
+    wire.sessions_lost = 1
     between(state)
     local text = context.stderr_of(state.close)
     check.truthy(text:find(LOST) and text:find("lock 'cooldown' was lost") and select(2, text:gsub("\n", "")) == 2, text)

@@ -287,6 +287,14 @@ function holds.is_alive(hold)
   return not hold.over and (hold.named ~= nil or handle ~= nil and handle:alive(hold.session)) and not lease_has_expired(hold)
 end
 
+--- A forked child has dropped its parent's session without losing it.
+---@param hold holdfast.Hold
+---@return boolean
+local function is_inherited(hold)
+  local handle = hold.owner.handle
+  return handle ~= nil and handle:session() ~= hold.session and handle:sessions_lost() == 0
+end
+
 --- Ends the caller's holds, before the client closes.
 ---@param conn table
 function holds.end_all(conn)
@@ -295,7 +303,7 @@ function holds.end_all(conn)
     compat.move(held, 1, #held, #all + 1, all)
   end
   for _, hold in ipairs(all) do
-    if not (hold.has_ended or holds.is_alive(hold)) then
+    if not (hold.has_ended or holds.is_alive(hold) or is_inherited(hold)) then
       raising.warn(holds.LOST:format(hold.lock.name))
     end
     hold.has_ended = true

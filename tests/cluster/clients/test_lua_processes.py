@@ -49,7 +49,6 @@ end
 use(2)
 state.sleep(arg[1] == "fork" and 0 or 3.5) -- Longer than the session's TTL.
 print(lock.alive())
-lock.release()
 state.close()
 looped.close()
 for _, fd in ipairs(own) do
