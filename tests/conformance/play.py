@@ -165,7 +165,7 @@ class Play:
         driver = self.driver(actor)
         expect(driver not in self.shared.values(), "%s needs its own process, so begin with '%s connect'", call, actor)
         if call == "kill":
-            is_only_waiter = list(self.pending) == [actor]
+            is_only_waiter = list(self.pending) == [actor] and self.members(self.pending[actor], "waiters")
             if is_only_waiter:  # No node can notice the death of a waiter before its first LOCK WATCH.
                 wait_for(self.has_waiting_connection, WAIT_S, "a connection that waits")
             driver.kill()
