@@ -11,9 +11,9 @@ import python_programs as python
 from cluster import BUILD, Cluster, expect, wait_for
 from job_shell import same
 from process_tree import TREE, is_running, read_tree, wait_ended
-from python_programs import connect, holdfast, raises
+from python_programs import holdfast, raises
 
-os.environ["HOLDFAST_PROGRAM"] = BUILD + "/holdfast"
+PROGRAM = BUILD + "/holdfast"
 
 PRELUDE = """
 import asyncio
@@ -32,10 +32,16 @@ client.work(flow, limit=1)"""
 
 
 @contextlib.contextmanager
+def connect(c, **options):
+    with mock.patch.dict(os.environ, HOLDFAST_PROGRAM=PROGRAM), python.connect(c, **options) as client:
+        yield client
+
+
+@contextlib.contextmanager
 def host(c, program, ttl="3600"):
     """Yields a Python process, and the processes of its command."""
     with python.start(c, PRELUDE + program, TREE=TREE, HOLDFAST_SESSION_TTL=ttl, HOLDFAST_TIMEOUT="2",
-                      TMPDIR=c.dir) as process:
+                      HOLDFAST_PROGRAM=PROGRAM, TMPDIR=c.dir) as process:
         try:
             yield process, read_tree(process)
         finally:
