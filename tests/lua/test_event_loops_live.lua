@@ -249,11 +249,11 @@ add("unlock reports a loss to its own coroutine, even after that has given up it
       assert(client.hold("other").release())
       step.lost = true
       pass_until(loop, function() return step.tried end)
-      check.returns({ false, "lock not held by this session", "lost" }, client.unlock("broken"))
+      check.contains(context.stderr_of(client.unlock, "broken"), "lock 'broken' was lost")
     end,
     function()
       pass_until(loop, function() return step.lost end)
-      check.returns({ false, "lock not held by this session" }, client.unlock("broken"))
+      check.equal(context.stderr_of(client.unlock, "broken"), "")
       step.tried = true
     end,
   })

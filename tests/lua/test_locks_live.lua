@@ -128,7 +128,9 @@ return context.with_clients(connect, {
     check.equal(heard, 1)
     check.truthy(b.try_lock("lost"))
     check.returns({ true }, a.set("still", "works"))
-    check.returns({ false, "lock not held by this session", "lost" }, a.unlock("lost"))
+    check.contains(context.stderr_of(function()
+      check.returns({ false, "lock not held by this session" }, a.unlock("lost"))
+    end), "lock 'lost' was lost")
   end, needs = "real_clock" },
   { "a semaphore has as many holders as permits", function(a, b)
     local one, two = a.semaphore("sem", 3), b.semaphore("sem", 3)

@@ -83,7 +83,10 @@ local WAYS = {
   end,
 }
 
--- Calls fn(state, work, what) for each loss, each call in between, and a new client with the options.
+local REPORTING = { alive = true, extend = true, on_lost = true }
+local BY_NAME = { unlock = true, holder = true, semaphore = true }
+
+-- Calls fn(state, work, what, is_reported) for each loss, each call in between, and a new client with the options.
 local function each_loss(options, fn)
   for loss_name, loss in pairs(LOSSES) do
     for between_name, between in pairs(BETWEEN) do
@@ -91,7 +94,7 @@ local function each_loss(options, fn)
       fn(state, function(lock)
         loss(wire, server)
         between(state, lock)
-      end, loss_name .. ", " .. between_name)
+      end, loss_name .. ", " .. between_name, REPORTING[between_name])
     end
   end
 end
@@ -102,9 +105,18 @@ end
 
 for name, way in pairs(WAYS) do
   add(name .. " reports each loss once, whatever came in between", function()
-    each_loss({}, function(state, work, what)
+    each_loss({}, function(state, work, what, is_reported)
+      local code
+      local text = context.stderr_of(function()
+        code = select(3, way(state, work))
+      end)
+      local may_warn = name == "owner" or BY_NAME[name] and is_reported
+      if may_warn and not code then
+        check.truthy(text:find("^holdfast: [^\n]*lock 'l' was lost[^\n]*\n$"), what)
+      else
+        check.equal(tostring(code) .. text, "lost", what)
+      end
       check.equal(context.stderr_of(function()
-        check.equal(select(3, way(state, work)), "lost", what)
         check.returns({ false, "lock not held by this session" }, state.unlock("l"))
         check.returns({ false, "lock not held by this owner" }, state.unlock("l", { owner = "o" }))
         state.close()
@@ -113,14 +125,40 @@ for name, way in pairs(WAYS) do
   end)
 end
 
-add("with raise, every way raises the loss", function()
+add("with raise, every way raises the loss of a session's lock", function()
   for name, way in pairs(WAYS) do
+    if name ~= "owner" then
+      local state, wire, server = modelled({ raise = true })
+      local _, err = runtime.pcall(way, state, function()
+        LOSSES.session(wire, server)
+        state.get("k")
+      end)
+      check.equal(err.code, "lost", name)
+    end
+  end
+end)
+
+add("unlock does not raise after another client has released an owner's lock", function()
+  local state, _, server = modelled({ raise = true })
+  state.lock("l", { owner = "o", ttl = 5 })
+  server.holds = {}
+  check.contains(context.stderr_of(function()
+    check.returns({ false, "lock not held by this owner" }, state.unlock("l", { owner = "o" }))
+  end), "another client has released it")
+end)
+
+add("a program that knows of a loss can unlock its other hold, and clean up without an error", function()
+  for name in pairs(REPORTING) do
     local state, wire, server = modelled({ raise = true })
-    local _, err = runtime.pcall(way, state, function()
-      LOSSES.session(wire, server)
-      state.get("k")
-    end)
-    check.equal(err.code, "lost", name)
+    state.lock("l", { shared = true })
+    local lock = state.hold("l", { shared = true, ttl = 5 })
+    wire.now_ms, server.holds[2] = 6000, nil
+    BETWEEN[name](state, lock)
+    check.returns({ true }, state.unlock("l"))
+    state.get("k")
+    check.contains(context.stderr_of(function()
+      check.returns({ false, "lock not held by this session" }, state.unlock("l"))
+    end), LOST)
   end
 end)
 

@@ -32,6 +32,7 @@ local INFINITY = compat.INFINITY
 ---@field releasing? boolean
 ---@field has_ended? boolean the program has ended the hold, so a later loss is not reported
 ---@field over? boolean the lock is no longer alive
+---@field is_reported? boolean `lock.alive`, `lock.extend` or an on_lost callback has reported the loss to the program
 ---@field dropped? boolean the lock is no longer in `owner.held`
 
 local holds = { NOT_HELD = "lock not held by this session", LOST = "lock '%s' was lost before it was released", n_added = 0 }
@@ -230,6 +231,7 @@ end
 ---@param hold holdfast.Hold
 function holds.call_on_lost(hold)
   for _, fn in ipairs(hold.on_lost) do
+    hold.is_reported = true
     fn(hold.lock)
   end
 end
@@ -257,6 +259,28 @@ function holds.unreleased(conn, full, owner_name)
     found[#found + 1] = is_callers and not hold.has_ended and hold.full == (full or hold.full) and hold or nil
   end
   return found
+end
+
+--- Finds the caller's latest hold of a lock, held or lost. A program that knows of a loss does not mean that hold, so
+--- such a hold is returned separately.
+---@param conn table
+---@param full string
+---@param holder? string the holder's name in the older form of `lock`
+---@return holdfast.Hold? latest
+---@return holdfast.Hold? reported
+function holds.find_latest(conn, full, holder)
+  local owner = owners.find(conn)
+  local held = owner and owner.held[full]
+  local latest, reported = held and (not holder or held[#held].ask.holder == holder) and held[#held] or nil, nil
+  for _, lost in ipairs(holds.unreleased(conn, full)) do
+    local is_meant = not holder or lost.ask.holder == holder
+    if is_meant and lost.is_reported then
+      reported = reported or lost
+    elseif is_meant and (not latest or lost.number > latest.number) then
+      latest = lost
+    end
+  end
+  return latest, reported
 end
 
 --- From here on the lock is not alive. A pinned lock stays in `owner.held` until it is released, because its function is

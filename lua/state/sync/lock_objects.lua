@@ -376,6 +376,7 @@ local function functions_of(hold)
     end
     local alive = holds.is_alive(hold)
     if not alive then
+      hold.is_reported = true
       holds.lose(hold)
     end
     return alive

@@ -231,9 +231,13 @@ local function bind_locks(state, conn)
   --- the locks of the calling coroutine. A lock that has an owner is released only with the option `owner`. Any client
   --- can do that, and the lock is freed no matter how often the owner has entered it.
   ---
-  --- Returns `true`. On failure, returns `false, message, code`. The code is `lost` if this client had acquired the lock
-  --- and has lost it. The client remembers its latest 1,000 unreleased locks that are lost or have an owner. For any other
-  --- lock that is not held, the call returns `false` and a message without a code.
+  --- Returns `true`. If the client or the owner holds no such lock, returns `false` and a message without a code. On
+  --- failure, returns `false, message, code`, as `lock.release` does.
+  ---
+  --- If this client had acquired the lock and has lost it, the code is `lost`. With `owner`, the call writes a warning
+  --- instead, because another client may have released the lock on purpose. The call may also just warn if `lock.alive`,
+  --- `lock.extend` or `lock.on_lost` has already reported the loss. The client remembers its latest 1,000 unreleased
+  --- locks that are lost or have an owner.
   ---
   --- ```text
   --- state.unlock(name [, options])
@@ -258,20 +262,17 @@ local function bind_locks(state, conn)
     elseif options ~= nil and type(options) ~= "string" then
       bad_argument(2, "unlock", expected("holder (string) or options (table)", options))
     end
-    local owner = owners.find(conn)
-    local held = owner and owner.held[full]
-    local hold = held and (not options or held[#held].ask.holder == options) and held[#held]
-    for _, lost in ipairs(holds.unreleased(conn, full)) do
-      if (not options or lost.ask.holder == options) and (not hold or lost.number > hold.number) then
-        hold = lost
-      end
-    end
+    local owner, latest, reported = owners.find(conn), holds.find_latest(conn, full, options)
+    local is_in_doubt = owner and not owner.held[full] and owner.doubts[full]
+    local hold = latest or is_in_doubt and reported
     if hold then
       return lock_objects.release(hold.lock)
-    elseif owner and not held and owner.doubts[full] then
+    elseif owner and is_in_doubt then
       return owners.using(owner, function()
         return holds.give_back(owner, full)
       end)
+    elseif reported then
+      lock_objects.leave_and_report(reported.lock)
     end
     return false, holds.NOT_HELD
   end

@@ -6,6 +6,7 @@ local _ENV = require "state.runtime.standard"()
 local grants = require "state.sync.grants"
 local holds = require "state.session.holds"
 local link = require "state.session.link"
+local raising = require "state.runtime.raising"
 
 ---@class holdfast.NamedLease
 ---@field token integer
@@ -46,7 +47,8 @@ function named_locks.give_up(lease)
   end
 end
 
---- Frees the lock if this owner holds it, whoever has acquired it.
+--- Frees the lock if this owner holds it, whoever has acquired it. Any client may have done so before, and that is no
+--- loss. The reply is the same as after a loss, so a lock that is gone gets only a warning.
 ---@param conn table
 ---@param full string
 ---@param name string
@@ -63,13 +65,13 @@ function named_locks.unlock(conn, full, name)
     return false, released, code
   elseif released > 0 then
     return true
-  elseif not unreleased[1] then
-    return false, named_locks.NOT_HELD
+  elseif unreleased[1] then
+    raising.warn(("lock '%s' was lost, or another client has released it"):format(unreleased[1].lock.name))
   end
   for _, hold in ipairs(unreleased) do
     named_locks.give_up(hold.named)
   end
-  return false, named_locks.NOT_HELD, "lost"
+  return false, named_locks.NOT_HELD
 end
 
 return named_locks
