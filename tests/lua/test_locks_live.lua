@@ -132,6 +132,15 @@ return context.with_clients(connect, {
       check.returns({ false, "lock not held by this session" }, a.unlock("lost"))
     end), "lock 'lost' was lost")
   end, needs = "real_clock" },
+  { "close warns of each lock that was broken, or whose session was closed", function(a, b)
+    check.truthy(a.lock("kept") and a.lock("broken") and a.lock("owned", { owner = "o", ttl = 60 }) and b.lock("ended"))
+    context.call("LOCK", "BREAK", run .. ":broken")
+    context.call("SESSION", "CLOSE", context.session_of(run .. ":ended"))
+    for name, client in pairs({ broken = a, ended = b }) do
+      local text = context.stderr_of(client.close)
+      check.truthy(text:find("^holdfast: [^\n]*lock '" .. name .. "' was lost[^\n]*\n$"), text)
+    end
+  end },
   { "a semaphore has as many holders as permits", function(a, b)
     local one, two = a.semaphore("sem", 3), b.semaphore("sem", 3)
     check.truthy(one.acquire(5, 2))

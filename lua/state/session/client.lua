@@ -113,8 +113,8 @@ local function bind_client(state, conn)
   --- Closes the connection and the session, which releases all locks of the client and deletes its ephemeral keys. A
   --- client from `state.connect` raises an error if you use it afterwards. The default client reconnects at its next call.
   ---
-  --- Returns nothing. Writes a warning for each lock that is no longer `alive`. Only a release asks the cluster, so
-  --- release your locks first: neither this call nor the end of the program detects `LOCK BREAK`.
+  --- Returns nothing. Writes a warning for each of the caller's locks that was lost. The end of the program does not, so
+  --- release your locks or close the client first.
   ---
   --- ```lua
   --- local client = state.connect()

@@ -38,6 +38,7 @@ local INFINITY = compat.INFINITY
 local holds = { NOT_HELD = "lock not held by this session", LOST = "lock '%s' was lost before it was released", n_added = 0 }
 
 local UNRELEASED_MAX = 1000 -- A program may let any number of leases expire, and never release them.
+local SESSION_INFO_LOCKS = 18 -- The reply is an array of names and values.
 local MAIN_THREAD = {}
 local task_of = setmetatable({}, { __mode = "kv" }) -- The task that has acquired a hold, for all clients.
 
@@ -319,15 +320,37 @@ local function is_inherited(hold)
   return handle ~= nil and handle:session() ~= hold.session and handle:sessions_lost() == 0
 end
 
+--- Only the cluster knows of LOCK BREAK. The request gets little time, so that an outage does not delay `close`.
+---@param owner? holdfast.Owner
+---@return table<string, true> names the session's locks that the cluster no longer has; none if it does not reply
+local function find_broken(owner)
+  local handle, broken = owner and owner.handle, {}
+  if not (owner and handle and owner.n_held > 0 and handle:alive(handle:session())) then
+    return broken
+  end
+  handle:set_cleanup(true)
+  local ok, info, code = handle:read("SESSION", "INFO", integers.text(handle:session()))
+  handle:set_cleanup(false)
+  for full in next, (ok or code == "session_expired") and owner.held or {}, nil do
+    broken[full] = true
+  end
+  for _, full in ipairs(ok and info[SESSION_INFO_LOCKS] or {}) do
+    broken[full] = nil
+  end
+  return broken
+end
+
 --- Ends the caller's holds, before the client closes.
 ---@param conn table
 function holds.end_all(conn)
-  local all = holds.unreleased(conn)
-  for _, held in next, (owners.find(conn) or {}).held or {}, nil do
+  local owner, all = owners.find(conn), holds.unreleased(conn)
+  local broken = find_broken(owner)
+  for _, held in next, owner and owner.held or {}, nil do
     compat.move(held, 1, #held, #all + 1, all)
   end
   for _, hold in ipairs(all) do
-    if not (hold.has_ended or holds.is_alive(hold) or is_inherited(hold)) then
+    local is_held = holds.is_alive(hold) and (hold.named or not broken[hold.full])
+    if not (hold.has_ended or is_held or is_inherited(hold)) then
       raising.warn(holds.LOST:format(hold.lock.name))
     end
     hold.has_ended = true
