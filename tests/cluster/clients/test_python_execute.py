@@ -119,8 +119,9 @@ def test_a_timeout_ends_the_command():
 
 def test_a_command_outlasts_the_ttl_of_its_session_and_an_extended_lease():
     with Cluster(1) as c, connect(c, session_ttl=2) as client, ThreadPoolExecutor(1) as pool:
-        with client.lock("l", ttl=2) as lock:
-            command = pool.submit(lock.execute, "sleep 3")
+        with client.lock("l", ttl=4) as lock:
+            command = pool.submit(lock.execute, f"touch {c.dir}/started; sleep 5")
+            wait_for(lambda: os.path.exists(c.dir + "/started"), 20, "the command to start")
             lock.extend(60)
             same(command.result().status, 0)
 
