@@ -39,8 +39,9 @@
 -- key, and likewise any call that finds nothing and returns no code. `once`, `cached` and circuit breakers need a true result,
 -- so always give a message when you mean a failure.
 --
--- A job, a step or a workflow that returns a bare `false` writes a warning to standard error, once per line of your program.
--- So does one that returns any other table with `success = false`, or with an `exit_code` or `status` that is not 0 and is below 200.
+-- A job or a workflow that returns a bare `false` writes a warning to standard error, once per line of your program. A step
+-- does not, because it may answer a question. All three warn if they return any other table with `success = false`, or with
+-- an `exit_code` or `status` that is not 0 and is below 200.
 --
 -- ### Raising failures
 --

@@ -68,7 +68,7 @@ add("a result that looks like a failure still counts as done, with one warning p
     queue.work(function(job) job.complete() return false end, put())
     assert(not state.once("refused", function() return false end))
   ]])
-  check.equal(lines, "3 4 5 6 8 10", output)
+  check.equal(lines, "3 4 5 6 10", output)
   check.contains(output, "the job counts as done, although its function returned false; to fail, return nil and a message")
   check.equal(client.queue("q").counts().done, 16)
 end)

@@ -144,7 +144,7 @@ function reasons.of(outcome, kind)
     return "the function returned the result of a command that " .. how .. (output and ": " .. output or "")
   elseif commands.has_returned_failure(outcome.watch, result) then
     return format("the function returned %d, the status of a failed os.execute", result)
-  elseif kind and looks_failed(result) and raising.is_new_place(kind) then
+  elseif kind and looks_failed(result) and (result or kind ~= "step") and raising.is_new_place(kind) then
     raising.warn(format("the %s counts as done, although its function returned %s; to fail, return nil and a message", kind,
       result and "the record of a failure" or "false"))
   end
