@@ -147,6 +147,16 @@ add("unlock does not raise after another client has released an owner's lock", f
   end), "another client has released it")
 end)
 
+add("unlock warns of an owner's lock that was lost and acquired again", function()
+  local state, _, server = modelled()
+  state.lock("l", { owner = "o", ttl = 5 })
+  server.holds = {}
+  state.lock("l", { owner = "o", ttl = 5 })
+  check.contains(context.stderr_of(function()
+    check.returns({ true }, state.unlock("l", { owner = "o" }))
+  end), "lock 'l' was lost")
+end)
+
 add("a program that knows of a loss can unlock its other hold, and clean up without an error", function()
   for name in pairs(REPORTING) do
     local state, wire, server = modelled({ raise = true })

@@ -56,22 +56,26 @@ end
 ---@return string? message
 ---@return holdfast.Code? code
 function named_locks.unlock(conn, full, name)
-  local unreleased = holds.unreleased(conn, full, name)
-  named_locks.give_up(conn.named_leases[key_of(full, name)])
+  local unreleased, lease = holds.unreleased(conn, full, name), conn.named_leases[key_of(full, name)]
+  named_locks.give_up(lease)
   local ok, released, code = link.write(conn, "LOCK", "RELEASE", full, "OWNER", name)
   if not ok and link.is_err_reply(released --[[@as string]], code) then
     return false, grants.NEEDS_LEVEL, "refused"
   elseif not ok then
     return false, released, code
-  elseif released > 0 then
-    return true
-  elseif unreleased[1] then
-    raising.warn(("lock '%s' was lost, or another client has released it"):format(unreleased[1].lock.name))
   end
+  local gone
   for _, hold in ipairs(unreleased) do
+    gone = (released == 0 or hold.named ~= lease) and hold or gone -- The owner may have acquired the lock anew.
     named_locks.give_up(hold.named)
   end
-  return false, named_locks.NOT_HELD
+  if gone then
+    raising.warn(("lock '%s' was lost, or another client has released it"):format(gone.lock.name))
+  end
+  if released == 0 then
+    return false, named_locks.NOT_HELD
+  end
+  return true
 end
 
 return named_locks
