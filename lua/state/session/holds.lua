@@ -6,6 +6,7 @@
 local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local compat = require "state.runtime.compat"
+local errors = require "state.runtime.errors"
 local integers = require "state.runtime.integers"
 local owners = require "state.session.owners"
 local raising = require "state.runtime.raising"
@@ -329,8 +330,9 @@ local function find_broken(owner)
     return broken
   end
   handle:set_cleanup(true)
-  local ok, info, code = handle:read("SESSION", "INFO", integers.text(handle:session()))
+  local results = errors.try(handle.read, handle, "SESSION", "INFO", integers.text(handle:session()))
   handle:set_cleanup(false)
+  local ok, info, code = results[1] and results[2], results[3], results[4]
   for full in next, (ok or code == "session_expired") and owner.held or {}, nil do
     broken[full] = true
   end
@@ -340,7 +342,7 @@ local function find_broken(owner)
   return broken
 end
 
---- Ends the caller's holds, before the client closes.
+--- Ends the holds of the caller's session, before the client closes.
 ---@param conn table
 function holds.end_all(conn)
   local owner, all = owners.find(conn), holds.unreleased(conn)
