@@ -169,4 +169,24 @@ return context.with_clients(connect, {
     check.truthy(lock.alive())
     check.returns({ true }, lock.release())
   end, needs = "fork" },
+  { "a forked child reports no loss of its parent's locks", function()
+    local fork, a = context.fork_module(), connect({ raise = true })
+    a.lock("earlier")
+    context.call("SESSION", "CLOSE", context.session_of(run .. ":earlier"))
+    check.raises("(lost)", a.unlock, "earlier")
+    a.lock("other")
+    local lock = a.hold("forked")
+    local pid = fork.fork()
+    if pid == 0 then
+      local ok, text = pcall(context.stderr_of, function()
+        getmetatable(lock).__close(lock)
+        a.get("k")
+        check.returns({ false, "lock not held by this session" }, a.unlock("other"))
+        a.close()
+      end)
+      fork.leave(ok and text == "" and 0 or 1)
+    end
+    check.equal(fork.wait(pid), 0)
+    check.returns({ true }, lock.release())
+  end, needs = "fork" },
 })

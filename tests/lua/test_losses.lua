@@ -34,7 +34,7 @@ end
 
 local LOSSES = {
   expiry = function(wire, server) wire.now_ms, server.holds = wire.now_ms + 6000, {} end,
-  session = function(wire, server) wire.session, server.holds = wire.session + 1, {} end,
+  session = function(wire, server) wire.session, wire.sessions_lost, server.holds = wire.session + 1, (wire.sessions_lost or 0) + 1, {} end,
   ["LOCK BREAK"] = function(_, server) server.holds = {} end,
 }
 
@@ -246,7 +246,6 @@ add("close warns of a lock whose session or lease has ended", function()
     state.try_lock("cooldown", { ttl = 5 })
     LOSSES.expiry(wire, server)
     LOSSES.session(wire, server)
-    wire.sessions_lost = 1
     between(state)
     local text = context.stderr_of(state.close)
     check.truthy(text:find(LOST) and text:find("lock 'cooldown' was lost") and select(2, text:gsub("\n", "")) == 2, text)

@@ -22,6 +22,7 @@ local INFINITY = compat.INFINITY
 ---@field full string the name with the namespace
 ---@field token integer
 ---@field session? integer nil if the lock belongs to a name
+---@field sessions_lost? integer the handle's count at the grant
 ---@field named? holdfast.NamedLease of a lock that belongs to a name; `owner` is then the client's main one
 ---@field entry? string[] of a lock that belongs to a name, until the entry has been left: see `add_stray`
 ---@field ask table the request
@@ -285,6 +286,14 @@ function holds.find_latest(conn, full, holder)
   return latest, reported
 end
 
+--- A forked child has dropped its parent's session without losing it.
+---@param hold holdfast.Hold
+---@return boolean
+function holds.is_inherited(hold)
+  local handle = not hold.named and hold.owner.handle or nil
+  return handle ~= nil and handle:session() ~= hold.session and handle:sessions_lost() == hold.sessions_lost
+end
+
 --- From here on the lock is not alive. A pinned lock stays in `owner.held` until it is released, because its function is
 --- still running: giving it back would let in another worker that the cluster might have kept out.
 ---@param hold holdfast.Hold
@@ -293,7 +302,9 @@ function holds.lose(hold)
     return
   end
   hold.over = true
-  holds.remember(hold)
+  if not holds.is_inherited(hold) then
+    holds.remember(hold)
+  end
   if not hold.pinned then
     holds.abandon(hold)
   end
@@ -313,15 +324,7 @@ function holds.is_alive(hold)
   return not hold.over and (hold.named ~= nil or handle ~= nil and handle:alive(hold.session)) and not lease_has_expired(hold)
 end
 
---- A forked child has dropped its parent's session without losing it.
----@param hold holdfast.Hold
----@return boolean
-local function is_inherited(hold)
-  local handle = hold.owner.handle
-  return handle ~= nil and handle:session() ~= hold.session and handle:sessions_lost() == 0
-end
-
---- Only the cluster knows of LOCK BREAK. The request gets little time, so that an outage does not delay `close`.
+--- Only the cluster knows of LOCK BREAK. The request serves only a warning, so it gets little time, and its failure is ignored.
 ---@param owner? holdfast.Owner
 ---@return table<string, true> names the session's locks that the cluster no longer has; none if it does not reply
 local function find_broken(owner)
@@ -351,8 +354,8 @@ function holds.end_all(conn)
     compat.move(held, 1, #held, #all + 1, all)
   end
   for _, hold in ipairs(all) do
-    local is_held = holds.is_alive(hold) and (hold.named or not broken[hold.full])
-    if not (hold.has_ended or is_held or is_inherited(hold)) then
+    local is_held = holds.is_alive(hold) and not broken[hold.full]
+    if not (hold.has_ended or is_held or holds.is_inherited(hold)) then
       raising.warn(holds.LOST:format(hold.lock.name))
     end
     hold.has_ended = true

@@ -188,11 +188,12 @@ function lock_objects.leave_and_report(lock, err, may_raise)
   else
     is_lost = lock_objects.leave(lock)
   end
-  if is_lost and not had_ended and may_raise then
+  if not is_lost or had_ended or holds.is_inherited(hold) then
+    return
+  elseif may_raise then
     raising.failure("lost", format(holds.LOST, lock.name))
-  elseif is_lost and not had_ended then
-    raising.warn(format(holds.LOST, lock.name))
   end
+  raising.warn(format(holds.LOST, lock.name))
 end
 
 --- A renewal or an extension applies to every entry of a reentrant hold.
@@ -506,6 +507,7 @@ function lock_objects.new(owner, full, grant, ask)
     full = full,
     token = grant.token,
     session = grant.session,
+    sessions_lost = owner.handle and owner.handle:sessions_lost(),
     entry = grant.entry,
     lease_ms = lease_of(owner, full, grant.token, ask),
     ask = ask,

@@ -15,7 +15,7 @@ local host = { open = descriptors.open, close = descriptors.close, READS_IN_PIEC
 ---@param p holdfast.Pipes
 function host.notice_fork(p)
   if not p.is_lost and p.process and not descriptors.is_same_process(p.process) then
-    p.is_lost = true
+    p.is_lost, p.is_inherited = true, true
     descriptors.close(p.requests)
     descriptors.close(p.replies)
   end

@@ -66,7 +66,7 @@ local function status_of(self)
       past[name] = past[name] + self.status[name]
     end
     past.failures = past.failures + 1
-    past.sessions_lost = past.sessions_lost + (self.status.session ~= 0 and 1 or 0)
+    past.sessions_lost = past.sessions_lost + (self.status.session ~= 0 and not self.pipes.is_inherited and 1 or 0)
     self.pipes, self.status = nil, status_new()
   end
   return self.status

@@ -25,6 +25,7 @@ local JOIN, FAILURE = "*1\r\n$4\r\njoin\r\n", "!"
 ---@field n_resyncs integer
 ---@field is_busy boolean a reply is outstanding; at the start of an exchange, that reply has been abandoned
 ---@field is_lost boolean
+---@field is_inherited? boolean the pipes and their sessions belong to the parent of this process
 ---@field dropped string[] requests that close collected handles
 ---@field process? string this field and the next two belong to c_hosts.lua
 ---@field thread? thread

@@ -55,6 +55,17 @@ def test_a_forked_child_has_its_own_replies_and_locks(node: SharedNode) -> None:
     expect_output(node, FORKS, "true\t0\t0\t0\ntrue\ttrue\n")
 
 
+def test_a_forked_child_reports_no_loss_of_its_parents_locks(node: SharedNode) -> None:
+    expect_output(node, """
+local lock = assert(state.hold("a"))
+if unistd.fork() == 0 then
+  io.stderr = io.stdout
+  return state.close()
+end
+print(select(3, wait()), lock.release())
+""", "0\ttrue\n")
+
+
 DAEMONIZES = """
 assert(state.set("k", 1))
 if unistd.fork() ~= 0 then os.exit(0) end
