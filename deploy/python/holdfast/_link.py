@@ -155,8 +155,8 @@ class _Race:
         while True:
             start_at, address = self._plan()
             ready = [self._start(address)] if now() >= start_at else self._wait(start_at)
-            for attempt in ready:
-                if (replies := self._advance(attempt)) is not None:
+            for attempt in ready:  # A denial of one attempt may end the others.
+                if attempt in self._attempts and (replies := self._advance(attempt)) is not None:
                     self._win(attempt)
                     return replies
             if not ready and self._request.stop and self._request.stop():

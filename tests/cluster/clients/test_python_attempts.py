@@ -1,9 +1,11 @@
 """How the Python client treats slow nodes. Scripted servers decide the order of events, so no test measures time."""
 import contextlib
 import itertools
+import selectors
 import socketserver
 import threading
 import time
+from unittest import mock
 
 from cluster import wait_for
 from job_shell import same
@@ -67,6 +69,22 @@ def test_a_rejection_is_in_doubt_while_another_copy_has_no_reply():
                 "SESSION KEEPALIVE": lambda: b"-SESSIONEXPIRED no\r\n"}
         with scripted(node, node, timeout=1) as client, client.session() as session, raises(holdfast.Unknown):
             session.write("INCR", "n")
+
+
+def test_two_nodes_reject_a_password_at_the_same_moment():
+    """The first rejection ends the other handshake, whose reply is ready too."""
+    wait, have_both_sent = holdfast._link.wait, threading.Event()
+
+    def wait_for_both(events, seconds):
+        if list(events.values()) != [selectors.EVENT_READ] * 2:
+            return wait(events, seconds)
+        have_both_sent.set()
+        return {fd for each in events.items() for fd in wait(dict([each]), 20)}
+
+    node = {"AUTH": lambda: have_both_sent.wait() and b"-WRONGPASS no\r\n"}
+    with mock.patch.object(holdfast._link, "wait", wait_for_both):
+        with scripted(node, node, password="wrong") as client, raises(holdfast.Denied):
+            client.read("DBSIZE")
 
 
 def test_a_renewal_opens_a_second_connection_to_a_silent_node():
