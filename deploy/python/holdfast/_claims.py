@@ -86,6 +86,7 @@ class Claim:
         self.token = 0
         self.expires_at = math.inf
         self.is_granted = self.is_lost = False
+        self.follows_loss = False  # The owner's earlier grant has ended without a release by this client.
         self.ended = threading.Lock()  # Only the first release acquires it.
         self.supervisors: set[Supervisor] = set()
         self.thread = threading.current_thread()

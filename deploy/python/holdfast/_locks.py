@@ -214,8 +214,10 @@ def hold(backend: Backend, name: Key, terms: Terms) -> Lock:
         lock._acquire()
         _abandoned.free_if_canceled(lock, lock._claim)
         if terms.owner:
-            owned = backend.sessions.owned
-            owned[lock._claim.full_name, as_bytes(terms.owner)] = lock._claim
+            owned, key = backend.sessions.owned, (lock._claim.full_name, as_bytes(terms.owner))
+            if (earlier := owned.get(key)) and not earlier.ended.locked():
+                lock._claim.follows_loss = earlier.follows_loss or earlier.token != lock._claim.token
+            owned[key] = lock._claim
             for oldest in list(owned)[:-_OWNED_MAX]:
                 owned.pop(oldest, None)
         return lock
@@ -230,8 +232,8 @@ def unlock(backend: Backend, name: Key, owner: Key) -> bool:
     except Error as error:
         raise owners_unsupported(error) if is_unsupported(error) else error from None
     claim = backend.sessions.owned.pop((backend.name(name), as_bytes(owner)), None)
-    if claim and not was_held and not claim.ended.locked():
-        log.warning("lock %r was lost before it was released", name)
+    if claim and (claim.follows_loss or not was_held) and not claim.ended.locked():
+        log.warning("lock %r was lost, or another client has released it", name)
     return was_held
 
 

@@ -76,6 +76,21 @@ def test_the_exit_reports_a_lost_lock(node):
     same(python.run(node, program), "lock 'l' was lost before it was released\n")
 
 
+def test_unlock_warns_of_an_owners_lock_that_was_lost_and_acquired_again(node):
+    same(python.run(node, """
+logging.disable(0)
+for name in ("entered", "released", "broken"):
+    lock = client.hold(name, owner="o", ttl=600)
+    if name == "released":
+        lock.release()
+    elif name == "broken":
+        client.write("LOCK", "BREAK", name)
+    for _ in range(2):
+        client.hold(name, owner="o", ttl=600)
+    assert client.unlock(name, owner="o")
+"""), "lock 'broken' was lost, or another client has released it\n")
+
+
 def test_a_failed_release_does_not_hide_the_loss_of_an_owner(node):
     with connect(node) as client:
         lock = client.hold("l", owner="o", ttl=600)
