@@ -120,9 +120,12 @@ def test_a_timeout_ends_the_command():
 def test_a_command_outlasts_the_ttl_of_its_session_and_an_extended_lease():
     with Cluster(1) as c, connect(c, session_ttl=2) as client, ThreadPoolExecutor(1) as pool:
         with client.lock("l", ttl=4) as lock:
-            command = pool.submit(lock.execute, f"touch {c.dir}/started; sleep 5")
-            wait_for(lambda: os.path.exists(c.dir + "/started"), 20, "the command to start")
+            command = pool.submit(lock.execute, f"cd {c.dir}; mkfifo gate; cat gate")
+            wait_for(lambda: os.path.exists(c.dir + "/gate"), 20, "the command to start")
             lock.extend(60)
+            c.nodes[0].call("SET", "timer", 1, "EX", 4)
+            wait_for(lambda: not c.nodes[0].call("EXISTS", "timer"), 20, "the end of the first lease")
+            os.close(os.open(c.dir + "/gate", os.O_WRONLY | os.O_NONBLOCK))  # Fails if the command was stopped.
             same(command.result().status, 0)
 
 
