@@ -34,7 +34,9 @@ end
 
 local LOSSES = {
   expiry = function(wire, server) wire.now_ms, server.holds = wire.now_ms + 6000, {} end,
-  session = function(wire, server) wire.session, wire.sessions_lost, server.holds = wire.session + 1, (wire.sessions_lost or 0) + 1, {} end,
+  session = function(wire, server)
+    wire.session, wire.sessions_lost, server.holds = wire.session + 1, (wire.sessions_lost or 0) + 1, {}
+  end,
   ["LOCK BREAK"] = function(_, server) server.holds = {} end,
 }
 
