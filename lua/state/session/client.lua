@@ -113,8 +113,8 @@ local function bind_client(state, conn)
   --- Closes the connection and the session, which releases all locks of the client and deletes its ephemeral keys. A
   --- client from `state.connect` raises an error if you use it afterwards. The default client reconnects at its next call.
   ---
-  --- Returns nothing. Writes a warning for each lock that the calling coroutine's session has lost. The end of a program or
-  --- a coroutine does not, so release your locks first. A lock with an `owner` is neither released nor checked.
+  --- Returns nothing. Writes a warning for each lock that the calling coroutine's session has lost. A lock with an `owner`
+  --- is neither released nor checked. The end of a program or a coroutine reports no loss, so release your locks first.
   ---
   --- ```lua
   --- local client = state.connect()
