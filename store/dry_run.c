@@ -50,6 +50,7 @@ int store_dry_run_begin(struct store *s)
     for (size_t i = 0; i < s->n_origins; i++)
         d->origins[i] = s->origins[i];
     undo_begin(&d->undo, s->revision);
+    d->undo.observer = s->work_observer;
     rows_begin_dry_run(s->rows, &d->undo);
     s->dry_run = d;
     return 0;

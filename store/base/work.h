@@ -38,7 +38,7 @@ struct work_observer {
 struct work {
     uint64_t done;
     uint64_t limit;    /* The command stops when `done` exceeds this. 0: no limit. */
-    uint64_t reported; /* `done` at the last call of the observer. */
+    uint64_t reported; /* `done` at the last call of the observer, minus the work noted since. */
     unsigned rows_read;
     bool stopped; /* A loop ended early because of the limit, so its result is incomplete. */
     struct work_observer observer;
@@ -60,6 +60,13 @@ static inline void work_add(struct work *w, uint64_t units)
     w->done += units;
     if (w->done - w->reported >= WORK_REPORT_EVERY)
         work_report(w);
+}
+
+/* For work that must not be charged. It only brings the next call of the observer forward. */
+static inline void work_note(struct work *w, uint64_t units)
+{
+    w->reported -= units; /* This may wrap around: only the distance to `done` counts. */
+    work_add(w, 0);
 }
 
 /* A row may have come from the disk, which takes far longer than what is charged. Only the observer is affected. */

@@ -18,6 +18,7 @@ void savepoint_end(struct savepoint *s, struct family *f, bool rolls_back)
     f->must_roll_back = false;
     f->out->failed = f->out->failed || s->undo.failed;
     if (rolls_back && !f->out->failed) {
+        s->undo.observer = f->work.observer;
         f->out->failed = undo_apply(&s->undo, f->rows, f->due) != 0;
         *f->revision = s->undo.since;
         *f->expired_total = s->expired_total;

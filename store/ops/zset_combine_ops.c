@@ -1,6 +1,5 @@
 /* zset_combine_ops.c - unions, intersections and differences of sorted sets. A set counts as a sorted set in which
  * every score is 1. A command may name any number of keys, so only one source is open at a time. */
-#include "store/base/pulse.h"
 #include "store/text/score.h"
 #include "store/types/hash_order.h"
 #include "store/types/set.h"
@@ -90,7 +89,6 @@ static bool read_source(struct family *f, const struct command *c, uint32_t i, s
 static int compare_sources(const void *a, const void *b)
 {
     const struct source *left = a, *right = b;
-    pulse_add(1);
     if (left->count != right->count)
         return left->count < right->count ? -1 : 1;
     return (left->position > right->position) - (left->position < right->position);

@@ -1,7 +1,6 @@
 /* zset_result.c - entries refer to their members by offset, because the buffer moves as it grows. */
 #include "store/ops/zset_result.h"
 #include "store/base/buf.h"
-#include "store/base/pulse.h"
 #include "store/context/footprint.h"
 #include <math.h>
 #include <stdlib.h>
@@ -56,10 +55,10 @@ void zset_result_compact(struct zset_result *r)
 }
 
 /* The number of comparisons depends on the C library, so they are reported rather than charged. */
-static int compare_items(const void *a, const void *b)
+static int compare_items(const void *a, const void *b, void *work)
 {
     const struct zset_item *left = a;
-    pulse_add(2 + left->member.len / WORK_PART_BYTES_A_UNIT);
+    work_note(work, 2 + left->member.len / WORK_PART_BYTES_A_UNIT);
     return zset_compare(a, b);
 }
 
@@ -71,7 +70,7 @@ static struct zset_item *sorted_items(const struct zset_result *r)
         return NULL;
     for (size_t i = 0; i < r->n; i++)
         items[i] = (struct zset_item){r->entries[i].score, zset_result_member(r, i)};
-    qsort(items, r->n, sizeof *items, compare_items);
+    qsort_r(items, r->n, sizeof *items, compare_items, &r->f->work);
     return items;
 }
 

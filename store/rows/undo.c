@@ -2,7 +2,6 @@
  * backwards. */
 #include "store/rows/undo.h"
 #include "store/base/buf.h"
-#include "store/base/pulse.h"
 #include "store/rows/item.h"
 #include <assert.h>
 #include <stdlib.h>
@@ -96,13 +95,14 @@ static int put_back(struct rows *r, struct due *d, const uint8_t *at, size_t byt
 int undo_apply(const struct undo *u, struct rows *r, struct due *d)
 {
     int rc = 0;
+    struct work work = {.observer = u->observer};
     assert(!u->failed);
     for (size_t end = u->len; end > 0 && rc == 0;) {
         size_t bytes;
         memcpy(&bytes, u->base + end - sizeof bytes, sizeof bytes);
         end -= bytes + sizeof bytes;
         rc = put_back(r, d, u->base + end, bytes);
-        pulse_add(WORK_ROW_CHANGED + bytes / WORK_BYTES_A_UNIT);
+        work_add(&work, WORK_ROW_CHANGED + bytes / WORK_BYTES_A_UNIT);
     }
     return rc;
 }

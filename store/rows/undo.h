@@ -3,6 +3,7 @@
  * noted since the undo log began: item_put_version() shows that. A patch notes only the patch that reverses it. Undoing
  * goes backwards, so the oldest note of a row has the last word. */
 #pragma once
+#include "store/base/work.h"
 #include "store/rows/due.h"
 #include "store/rows/rows.h"
 
@@ -12,6 +13,8 @@ struct undo {
     uint64_t since;   /* The revision when it began. */
     uint64_t written; /* Bytes of the values that rows were given since. */
     bool failed;      /* Memory ran out: what changed is not all known. */
+    /* Is called during a long undo_apply(), which charges no meter. Set it after undo_begin(). */
+    struct work_observer observer;
 };
 
 void undo_begin(struct undo *u, uint64_t revision);

@@ -9,7 +9,6 @@
  * so the two kinds of key never collide. The head holds the seed of the hashes in `first`. */
 #include "store/types/zset.h"
 #include "store/base/little.h"
-#include "store/base/pulse.h"
 #include "store/text/score.h"
 #include "store/types/hash_order.h"
 #include "store/context/footprint.h"
@@ -273,10 +272,10 @@ struct pending {
 };
 
 /* The order is total, so the result does not depend on the C library. The number of comparisons does. */
-static int compare_pending(const void *a, const void *b)
+static int compare_pending(const void *a, const void *b, void *work)
 {
     const struct pending *left = a, *right = b;
-    pulse_add(1);
+    work_note(work, 1);
     if (left->hash != right->hash)
         return left->hash < right->hash ? -1 : 1;
     return (left->item > right->item) - (left->item < right->item);
@@ -292,7 +291,7 @@ void zset_fill(struct zset *z, const struct zset_item *items, size_t n)
         pending[i] = (struct pending){hash_of(z, items[i].member), overflow, i};
     }
     work_add(&z->value.f->work, n * WORK_INDEX_SORTED);
-    qsort(pending, n, sizeof *pending, compare_pending);
+    qsort_r(pending, n, sizeof *pending, compare_pending, &z->value.f->work);
     for (size_t i = 0; i < n && footprint_may_continue(z->value.f); i++)
         put_in_index(z, pending[i].hash, items[pending[i].item], pending[i].overflow);
     free(pending);

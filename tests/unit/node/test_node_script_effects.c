@@ -1,6 +1,5 @@
 /* test_node_script_effects.c - dry runs of scripts with the real commands, and the replay of their effects. */
 #include "tests/support/job_words.h"
-#include "store/base/pulse.h"
 #include "store/codec/feed.h"
 #include "store/script/stored.h"
 #include "tests/support/unit.h"
@@ -189,7 +188,7 @@ TEST(a_write_that_only_sends_events_is_recorded)
     feed_release(&feed);
 }
 
-static void count_pulse(void *ctx)
+static void count_report(void *ctx)
 {
     ++*(int *)ctx;
 }
@@ -198,13 +197,14 @@ TEST(a_long_rollback_lets_the_node_send_heartbeats)
 {
     struct coord *f = *state;
     struct buf b = batch_of(1, "EVAL|for i = 1, 2000 do redis.call('SET', i, i) end|0"), entry = {0};
-    int pulses = 0;
+    int reports = 0;
+    store_on_progress(f->store, count_report, &reports);
     assert_int_equal(store_dry_run_begin(f->store), 0);
     assert_int_equal(store_dry_run_record(f->store, buf_bytes(&b), ENTRY_BYTES, &entry), 0);
-    pulse_observe((struct work_observer){count_pulse, &pulses});
+    reports = 0;
     assert_int_equal(store_dry_run_end(f->store), 0);
-    pulse_observe((struct work_observer){0});
-    assert_true(pulses > 1);
+    store_on_progress(f->store, NULL, NULL);
+    assert_true(reports > 1);
     buf_release(&entry);
     buf_release(&b);
 }
