@@ -149,6 +149,15 @@ struct family {
  * encoder makes them) answer it too, and change nothing. */
 void family_run(struct family *f, const struct command *c);
 
+/* Charges work that was free before feature level 6. Below that level, only the observer is affected. */
+static inline void family_charge_from_sixth(struct family *f, uint64_t units)
+{
+    if (f->level >= LEVEL_SIXTH)
+        work_add(&f->work, units);
+    else
+        work_note(&f->work, units);
+}
+
 /* For loops that only read: charges one step (work.h). False: end the loop, because the reply is too large or the work
  * limit is reached. family_run() then rejects the command. */
 static inline bool family_step(struct family *f, uint64_t units)

@@ -1,6 +1,6 @@
 /* counters.c - numbers that change in place. The row's text is what clients see, and is read strictly each time; all
  * counters keep the row's time to live. */
-#include "store/text/number.h"
+#include "store/ops/float_work.h"
 #include "store/context/family.h"
 #include <ctype.h>
 #include <math.h>
@@ -8,11 +8,6 @@
 static struct expiry counters_expiry(const struct row *row)
 {
     return row == NULL ? EXPIRY_NEVER : family_expiry_of(row);
-}
-
-static struct bytes counters_text(const char *text, size_t len)
-{
-    return bytes_at(text, len);
 }
 
 static void counters_incrby(struct family *f, const struct command *c)
@@ -28,7 +23,7 @@ static void counters_incrby(struct family *f, const struct command *c)
         return;
     }
     char text[NUMBER_INT_BYTES_MAX];
-    struct bytes value = counters_text(text, number_write_int(text, n));
+    struct bytes value = bytes_at(text, number_write_int(text, n));
     family_put(f, c->args[0], row, VALUE_INT, value, counters_expiry(row));
     outcome_int(f->out, n);
 }
@@ -37,8 +32,7 @@ static void counters_incrbyfloat(struct family *f, const struct command *c)
 {
     const struct row *row = family_live_for_write(f, c->args[0]);
     struct float80 n = {0}, delta;
-    if ((row != NULL && !number_read_float80(row->value, row->value_len, &n)) ||
-        !number_read_float80(c->args[1].base, c->args[1].len, &delta)) {
+    if ((row != NULL && !float_read(f, family_value(row), &n)) || !float_read(f, c->args[1], &delta)) {
         family_refuse(f, REFUSAL_NOT_FLOAT);
         return;
     }
@@ -48,7 +42,7 @@ static void counters_incrbyfloat(struct family *f, const struct command *c)
         return;
     }
     char text[NUMBER_FLOAT80_BYTES_MAX];
-    struct bytes value = counters_text(text, number_write_float80(text, n));
+    struct bytes value = float_write(f, text, n);
     if (value.len > f->value_bytes_max) {
         family_refuse_too_long(f, f->value_bytes_max);
         return;
@@ -102,7 +96,7 @@ static void counters_vincr_put(struct family *f, const struct command *c, const 
     char text[NUMBER_DOUBLE_BYTES_MAX];
     size_t len = n->is_int ? number_write_int(text, n->i) : number_write_double(text, n->d);
     enum value_type type = n->is_int ? VALUE_INT : VALUE_FLOAT;
-    family_put(f, key, row, type, counters_text(text, len), counters_expiry(row));
+    family_put(f, key, row, type, bytes_at(text, len), counters_expiry(row));
     if (starts_ttl)
         family_set_expiry(f, key, family_live(f, key), family_expiry(f, c->nums[VINCR_LEFT], c->nums[VINCR_WALL]));
     outcome_array(f->out, 2);
@@ -130,6 +124,7 @@ static void counters_vincr(struct family *f, const struct command *c)
     const struct row *row = family_live_for_write(f, c->args[0]);
     struct counters_number n = {.is_int = true};
     struct counters_number delta = {0};
+    float_charge(f, row != NULL ? row->value_len : 0, 1);
     if (row != NULL && !counters_read(row->type, family_value(row), &n)) {
         family_refuse(f, REFUSAL_NOT_FLOAT);
         return;

@@ -1,5 +1,5 @@
 /* hash_ops.c - commands about hashes. A key whose hash has no field left is gone. */
-#include "store/text/number.h"
+#include "store/ops/float_work.h"
 #include "store/types/hash.h"
 #include "store/ops/cost.h"
 #include "store/context/footprint.h"
@@ -68,10 +68,10 @@ static void hash_op_incrby(struct family *f, const struct command *c)
 static void hash_op_incrbyfloat(struct family *f, const struct command *c)
 {
     struct hash h;
-    struct bytes old, delta_text = c->args[2];
+    struct bytes old;
     struct float80 n = {0}, delta;
     char text[NUMBER_FLOAT80_BYTES_MAX];
-    if (!number_read_float80(delta_text.base, delta_text.len, &delta)) {
+    if (!float_read(f, c->args[2], &delta)) {
         family_refuse(f, REFUSAL_NOT_FLOAT);
         return;
     }
@@ -80,7 +80,7 @@ static void hash_op_incrbyfloat(struct family *f, const struct command *c)
         return;
     }
     hash_open(f, c->args[0], family_live_for_write(f, c->args[0]), &h);
-    if (hash_get(&h, c->args[1], &old) && !number_read_float80(old.base, old.len, &n)) {
+    if (hash_get(&h, c->args[1], &old) && !float_read(f, old, &n)) {
         family_refuse(f, REFUSAL_HASH_NOT_FLOAT);
         return;
     }
@@ -89,7 +89,7 @@ static void hash_op_incrbyfloat(struct family *f, const struct command *c)
         family_refuse(f, REFUSAL_NAN_OR_INFINITY);
         return;
     }
-    struct bytes value = {.base = (const uint8_t *)text, .len = number_write_float80(text, n)};
+    struct bytes value = float_write(f, text, n);
     hash_set(&h, c->args[1], value);
     hash_close(&h);
     outcome_bulk(f->out, value.base, value.len);

@@ -12,6 +12,8 @@ typedef unsigned __int128 encoding;
 
 #define LAST_BIT ((encoding)1 << (113 - 64)) /* The lowest bit that is kept. */
 #define HALFWAY (LAST_BIT / 2)
+#define FRACTION_BITS 112
+#define EXPONENT_BIAS 16383
 
 static encoding encoding_of(quad n)
 {
@@ -75,4 +77,10 @@ struct float80 float80_multiply(struct float80 a, int factor)
 bool float80_is_finite(struct float80 n)
 {
     return isfinite(n.value);
+}
+
+unsigned float80_decimal_places(struct float80 n)
+{
+    int exponent = (int)(encoding_of(quad_abs(n.value)) >> FRACTION_BITS) - EXPONENT_BIAS;
+    return n.value == 0 ? 0 : (unsigned)abs(exponent) * 3 / 10;
 }

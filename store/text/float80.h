@@ -15,3 +15,5 @@ struct float80 float80_parse(const char *text, char **ret_end);
 struct float80 float80_add(struct float80 a, struct float80 b);
 struct float80 float80_multiply(struct float80 a, int factor);
 bool float80_is_finite(struct float80 n);
+/* About how many places the first digit is away from the decimal point, on either side. */
+unsigned float80_decimal_places(struct float80 n);
