@@ -39,8 +39,10 @@ bool family_reject_incomplete(struct family *f, size_t at)
     bool too_large = f->out->full, too_costly = f->work.stopped;
     f->out->bound = 0;
     f->out->full = f->work.stopped = false;
-    if (too_large || too_costly)
+    if (too_large || too_costly) {
+        family_charge_from_sixth(f, (f->out->len - at) / WORK_BYTES_A_UNIT); /* Other replies are charged later. */
         f->out->len = at;
+    }
     if (too_large)
         family_refuse_past(f, REFUSAL_REPLY_TOO_LARGE, footprint_reply_max(f));
     else if (too_costly)

@@ -143,6 +143,38 @@ TEST(no_batch_is_cut_before_level_3)
     assert_string_equal(apply(f, 1, 1), "n k ");
 }
 
+TEST(a_huge_float_is_charged_only_from_level_6)
+{
+    struct fixture *f = *state;
+    fixture_raise_level(f->store, LEVEL_FIFTH, f->clock_ms);
+    add(f, OP_INCRBYFLOAT, "huge", "1e4900");
+    assert_null(strstr(apply(f, 1, 1), "cut"));
+    fixture_raise_level(f->store, LEVEL_SIXTH, f->clock_ms);
+    add(f, OP_INCRBYFLOAT, "small", "1.5");
+    assert_null(strstr(apply(f, 1, 2), "cut"));
+    add(f, OP_INCRBYFLOAT, "huge", "1e4900");
+    assert_non_null(strstr(apply(f, 1, 3), "cut"));
+}
+
+TEST(a_reply_that_is_too_large_is_charged_only_from_level_6)
+{
+    static char value[1 << 20];
+    struct fixture *f = *state;
+    struct bytes keys[100];
+    memset(value, 'v', sizeof value - 1);
+    for (size_t i = 0; i < 100; i++)
+        keys[i] = text("large");
+    add(f, OP_SET, "large", value);
+    apply(f, 0, 0);
+    for (unsigned level = LEVEL_FIFTH; level <= LEVEL_SIXTH; level++) {
+        fixture_raise_level(f->store, level, f->clock_ms);
+        assert_true(command_add(&f->batch, OP_MGET, 0, NULL, 0, keys, 100) >= 0);
+        f->n++;
+        assert_int_equal(strstr(apply(f, level, 1), "cut") != NULL, level == LEVEL_SIXTH);
+        assert_int_equal(f->shown[0], OUTCOME_REFUSAL);
+    }
+}
+
 TEST(heavy_commands_pause_after_a_heavy_entry_even_across_a_restart)
 {
     struct fixture *f = *state;
