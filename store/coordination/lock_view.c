@@ -46,6 +46,7 @@ static void put_number(struct outcome_buf *out, const char *name, int64_t n)
 static void put_record(struct family *f, const struct lock_record *r)
 {
     int64_t left = r->until_ms == ROW_NO_EXPIRY ? -1 : r->until_ms - (int64_t)f->now_ms;
+    family_charge_from_sixth(f, WORK_ROW_WALKED);
     outcome_map(f->out, r->owner_len > 0 ? 9 : 8);
     put_number(f->out, "session", (int64_t)r->session);
     outcome_bulk(f->out, "name", 4);
