@@ -1,13 +1,12 @@
 /* user.c - a rule drops the words that it makes pointless, and is appended. Logs are replayed: what a rule does is for
  * ever. */
 #include "store/codec/user.h"
-#include "store/text/glob.h"
-#include "store/base/pulse.h"
 #include <inttypes.h>
 #include <stdio.h>
 
 #define MARK_CREATED '@'
 #define MARK_ROTATION '='
+#define RULE_PASSES 3 /* Applying one rule reads the user's text about so many times. */
 
 static bool is(struct bytes word, const char *text)
 {
@@ -28,7 +27,6 @@ bool user_next_word(struct bytes *text, struct bytes *ret)
         ret->len++;
     if (ret->len > 0)
         *text = rest_of(*text, ret->len);
-    pulse_add(1 + ret->len / 4);
     return ret->len > 0;
 }
 
@@ -119,14 +117,20 @@ bool user_may_all(const struct user *u)
     return is(u->rights, USER_ALL_RIGHTS);
 }
 
-/* access: 'R' or 'W'. name NULL: every name. */
-static bool may_access(struct bytes rights, char access, const struct bytes *name)
+static void charge(const struct glob_meter *meter, uint64_t steps)
+{
+    if (meter != NULL)
+        meter->charge(meter->ctx, steps);
+}
+
+bool user_may_access(struct bytes rights, char access, const struct bytes *name, const struct glob_meter *meter)
 {
     for (struct bytes word; user_next_word(&rights, &word) && user_word_kind(word) == WORD_KEYS;) {
         struct bytes pattern = rest_of(word, word.base[0] == '~' ? 1 : 3);
+        charge(meter, word.len);
         if (word.base[0] == '%' && word.base[1] != access)
             continue;
-        if (is(pattern, "*") || (name != NULL && glob_match(pattern.base, pattern.len, name->base, name->len)))
+        if (is(pattern, "*") || (name != NULL && glob_match_metered(pattern, *name, meter)))
             return true;
     }
     return false;
@@ -134,17 +138,17 @@ static bool may_access(struct bytes rights, char access, const struct bytes *nam
 
 bool user_may_read(struct bytes rights, struct bytes name)
 {
-    return may_access(rights, 'R', &name);
+    return user_may_access(rights, 'R', &name, NULL);
 }
 
 bool user_may_read_all(struct bytes rights)
 {
-    return may_access(rights, 'R', NULL);
+    return user_may_access(rights, 'R', NULL, NULL);
 }
 
 bool user_may_write(struct bytes rights, struct bytes name)
 {
-    return may_access(rights, 'W', &name);
+    return user_may_access(rights, 'W', &name, NULL);
 }
 
 bool user_is_reader(struct bytes rights)
@@ -254,10 +258,18 @@ static void put_in_order(const struct user_draft *d, struct user_draft *ret)
 
 const char *user_change(struct bytes text, struct bytes rules, struct user_draft *ret)
 {
+    return user_change_metered(text, rules, NULL, ret);
+}
+
+const char *user_change_metered(struct bytes text, struct bytes rules, const struct glob_meter *meter,
+                                struct user_draft *ret)
+{
     struct user_draft d = {0};
     const char *why = rules.len <= USER_BYTES_MAX && append(&d, text) ? NULL : USER_TOO_LONG;
-    for (struct bytes rule; why == NULL && user_next_word(&rules, &rule);)
+    for (struct bytes rule; why == NULL && user_next_word(&rules, &rule);) {
+        charge(meter, RULE_PASSES * d.len);
         why = apply(&d, rule);
+    }
     if (why != NULL)
         return why;
     put_in_order(&d, ret);

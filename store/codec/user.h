@@ -6,6 +6,7 @@
  * What the second line allows says node/server/dispatch/rights.h, which knows the commands. Any thread. */
 #pragma once
 #include "store/base/buf.h"
+#include "store/text/glob.h"
 
 #define USERS_MAX 10000
 #define USER_NAME_BYTES_MAX 128
@@ -48,6 +49,9 @@ bool user_may_all(const struct user *u);
 bool user_may_read(struct bytes rights, struct bytes name);
 bool user_may_read_all(struct bytes rights);
 bool user_may_write(struct bytes rights, struct bytes name);
+/* The general form of these three. access: 'R' or 'W'. name NULL: every name. The meter may be NULL. It is charged for
+ * the rules and the matching, and must never end a match. */
+bool user_may_access(struct bytes rights, char access, const struct bytes *name, const struct glob_meter *meter);
 /* Do these rights allow writing no key at all? */
 bool user_is_reader(struct bytes rights);
 bool user_hides_names(struct bytes rights);
@@ -64,6 +68,8 @@ struct user_draft {
 /* Apply rules: the words that a user consists of, and !hash, resetpass, resetkeys, resetchannels, reset. NULL, or why
  * not. */
 const char *user_change(struct bytes text, struct bytes rules, struct user_draft *ret);
+const char *user_change_metered(struct bytes text, struct bytes rules, const struct glob_meter *meter,
+                                struct user_draft *ret);
 
 /* A node judges a client's command by the users as it knows them, and stamps it. The state runs the command only if
  * that judgement still holds: so what is taken away is gone at once, at a node that is behind, too.

@@ -15,6 +15,7 @@
 #define SEARCH_EVERY_MS 1000
 #define RETIRE_BATCH_MAX 100
 #define HASH_BYTES_A_UNIT 4
+#define WORK_HOST_BYTE 4 /* Of the host names that a rotation expects. */
 
 enum host_state { HOST_CURRENT, HOST_AWAITED, HOST_REJECTED, HOST_OBSOLETE };
 
@@ -279,6 +280,7 @@ static void rotation_begin(struct family *f, const struct command *c)
     r.deadline_ms = family_expiry(f, grace_ms > 0 ? grace_ms : 0, 0).ms;
     if (grace_ms <= 0)
         retire(&r, &after);
+    family_charge_from_sixth(f, c->args[2].len * WORK_HOST_BYTE);
     add_expected(&r, c->args[2], &hosts);
     f->out->failed = f->out->failed || hosts.failed;
     r.hosts = hosts.failed ? r.hosts : buf_bytes(&hosts);

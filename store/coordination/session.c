@@ -73,7 +73,7 @@ bool session_belongs_to(const struct row *row, struct bytes user)
 }
 
 /* A session names locks, so the sessions of other users are shown only to a user who may read all keys. */
-static bool is_visible(const struct family *f, const struct row *row)
+static bool is_visible(struct family *f, const struct row *row)
 {
     return users_caller_sees_all(f) || is_callers(f, row);
 }

@@ -106,6 +106,7 @@ bool users_admit(struct family *f, const struct command *c)
         family_refuse(f, why);
         return false;
     }
+    family_charge_from_sixth(f, u.text.len / WORK_PART_BYTES_A_UNIT);
     f->caller.stamp = c->stamp;
     if (!is_default(name)) {
         f->caller.name = name;
@@ -124,19 +125,26 @@ struct author users_author(const struct family *f)
 
 /* ---- What the caller may see ---- */
 
-static bool sees_everything(const struct family *f)
+static bool charge_rules(void *f, uint64_t steps)
 {
-    return f->level < LEVEL_THIRD || f->caller.rights.len == 0;
+    family_charge_from_sixth(f, steps / 2);
+    return true;
 }
 
-bool users_caller_sees(const struct family *f, struct bytes name)
+bool users_caller_may(struct family *f, char access, const struct bytes *name)
 {
-    return sees_everything(f) || user_may_read(f->caller.rights, name);
+    return f->caller.rights.len == 0 ||
+           user_may_access(f->caller.rights, access, name, &(struct glob_meter){charge_rules, f});
 }
 
-bool users_caller_sees_all(const struct family *f)
+bool users_caller_sees(struct family *f, struct bytes name)
 {
-    return sees_everything(f) || user_may_read_all(f->caller.rights);
+    return f->level < LEVEL_THIRD || users_caller_may(f, 'R', &name);
+}
+
+bool users_caller_sees_all(struct family *f)
+{
+    return f->level < LEVEL_THIRD || users_caller_may(f, 'R', NULL);
 }
 
 bool users_caller_is_reader(const struct family *f)
@@ -149,7 +157,7 @@ bool users_caller_lists(struct family *f, struct bytes key)
     if (!user_hides_names(f->caller.rights))
         return true;
     work_add(&f->work, f->caller.rights.len);
-    return user_may_read(f->caller.rights, key);
+    return users_caller_may(f, 'R', &key);
 }
 
 /* ---- Changes ---- */
@@ -191,7 +199,8 @@ static void users_set(struct family *f, const struct command *c)
         return;
     }
     bool is_new = !users_find(f->rows, c->args[0], &u);
-    const char *why = user_change(is_new ? bytes_of_text(USER_TEXT_NEW) : u.text, c->args[1], &draft);
+    const char *why = user_change_metered(is_new ? bytes_of_text(USER_TEXT_NEW) : u.text, c->args[1],
+                                          &(struct glob_meter){charge_rules, f}, &draft);
     _Static_assert(USERS_MAX == 10000, "as is said here");
     if (is_new && rows_total(f->rows, SPACE_USERS).count >= USERS_MAX)
         why = "too many users (limit: 10000)";

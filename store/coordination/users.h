@@ -16,9 +16,11 @@ void users_put(struct family *f, struct bytes name, const struct user *u);
 bool users_admit(struct family *f, const struct command *c);
 /* Would a command with this stamp, which may be empty, still be admitted? If not, *ret_why is the refusal. */
 bool users_stamp_holds(struct rows *rows, struct bytes stamp, enum refusal *ret_why);
+/* user_may_access() for the caller. It charges the work meter, as do the three checks of names below. */
+bool users_caller_may(struct family *f, char access, const struct bytes *name);
 /* May a reply show the caller details of this key or lock? Of every key? Always true below feature level 3. */
-bool users_caller_sees(const struct family *f, struct bytes name);
-bool users_caller_sees_all(const struct family *f);
+bool users_caller_sees(struct family *f, struct bytes name);
+bool users_caller_sees_all(struct family *f);
 /* May the caller write no key at all? Always false below feature level 5. */
 bool users_caller_is_reader(const struct family *f);
 /* May KEYS, SCAN and RANDOMKEY return this key to the caller? */

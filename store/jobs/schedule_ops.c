@@ -1,5 +1,5 @@
 /* schedule_ops.c - the subcommands of SCHEDULE, except DUE. */
-#include "store/codec/user.h"
+#include "store/coordination/users.h"
 #include "store/jobs/queue_ops.h"
 #include "store/jobs/schedule_jobs.h"
 #include "store/jobs/schedule_zone.h"
@@ -126,7 +126,7 @@ static bool may_run(const struct schedule *s, struct job_queue *q)
     struct family *f = q->f;
     struct job job;
     bool overlaps = schedule_overlaps(s, q, &job);
-    if (f->caller.rights.len > 0 && !user_may_write(f->caller.rights, q->name))
+    if (!users_caller_may(f, 'W', &q->name))
         jobs_refuse(f, "NOPERM the user may not write '%.*s', the queue of schedule '%.*s'", SHOW(q->name),
                     SHOW(s->name));
     else if (overlaps && job.state == JOB_DEAD)

@@ -10,11 +10,10 @@
 struct undo {
     uint8_t *base;
     size_t len, cap;
-    uint64_t since;   /* The revision when it began. */
-    uint64_t written; /* Bytes of the values that rows were given since. */
-    bool failed;      /* Memory ran out: what changed is not all known. */
-    /* Is called during a long undo_apply(), which charges no meter. Set it after undo_begin(). */
-    struct work_observer observer;
+    uint64_t since;                /* The revision when it began. */
+    uint64_t written;              /* Bytes of the values that rows were given since. */
+    bool failed;                   /* Memory ran out: what changed is not all known. */
+    struct work_observer observer; /* Optional: for a long undo_apply(), which charges no meter. */
 };
 
 void undo_begin(struct undo *u, uint64_t revision);
