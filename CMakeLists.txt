@@ -177,7 +177,8 @@ if(HOLDFAST_TESTS)
     add_test(NAME ${name} COMMAND ${name})
     set_tests_properties(${name} PROPERTIES TIMEOUT 1800)
     if(name MATCHES "^test_(store_(disk_faults|float80|merge|queues|recovery|script|store|work))$" OR
-        name MATCHES "^test_(raft_(log_recovery|replica|state_fetch)|node_(footprint|queue|queue_flow|stream|versions))$")
+        name MATCHES "^test_(raft_(log_recovery|replica|state_fetch)|node_(footprint|queue|queue_flow|stream|versions))$" OR
+        name STREQUAL test_node_work_rates)
       set_property(TEST ${name} APPEND PROPERTY LABELS costly)
     else()
       add_dependencies(usual_programs ${name})

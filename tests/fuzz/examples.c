@@ -109,11 +109,11 @@ struct writer {
 };
 _Static_assert(SYNTAX_ARGS_MAX <= 64, "each element has a bit in `wanted`");
 
-static const char *value_of(const struct writer *w, const struct syntax_arg *arg)
+const char *example_value(const struct command_row *row, const struct syntax_arg *arg, unsigned candidate)
 {
     for (size_t i = 0; i < sizeof values / sizeof *values; i++)
-        if (is_in_scope(w->row, values[i].scopes) && has_word(values[i].names, arg->name))
-            return values[i].candidates[values[i].candidates[w->candidate] != NULL ? w->candidate : 0];
+        if (is_in_scope(row, values[i].scopes) && has_word(values[i].names, arg->name))
+            return values[i].candidates[values[i].candidates[candidate] != NULL ? candidate : 0];
     return arg->type == SYNTAX_KEY ? "a" : arg->type == SYNTAX_PATTERN ? "*" : "1";
 }
 
@@ -139,7 +139,7 @@ static void write_arg(struct writer *w, const struct syntax_arg *arg)
     if (arg->token.len > 0)
         write_word(w, arg->token);
     if (arg->name.len > 0)
-        write_word(w, bytes_of_text(value_of(w, arg)));
+        write_word(w, bytes_of_text(example_value(w->row, arg, w->candidate)));
     const struct syntax_arg *chosen = arg->children;
     for (const struct syntax_arg *child = arg->children; child != NULL; child = child->next)
         chosen = is_wanted(w, child) ? child : chosen;

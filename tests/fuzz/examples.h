@@ -15,6 +15,8 @@ extern const struct example_setup example_setups[];
 extern const size_t example_n_setups;
 
 const struct example_setup *example_setup_of(const struct command_row *row);
+/* An ordinary value for an argument of the row, as inline text. */
+const char *example_value(const struct command_row *row, const struct syntax_arg *arg, unsigned candidate);
 
 /* Writes one line. Bit i of `wanted` selects element i of the pool that syntax_parse() fills. The line has the required
  * arguments, and the options and alternatives that contain a selected element. False: some selected elements
