@@ -113,6 +113,7 @@ static void hash_op_get(struct family *f, const struct command *c)
 
 static void hash_op_mget(struct family *f, const struct command *c)
 {
+    family_charge_from_sixth(f, c->n_args * (c->args[0].len / WORK_BYTES_A_UNIT)); /* Each field looks up the key. */
     outcome_array(f->out, c->n_args - 1);
     for (uint32_t i = 1; i < c->n_args && family_step(f, 0); i++)
         answer_field(f, family_live(f, c->args[0]), c->args[i]);
