@@ -291,7 +291,7 @@ static void on_snapshot_make(void *ctx)
 /* With it goes the list of members that is in it, whatever has become of them since. */
 void cluster_snapshot_made(struct cluster *c, const char *error, const struct snapshot_info *made)
 {
-    snapshot_room_note(c, error);
+    disk_room_note_snapshot(c, error);
     if (error != NULL) {
         replica_snapshot_made(c->replica, NULL);
         return;
@@ -334,17 +334,6 @@ static int on_snapshot_install(void *ctx)
 
 /* ---- Turns ---- */
 
-/* Whoever leads without disk space refuses writes that another one could take. */
-static void give_way(struct cluster *c)
-{
-    uint64_t to = c->compare.roomy;
-    if (to == 0 || !replica_ready(c->replica) || replica_has_reserve(c->replica))
-        return;
-    c->compare.roomy = 0; /* To be named again before it is asked again. */
-    on_log(c, 1, "low on disk space: transferring leadership to a voter that has free space");
-    replica_transfer(c->replica, to);
-}
-
 void cluster_apply(struct cluster *c)
 {
     if (store_is_backlogged(c->store))
@@ -360,6 +349,8 @@ void cluster_flush(struct cluster *c)
     if (c->for_requests.is_held || c->for_requests.awaits_clocks)
         unix_time_tick(c);
     proposals_raise_level(c);
+    if (c->trial_index != 0) /* The proof that a trial entry gives is soon outdated. */
+        disk_room_give_way(c);
     member_changes_flush(&c->member_changes);
     audience_tell(&c->listeners.audience, &c->listeners.pubsub, send_listens_to_all, c);
     replica_use_lease(c->replica, c->reads_by_lease && store_level(c->store) >= LEVEL_DATABASES);
@@ -433,8 +424,7 @@ void cluster_housekeep(struct cluster *c)
     levels_tick(&c->levels, cluster_now_ms(c));
     promotion_tick(&c->promotion, &c->member_changes);
     compare_tick(&c->compare);
-    give_way(c);
-    snapshot_room_tick(c);
+    disk_room_tick(c);
     slow_disk_tick(c);
     lock_waiters_expire(&c->listeners.lock_waiters, cluster_now_ms(c));
     uint64_t leader = replica_leader(c->replica);

@@ -114,6 +114,7 @@ struct cluster {
     struct zone_watch zone_watch;
     bool was_ready;
     uint64_t own_index;      /* The last entry of the leader's own: the next waits until it is applied. */
+    uint64_t trial_index;    /* The entry that a planned leadership transfer waits for; 0: none. */
     uint64_t checkpointed;   /* Last durable index told to the replica. */
     uint64_t synced_before;  /* The state, by an earlier process: as far as it cut the log, at least. */
     uint64_t snapshot_least; /* One is made as soon as the state file has reached this index; 0: none is wanted. */

@@ -30,6 +30,7 @@ void apply_committed_entry(void *ctx, uint64_t index, uint64_t term, enum log_ty
 
 /* proposals.c */
 void proposals_raise_level(struct cluster *c);
+void proposals_tick(struct cluster *c); /* Proposes an entry that only advances the clock. */
 /* Does this node serve as the leader, and has it applied the entries that it proposed by itself? */
 bool proposals_may_add(const struct cluster *c);
 /* Proposes OP_JOBS_TIME. False: it could not be proposed now. */
@@ -41,9 +42,10 @@ bool proposals_add(struct cluster *c, struct buf *batch, uint32_t n);
 bool slow_disk_pauses_apply(void *ctx);
 void slow_disk_tick(struct cluster *c);
 
-/* snapshot_room.c */
-void snapshot_room_note(struct cluster *c, const char *error); /* Of an attempt to create a snapshot; NULL: none. */
-void snapshot_room_tick(struct cluster *c);
+/* disk_room.c */
+void disk_room_note_snapshot(struct cluster *c, const char *error); /* NULL: the snapshot was created. */
+void disk_room_tick(struct cluster *c);
+void disk_room_give_way(struct cluster *c);
 
 /* outages.c. To be called before each batch is applied, and before the leader proposes expiries. */
 void outages_before_entry(struct cluster *c, uint64_t term, uint64_t stamp_ms);

@@ -58,7 +58,9 @@ static void answer_if_applied(struct compare *x)
     x->replied = *p;
     x->differs = p->print != x->asked.print;
     enum disk_space space = x->can_send_snapshot ? SPACE_FOR_SNAPSHOT : SPACE_FOR_WRITES;
-    send(x, x->asked_by, PEER_COMPARED, p->index, p->print, replica_has_reserve(x->replica) ? space : SPACE_NONE);
+    struct replica_status s;
+    replica_status(x->replica, &s);
+    send(x, x->asked_by, PEER_COMPARED, p->index, p->print, s.has_reserve && !s.waits_for_space ? space : SPACE_NONE);
     x->asked_by = 0;
 }
 
@@ -242,9 +244,22 @@ void compare_soon(struct compare *x)
     x->is_due = true;
 }
 
+/* Disks often fill together, so a leader that runs out of space discards the earlier reports and asks again. */
+static void watch_own_space(struct compare *x)
+{
+    bool had_space = !x->lacks_space;
+    x->lacks_space = replica_ready(x->replica) && !replica_has_reserve(x->replica);
+    if (had_space && x->lacks_space) {
+        x->running = false;
+        x->roomy = 0;
+        compare_soon(x);
+    }
+}
+
 void compare_tick(struct compare *x)
 {
     uint64_t now = x->now_ms(x->ctx);
+    watch_own_space(x);
     if (!replica_ready(x->replica))
         x->running = false;
     else if (x->running && (now >= x->began_ms + COMPARE_WAIT_MS || all_answered(x)))

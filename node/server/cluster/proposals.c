@@ -50,7 +50,7 @@ static void propose_due(struct cluster *c, uint64_t clock_ms)
     buf_release(&buf);
 }
 
-static void propose_tick(struct cluster *c)
+void proposals_tick(struct cluster *c)
 {
     struct buf buf = {0};
     batch_begin(&buf, 0, 0, 0);
@@ -69,7 +69,7 @@ void cluster_expire(struct cluster *c)
         propose_due(c, clock);
     else if (proposals_may_add(c) && store_has_deadlines(c->store) &&
              clock >= store_clock_ms(c->store) + CLUSTER_TICK_MS)
-        propose_tick(c);
+        proposals_tick(c);
 }
 
 /* Waiting brings a stopped clock no closer to a deadline. */

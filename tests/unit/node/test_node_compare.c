@@ -12,7 +12,7 @@
 
 struct replica {
     uint64_t id, applied;
-    bool linked, learns, is_full;
+    bool linked, learns, is_full, log_is_stuck;
 };
 
 struct frame {
@@ -35,6 +35,8 @@ void replica_status(const struct replica *r, struct replica_status *ret)
 {
     memset(ret, 0, sizeof *ret);
     ret->applied = r->applied;
+    ret->has_reserve = !r->is_full;
+    ret->waits_for_space = r->log_is_stuck;
     for (size_t i = 0; i < world.n; i++) {
         ret->members[i].member.id = i + 1;
         ret->members[i].member.voter = !world.replicas[i + 1].learns;
@@ -294,6 +296,10 @@ TEST(who_could_lead_with_space_is_known)
         apply(id, 100, id == 4 ? 8 : 7);
     a_round();
     assert_int_equal(world.nodes[1].roomy, 3);
+    world.replicas[3].log_is_stuck = true;
+    a_round();
+    assert_int_equal(world.nodes[1].roomy, 0);
+    world.replicas[3].log_is_stuck = false;
     world.replicas[3].is_full = true;
     a_round();
     assert_int_equal(world.nodes[1].roomy, 0);
