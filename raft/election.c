@@ -79,10 +79,10 @@ static uint64_t due_ms(const struct replica *r)
     return r->raft.election_timer_start + (has_leader(r) ? least_ms(r) : patience_ms(r));
 }
 
-/* For its own entries to be on disk: soon, while the core would wait for another timeout. */
+/* For its own entries, or a snapshot, to be on disk: soon, while the core would wait for another timeout. */
 static bool must_wait(const struct replica *r)
 {
-    return r->raft.last_stored < raft_last_index((struct raft *)&r->raft) && !r->raft.snapshot.installing;
+    return r->raft.last_stored < raft_last_index((struct raft *)&r->raft) || r->raft.snapshot.installing;
 }
 
 static bool may_campaign(const struct replica *r)
@@ -169,7 +169,7 @@ static void stand(struct replica *r)
     if (replica_is_voter(r, r->id))
         debug_log(r, "election: the timer expired in term %llu; campaigning", raft_current_term(&r->raft));
     core_expire_election_timer(&r->raft);
-    if (raft_state(&r->raft) == RAFT_FOLLOWER && is_only_voter(r) && !r->raft.snapshot.installing) {
+    if (raft_state(&r->raft) == RAFT_FOLLOWER && is_only_voter(r)) {
         core_enter_next_term(&r->raft);
         votes_store(r);
     }

@@ -61,7 +61,7 @@ static void receive_small(struct replica *r, uint64_t from, uint8_t kind, const 
     debug_log_received(r, &m);
     if (m.type == RAFT_APPEND_ENTRIES_RESULT && m.append_entries_result.rejected != 0)
         send_again(r, from);
-    if (!guarded(r, &m))
+    if (!replica_replaces_state(r) && !guarded(r, &m))
         feed(r, &m, NULL);
     if (m.type == RAFT_APPEND_ENTRIES_RESULT)
         send_resume(r, from);
@@ -113,6 +113,11 @@ static void receive_append(struct replica *r, uint64_t from, const uint8_t *payl
     uint64_t round;
     memset(&m, 0, sizeof m);
     m.type = RAFT_APPEND_ENTRIES;
+    if (replica_replaces_state(r)) { /* The core has discarded its log, but this node's own log is not reset yet. */
+        replica_hears_bytes(r, from, FRAME_APPEND);
+        replica_keep_alive(r);
+        return;
+    }
     if (frame_append_decode(payload, len, &m.append_entries, &round, r->table) != 0 ||
         !changes_are_sound(r, payload, m.append_entries.n_entries)) {
         replica_say(r, 1, "dropped malformed entries from node %llu", (unsigned long long)from);

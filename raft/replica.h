@@ -51,7 +51,9 @@ struct replica_owner {
     void (*snapshot_make)(void *ctx);
     /* REPLICA_INCOMING_FILE has arrived whole: check it off the loop, then call replica_snapshot_checked(). */
     void (*snapshot_check)(void *ctx);
-    /* Put the checked file in the place of the state, blocking. 0, or the node must stop. */
+    /* On an I/O thread: durably put the checked file in the place of the state's files. No entry is applied meanwhile. */
+    void (*snapshot_replace)(void *ctx);
+    /* Afterward, unless the replica has stopped: switch to the new state. 0, or the node must stop. */
     int (*snapshot_install)(void *ctx);
     /* The replica cannot go on (disk, memory, or a broken promise of the library): the process must exit. */
     void (*failed)(void *ctx, const char *why);
@@ -245,6 +247,8 @@ void replica_snapshot_made(struct replica *r, const struct replica_snapshot *s);
 void replica_snapshot_checked(struct replica *r, bool ok);
 /* The last entry of the snapshot that is being checked, according to its sender. */
 struct log_id replica_snapshot_announced(const struct replica *r);
+/* True from before snapshot_replace until snapshot_install has returned. The owner must leave its files alone. */
+bool replica_replaces_state(const struct replica *r);
 
 /* The log begins behind where the owner's state stands: the replica waits for a state from another node, which it asks
  * the owner to check and to put in place as any snapshot. Until then it takes no part in anything, and the owner's

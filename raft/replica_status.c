@@ -136,7 +136,7 @@ void replica_status(const struct replica *r, struct replica_status *ret)
     *ret = (struct replica_status){.role = r->role,
                                    .ready = r->ready,
                                    .installing =
-                                       r->receiving.state == RECEIVE_FILLING || r->receiving.state == RECEIVE_CHECKING,
+                                       r->receiving.state == RECEIVE_FILLING || r->receiving.state >= RECEIVE_CHECKING,
                                    .id = r->id,
                                    .term = raft_current_term(&r->raft),
                                    .leader = r->leader,

@@ -299,7 +299,7 @@ void snapshot_receive_tick(struct replica *r)
         drop(r, "the snapshot is no longer needed");
     else if (filling && now > in->heard_ms + RECEIVE_KEEP_MS)
         drop(r, "timed out waiting for the next chunk");
-    if (in->state == RECEIVE_CHECKING && now >= in->told_ms + RECEIVE_TELL_MS) {
+    if (in->state >= RECEIVE_CHECKING && now >= in->told_ms + RECEIVE_TELL_MS) {
         in->told_ms = now;
         ack(r, in->from, in->head.last_index, in->head.file_bytes);
     }
@@ -318,6 +318,31 @@ static bool is_needed(struct replica *r)
            voucher(r) != 0;
 }
 
+static void files_replaced(struct io_job *job);
+
+static void replace_files(struct io_job *job)
+{
+    struct replica *r = replica_of(job);
+    r->owner.snapshot_replace(r->owner.ctx);
+}
+
+static void begin_install(struct replica *r)
+{
+    struct snapshot_receive *in = &r->receiving;
+    assert(in->state == RECEIVE_CHECKING);
+    assert(in->file == NULL);
+    assert(in->written == in->head.file_bytes);
+    in->state = RECEIVE_INSTALLING;
+    in->writing = true;
+    in->job = (struct io_job){.run = replace_files, .done = files_replaced};
+    r->io->ops->submit(r->io, IO_LANE_SPARE, &in->job);
+}
+
+bool replica_replaces_state(const struct replica *r)
+{
+    return r->receiving.state == RECEIVE_INSTALLING;
+}
+
 /* Without a state there is no core that could be asked. */
 static void fill(struct replica *r, bool ok)
 {
@@ -325,10 +350,8 @@ static void fill(struct replica *r, bool ok)
     if (!ok) {
         drop(r, "the file is corrupt or cannot be verified");
         ack(r, in->from, in->head.last_index, 0);
-    } else if (r->owner.snapshot_install(r->owner.ctx) != 0) {
-        replica_fail(r, "cannot install the snapshot");
     } else {
-        state_fetch_installed(r);
+        begin_install(r);
     }
 }
 
@@ -371,38 +394,26 @@ void replica_snapshot_checked(struct replica *r, bool ok)
     }
     struct raft_event event = {.type = RAFT_RECEIVE};
     event.receive.message = &m;
-    uint64_t before = r->snapshots_installed;
     replica_step(r, &event, NULL);
-    if (!r->failed && r->snapshots_installed == before)
+    if (!r->failed && in->state == RECEIVE_CHECKING)
         drop(r, "the Raft log already contains the snapshot's last entry");
 }
 
-static int put_in_place(struct replica *r)
-{
-    struct snapshot_receive *in = &r->receiving;
-    assert(in->file == NULL);
-    assert(in->written == in->head.file_bytes);
-    assert(in->head.last_index > r->applied); /* The state never goes back. */
-    assert(raft_state(&r->raft) != RAFT_LEADER);
-    if (r->owner.snapshot_install(r->owner.ctx) != 0) {
-        replica_fail(r, "cannot install the snapshot");
-        return -1;
-    }
-    if (log_reset(r->log, in->head.last_index, in->head.last_term) != 0) {
-        replica_fail(r, "out of memory");
-        return -1;
-    }
-    return 0;
-}
-
-/* Everything here is blocking and in order: the state's file, the log, the core. */
 void snapshot_receive_update(struct replica *r, const struct raft_snapshot_metadata *metadata)
 {
+    assert(metadata->index == r->receiving.head.last_index);
+    r->receiving.metadata = *metadata;
+    begin_install(r);
+}
+
+/* The state has been replaced. The log follows, and then the core. */
+static void finish_install(struct replica *r)
+{
     struct snapshot_receive *in = &r->receiving;
-    assert(in->state == RECEIVE_CHECKING && metadata->index == in->head.last_index);
-    if (put_in_place(r) != 0) {
-        struct raft_configuration conf = metadata->configuration;
-        raft_configuration_close(&conf);
+    assert(in->head.last_index > r->applied); /* The state never goes back. */
+    assert(raft_state(&r->raft) == RAFT_FOLLOWER);
+    if (log_reset(r->log, in->head.last_index, in->head.last_term) != 0) {
+        replica_fail(r, "out of memory");
         return;
     }
     r->applied = in->head.last_index;
@@ -411,15 +422,31 @@ void snapshot_receive_update(struct replica *r, const struct raft_snapshot_metad
     in->state = RECEIVE_IDLE;
     replica_say(r, 2, "installed the snapshot at index %llu", (unsigned long long)in->head.last_index);
     struct raft_event event = {.type = RAFT_PERSISTED_SNAPSHOT};
-    event.persisted_snapshot.metadata = *metadata;
+    event.persisted_snapshot.metadata = in->metadata;
     event.persisted_snapshot.last = true;
-    membership_committed(r, &metadata->configuration);
+    membership_committed(r, &in->metadata.configuration);
     if (r->failed)
-        raft_configuration_close(&event.persisted_snapshot.metadata.configuration);
-    else
-        replica_step(r, &event, NULL);
+        return;
+    raft_configuration_init(&in->metadata.configuration); /* The core takes it. */
+    replica_step(r, &event, NULL);
     if (!r->failed)
         replica_follow_members(r);
+}
+
+/* If the old state was found corrupt meanwhile, the new file is about to be quarantined and must not be acknowledged. */
+static void files_replaced(struct io_job *job)
+{
+    struct replica *r = replica_of(job);
+    assert(replica_replaces_state(r));
+    r->receiving.writing = false;
+    if (r->failed || r->distrusted)
+        return;
+    if (r->owner.snapshot_install(r->owner.ctx) != 0)
+        replica_fail(r, "cannot install the snapshot");
+    else if (r->fetch.awaiting)
+        state_fetch_installed(r);
+    else
+        finish_install(r);
 }
 
 void snapshot_receive_stream(const struct replica *r, struct replica_stream *ret)
@@ -435,4 +462,5 @@ void snapshot_receive_release(struct replica *r)
     if (in->file != NULL)
         in->file_close(in->file);
     free(in->chunk);
+    raft_configuration_close(&in->metadata.configuration);
 }

@@ -15,7 +15,9 @@
  *                 the log gets there; silence for RECEIVE_KEEP_MS  IDLE
  *     CHECKING    every RECEIVE_TELL_MS                            the sender hears that we are at it
  *                 damaged, or no longer needed                     IDLE
- *                 sound                                            put in place, IDLE; if that fails the node ends
+ *                 sound                                            INSTALLING, off the loop
+ *     INSTALLING  entries, votes                                   dropped; the leader hears that we are alive
+ *                 the files are replaced                           IDLE; if that failed the node exits
  *
  * Heads of an older term are ignored, and all while this node leads or distrusts its state. While it fetches a state,
  * so are those of a second sender. Giving up removes the file; if a chunk is being written, only after that. */
@@ -27,7 +29,8 @@ enum snapshot_receive_state {
     RECEIVE_IDLE,
     RECEIVE_FILLING,
     RECEIVE_BROKEN /* its sender is away */,
-    RECEIVE_CHECKING
+    RECEIVE_CHECKING,
+    RECEIVE_INSTALLING
 };
 
 struct snapshot_receive {
@@ -35,12 +38,13 @@ struct snapshot_receive {
     uint64_t from;
     struct frame_install head;
     uint8_t conf[FRAME_CONF_BYTES_MAX];
-    uint64_t written;  /* Bytes on its way to disk and acknowledged. */
-    uint64_t told_ms;  /* When the sender was last told that we are still at it, */
-    uint64_t heard_ms; /* and when it last sent something. */
-    bool failed;       /* A write failed or the attempt was given up while one was under way. */
-    bool refusing;     /* It was said that there is no space. */
-    bool writing;
+    uint64_t written;                       /* Bytes on its way to disk and acknowledged. */
+    uint64_t told_ms;                       /* When the sender was last told that we are still at it, */
+    uint64_t heard_ms;                      /* and when it last sent something. */
+    bool failed;                            /* A write failed or the attempt was given up while one was under way. */
+    bool refusing;                          /* It was said that there is no space. */
+    bool writing;                           /* The job is running. */
+    struct raft_snapshot_metadata metadata; /* While installing: owned until it returns to the core. */
     struct io_file *file;
     void (*file_close)(struct io_file *);
     struct io_job job;

@@ -178,7 +178,7 @@ void state_fetch_installed(struct replica *r)
 {
     struct snapshot_receive *in = &r->receiving;
     assert(r->fetch.awaiting);
-    assert(in->state == RECEIVE_CHECKING);
+    assert(in->state == RECEIVE_INSTALLING);
     char error[256] = "out of memory";
     struct replica_options o = {.joins = r->joins,
                                 .joined_at = r->joined_at,

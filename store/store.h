@@ -28,7 +28,8 @@ struct store_options {
     size_t checkpoint_bytes;    /* Checkpoint when SQLite's WAL has grown so far. */
     void (*notify)(void *ctx);  /* Called on the flusher thread when store_poll() has something to do. */
     void *notify_ctx;
-    /* Optional. Called after the state file and its WAL were opened, and before they are closed or replaced. */
+    /* Optional. Called after the state file and its WAL were opened, and before they are closed or replaced.
+     * store_replace_files() calls it too, on its own thread. */
     void (*on_files)(void *ctx, bool are_open);
     void *files_ctx;
     const struct script_host *script_host; /* Borrowed for good; NULL: EVAL is a command there is none of. */
@@ -235,8 +236,12 @@ void store_checkpoint_calmly(struct store *s);
 /* Flush all, checkpoint, and wait for it. For shutdown, snapshots in tests, and the simulator. */
 int store_flush_now(struct store *s);
 
-/* Replace the state by dir/incoming.db, which snapshot_check() accepted: rename, sync, reopen, forget all
- * rows in memory. On failure the store is unusable and the node must stop. */
+/* Durably replaces the state's files by dir/incoming.db, which snapshot_check() accepted. This blocks, and may run on
+ * another thread while the loop reads the old state from its open files. Until store_install(), which returns any
+ * error, the caller must not apply, poll or flush, and must not open the state file by name. */
+void store_replace_files(struct store *s);
+/* Switches to the files of store_replace_files(), and forgets all rows in memory. A store with threads does not fsync
+ * here. On failure the store is unusable and the node must stop. */
 int store_install(struct store *s);
 
 /* For tests: checks every structure in the store, between two commands. Returns the first invariant that is violated, or

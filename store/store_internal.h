@@ -126,6 +126,13 @@ struct store {
     size_t named_bytes;
     struct rotation_timer rotations;
 
+    struct { /* The result of store_replace_files(), for store_install(). */
+        bool has_begun;
+        int rc;
+        char error[SCHEMA_ERROR_BYTES];
+        sqlite3 *db;
+    } replacement;
+
     int fatal;
     bool bad_entry; /* What made it fail was an entry. */
     char error[SCHEMA_ERROR_BYTES];

@@ -3,6 +3,7 @@
 #include "store/base/disk.h"
 #include "store/store_internal.h"
 #include "store/rows/recall.h"
+#include <assert.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -244,18 +245,21 @@ static int load_due(struct store *s, char error[SCHEMA_ERROR_BYTES])
     return rc == 0 ? 0 : schema_explain(s->db, rc, "reading upcoming expirations", error);
 }
 
-/* Open the file and all that stands on it. What an earlier process left in SQLite's WAL becomes durable, so that the
- * log may be cut up to it: later, by a merge, where there is a thread for it, as it takes long. */
-static int attach(struct store *s, char error[SCHEMA_ERROR_BYTES])
+/* Opening may create or upgrade the file, and creates its WAL. */
+static int open_file(const struct store *s, char error[SCHEMA_ERROR_BYTES], sqlite3 **ret)
 {
     if (!disk_exists(s->path))
         run_remove_before(s->dir, UINT64_MAX); /* Somebody took the file away, and what goes on from it with it. */
-    int rc = schema_open(s->path, SCHEMA_CREATE, s->cluster_id, error, &s->db);
-    if (rc == 0)
-        rc = sync_dir(s, error);
+    int rc = schema_open(s->path, SCHEMA_CREATE, s->cluster_id, error, ret);
+    return rc == 0 ? sync_dir(s, error) : rc;
+}
+
+/* Open all that stands on s->db. What an earlier process left in SQLite's WAL becomes durable, so that the log may be
+ * cut up to it: later, by a merge, where there is a thread for it, as it takes long. */
+static int attach(struct store *s, char error[SCHEMA_ERROR_BYTES])
+{
     bool threaded = s->flush_interval_ms > 0;
-    if (rc == 0)
-        rc = merger_open(s->dir, s->checkpoint_bytes, threaded, s->notify, s->notify_ctx, error, &s->merger);
+    int rc = merger_open(s->dir, s->checkpoint_bytes, threaded, s->notify, s->notify_ctx, error, &s->merger);
     if (rc == 0 && s->on_files != NULL)
         s->on_files(s->files_ctx, true);
     if (rc == 0 && !threaded)
@@ -269,7 +273,7 @@ static int attach(struct store *s, char error[SCHEMA_ERROR_BYTES])
     return rc == 0 ? load_due(s, error) : rc;
 }
 
-/* Undo any prefix of attach(). */
+/* Undo any prefix of open_file() and attach(). */
 static void detach(struct store *s)
 {
     store_stop_reading_ahead(s);
@@ -334,6 +338,8 @@ int store_open(const struct store_options *options, char error[256], struct stor
     if (rc == 0)
         rc = rewrite_wal(s, error);
     if (rc == 0)
+        rc = open_file(s, error, &s->db);
+    if (rc == 0)
         rc = attach(s, error);
     if (rc != 0) {
         store_abandon(s);
@@ -348,6 +354,7 @@ void store_abandon(struct store *s)
     if (s == NULL)
         return;
     detach(s);
+    sqlite3_close(s->replacement.db);
     command_release(&s->command);
     family_keeps_release(&s->keeps);
     wait_ready_release(&s->ready);
@@ -360,35 +367,56 @@ void store_close(struct store *s)
 {
     if (s == NULL)
         return;
-    if (store_flush_now(s) == 0)
+    if (!s->replacement.has_begun && store_flush_now(s) == 0)
         merger_settle(s->merger, s->error);
     store_abandon(s);
 }
 
-int store_install(struct store *s)
+/* After this, a crash leads to the new state. */
+static int accept_incoming(const struct store *s, char error[SCHEMA_ERROR_BYTES])
 {
     char *incoming = NULL, *accepted = NULL;
     int rc = join_path(s->dir, STORE_INCOMING, &incoming);
     if (rc == 0)
         rc = join_path(s->dir, STORE_ACCEPTED, &accepted);
     if (rc != 0)
-        schema_explain(NULL, rc, "installing a snapshot", s->error);
+        schema_explain(NULL, rc, "installing a snapshot", error);
     if (rc == 0)
-        rc = sync_path(incoming, s->error);
+        rc = sync_path(incoming, error);
     if (rc == 0 && rename(incoming, accepted) == -1)
-        rc = explain_errno("cannot rename", incoming, s->error);
-    if (rc == 0)
-        rc = sync_dir(s, s->error);
-    if (rc == 0) {
-        detach(s);
-        s->fatal = 0;
-        s->bad_entry = false;
-        rc = install_accepted(s, accepted, s->error);
-    }
-    if (rc == 0)
-        rc = attach(s, s->error);
+        rc = explain_errno("cannot rename", incoming, error);
     free(incoming);
     free(accepted);
-    s->fatal = rc;
-    return rc;
+    return rc == 0 ? sync_dir(s, error) : rc;
+}
+
+/* The threads of the old state end first, because they create and remove runs by name. */
+void store_replace_files(struct store *s)
+{
+    char *error = s->replacement.error;
+    assert(!s->replacement.has_begun);
+    s->replacement.has_begun = true;
+    flusher_stop(s->flusher);
+    merger_stop(s->merger);
+    int rc = accept_incoming(s, error);
+    if (rc == 0 && s->on_files != NULL)
+        s->on_files(s->files_ctx, false);
+    if (rc == 0)
+        rc = finish_install(s, error);
+    s->replacement.rc = rc == 0 ? open_file(s, error, &s->replacement.db) : rc;
+}
+
+int store_install(struct store *s)
+{
+    assert(s->replacement.has_begun);
+    if (s->replacement.rc != 0)
+        return store_fail(s, s->replacement.rc, s->replacement.error);
+    detach(s);
+    s->db = s->replacement.db;
+    s->replacement.db = NULL;
+    s->replacement.has_begun = false;
+    s->fatal = 0;
+    s->bad_entry = false;
+    s->fatal = attach(s, s->error);
+    return s->fatal;
 }

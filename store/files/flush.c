@@ -179,6 +179,11 @@ int flusher_open(const char *dir, const char *path, bool threaded, void (*notify
     return 0;
 }
 
+void flusher_stop(struct flusher *f)
+{
+    worker_stop(f->worker);
+}
+
 void flusher_close(struct flusher *f)
 {
     if (f == NULL)

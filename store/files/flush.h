@@ -39,6 +39,7 @@ int flusher_open(const char *dir, const char *path, bool threaded, void (*notify
                  char error[SCHEMA_ERROR_BYTES], struct flusher **ret);
 /* Waits for the flush under way. NULL is fine. */
 void flusher_close(struct flusher *f);
+void flusher_stop(struct flusher *f); /* See worker_stop(). */
 /* Start the flush. None may be under way or waiting to be taken. */
 void flusher_start(struct flusher *f, struct flush *flush);
 /* The finished flush, once; NULL when there is none. wait: sleep until the one under way has finished. */

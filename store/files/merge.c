@@ -354,6 +354,11 @@ int merger_open(const char *dir, size_t checkpoint_bytes, bool threaded, void (*
     return 0;
 }
 
+void merger_stop(struct merger *f)
+{
+    worker_stop(f->worker);
+}
+
 void merger_close(struct merger *f)
 {
     if (f == NULL)

@@ -30,6 +30,7 @@ int merger_open(const char *dir, size_t checkpoint_bytes, bool threaded, void (*
                 char error[SCHEMA_ERROR_BYTES], struct merger **ret);
 /* Waits for the merge under way. Nothing is checkpointed. NULL is fine. */
 void merger_close(struct merger *f);
+void merger_stop(struct merger *f); /* See worker_stop(). */
 /* None may be under way or waiting to be taken. */
 void merger_start(struct merger *f, struct merge *merge);
 /* Sets the pace of the merge under way, or of the next one (pacer.h). A merge that someone takes with `wait` does not

@@ -82,6 +82,11 @@ int worker_open(const struct worker_options *options, struct worker **ret)
     return 0;
 }
 
+void worker_stop(struct worker *w)
+{
+    thread_stop(&w->thread);
+}
+
 void worker_close(struct worker *w)
 {
     if (w == NULL)

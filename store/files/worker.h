@@ -15,6 +15,8 @@ struct worker_options {
 
 /* Errors: STORE_ENOMEM. */
 int worker_open(const struct worker_options *options, struct worker **ret);
+/* Waits for the job under way, and ends the thread. Any thread; meanwhile the owner may only ask for lack of space. */
+void worker_stop(struct worker *w);
 /* Waits for the job under way. NULL is fine. */
 void worker_close(struct worker *w);
 /* Begin a job, borrowed until it is taken. None may be under way or waiting to be taken. */

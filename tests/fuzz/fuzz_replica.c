@@ -74,6 +74,11 @@ static void on_snapshot_check(void *ctx)
     replica_snapshot_checked(r->replica, false); /* Nothing that comes here is a state. */
 }
 
+static void on_snapshot_replace(void *ctx)
+{
+    (void)ctx;
+}
+
 static int on_snapshot_install(void *ctx)
 {
     (void)ctx;
@@ -107,8 +112,8 @@ static void run_open(struct run *r)
                                 .keep_entries = 2,
                                 .keep_bytes = 4096,
                                 .owner = {r, on_stamp, on_apply, on_changed, on_message, on_link, on_read_ready,
-                                          on_snapshot_make, on_snapshot_check, on_snapshot_install, on_failed,
-                                          on_failed, on_log}};
+                                          on_snapshot_make, on_snapshot_check, on_snapshot_replace, on_snapshot_install,
+                                          on_failed, on_failed, on_log}};
     char error[256];
     fuzz_must(replica_open(&o, error, &r->replica) == 0, "an empty disk is no obstacle");
     replica_timer(r->replica);

@@ -94,6 +94,7 @@ static void install(const struct original *o)
     struct buf b = {0};
     struct outcome_buf out = {0};
     size_t used;
+    store_replace_files(s);
     int rc = store_install(s);
     if (rc != 0)
         fprintf(stderr, "%d: %s\n", rc, store_error(s));

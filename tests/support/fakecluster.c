@@ -77,7 +77,7 @@ struct node {
     struct read reads[READS_MAX];
     size_t n_reads;
     unsigned damage, slow_us;
-    bool crash_installing, may_fail, failed, expelled;
+    bool is_replaced, crash_installing, may_fail, failed, expelled;
     char why[300];
     uint64_t stamp;
 };
@@ -563,11 +563,17 @@ static void owner_snapshot_check(void *ctx)
     push(n->c, (struct event){.kind = EVENT_CHECK, .node = n->id}, fakecluster_random(n->c, OWNER_MS * 1000));
 }
 
+static void owner_snapshot_replace(void *ctx)
+{
+    struct node *n = ctx;
+    n->is_replaced = state_replace(n, REPLICA_INCOMING_FILE) == 0;
+}
+
 static int owner_snapshot_install(void *ctx)
 {
     struct node *n = ctx;
     uint64_t before = n->machine.applied;
-    if (!state_load(n, REPLICA_INCOMING_FILE) || state_replace(n, REPLICA_INCOMING_FILE) != 0)
+    if (!n->is_replaced || !state_load(n, FAKECLUSTER_STATE))
         return -1;
     if (n->machine.applied <= before)
         trouble(n->c, "node %llu goes back from %llu to %llu", (unsigned long long)n->id, (unsigned long long)before,
@@ -614,6 +620,7 @@ static struct replica_owner owner_of(struct node *n)
                                   .read_ready = owner_read_ready,
                                   .snapshot_make = owner_snapshot_make,
                                   .snapshot_check = owner_snapshot_check,
+                                  .snapshot_replace = owner_snapshot_replace,
                                   .snapshot_install = owner_snapshot_install,
                                   .failed = owner_failed,
                                   .expelled = owner_expelled,

@@ -231,6 +231,7 @@ static void scenario_install(void)
     s = fixture_open(&o);
     assert_int_equal(apply_entry(s, 1), 0);
     sweep_arm();
+    store_replace_files(s);
     int rc = store_install(s);
     if (rc == 0) {
         assert_true(store_hash(s) == want.hash[ENTRIES] && store_applied(s) == ENTRIES);

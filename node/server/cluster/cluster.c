@@ -269,7 +269,7 @@ static void on_log(void *ctx, int level, const char *text)
 /* A copy of the state file: that is to have what was applied when it was asked for, as the file may lag far behind. */
 static void make_snapshot_when_flushed(struct cluster *c)
 {
-    if (c->snapshot_least == 0)
+    if (c->snapshot_least == 0 || replica_replaces_state(c->replica))
         return;
     if (store_durable(c->store) < c->snapshot_least) {
         store_checkpoint_soon(c->store);
@@ -311,6 +311,13 @@ static void on_snapshot_check(void *ctx)
 void cluster_snapshot_checked(struct cluster *c, bool ok)
 {
     replica_snapshot_checked(c->replica, ok);
+}
+
+/* Runs on an I/O thread. */
+static void on_snapshot_replace(void *ctx)
+{
+    const struct cluster *c = ctx;
+    store_replace_files(c->store);
 }
 
 static int on_snapshot_install(void *ctx)
@@ -376,7 +383,7 @@ static int poll_store_verbosely(struct cluster *c)
 
 void cluster_poll_store(struct cluster *c)
 {
-    if (c->damaged)
+    if (c->damaged || replica_replaces_state(c->replica))
         return;
     store_count_remote_reads(c->store, CLUSTER_READS_PER_ROUND * replica_take_leader_rounds(c->replica));
     int rc = log_is_debug() ? poll_store_verbosely(c) : store_poll(c->store, cluster_now_ms(c));
@@ -614,6 +621,7 @@ int cluster_open(struct cluster *c, const struct cluster_options *o, char error[
                                      on_read_ready,
                                      on_snapshot_make,
                                      on_snapshot_check,
+                                     on_snapshot_replace,
                                      on_snapshot_install,
                                      on_failed,
                                      on_expelled,

@@ -44,7 +44,7 @@ static void run_scrub_start(struct call *call)
     if (node_scrub(call->node))
         put_report(call);
     else
-        resp_error(call->out, REPLY_NO_MEMORY);
+        resp_error(call->out, "TRYAGAIN cannot start a scrub: this node is installing a snapshot or is out of memory");
 }
 
 static void run_scrub_status(struct call *call)

@@ -99,7 +99,7 @@ void node_record_startup_damage(struct node *n, bool is_open)
 void node_check_state(struct node *n)
 {
     struct replica_status s;
-    if (n->cluster.damaged)
+    if (n->cluster.damaged || replica_replaces_state(n->cluster.replica))
         return;
     replica_status(n->cluster.replica, &s);
     if (scrubber_tick(&n->scrubber, node_now_ms(n), s.snapshots_installed, store_is_busy(n->cluster.store))) {
@@ -118,7 +118,7 @@ bool node_scrub(struct node *n)
 {
     struct replica_status s;
     replica_status(n->cluster.replica, &s);
-    return scrubber_ask(&n->scrubber, s.snapshots_installed);
+    return !replica_replaces_state(n->cluster.replica) && scrubber_ask(&n->scrubber, s.snapshots_installed);
 }
 
 const struct scrubber *node_scrubber(const struct node *n)

@@ -122,6 +122,7 @@ TEST(a_snapshot_of_version_1_is_installed)
     if (snapshot_check(incoming, fixture_cluster, NULL, error, &info) != 0)
         fail_msg("snapshot_check: %s", error);
     assert_true(info.hash == f->hash);
+    store_replace_files(s);
     assert_int_equal(store_install(s), 0);
     assert_int_equal(store_applied(s), ENTRIES);
     assert_true(store_hash(s) == f->hash);

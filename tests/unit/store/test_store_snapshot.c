@@ -207,6 +207,7 @@ TEST(installing_replaces_all)
     advance(f, 60);
     assert_int_equal(store_poll(f->store, 10), 0); /* A flush may be under way. */
     receive_snapshot(f, 300);
+    store_replace_files(f->store);
     assert_int_equal(store_install(f->store), 0);
     assert_installed(f, 300);
     store_skip(f->store, 302, 3);
@@ -232,6 +233,7 @@ TEST(installing_heals_a_damaged_file)
     advance(f, 60);
     assert_int_not_equal(store_flush_now(f->store), 0);
     receive_snapshot(f, 200);
+    store_replace_files(f->store);
     assert_int_equal(store_install(f->store), 0);
     assert_installed(f, 200);
     assert_int_equal(store_flush_now(f->store), 0);
@@ -262,6 +264,7 @@ TEST(without_a_snapshot_there_is_nothing_to_install)
 {
     struct fixture *f = *state;
     advance(f, 50);
+    store_replace_files(f->store);
     assert_int_equal(store_install(f->store), STORE_EIO);
     assert_true(strlen(store_error(f->store)) > 10);
     assert_int_equal(store_poll(f->store, 1), STORE_EIO);

@@ -157,7 +157,8 @@ static void tick_saver(struct node *n, struct saver *s)
                                   : "this node is waiting for a snapshot from another node");
     else if (s->state != SAVER_FLUSHING)
         confirm(n, s, node_now_ms(n));
-    if (s->state == SAVER_FLUSHING && (s == &n->exporter || n->exporter.state == SAVER_IDLE))
+    bool has_turn = s == &n->exporter || n->exporter.state == SAVER_IDLE;
+    if (s->state == SAVER_FLUSHING && has_turn && !replica_replaces_state(n->cluster.replica))
         flush_for_backup(n->cluster.store, s);
 }
 
