@@ -143,8 +143,8 @@ module(node/server/web store/codec store/jobs raft/io node/resp node/client node
   lib_sockets)
 
 # `main()` of `holdfastd`, reloading settings, systemd notifications
-module(node/server raft/net node/settings node/server/logging node/server/tls node/server/guards node/server/member
-  node/server/conn node/server/monitor node/server/commands node/server/web lib_uv lib_sockets)
+module(node/server raft/io raft/net node/settings node/server/logging node/server/tls node/server/guards
+  node/server/member node/server/conn node/server/monitor node/server/commands node/server/web lib_uv lib_sockets)
 
 # starting another program: its environment, streams and exit status; whether a process has exited
 module(node/cli/spawn)

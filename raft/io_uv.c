@@ -239,6 +239,7 @@ static int file_pwritev(struct io_file *f, const struct iovec *iov, int n, uint6
 static int file_sync(struct io_file *f)
 {
     call_begins(f->io);
+    assert(io_sync_bans <= 0);
     int rc = fdatasync(f->fd);
     if (rc == 0 && f->io->watcher.synced != NULL)
         f->io->watcher.synced(f->io->watcher.ctx, f->fd, &f->inode);
@@ -250,6 +251,7 @@ static int file_sync(struct io_file *f)
 static int file_write_out(struct io_file *f, uint64_t offset, uint64_t len)
 {
     call_begins(f->io);
+    assert(io_sync_bans <= 0);
     int rc = sync_file_range(f->fd, (off_t)offset, (off_t)len, SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER);
     call_ends(f->io);
     bool knows_no_ranges = rc != 0 && (errno == EINVAL || errno == ESPIPE || errno == ENOSYS || errno == EOPNOTSUPP);
@@ -350,6 +352,7 @@ static int dir_sync(struct io *io)
 {
     struct io_uv *u = io_uv_of(io);
     call_begins(u);
+    assert(io_sync_bans <= 0);
     int rc = fsync(u->directory);
     call_ends(u);
     return rc == 0 ? 0 : disk_failed(io, "fsync", "the directory");

@@ -139,6 +139,8 @@ static void review_disputes(struct replica *r)
     if (j->disputed_by == (dispute != NULL ? dispute->id : 0))
         return;
     j->disputed_by = dispute != NULL ? dispute->id : 0;
+    /* A node does not vote while it is disputed, so no quorum waits for these rare fsyncs. */
+    io_sync_bans--;
     if (dispute != NULL) {
         write_dispute(r->io, dispute);
         report_dispute(r);
@@ -146,6 +148,7 @@ static void review_disputes(struct replica *r)
         remove_file(r->io, DISPUTED_FILE);
         replica_say(r, 2, "no peer disputes this data directory any more: this node votes again");
     }
+    io_sync_bans++;
 }
 
 static void expel(struct replica *r)
@@ -158,6 +161,7 @@ static void expel(struct replica *r)
         return;
     }
     snprintf(text, sizeof text, "rejected by node %" PRIu64 ": %s", by, why);
+    io_sync_bans = 0; /* The node exits. */
     io_replace_file(r->io, TURNED_AWAY_FILE, NEW_FILE, text, strlen(text));
     replica_expel(r,
                   "node %" PRIu64 " rejected this node (ID %" PRIu64

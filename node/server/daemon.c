@@ -26,7 +26,9 @@
 #include "node/server/supervisor.h"
 #include "node/server/tls/trust.h"
 #include "node/server/whereabouts.h"
+#include "raft/io/io.h"
 #include "store/base/buf.h"
+#include "store/base/disk.h"
 #include <errno.h>
 #include <signal.h>
 #include <stdio.h>
@@ -299,7 +301,9 @@ static int serve(struct daemon *d)
     watch_signals(d);
     log_info("holdfastd " HOLDFAST_VERSION ", node %llu of cluster '%s', serves clients on %s",
              (unsigned long long)d->config.node_id, d->config.cluster_name, d->config.listen);
+    disk_sync_bans = io_sync_bans = 1;
     uv_run(&d->loop, UV_RUN_DEFAULT);
+    disk_sync_bans = io_sync_bans = 0;
     node_close(d->node);
     page_close(d->page);
     log_info(d->heals ? "restarting to resync the state or the log" : "shutdown complete");

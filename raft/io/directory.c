@@ -1,5 +1,7 @@
 /* directory.c - see directory.h. */
 #include "raft/io/directory.h"
+#include "raft/io/io.h"
+#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -15,6 +17,7 @@ bool directory_sync_parent(const char *path)
     int fd = open(parent, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0)
         return errno != EIO;
+    assert(io_sync_bans <= 0);
     bool is_synced = fsync(fd) == 0 || errno == EINVAL || errno == EOPNOTSUPP || errno == EROFS;
     int error = errno;
     close(fd);

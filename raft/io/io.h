@@ -39,7 +39,7 @@ struct io_job {
 enum io_lane { IO_LANE_LOG, IO_LANE_SPARE, IO_LANES };
 
 /* Files: names are relative to the replica's directory and have no '/'. These are synchronous and may be called from
- * the loop thread (start, term and vote) and from a worker (everything else). Short reads at the end of the
+ * the loop thread (see io_sync_bans) and from a worker (everything else). Short reads at the end of the
  * file are reported by the returned count; other errors are io_err. */
 struct io_ops {
     int (*open)(struct io *io, const char *name, int flags, struct io_file **ret);
@@ -94,6 +94,9 @@ struct io {
 /* The message of the calling thread's last failed file call, like errno: a buffer of IO_ERROR_MAX bytes. A job must copy
  * the message if its done() needs it. */
 char *io_error(void);
+
+/* As disk_sync_bans in store/base/disk.h, which raft/ may not use. */
+extern _Thread_local int io_sync_bans;
 
 /* Reads the first `cap` bytes of a file, or all of a shorter one. Returns the count, or a negative error code. */
 long io_read_file(struct io *io, const char *name, void *ret, size_t cap);

@@ -96,7 +96,9 @@ int meta_update_begin(struct log *l, struct meta_state state)
         return 0;
     }
     log_note_synced(l, &state);
+    io_sync_bans--; /* This is still the startup: the node has not led or met a peer. */
     int rc = store(l, &l->meta, &state);
+    io_sync_bans++;
     l->watermark_sync.is_needed = true;
     l->failed |= rc != 0; /* The caller learns it from rc. */
     return rc;

@@ -1,6 +1,7 @@
 /* disk.c - see disk.h. One handler serves the whole process, so that a failure on a background thread (a scrub, a
  * backup, the warmer) stops the node before any result of that thread is used. */
 #include "store/base/disk.h"
+#include <assert.h>
 #include <fcntl.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -13,6 +14,7 @@
 
 static void (*failure_handler)(void *ctx, const char *why);
 static void *failure_ctx;
+_Thread_local int disk_sync_bans;
 
 void disk_on_failure(void (*handler)(void *ctx, const char *why), void *ctx)
 {
@@ -61,11 +63,13 @@ void disk_close(int fd)
 
 bool disk_sync(int fd, const char *name)
 {
+    assert(disk_sync_bans <= 0);
     return fsync(fd) == 0 || disk_report_failure("fsync", name);
 }
 
 bool disk_sync_data(int fd, const char *name)
 {
+    assert(disk_sync_bans <= 0);
     return fdatasync(fd) == 0 || disk_report_failure("fsync", name);
 }
 
@@ -79,6 +83,7 @@ bool disk_sync_path(const char *path)
 
 bool disk_write_out(int fd, off_t at, off_t len, const char *name)
 {
+    assert(disk_sync_bans <= 0);
     if (sync_file_range(fd, at, len, SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER) == 0)
         return true;
     bool unsupported = errno == EINVAL || errno == ESPIPE || errno == ENOSYS || errno == EOPNOTSUPP;

@@ -24,6 +24,10 @@ int disk_open(const char *path, int flags, mode_t mode);
 /* close() that keeps errno and accepts -1. */
 void disk_close(int fd);
 
+/* A serving event loop must not wait for an fsync. The daemon sets 1 while its loop serves, and every fsync asserts
+ * that the count is not positive. A rare exception subtracts 1 for its duration, and gives its reason. */
+extern _Thread_local int disk_sync_bans;
+
 bool disk_sync(int fd, const char *name);      /* fsync */
 bool disk_sync_data(int fd, const char *name); /* fdatasync */
 /* Syncs a file or a directory. If the path cannot be opened, errno says why and only EIO is reported. */

@@ -1,6 +1,7 @@
 /* file.c - a file is fsynced before it gets its name, so a crash leaves either the old contents or the new ones. */
 #include "store/base/file.h"
 #include "store/base/disk.h"
+#include <assert.h>
 #include <fcntl.h>
 #include <libgen.h>
 #include <limits.h>
@@ -47,6 +48,7 @@ bool file_read_stream(FILE *stream, size_t bytes_max, struct buf *to)
 /* Unlike disk_sync(), this keeps errno, so that the CLI can report a full disk as such. */
 static bool sync_keeping_errno(int fd, const char *name)
 {
+    assert(disk_sync_bans <= 0);
     if (fsync(fd) == 0)
         return true;
     int error = errno;

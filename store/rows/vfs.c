@@ -91,6 +91,7 @@ static int file_truncate(sqlite3_file *file, sqlite3_int64 len)
 /* The first sync of a new WAL or journal also syncs the directory, and SQLite ignores the result. Only errno shows it. */
 static int file_sync(sqlite3_file *file, int flags)
 {
+    assert(disk_sync_bans <= 0);
     if (database_of(file)->failed)
         return SQLITE_IOERR_FSYNC;
     errno = 0;

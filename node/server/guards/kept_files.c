@@ -113,6 +113,7 @@ static _Noreturn void restart_for(struct kept_files *k, const struct held_file *
               "see " RESTORE_FILES_RUNBOOK,
               f->name, k->set.dir);
     k->restart(file_set_bequeath(&k->set));
+    disk_sync_bans = io_sync_bans = 0; /* The node exits. */
     restore_files_now(&k->set);
     exit_now(NODE_EXIT_DATA_DIR, "cannot restart after restoring files; start the node again");
 }

@@ -2,6 +2,7 @@
  * once more; it knows the address again, and gives the learner that never came another id. */
 #include "node/server/joining/join.h"
 #include "raft/io/directory.h"
+#include "raft/io/io.h"
 #include "store/base/file.h"
 #include "store/store.h"
 #include <errno.h>
@@ -93,7 +94,7 @@ int join_load(const char *data_dir, struct join *ret, char error[256])
     return -1;
 }
 
-int join_store(const char *data_dir, const struct join *join, char error[256])
+static int write_join(const char *data_dir, const struct join *join, char error[256])
 {
     char path[4200], text[JOIN_TEXT_MAX];
     size_t len = join_format(join, text);
@@ -109,4 +110,15 @@ int join_store(const char *data_dir, const struct join *join, char error[256])
         disk_sync_path(above); /* One that may not be read cannot be synced. */
     }
     return file_replace(path, bytes_at(text, len), 0600) ? 0 : say(error, "cannot write", path);
+}
+
+/* A serving node calls this once in its life, when it becomes a voter. Its loop may wait for that. */
+int join_store(const char *data_dir, const struct join *join, char error[256])
+{
+    disk_sync_bans--;
+    io_sync_bans--;
+    int rc = write_join(data_dir, join, error);
+    disk_sync_bans++;
+    io_sync_bans++;
+    return rc;
 }

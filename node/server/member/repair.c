@@ -18,10 +18,14 @@ void node_die(void *ctx, enum node_exit status, const char *why)
     exit_now(status, why);
 }
 
+/* The loop waits for this twice per repair: before the restart, and at the end. A background write of the second record
+ * could overwrite the record of the next corruption. */
 static void store_damage(struct node *n)
 {
+    disk_sync_bans--;
     if (!damage_store(n->config.data_dir, &n->damage))
         log_warning("cannot write the file " DAMAGE_FILE ": %s", strerror(errno));
+    disk_sync_bans++;
 }
 
 static void record_damage(struct node *n, const char *why, const char *kept)

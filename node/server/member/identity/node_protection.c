@@ -177,7 +177,10 @@ static void store_if_changed(struct node *n)
     struct node_access *a = &n->access;
     if (same_requirements(&a->protection.self, &a->stored))
         return;
+    /* Security settings rarely change, and must be durable before this node reports them to its peers. */
+    disk_sync_bans--;
     bool fails = protection_store(n->config.data_dir, &a->protection.self) != 0;
+    disk_sync_bans++;
     if (fails && !a->store_failed)
         log_warning("cannot write the file " PROTECTION_FILE ": %s", strerror(errno));
     a->store_failed = fails;

@@ -39,6 +39,7 @@ void node_meet_other_cluster(void *ctx, const struct frame_greeting *g)
     node_exit_if_bootstrapping(n);
     log_error("node %llu at %s belongs to a later recovery of this cluster", (unsigned long long)g->from, g->peer);
     node_path_in(n, SUPERSEDED_FILE, path);
+    disk_sync_bans = 0; /* The node exits. */
     if (!file_replace(path, bytes_of_text(store_cluster_hex(g->cluster_id, id)), 0600))
         log_error("cannot write %s: %s; do not start this node again", path, strerror(errno));
     n->cluster.owner.die(n, NODE_EXIT_EXPELLED, describe_successor(id, why));
