@@ -23,6 +23,12 @@ bool replica_log_is_full(struct replica *r)
     return false;
 }
 
+uint64_t replica_sync_us_median(const struct replica *r)
+{
+    (void)r;
+    return 0;
+}
+
 uint64_t replica_free_bytes(const struct replica *r)
 {
     return replica_has_reserve(r) ? UINT64_MAX : 0;

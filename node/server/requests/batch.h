@@ -47,12 +47,14 @@ struct batch {
     enum batch_state state;
     bool is_write;
     bool is_heavy; /* The scheduler has built it from commands that may be heavy. */
+    bool has_bulk; /* It has requests from READY_BULK. */
     uint64_t id;   /* The sequence number of writes. For reads, the id of the frame or the ticket of the round. */
 
     struct request **requests; /* NULL where a request has left the batch. */
     size_t cap;
     uint32_t n, n_left, n_answered;
-    size_t bytes; /* Of all commands that were added. */
+    size_t bytes;           /* Of all commands that were added. */
+    size_t bytes_in_flight; /* Of this batch of writes and the earlier ones, when it left. */
 
     unsigned n_copies;      /* How often it was sent. Any copy of a batch of writes may be in a log. */
     struct blob *last_copy; /* Of writes. */

@@ -61,12 +61,21 @@ static enum request_failure why_long_read_ends(const struct requests *q, struct 
     return p->calls->has_client(p) ? REQUEST_OK : REQUEST_OVERLOADED;
 }
 
+/* A write does not fail because it has to wait for the writes of other clients, as long as those advance. */
+static uint64_t extended_deadline_ms(const struct requests *q, const struct request *r)
+{
+    const struct pipeline *p = r->pipeline;
+    bool waits_for_window = r->path == PATH_LOG && q->writes.advanced_ms > p->answered_ms;
+    uint64_t from_ms = waits_for_window ? q->writes.advanced_ms : p->answered_ms;
+    return from_ms != 0 && from_ms + p->timeout_ms > r->deadline_ms ? from_ms + p->timeout_ms : r->deadline_ms;
+}
+
 /* REQUEST_OK: the request may go on, and so may the later ones of its pipeline. */
 static enum request_failure judge(struct requests *q, struct request *r)
 {
     struct pipeline *p = r->pipeline;
-    uint64_t at_ms = now_ms(q), extended_ms = p->answered_ms == 0 ? 0 : p->answered_ms + p->timeout_ms;
-    deadlines_set(q, r, extended_ms > r->deadline_ms ? extended_ms : r->deadline_ms);
+    uint64_t at_ms = now_ms(q);
+    deadlines_set(q, r, extended_deadline_ms(q, r));
     if (r->deadline_ms > at_ms || deadlines_are_excused(q, r->deadline_ms, at_ms))
         return REQUEST_OK;
     if (r->state == REQUEST_LONG_READ)

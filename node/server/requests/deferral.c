@@ -53,7 +53,7 @@ bool deferral_add(struct requests *q, const struct request *r)
 {
     const struct scheduler *s = &q->scheduler;
     bool may_defer = r->op == OP_SESSION_KEEPALIVE || r->op == OP_LOCK_ACQUIRE || r->op == OP_LOCK_REQUEST;
-    if (!may_defer || scheduler_has(s, READY_WRITES) || scheduler_has(s, READY_UPKEEP))
+    if (!may_defer || (s->queues & READY_CHEAP_BITS & ~READY_BIT(READY_DEFERRED)) != 0)
         return false;
     uint64_t ms = slack_ms(q, r);
     if (ms > 0)

@@ -3,9 +3,8 @@
 #include "store/ops/op_table.h"
 
 #define CHEAP_BYTES_MAX (16u << 10) /* A longer command may be heavy. */
-#define BYTES_IN_FLIGHT (4u << 20)
-#define CAREFUL_IN_FLIGHT 6 /* Batches of cheap writes. One of heavy writes may leave in addition. */
-#define LONG_LINK_US 1000   /* Over a shorter link, fewer and larger batches of reads are better. */
+#define CAREFUL_IN_FLIGHT 6         /* Batches of cheap writes. One of heavy writes may leave in addition. */
+#define LONG_LINK_US 1000           /* Over a shorter link, fewer and larger batches of reads are better. */
 #define NEVER UINT64_MAX
 
 _Static_assert(POLICY_IN_FLIGHT_MAX < BATCH_CUT_SKIP, "a cut must cancel all batches in flight");
@@ -23,7 +22,9 @@ static enum ready_queue write_queue(const struct pipeline *p, const struct reque
         return p->is_slow ? READY_SLOW : READY_HEAVY;
     if (p->is_deferred)
         return READY_DEFERRED;
-    return r->op == OP_SESSION_KEEPALIVE || p->calls == NULL ? READY_UPKEEP : READY_WRITES;
+    if (r->op == OP_SESSION_KEEPALIVE || p->calls == NULL)
+        return READY_UPKEEP;
+    return r->command_len * p->n_pending > CHEAP_BYTES_MAX ? READY_BULK : READY_WRITES;
 }
 
 /* Each path keeps its order, but a request on one could overtake a request on another. */
@@ -42,9 +43,10 @@ enum ready_queue policy_queue(const struct pipeline *p, bool is_careful)
     return path == PATH_LOG ? write_queue(p, r, is_careful) : path == PATH_READ ? READY_READS : READY_STALE_READS;
 }
 
-bool policy_is_full(size_t n, size_t bytes, double command_us)
+bool policy_is_full(size_t n, size_t bytes, double command_us, size_t window_bytes)
 {
-    return n >= BATCH_COMMANDS_MAX || bytes >= BATCH_BYTES_MAX || (double)n * command_us >= BATCH_APPLY_US;
+    return n >= BATCH_COMMANDS_MAX || bytes >= BATCH_BYTES_MAX || 4 * bytes >= window_bytes ||
+           (double)n * command_us >= BATCH_APPLY_US;
 }
 
 /* ---- When ---- */
@@ -65,9 +67,9 @@ static uint64_t gathered_at_us(const struct write_facts *f)
 /* Normally all writes share their batches. What is in flight is limited, because a new client waits behind all of it. */
 static uint64_t usual_at_us(const struct write_facts *f, unsigned queues)
 {
-    bool is_full = policy_is_full(f->n_queued, f->queued_bytes, f->command_us);
+    bool is_full = policy_is_full(f->n_queued, f->queued_bytes, f->command_us, f->window_bytes);
     bool are_few = f->n_in_flight < POLICY_FEW_IN_FLIGHT;
-    if (f->n_in_flight >= POLICY_IN_FLIGHT_MAX || (f->bytes_in_flight >= BYTES_IN_FLIGHT && (is_full || !are_few)))
+    if (f->n_in_flight >= POLICY_IN_FLIGHT_MAX)
         return NEVER;
     if (!are_few && (double)f->commands_in_flight * f->command_us >= POLICY_APPLY_US_IN_FLIGHT)
         return NEVER;
@@ -81,8 +83,7 @@ static uint64_t usual_at_us(const struct write_facts *f, unsigned queues)
  * it along, or a pipeline that alternates would need two batches for each pair. */
 static struct write_plan careful_plan(const struct write_facts *f, unsigned cheap)
 {
-    bool has_room = f->has_heavy_in_flight || f->bytes_in_flight < BYTES_IN_FLIGHT;
-    if ((f->queues & cheap) != 0 && f->n_in_flight < CAREFUL_IN_FLIGHT && has_room)
+    if ((f->queues & cheap) != 0 && f->n_in_flight < CAREFUL_IN_FLIGHT)
         return (struct write_plan){0, cheap, cheap};
     if ((f->queues & READY_HEAVY_BITS) == 0 || f->is_flooded || f->has_heavy_in_flight ||
         f->n_in_flight > CAREFUL_IN_FLIGHT)
@@ -90,12 +91,25 @@ static struct write_plan careful_plan(const struct write_facts *f, unsigned chea
     return (struct write_plan){f->heavy_at_us, READY_HEAVY_BITS, cheap};
 }
 
+/* Renewals pass a full window, and so do a few batches of small writes. One batch of bulk writes is always allowed, so
+ * that small writes cannot starve them. */
+static unsigned admitted_queues(const struct write_facts *f)
+{
+    if (f->is_flooded)
+        return READY_RENEWAL_BITS;
+    if (f->bytes_in_flight < f->window_bytes)
+        return READY_CHEAP_BITS;
+    return READY_RENEWAL_BITS | (f->n_in_flight < POLICY_FEW_IN_FLIGHT ? READY_BIT(READY_WRITES) : 0) |
+           (f->has_bulk_in_flight ? 0 : READY_BIT(READY_BULK));
+}
+
 struct write_plan policy_next_writes(const struct write_facts *f)
 {
-    unsigned cheap = READY_CHEAP_BITS & ~(f->is_flooded ? READY_BIT(READY_WRITES) : 0);
+    unsigned cheap = admitted_queues(f), ready = f->queues & cheap;
     if (f->is_careful)
         return careful_plan(f, cheap);
-    return (struct write_plan){(f->queues & cheap) != 0 ? usual_at_us(f, f->queues & cheap) : NEVER, cheap, cheap};
+    return (struct write_plan){ready != 0 ? usual_at_us(f, ready) : NEVER, cheap, cheap,
+                               (ready & READY_BIT(READY_BULK)) != 0 && !f->has_bulk_in_flight};
 }
 
 /* Reads never run on the leader and on this node at once. A later read of a pipeline could see the older state. */

@@ -11,7 +11,8 @@
 #define POLICY_FEW_IN_FLIGHT 4        /* Beyond this, only full batches and those for a distant leader leave. */
 #define POLICY_IN_FLIGHT_MAX 32       /* Of writes, and of requests for a read index. */
 #define POLICY_APPLY_US_IN_FLIGHT 200000
-#define POLICY_BATCHES_PER_COMMIT 16 /* Over a long link, batches are spread evenly over the time of a commit. */
+#define POLICY_BYTES_IN_FLIGHT (4u << 20) /* The largest window. */
+#define POLICY_BATCHES_PER_COMMIT 16      /* Over a long link, batches are spread evenly over the time of a commit. */
 
 /* What a pipeline needs next. The queues of writes are in the order in which a batch takes from them. */
 enum ready_queue {
@@ -20,6 +21,7 @@ enum ready_queue {
     READY_DEFERRED, /* Writes that are not urgent (deferral.h). */
     READY_UPKEEP,   /* Renewals of sessions and the node's own writes, which go on when the disk falls behind. */
     READY_WRITES,
+    READY_BULK,  /* The writes of a pipeline that has many bytes pending. */
     READY_HEAVY, /* Only while the scheduler is careful: a write that may be heavy, */
     READY_SLOW,  /* and such a write of a pipeline that has sent a heavy one before. */
     READY_READS,
@@ -27,20 +29,23 @@ enum ready_queue {
     READY_QUEUES
 };
 #define READY_BIT(queue) (1u << (queue))
-#define READY_CHEAP_BITS (READY_BIT(READY_DEFERRED) | READY_BIT(READY_UPKEEP) | READY_BIT(READY_WRITES))
+#define READY_RENEWAL_BITS (READY_BIT(READY_DEFERRED) | READY_BIT(READY_UPKEEP))
+#define READY_CHEAP_BITS (READY_RENEWAL_BITS | READY_BIT(READY_WRITES) | READY_BIT(READY_BULK))
 #define READY_HEAVY_BITS (READY_BIT(READY_HEAVY) | READY_BIT(READY_SLOW))
 
 /* is_careful: a batch of this node was recently cut short for its work. */
 enum ready_queue policy_queue(const struct pipeline *p, bool is_careful);
 
-/* command_us: the expected time to apply one command. 0 for reads, which are run in pieces. */
-bool policy_is_full(size_t n, size_t bytes, double command_us);
+/* command_us: the expected time to apply one command. 0 for reads, which are run in pieces. Four batches fit into the
+ * window, so that all links stay busy while a batch passes them one after another. */
+bool policy_is_full(size_t n, size_t bytes, double command_us, size_t window_bytes);
 
 struct write_facts {
     unsigned queues; /* A READY_BIT() for each queue that is not empty. */
     size_t n_queued, queued_bytes;
     size_t n_in_flight, commands_in_flight, bytes_in_flight;
-    bool has_heavy_in_flight;
+    size_t window_bytes; /* writes_window_bytes() */
+    bool has_heavy_in_flight, has_bulk_in_flight;
     bool is_careful;
     bool is_flooded; /* The state file is too far behind. */
     double command_us;
@@ -54,6 +59,7 @@ struct write_plan {
     uint64_t at_us;     /* When the next batch of writes is due. UINT64_MAX: only after another event. */
     unsigned queues;    /* It takes the pipelines of these queues, */
     unsigned followers; /* and goes on with a pipeline while its next request belongs to one of these. */
+    bool begins_with_bulk;
 };
 struct write_plan policy_next_writes(const struct write_facts *f);
 

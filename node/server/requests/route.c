@@ -30,6 +30,7 @@ void requests_route_changed(struct requests *q)
     if (q->route.kind == ROUTE_SELF)
         proposer_reject_all(q);
     q->route = next;
+    q->writes.window = (struct window){0};
     restart(q);
 }
 

@@ -14,6 +14,7 @@ void scheduler_init(struct scheduler *s)
         TAILQ_INIT(&s->ready[i]);
     TAILQ_INIT(&s->busy);
     s->command_us = COMMAND_US_MIN;
+    s->window_bytes = WINDOW_BYTES_MIN;
 }
 
 /* ---- Placing pipelines ---- */
@@ -67,7 +68,7 @@ void scheduler_place_last(struct pipeline *p)
 
 static bool is_full(const struct scheduler *s, const struct batch *b)
 {
-    return policy_is_full(b->n, b->bytes, b->is_write ? s->command_us : 0);
+    return policy_is_full(b->n, b->bytes, b->is_write ? s->command_us : 0, b->is_write ? s->window_bytes : SIZE_MAX);
 }
 
 /* Adds the pipeline's next request, and those that follow it in one of the queues. False: out of memory. */
@@ -77,6 +78,7 @@ static bool take_share(struct scheduler *s, struct batch *b, struct pipeline *p,
     unsigned n = 0;
     if (p->queue != READY_DEFERRED && p->first_queued->begun_us < b->begun_us)
         b->begun_us = p->first_queued->begun_us;
+    b->has_bulk |= p->queue == READY_BULK;
     do {
         ok = batch_add(b, p->first_queued);
     } while (ok && ++n < SHARE_MAX && !is_full(s, b) && (followers & READY_BIT(policy_queue(p, s->is_careful))) != 0);
@@ -91,17 +93,17 @@ static struct pipeline *first_ready(const struct scheduler *s, unsigned queues)
 }
 
 /* One of the queues must have a pipeline. If memory runs out, its next request fails, so that each call makes progress. */
-static struct batch *build(struct scheduler *s, bool is_write, unsigned queues, unsigned followers)
+static struct batch *build(struct scheduler *s, bool is_write, struct write_plan plan)
 {
     struct batch *b = batch_new(is_write);
-    for (struct pipeline *p; b != NULL && !is_full(s, b) && (p = first_ready(s, queues)) != NULL;)
-        if (!take_share(s, b, p, followers))
-            break;
+    struct pipeline *p = first_ready(s, plan.begins_with_bulk ? READY_BIT(READY_BULK) : plan.queues);
+    while (b != NULL && p != NULL && take_share(s, b, p, plan.followers) && !is_full(s, b))
+        p = first_ready(s, plan.queues);
     if (b != NULL && b->n > 0)
         return b;
     if (b != NULL)
         batch_close(b);
-    pipeline_fail(first_ready(s, queues)->first_queued, REQUEST_NO_MEMORY);
+    pipeline_fail(first_ready(s, plan.queues)->first_queued, REQUEST_NO_MEMORY);
     return NULL;
 }
 
@@ -114,6 +116,7 @@ static struct write_plan plan_writes(const struct requests *q)
                             .queued_bytes = s->queued_bytes,
                             .n_queued = s->n_queued,
                             .n_in_flight = q->writes.in_flight.n,
+                            .window_bytes = s->window_bytes,
                             .is_careful = s->is_careful,
                             .is_flooded = admission_is_flooded(q),
                             .command_us = s->command_us,
@@ -125,6 +128,7 @@ static struct write_plan plan_writes(const struct requests *q)
         f.bytes_in_flight += b->bytes;
         f.commands_in_flight += b->n;
         f.has_heavy_in_flight |= b->is_heavy;
+        f.has_bulk_in_flight |= b->has_bulk;
         f.last_sent_us = b->first_sent_us;
     }
     return policy_next_writes(&f);
@@ -140,10 +144,12 @@ struct batch *scheduler_next_writes(struct requests *q)
     struct scheduler *s = &q->scheduler;
     if (s->is_careful && (s->queues & READY_HEAVY_BITS) == 0 && now_us(q) >= s->careful_until_us)
         s->is_careful = false;
+    if (s->n_queued > 0)
+        s->window_bytes = writes_window_bytes(q);
     struct write_plan plan = plan_writes(q);
     if (plan.at_us == UINT64_MAX || (plan.at_us != 0 && plan.at_us > now_us(q)))
         return NULL;
-    struct batch *b = build(s, true, plan.queues, plan.followers);
+    struct batch *b = build(s, true, plan);
     if (b != NULL)
         b->is_heavy = plan.queues == READY_HEAVY_BITS;
     return b;
@@ -151,7 +157,8 @@ struct batch *scheduler_next_writes(struct requests *q)
 
 struct batch *scheduler_next_reads(struct requests *q, enum ready_queue queue)
 {
-    return scheduler_has(&q->scheduler, queue) ? build(&q->scheduler, false, READY_BIT(queue), READY_BIT(queue)) : NULL;
+    const struct write_plan plan = {0, READY_BIT(queue), READY_BIT(queue)};
+    return scheduler_has(&q->scheduler, queue) ? build(&q->scheduler, false, plan) : NULL;
 }
 
 /* ---- Learning ---- */

@@ -9,6 +9,7 @@ struct scheduler {
     struct pipeline_list busy; /* All pipelines that have pending requests. */
     size_t n_busy;
     size_t n_queued, queued_bytes; /* Of the QUEUED writes. */
+    size_t window_bytes;           /* writes_window_bytes(), when a batch was last planned. */
     bool is_careful;               /* See policy_queue(). */
     uint64_t careful_until_us;     /* At least. */
     uint64_t heavy_at_us;          /* No possibly heavy write leaves before this time. */

@@ -20,6 +20,31 @@
 #define CUT_BYTES 15      /* The size of an encoded REFUSAL_BATCH_CUT. */
 #define HEAVY_WORK 100000 /* A command that took this much marks its pipeline as slow. */
 
+/* ---- The window ---- */
+
+size_t writes_window_bytes(const struct requests *q)
+{
+    uint64_t bytes = window_bytes(&q->writes.window, now_us(q));
+    return bytes < POLICY_BYTES_IN_FLIGHT ? bytes : POLICY_BYTES_IN_FLIGHT;
+}
+
+static size_t bytes_in_flight(const struct writes *w)
+{
+    size_t bytes = 0;
+    for (const struct batch *b = batch_first(&w->in_flight); b != NULL; b = TAILQ_NEXT(b, link))
+        bytes += b->bytes;
+    return bytes;
+}
+
+/* The batch was sent only once. It may have waited for one fsync to end, and then for its own. */
+static void measure_commit(struct requests *q, const struct batch *b, uint64_t now_us)
+{
+    struct writes *w = &q->writes;
+    w->commit_us = elapsed(b->sent_us, now_us);
+    uint64_t disk_us = w->commit_us < WINDOW_QUEUE_US / 2 ? 0 : 2 * replica_sync_us_median(q->replica);
+    window_note(&w->window, (struct window_sample){b->bytes_in_flight, w->commit_us, disk_us}, now_us);
+}
+
 /* ---- Sending ---- */
 
 /* NULL: out of memory. */
@@ -63,6 +88,7 @@ static void note_sent(struct requests *q, struct batch *b, struct blob *copy)
     if (b->state == BATCH_NEW) {
         q->writes.next_seq++;
         batch_enlist(b, &q->writes.in_flight);
+        b->bytes_in_flight = bytes_in_flight(&q->writes);
     }
     blob_unref(b->last_copy);
     b->last_copy = copy;
@@ -207,9 +233,11 @@ void writes_answer(struct requests *q, uint64_t seq, struct bytes outcomes, uint
     }
     route_note_reply(q, b, now_us);
     if (b->n_copies == 1)
-        q->writes.commit_us = elapsed(b->sent_us, now_us);
+        measure_commit(q, b, now_us);
     histogram_record(&q->stats.commit_times, elapsed(b->first_sent_us, now_us));
     q->writes.answered_ms = now_ms(q);
+    if (bytes_in_flight(&q->writes) >= q->scheduler.window_bytes)
+        q->writes.advanced_ms = q->writes.answered_ms;
     q->deadlines.is_stuck = false;
     batch_enlist(b, NULL);
     if (is_cut)

@@ -53,6 +53,7 @@ static struct write_facts one_write(size_t n)
                                 .n_queued = 1,
                                 .queued_bytes = 30,
                                 .n_in_flight = n,
+                                .window_bytes = POLICY_BYTES_IN_FLIGHT,
                                 .command_us = 10,
                                 .commit_us = 1000,
                                 .last_sent_us = 5000};
@@ -95,6 +96,19 @@ TEST(full_batches_leave_until_a_limit_is_reached)
     large.bytes_in_flight = 4 << 20;
     slow.commands_in_flight = POLICY_APPLY_US_IN_FLIGHT / 10;
     assert_true(due_us(many) == NEVER && due_us(large) == NEVER && due_us(slow) == NEVER);
+}
+
+TEST(renewals_and_a_few_small_writes_pass_a_full_window)
+{
+    struct write_facts f = one_write(1);
+    f.bytes_in_flight = f.window_bytes;
+    f.has_bulk_in_flight = true;
+    f.queues = WRITES | READY_BIT(READY_BULK);
+    assert_int_equal(policy_next_writes(&f).queues, READY_RENEWAL_BITS | WRITES);
+    f.n_in_flight = POLICY_FEW_IN_FLIGHT;
+    assert_int_equal(policy_next_writes(&f).queues, READY_RENEWAL_BITS);
+    f.has_bulk_in_flight = false;
+    assert_true(policy_next_writes(&f).begins_with_bulk);
 }
 
 TEST(deferred_writes_wait_only_while_they_are_alone)
