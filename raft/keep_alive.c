@@ -36,6 +36,7 @@ static void note_follower_contact(struct replica *r, uint64_t peer)
     struct raft_event event = {.type = RAFT_RECEIVE, .receive.message = &m};
     m.append_entries_result.term = raft_current_term(&r->raft);
     replica_address_of(r, peer, address);
+    receipts_note_forward(r, peer);
     replica_step(r, &event, NULL);
 }
 

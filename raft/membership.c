@@ -390,6 +390,7 @@ static void forget_peers(struct replica *r)
         r->up[k] = r->up[r->n_peers];
         r->heard_ms[k] = r->heard_ms[r->n_peers];
         r->sent[k] = r->sent[r->n_peers];
+        r->receipts[k] = r->receipts[r->n_peers];
         r->told[k] = r->told[r->n_peers];
         snapshot_send_stop(r, id);
         snapshot_receive_peer_down(r, id);

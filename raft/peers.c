@@ -23,6 +23,7 @@ void replica_link(struct replica *r, uint64_t peer, bool up)
         return;
     r->up[k] = up;
     r->sent[k] = (struct sent){0};
+    r->receipts[k] = (struct receipts){0};
     r->told[k] = 0;
     if (!up) {
         snapshot_receive_peer_down(r, peer);

@@ -178,7 +178,8 @@ void read_index_probe(struct replica *r, uint64_t from, const struct frame_probe
     uint8_t buf[FRAME_PROBE_BYTES];
     if (raft_current_term(&r->raft) != p->term || raft_state(&r->raft) == RAFT_LEADER)
         return;
-    count_leader_rounds(&r->read_index, p->round);
+    if (p->round != RECEIPT_ROUND)
+        count_leader_rounds(&r->read_index, p->round);
     size_t len = frame_probe_encode(p, buf);
     r->io->ops->send(r->io, from, FRAME_PROBE_ACK, buf, len, NULL, 0);
 }
@@ -186,6 +187,10 @@ void read_index_probe(struct replica *r, uint64_t from, const struct frame_probe
 void read_index_ack(struct replica *r, uint64_t from, const struct frame_probe *p)
 {
     struct read_index *q = &r->read_index;
+    if (p->round == RECEIPT_ROUND) {
+        receipts_receive(r, from);
+        return;
+    }
     if (p->round > q->round || p->term != q->term || p->term != raft_current_term(&r->raft))
         return;
     if (!replica_is_voter(r, from))

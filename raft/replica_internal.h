@@ -5,6 +5,7 @@
 #include "raft/lineage.h"
 #include "raft/link/frames.h"
 #include "raft/pace.h"
+#include "raft/receipts.h"
 #include "raft/peer_dirs.h"
 #include "raft/rejections.h"
 #include "raft/replica.h"
@@ -131,6 +132,7 @@ struct replica {
     uint64_t heard_ms[REPLICA_PEERS_MAX];
     uint64_t peers[REPLICA_PEERS_MAX];
     struct sent sent[REPLICA_PEERS_MAX];
+    struct receipts receipts[REPLICA_PEERS_MAX];
     uint64_t told[REPLICA_PEERS_MAX]; /* The commit index that the last entries or heartbeat brought it. */
     uint64_t tell_ms, tell_index; /* When who has not heard of this commit is told of it alone; 0: nobody has to be. */
     size_t n_peers;

@@ -26,7 +26,7 @@
 _Static_assert(SEND_BACKLOG_FREE + LOG_ENTRY_BYTES_MAX < FRAME_BYTES_MAX, "a link queues FRAME_BYTES_MAX");
 
 #define SEND_WINDOW_BYTES (16u << 20) /* Sent to one follower and not yet acknowledged. */
-#define SEND_TWICE_BYTES (256u << 10) /* So little is simply sent again; */
+#define SEND_TWICE_BYTES (8u << 10)   /* So little is simply sent again; */
 #define SEND_AGAIN_MS 1000            /* more when it has left so long ago. */
 
 #define TELL_MS 1 /* Entries that follow within it carry the commit index; a busy leader tells nothing alone. */
@@ -184,7 +184,7 @@ void send_append(struct replica *r, uint64_t to, const struct raft_append_entrie
         a.prev_index = first - 1;
         a.prev_term = log_term_at(r->log, a.prev_index);
     }
-    uint64_t window = window_left(r, to, s, first);
+    uint64_t window = least(window_left(r, to, s, first), receipts_allow(r, to));
     for (index = first; index < end && bytes < window; index++) {
         rc = append_add(r, &a, index);
         if (rc != 0)
@@ -197,8 +197,10 @@ void send_append(struct replica *r, uint64_t to, const struct raft_append_entrie
         return;
     }
     append_flush(r, &a);
-    if (first < index)
+    if (first < index) {
         note_sent(r, a.to, s, first, index, bytes);
+        receipts_note_sent(r, a.to, bytes);
+    }
     s->is_cut = index == s->next && index < (resumes ? log_last(r->log) + 1 : end);
     if (a.damaged != 0)
         *s = (struct sent){.term = raft_current_term(&r->raft), .damaged = a.damaged};
@@ -210,7 +212,8 @@ void send_resume(struct replica *r, uint64_t peer)
     if (r->failed || raft_state(&r->raft) != RAFT_LEADER || !replica_link_up(r, peer) || !is_cut(r, peer, &r->sent[k]))
         return;
     struct raft_append_entries m = {.term = raft_current_term(&r->raft), .leader_commit = raft_commit_index(&r->raft)};
-    if (window_left(r, peer, &r->sent[k], r->sent[k].next) > 0 && r->io->ops->backlog(r->io, peer) <= SEND_BACKLOG_FREE)
+    if (window_left(r, peer, &r->sent[k], r->sent[k].next) > 0 && receipts_allow(r, peer) > 0 &&
+        r->io->ops->backlog(r->io, peer) <= SEND_BACKLOG_FREE)
         send_append(r, peer, &m);
 }
 
