@@ -79,7 +79,9 @@ static void apply_batch(struct cluster *c, uint64_t index, uint64_t term, const 
     listeners_begin(&c->listeners);
     uint64_t mismatches = store_script_mismatches(c->store);
     e.begun_us = cluster_now_us(c);
-    store_use_original(c->store, requests_before_apply(c->requests, &e));
+    struct bytes original = requests_before_apply(c->requests, &e);
+    listeners_begin_count(&c->listeners, original.len > 0 || replica_leader(c->replica) == c->id);
+    store_use_original(c->store, original);
     int rc = store_apply(c->store, index, term, payload, len, &c->outcomes, &e.result);
     store_use_original(c->store, (struct bytes){0});
     e.done_us = cluster_now_us(c);
@@ -96,6 +98,7 @@ static void apply_batch(struct cluster *c, uint64_t index, uint64_t term, const 
     e.outcomes = bytes_at(c->outcomes.base, c->outcomes.len);
     e.events = bytes_at(c->events, c->events_len);
     requests_after_apply(c->requests, &e);
+    c->listeners.pubsub.deliveries.slice = requests_slice(c->requests);
     listeners_end(&c->listeners, h->node == c->id && h->start == c->start && e.result == STORE_APPLIED ? h->seq : 0);
     if (c->outcomes.cap > BUFFER_KEPT_BYTES)
         outcome_buf_release(&c->outcomes);

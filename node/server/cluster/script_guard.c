@@ -111,6 +111,7 @@ static void on_begin(void *ctx, const char *sha, bool runs)
     memcpy(g->running.sha, sha, SCRIPT_SHA_LEN);
     g->running.serial++;
     g->runs = runs;
+    listeners_begin_count(&c->listeners, true);
     if (g->proven[sha_hash(g) % SCRIPT_GUARD_PROVEN] != sha_hash(g))
         script_guard_announce(c);
     g->begun_us = cluster_now_us(c);

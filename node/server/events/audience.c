@@ -4,7 +4,6 @@
 #include "store/base/buf.h"
 #include "store/base/hashtable.h"
 #include "store/base/little.h"
-#include "store/base/pulse.h"
 #include <stdlib.h>
 #include <string.h>
 
@@ -51,7 +50,6 @@ static void clear(struct audience_node *node)
     for (size_t i = 0; i < topics->cap; i++)
         for (struct hashtable_link *x = topics->list[i], *next; x != NULL; x = next) {
             next = x->next;
-            pulse_add(PULSE_LOOKUP);
             free(topic_of(x));
         }
     hashtable_release(topics);
@@ -241,15 +239,13 @@ static void each_topic(const struct audience *a, void (*visit)(void *ctx, size_t
 
 static void count_listeners(void *ctx, const struct pattern_link *pattern)
 {
-    *(uint32_t *)ctx += ((const struct topic *)pattern)->n;
+    pattern_count_add(ctx, pattern->pattern, ((const struct topic *)pattern)->n);
 }
 
-uint32_t audience_receivers(const struct audience *a, enum topic_kind kind, struct bytes channel)
+void audience_count_patterns(const struct audience *a, struct pattern_count *count)
 {
-    uint32_t n = audience_listeners(a, kind, channel);
-    for (size_t i = 0; kind == TOPIC_CHANNEL && i < a->n; i++)
-        pattern_index_match(&a->nodes[i].patterns, channel, count_listeners, &n);
-    return n;
+    for (size_t i = 0; i < a->n; i++)
+        pattern_index_candidates(&a->nodes[i].patterns, count->channel, count_listeners, count);
 }
 
 struct once {

@@ -40,8 +40,8 @@ void audience_forget(struct audience *a, uint64_t node);
 
 bool audience_is_there(const struct audience *a);
 uint32_t audience_listeners(const struct audience *a, enum topic_kind kind, struct bytes channel);
-/* With those who hear it by a pattern. */
-uint32_t audience_receivers(const struct audience *a, enum topic_kind kind, struct bytes channel);
+/* Adds the subscriptions whose patterns match the channel. */
+void audience_count_patterns(const struct audience *a, struct pattern_count *count);
 /* Each topic of this kind, once. */
 void audience_each(const struct audience *a, enum topic_kind kind, void (*each)(void *ctx, struct bytes name),
                    void *ctx);

@@ -1,12 +1,18 @@
 /* listeners.c - the feed of an entry, filled only while somebody listens, and handed out in its order. */
 #include "node/server/events/listeners.h"
-#include "store/base/pulse.h"
 
 static uint32_t receivers(void *ctx, struct bytes channel, bool is_shard)
 {
     struct listeners *l = ctx;
     enum topic_kind kind = is_shard ? TOPIC_SHARD : TOPIC_CHANNEL;
-    return pubsub_receivers(&l->pubsub, kind, channel) + audience_receivers(&l->audience, kind, channel);
+    struct pattern_count *count = &l->receivers;
+    count->channel = channel;
+    count->n = pubsub_n_listeners(&l->pubsub, kind, channel) + audience_listeners(&l->audience, kind, channel);
+    if (!is_shard && l->counts_patterns && !pattern_count_is_exhausted(count)) {
+        pubsub_count_patterns(&l->pubsub, count);
+        audience_count_patterns(&l->audience, count);
+    }
+    return count->n;
 }
 
 static void audience_changed(void *ctx, enum topic_kind kind, struct bytes name, uint32_t n)
@@ -45,6 +51,12 @@ void listeners_release(struct listeners *l)
     feed_release(&l->feed);
 }
 
+void listeners_begin_count(struct listeners *l, bool is_needed)
+{
+    l->receivers = (struct pattern_count){0};
+    l->counts_patterns = is_needed;
+}
+
 void listeners_begin(struct listeners *l)
 {
     bool listens = pubsub_listens(&l->pubsub) || l->key_waiters.by_request.n > 0 || history_on(&l->history) ||
@@ -55,7 +67,6 @@ void listeners_begin(struct listeners *l)
 
 static void hand_out(struct listeners *l, const struct feed_item *item, uint64_t own_seq)
 {
-    pulse_add(WORK_ROW_CHANGED + item->key.len);
     if (item->kind == FEED_VALUE) {
         history_values_add(&l->history.values, item);
         return;
@@ -91,7 +102,7 @@ void listeners_event(struct listeners *l, const struct store_event *event)
 
 void listeners_recheck(struct listeners *l)
 {
-    pubsub_report_gap(&l->pubsub);
+    pubsub_report_gap(&l->pubsub, false);
     history_reset(&l->history, store_revision(l->store));
     key_waiters_recheck(&l->key_waiters);
     tracking_flush_all(&l->tracking);

@@ -2,7 +2,6 @@
  * Sending a message can close its connection, which drops other watches. No pointer to a watch is therefore kept across
  * a message. */
 #include "node/server/events/lock_watches.h"
-#include "store/base/pulse.h"
 #include <stdlib.h>
 #include <string.h>
 
@@ -23,7 +22,6 @@ static struct lock_watch *watch_of(struct hashtable_link *link)
 
 static void unlink_watch(struct lock_watches *w, struct lock_watch *x)
 {
-    pulse_add(PULSE_LOOKUP);
     hashtable_remove(&w->by_token, &x->by_token);
     LIST_REMOVE(x, of_conn);
     x->watcher->n--;
@@ -41,7 +39,6 @@ static bool decide_from_state(struct lock_watches *w, struct lock_watch *x)
 {
     enum store_standing standing = STORE_WAITING;
     uint64_t left_ms;
-    pulse_add(PULSE_LOOKUP);
     if (x->token > store_revision(w->store) ||
         store_lock_standing(w->store, x->name, x->name_len, x->token, &standing, &left_ms) != 0 ||
         standing == STORE_WAITING) {

@@ -8,6 +8,10 @@
 #define USES_COUNTED_MAX 8     /* Grams that are used more often than this count as equally bad. */
 #define PATTERN_BYTES_MAX 1024 /* Grams are taken from this many bytes of a pattern. */
 #define TEXT_BYTES_MAX 1024    /* For a longer text, all patterns are tried. */
+#define CALL_STEPS 8
+#define QUICK_MATCH_STEPS 4000
+#define COUNT_QUICK_STEPS 40000000 /* About 100 ms. */
+#define COUNT_SLOW_STEPS 10000000
 
 static const struct pattern_link *pattern_of(const struct hashtable_link *link)
 {
@@ -95,17 +99,48 @@ void pattern_index_release(struct pattern_index *index)
 
 /* ---- Searching ---- */
 
-static bool count_steps(void *ctx, uint64_t steps)
+struct steps {
+    uint64_t n, max;
+};
+
+static bool count_steps(void *ctx, uint64_t n)
 {
-    uint64_t *total = ctx;
-    *total += steps;
-    return *total <= PATTERN_STEPS_MAX;
+    struct steps *steps = ctx;
+    steps->n += n;
+    return steps->n <= steps->max;
+}
+
+bool pattern_matches_within(struct bytes pattern, struct bytes text, uint64_t steps_max, uint64_t *ret_steps)
+{
+    struct steps steps = {0, steps_max};
+    bool is_match = glob_match_metered(pattern, text, &(struct glob_meter){count_steps, &steps});
+    *ret_steps = steps.n;
+    return is_match;
 }
 
 bool pattern_matches(struct bytes pattern, struct bytes text)
 {
-    uint64_t steps = 0;
-    return glob_match_metered(pattern, text, &(struct glob_meter){count_steps, &steps});
+    return pattern_matches_within(pattern, text, PATTERN_STEPS_MAX, &(uint64_t){0});
+}
+
+bool pattern_count_is_exhausted(const struct pattern_count *count)
+{
+    return count->quick_steps >= COUNT_QUICK_STEPS;
+}
+
+/* Slow patterns have a limit of their own, so that they do not keep ordinary patterns from being counted. */
+void pattern_count_add(struct pattern_count *count, struct bytes pattern, uint32_t n)
+{
+    uint64_t steps;
+    if (pattern_count_is_exhausted(count))
+        return;
+    bool is_match = pattern_matches_within(pattern, count->channel, QUICK_MATCH_STEPS, &steps);
+    count->quick_steps += steps + CALL_STEPS;
+    if (steps > QUICK_MATCH_STEPS && count->slow_steps < COUNT_SLOW_STEPS) {
+        is_match = pattern_matches_within(pattern, count->channel, PATTERN_STEPS_MAX, &steps);
+        count->slow_steps += steps;
+    }
+    count->n += is_match ? n : 0;
 }
 
 struct search {
@@ -115,24 +150,18 @@ struct search {
     void *ctx;
 };
 
-static void try_pattern(const struct search *s, const struct pattern_link *x)
-{
-    if (pattern_matches(x->pattern, s->text))
-        s->each(s->ctx, x);
-}
-
 static void try_all(const struct search *s)
 {
     for (size_t i = 0; i < s->index->by_gram.cap; i++)
         for (const struct hashtable_link *x = s->index->by_gram.list[i]; x != NULL; x = x->next)
-            try_pattern(s, pattern_of(x));
+            s->each(s->ctx, pattern_of(x));
 }
 
 static void try_hash(const struct search *s, size_t len, uint64_t hash)
 {
     for (const struct hashtable_link *x = hashtable_first(&s->index->by_gram, hash); x != NULL; x = hashtable_next(x))
         if (pattern_of(x)->gram_len == len)
-            try_pattern(s, pattern_of(x));
+            s->each(s->ctx, pattern_of(x));
 }
 
 /* A gram may occur more than once in the text, and its patterns must be reported only once. */
@@ -154,8 +183,8 @@ static void try_grams(const struct search *s, size_t len)
     }
 }
 
-void pattern_index_match(const struct pattern_index *index, struct bytes text,
-                         void (*each)(void *ctx, const struct pattern_link *x), void *ctx)
+void pattern_index_candidates(const struct pattern_index *index, struct bytes text,
+                              void (*each)(void *ctx, const struct pattern_link *x), void *ctx)
 {
     const struct search s = {index, text, each, ctx};
     if (text.len > TEXT_BYTES_MAX) {

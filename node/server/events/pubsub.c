@@ -2,9 +2,8 @@
  * one list for each kind.
  * Invariants: a connection is in a topic's list once. A topic without subscribers is freed, except during a delivery,
  * when a slow subscriber may be disconnected and lose its subscriptions. */
-#include "node/server/events/pubsub.h"
+#include "node/server/events/pubsub_internal.h"
 #include "store/base/hashtable.h"
-#include "store/base/pulse.h"
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,23 +12,6 @@
 #define KEYSPACE "__keyspace@"
 #define KEYEVENT "__keyevent@"
 #define ANNOUNCED_HEAD_BYTES 8
-
-struct topic {
-    struct pattern_link indexed; /* Only for patterns. The first member, so that it converts to its topic. */
-    struct hashtable_link by_name;
-    struct subscription *first;
-    uint32_t n;
-    enum topic_kind kind;
-    bool is_announced;
-    size_t len;
-    uint8_t name[];
-};
-
-struct subscription {
-    struct subscription *next_of_topic, *prev_of_topic, *next_of_conn, *prev_of_conn;
-    struct topic *topic;
-    struct conn *conn;
-};
 
 /* ---- Topics ---- */
 
@@ -54,6 +36,11 @@ static struct topic *find(const struct hashtable *t, struct bytes name)
     while (x != NULL && !has_name(topic_of(x), name))
         x = hashtable_next(x);
     return topic_of(x);
+}
+
+const struct topic *pubsub_find(const struct pubsub *p, enum topic_kind kind, struct bytes name)
+{
+    return find(&p->topics[kind], name);
 }
 
 static struct topic *topic_new(struct pubsub *p, enum topic_kind kind, struct bytes name)
@@ -155,7 +142,6 @@ static void count(struct pubsub *p, struct subscriptions *of, struct topic *topi
     topic->n += (uint32_t)more;
     if (is_key_channel(topic))
         p->n_key_channels += (size_t)more;
-    pulse_add(PULSE_LOOKUP);
     if (p->changed != NULL && topic->is_announced)
         p->changed(p->ctx, topic->kind, name_of(topic), topic->n);
 }
@@ -194,6 +180,8 @@ int pubsub_subscribe(struct pubsub *p, struct subscriptions *of, struct conn *c,
     }
     s->topic = topic;
     s->conn = c;
+    s->of = of;
+    s->next_seq = p->deliveries.next_seq;
     link_subscription(of, topic, s);
     count(p, of, topic, 1);
     return 0;
@@ -237,6 +225,7 @@ void pubsub_release(struct pubsub *p)
     for (size_t kind = 0; kind < TOPIC_KINDS; kind++)
         hashtable_release(&p->topics[kind]);
     pattern_index_release(&p->pattern_index);
+    deliveries_release(&p->deliveries);
     *p = (struct pubsub){0};
 }
 
@@ -259,15 +248,12 @@ uint32_t pubsub_n_listeners(const struct pubsub *p, enum topic_kind kind, struct
 
 static void count_listeners(void *ctx, const struct pattern_link *pattern)
 {
-    *(uint32_t *)ctx += ((const struct topic *)pattern)->n;
+    pattern_count_add(ctx, pattern->pattern, ((const struct topic *)pattern)->n);
 }
 
-uint32_t pubsub_receivers(const struct pubsub *p, enum topic_kind kind, struct bytes channel)
+void pubsub_count_patterns(const struct pubsub *p, struct pattern_count *count)
 {
-    uint32_t n = pubsub_n_listeners(p, kind, channel);
-    if (kind == TOPIC_CHANNEL)
-        pattern_index_match(&p->pattern_index, channel, count_listeners, &n);
-    return n;
+    pattern_index_candidates(&p->pattern_index, count->channel, count_listeners, count);
 }
 
 void pubsub_each_topic(const struct pubsub *p, bool only_announced,
@@ -275,52 +261,25 @@ void pubsub_each_topic(const struct pubsub *p, bool only_announced,
 {
     for (size_t kind = 0; kind < TOPIC_KINDS; kind++)
         for (size_t i = 0; i < p->topics[kind].cap; i++)
-            for (struct hashtable_link *x = p->topics[kind].list[i]; x != NULL; x = x->next) {
-                pulse_add(PULSE_LOOKUP);
+            for (struct hashtable_link *x = p->topics[kind].list[i]; x != NULL; x = x->next)
                 if (topic_of(x)->n > 0 && (topic_of(x)->is_announced || !only_announced))
                     each(ctx, topic_of(x)->kind, name_of(topic_of(x)), topic_of(x)->n);
-            }
 }
 
 /* ---- Telling ---- */
 
-void pubsub_report_gap(const struct pubsub *p)
+void pubsub_report_gap(const struct pubsub *p, bool only_slow)
 {
     for (size_t kind = 0; kind < TOPIC_KINDS; kind++)
         for (size_t i = 0; i < p->topics[kind].cap; i++)
             for (struct hashtable_link *x = p->topics[kind].list[i]; x != NULL; x = x->next)
                 for (const struct subscription *s = topic_of(x)->first; s != NULL; s = s->next_of_topic)
-                    p->conns->missed_messages(s->conn);
+                    if (!only_slow || deliveries_is_slow(&p->deliveries, s->of))
+                        p->conns->missed_messages(s->conn);
 }
 
-/* A listener that is cut off meanwhile takes only subscriptions of its own out of the list. */
-static void tell(const struct pubsub *p, const struct topic *x, struct bytes channel, struct bytes message)
+void pubsub_end_telling(struct pubsub *p)
 {
-    for (const struct subscription *s = x->first, *next; s != NULL; s = next) {
-        next = s->next_of_topic;
-        p->conns->message(s->conn, x->kind, name_of(x), channel, message);
-    }
-}
-
-struct delivery {
-    const struct pubsub *p;
-    struct bytes channel, message;
-};
-
-static void deliver_by_pattern(void *ctx, const struct pattern_link *pattern)
-{
-    const struct delivery *d = ctx;
-    tell(d->p, (const struct topic *)pattern, d->channel, d->message);
-}
-
-void pubsub_message(struct pubsub *p, enum topic_kind kind, struct bytes channel, struct bytes message)
-{
-    const struct topic *topic = find(&p->topics[kind], channel);
-    p->is_telling = true;
-    if (topic != NULL)
-        tell(p, topic, channel, message);
-    if (kind == TOPIC_CHANNEL)
-        pattern_index_match(&p->pattern_index, channel, deliver_by_pattern, &(struct delivery){p, channel, message});
     p->is_telling = false;
     if (p->has_empty) {
         sweep(p);

@@ -6,6 +6,7 @@
 #include "node/server/events/key_events.h"
 #include "node/server/events/pattern_index.h"
 #include "store/codec/feed.h"
+#include "store/base/slice.h"
 #include <stddef.h>
 
 struct subscription;
@@ -14,7 +15,19 @@ struct subscription;
 #define PUBSUB_ANNOUNCED_BYTES_MAX ((size_t)16 << 20)
 #define PUBSUB_SUBSCRIPTION_BYTES 200 /* The memory of a subscription, without its name. */
 
+/* The messages that some subscriber has yet to get (deliveries.c). */
+struct deliveries {
+    struct message *first, *last;
+    struct message *next; /* For the subscribers that are not slow. NULL: they have had all messages. */
+    size_t bytes;
+    uint64_t next_seq;
+    bool has_slow;
+    uint64_t round;     /* Counts the periods with slow subscribers. */
+    struct slice slice; /* For pubsub_message(). The owner renews it for each log entry. */
+};
+
 struct pubsub {
+    struct deliveries deliveries;
     const struct conn_calls *conns;
     struct hashtable topics[TOPIC_KINDS]; /* By name. */
     struct pattern_index pattern_index;
@@ -32,7 +45,10 @@ struct pubsub {
 struct subscriptions {
     struct subscription *first[TOPIC_KINDS];
     size_t n[TOPIC_KINDS], bytes;
-    bool has_changed; /* The connection resets it. */
+    bool has_changed;                /* The connection resets it. */
+    uint64_t match_seq, match_steps; /* The latest message that its patterns were matched with, and the cost. */
+    uint64_t slow_round;             /* In which the subscriber was last slow. */
+    uint64_t awaited_seq;            /* pubsub_owes_messages() */
 };
 
 static inline bool pubsub_is_subscribed(const struct subscriptions *of)
@@ -50,15 +66,18 @@ bool pubsub_any(const struct subscriptions *of, enum topic_kind kind, struct byt
 void pubsub_drop(struct pubsub *p, struct subscriptions *of);
 /* Does anybody listen to anything? */
 bool pubsub_listens(const struct pubsub *p);
-/* The subscriptions that a message to this channel or shard channel would reach. */
-uint32_t pubsub_receivers(const struct pubsub *p, enum topic_kind kind, struct bytes channel);
+/* Adds the subscriptions whose patterns match the channel. */
+void pubsub_count_patterns(const struct pubsub *p, struct pattern_count *count);
 /* Each channel and pattern somebody listens to. */
 void pubsub_each_topic(const struct pubsub *p, bool only_announced,
                        void (*each)(void *ctx, enum topic_kind kind, struct bytes name, uint32_t n), void *ctx);
 uint32_t pubsub_n_listeners(const struct pubsub *p, enum topic_kind kind, struct bytes name);
-/* Deliver a message to the subscribers of a channel or shard channel. */
+/* Delivers a message to the subscribers of a channel or shard channel, or queues it if that takes long. */
 void pubsub_message(struct pubsub *p, enum topic_kind kind, struct bytes channel, struct bytes message);
-/* Reports to all subscribers that they may have missed messages. */
-void pubsub_report_gap(const struct pubsub *p);
+void pubsub_deliver_queued(struct pubsub *p, struct slice slice);
+/* Is a message still queued for this subscriber that was published before the first call? Call it until it is false. */
+bool pubsub_owes_messages(const struct pubsub *p, struct subscriptions *of);
+/* Reports to all subscribers, or to the slow ones, that they may have missed messages. */
+void pubsub_report_gap(const struct pubsub *p, bool only_slow);
 /* The notifications of one change. */
 void pubsub_change(struct pubsub *p, const struct feed_item *item);

@@ -1,6 +1,5 @@
 /* stream_watches.c - each watched stream has a list of its watches, and a lower bound of their IDs. */
 #include "node/server/events/stream_watches.h"
-#include "store/base/pulse.h"
 #include <stdlib.h>
 #include <string.h>
 
@@ -65,7 +64,6 @@ void stream_watches_each_met(struct watched_stream *stream, struct stream_id new
         return;
     stream->least = STREAM_ID_MAX;
     for (struct stream_watch *w = LIST_FIRST(&stream->watches); w != NULL; w = LIST_NEXT(w, link)) {
-        pulse_add(1);
         if (stream_id_less(w->after, stream->least))
             stream->least = w->after;
         if (stream_id_less(w->after, newest))

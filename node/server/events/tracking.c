@@ -10,7 +10,6 @@
  * Invariants: a key has at least one read; a client with must_flush gets no further invalidations until it has taken
  * the flush, which covers them. */
 #include "node/server/events/tracking.h"
-#include "store/base/pulse.h"
 #include <assert.h>
 #include <stdlib.h>
 
@@ -97,7 +96,6 @@ static void enqueue(struct tracking *t, struct tracking_client *c, struct invali
     head.len = (uint32_t)key.len;
     c->has_urgent |= head.request <= c->last_answered;
     size_t len = sizeof head + key.len;
-    pulse_add(PULSE_LOOKUP + key.len / WORK_BYTES_A_UNIT);
     if (c->must_flush || is_newest(c, head, key))
         return;
     bool fits =
@@ -136,7 +134,6 @@ void tracking_take(struct tracking *t, struct tracking_client *c, uint64_t last_
         memcpy(&head, c->queue.base + at, sizeof head);
         const struct bytes key = bytes_at(c->queue.base + at + sizeof head, head.len == FLUSH_LEN ? 0 : head.len);
         len = sizeof head + key.len;
-        pulse_add(PULSE_LOOKUP + len / WORK_BYTES_A_UNIT);
         if (head.request <= c->last_answered) {
             if (c->last_outdated >= head.outdated_from)
                 each(ctx, head.len == FLUSH_LEN ? NULL : &key, head.group);
@@ -163,7 +160,6 @@ static struct tracking_key *find_key(const struct tracking *t, struct bytes name
 {
     for (struct hashtable_link *x = hashtable_first(&t->keys, hash_of(name)); x != NULL; x = hashtable_next(x)) {
         struct tracking_key *key = hashtable_entry(x, struct tracking_key, by_name);
-        pulse_add(PULSE_LOOKUP);
         if (bytes_equal(name_of(key), name))
             return key;
     }
@@ -222,7 +218,6 @@ static struct tracking_read *add_read(struct tracking *t, struct tracking_client
 static void drop_read(struct tracking *t, struct tracking_read *read)
 {
     struct tracking_key *key = read->key;
-    pulse_add(2 * PULSE_LOOKUP);
     hashtable_remove(&t->reads, &read->by_pair);
     LIST_REMOVE(read, of_key);
     LIST_REMOVE(read, of_client);
@@ -267,7 +262,6 @@ void tracking_set_limit(struct tracking *t, size_t bytes)
 
 void tracking_watch_key(struct tracking *t, struct tracking_client *c, struct bytes name, uint64_t request)
 {
-    pulse_add(2 * PULSE_LOOKUP + name.len);
     struct tracking_key *key = find_key(t, name);
     struct tracking_read *read = key != NULL ? find_read(t, key, c) : NULL;
     if (read == NULL && (read = add_read(t, c, key, name)) == NULL) {
@@ -327,7 +321,6 @@ void tracking_truncate_prefixes(struct tracking *t, struct tracking_client *c, s
 {
     while (c->n_prefixes > n) {
         struct tracking_prefix *prefix = c->prefixes[--c->n_prefixes];
-        pulse_add(PULSE_LOOKUP);
         hashtable_remove(&t->prefixes, &prefix->by_name);
         c->prefixes_bytes -= bytes_of_prefix(prefix->len);
         t->prefixes_bytes -= bytes_of_prefix(prefix->len);
@@ -364,7 +357,6 @@ bool tracking_is_watching(const struct tracking_client *c)
 /* node-redis caches a reply that was on its way during a flush, so the keys of such requests stay watched. */
 void tracking_flush(struct tracking *t, struct tracking_client *c)
 {
-    pulse_add(PULSE_LOOKUP);
     drop_reads_up_to(t, c, c->last_answered);
     queue_flush(t, c);
 }
@@ -429,7 +421,6 @@ static void report_to_prefixes(struct tracking *t, struct bytes name, uint64_t a
     uint64_t hash = HASH_START;
     for (size_t len = 0; t->prefixes.n > 0 && len <= name.len && len <= t->prefix_len_max; len++) {
         hash = len > 0 ? hash_step(hash, name.base[len - 1]) : hash;
-        pulse_add(PULSE_LOOKUP);
         for (struct hashtable_link *x = hashtable_first(&t->prefixes, hash_finish(hash)); x != NULL;
              x = hashtable_next(x)) {
             struct tracking_prefix *p = hashtable_entry(x, struct tracking_prefix, by_name);

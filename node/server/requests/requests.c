@@ -69,6 +69,7 @@ void requests_flush(struct requests *q)
     reply_to_rejected(q);
     reads_run(q);
     long_reads_run(q);
+    pubsub_deliver_queued(&q->owner->listeners->pubsub, requests_slice(q));
     route_update(q);
     deadlines_expire(q);
     writes_send(q);
@@ -80,7 +81,7 @@ void requests_flush(struct requests *q)
 uint64_t requests_wait_ms(const struct requests *q)
 {
     if (scheduler_has(&q->scheduler, READY_REPLIES) || reads_are_ready(q) || long_reads_are_ready(q) ||
-        reads_may_leave(q))
+        reads_may_leave(q) || q->owner->listeners->pubsub.deliveries.first != NULL)
         return 0;
     uint64_t at_us = scheduler_writes_at_us(q), propose_at_us = proposer_due_at_us(q);
     if (at_us != UINT64_MAX && !writes_may_leave(q))
@@ -199,6 +200,11 @@ const struct requests_stats *requests_stats(const struct requests *q)
 uint64_t requests_now_us(const struct requests *q)
 {
     return now_us(q);
+}
+
+struct slice requests_slice(const struct requests *q)
+{
+    return (struct slice){q->owner->now_us, q->owner->ctx, q->owner->budgets.slice_us};
 }
 
 bool requests_idle(const struct requests *q)

@@ -3,6 +3,7 @@
  * This header is for the node around the module. Connections use pipeline.h. To learn how the module works, read
  * request.h, batch.h and writes.c, in that order. The module does no I/O of its own. Loop thread. */
 #pragma once
+#include "store/base/slice.h"
 #include "raft/io/histogram.h"
 #include "store/store.h"
 
@@ -18,8 +19,9 @@ struct requests_budgets {
     uint32_t reads;        /* For the reads that are run in one go. */
     uint32_t free_read;    /* A read within this is run even when that budget is used up. */
     uint32_t replay_bytes; /* Of the entries that one dry run replays (proposer.h). */
+    uint32_t slice_us;     /* Work that is not replicated stops or yields after this time. */
 };
-#define REQUESTS_BUDGETS ((struct requests_budgets){4000000, 1000000, 2000, 256u << 10})
+#define REQUESTS_BUDGETS ((struct requests_budgets){4000000, 1000000, 2000, 256u << 10, 5000})
 
 struct blob;
 
@@ -111,6 +113,8 @@ void requests_set_quota(struct requests *q, uint64_t bytes);
 const struct requests_stats *requests_stats(const struct requests *q);
 size_t requests_n_waiting(const struct requests *q); /* The blocked requests. */
 uint64_t requests_now_us(const struct requests *q);
+/* A new slice of time for work that is not replicated. */
+struct slice requests_slice(const struct requests *q);
 /* The clock for the timeouts of blocked reads. */
 uint64_t requests_wait_clock_ms(const struct requests *q);
 /* Is no request left, except blocked ones? */

@@ -46,7 +46,7 @@ static struct bytes random_text(struct chance *c, const char *alphabet, uint8_t 
 
 static struct item items[ITEMS];
 
-static void count_match(void *counts, const struct pattern_link *x)
+static void count_candidate(void *counts, const struct pattern_link *x)
 {
     ((int *)counts)[(const struct item *)x - items]++;
 }
@@ -65,10 +65,11 @@ TEST(the_index_reports_each_matching_pattern_once)
         int counts[ITEMS] = {0};
         uint8_t room[TEXT_MAX];
         struct bytes channel = random_text(&c, "aaaaaaaaaabbb*]\\", room);
-        pattern_index_match(&index, channel, count_match, counts);
+        pattern_index_candidates(&index, channel, count_candidate, counts);
         for (size_t i = 0; i < ITEMS; i++) {
             struct bytes p = items[i].link.pattern;
-            assert_int_equal(counts[i], items[i].is_in && glob_match(p.base, p.len, channel.base, channel.len));
+            bool matches = items[i].is_in && glob_match(p.base, p.len, channel.base, channel.len);
+            assert_in_range(counts[i], matches, items[i].is_in);
         }
     }
     pattern_index_release(&index);
