@@ -45,7 +45,7 @@ struct key_scan {
     uint32_t n_keys;
 };
 
-struct slice {
+struct scan_slice {
     struct key_scan *scan;
     struct family family;
     uint64_t work;
@@ -111,7 +111,7 @@ static void save_key(void *ctx, const struct row *old)
     scan->unmatched = saved;
 }
 
-static void start_keys(struct slice *slice)
+static void start_keys(struct scan_slice *slice)
 {
     struct key_scan *scan = slice->scan;
     struct family *f = &slice->family;
@@ -128,7 +128,7 @@ static void start_keys(struct slice *slice)
     scan->phase = uses_index ? SCAN_INDEX : SCAN_WALK;
 }
 
-static void match(struct slice *slice, struct bytes key)
+static void match(struct scan_slice *slice, struct bytes key)
 {
     struct key_scan *scan = slice->scan;
     if (!family_matches(&slice->family, scan->command.args[0], key) || !users_caller_lists(&slice->family, key))
@@ -137,7 +137,7 @@ static void match(struct slice *slice, struct bytes key)
     scan->n_keys++;
 }
 
-static void match_saved(struct slice *slice)
+static void match_saved(struct scan_slice *slice)
 {
     struct key_scan *scan = slice->scan;
     for (; scan->unmatched != NULL; scan->unmatched = scan->unmatched->next) {
@@ -155,7 +155,7 @@ static void match_saved(struct slice *slice)
 
 /* ---- Walks ---- */
 
-static bool visit_row(struct slice *slice, const struct row *row)
+static bool visit_row(struct scan_slice *slice, const struct row *row)
 {
     struct key_scan *scan = slice->scan;
     struct bytes key = bytes_at(row->key, row->key_len);
@@ -168,14 +168,14 @@ static bool visit_row(struct slice *slice, const struct row *row)
     return family_step(&slice->family, WORK_ROW_WALKED + row->value_len / WORK_BYTES_A_UNIT);
 }
 
-static bool is_used_up(const struct slice *slice)
+static bool is_used_up(const struct scan_slice *slice)
 {
-    return slice->has_rows && slice->family.work.done >= slice->work;
+    return slice->has_rows && (slice->family.work.done >= slice->work || slice->family.work.is_late);
 }
 
 static bool walk_row(void *ctx, const struct row *row)
 {
-    struct slice *slice = ctx;
+    struct scan_slice *slice = ctx;
     /* Rows with the same hash stay in one slice. */
     slice->paused = is_used_up(slice) && row->key_hash >= slice->scan->cursor;
     if (slice->paused)
@@ -186,7 +186,7 @@ static bool walk_row(void *ctx, const struct row *row)
 
 static bool walk_name(void *ctx, struct bytes name)
 {
-    struct slice *slice = ctx;
+    struct scan_slice *slice = ctx;
     struct key_scan *scan = slice->scan;
     if (is_used_up(slice)) {
         free(scan->next_name);
@@ -199,7 +199,7 @@ static bool walk_name(void *ctx, struct bytes name)
     return row != NULL && visit_row(slice, row); /* The row is missing only if it cannot be read. */
 }
 
-static void walk_keys(struct slice *slice)
+static void walk_keys(struct scan_slice *slice)
 {
     struct key_scan *scan = slice->scan;
     struct rows *rows = slice->family.rows;
@@ -221,7 +221,7 @@ static void offer_created(void *ctx, struct bytes key)
     listing_offer(&scan->listing, key);
 }
 
-static void start_listing(struct slice *slice)
+static void start_listing(struct scan_slice *slice)
 {
     struct key_scan *scan = slice->scan;
     struct family *f = &slice->family;
@@ -237,7 +237,7 @@ static void start_listing(struct slice *slice)
 }
 
 /* The page shows the state of the last slice, so the user must still be admitted then. */
-static void collect(struct slice *slice)
+static void collect(struct scan_slice *slice)
 {
     struct key_scan *scan = slice->scan;
     struct family *f = &slice->family;
@@ -281,7 +281,7 @@ static bool must_restart(const struct key_scan *scan, const struct family *f)
     }
 }
 
-static void start(struct slice *slice)
+static void start(struct scan_slice *slice)
 {
     struct key_scan *scan = slice->scan;
     if (!users_admit(&slice->family, &scan->command))
@@ -313,8 +313,9 @@ int key_scan_step(struct key_scan *scan, uint64_t work, uint64_t now_ms, const s
     struct store *s = scan->store;
     if (s->fatal != 0)
         return s->fatal;
-    struct slice slice = {.scan = scan, .family = store_family(s, &scan->out, now_ms), .work = work};
+    struct scan_slice slice = {.scan = scan, .family = store_family(s, &scan->out, now_ms), .work = work};
     slice.family.work.limit = WORK_COMMAND_MAX; /* A slice is at least one key, and one match may be very slow. */
+    read_timer_watch_work(s, &slice.family.work);
     family_enter(&slice.family, scan->command.database);
     if (must_restart(scan, &slice.family))
         reset(scan);

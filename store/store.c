@@ -13,7 +13,6 @@
 #include "store/apply_mark.h"
 #include "store/base/buf.h"
 #include "store/store_internal.h"
-#include "store/base/pulse.h"
 #include "store/ops/blocking_ops.h"
 #include "store/jobs/job_holds.h"
 #include "store/jobs/job_time.h"
@@ -335,6 +334,8 @@ struct family store_family(struct store *s, struct outcome_buf *out, uint64_t no
 int store_check_run(struct store *s, const struct outcome_buf *out)
 {
     int rc = rows_error(s->rows);
+    if (rc == ROWS_ESTOPPED)
+        return s->fatal;
     if (rc == 0 && out->failed)
         rc = STORE_ENOMEM;
     if (rc == 0)
@@ -471,6 +472,7 @@ static int answer_read(struct store *s, const uint8_t *command, size_t len, uint
         return store_err_from_command(rc); /* One bad request, not a damaged store. */
     struct family f = store_family(s, ret, now_ms);
     f.work.limit = work_limit;
+    read_timer_watch_work(s, &f.work);
     f.change_bytes_max = s->change_bytes_max;
     f.script_time = store_follow_script_time(s, &s->read_time);
     f.rereads = rereads_begin(&s->rereads, s->cache_bytes);
@@ -502,7 +504,6 @@ int store_read_within(struct store *s, const uint8_t *command, size_t len, uint6
 int store_read_again(struct store *s, const uint8_t *command, size_t len, struct outcome_buf *ret)
 {
     struct store_read_result result;
-    pulse_add(WORK_ARGUMENT); /* One change can make many listeners read again. */
     return answer_read(s, command, len, s->clock_ms, true, WORK_COMMAND_MAX, ret, &result);
 }
 

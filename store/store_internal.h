@@ -11,6 +11,7 @@
 #include "store/context/rereads.h"
 #include "store/context/version_rules.h"
 #include "store/coordination/wait.h"
+#include "store/read_timer.h"
 #include "store/rows/due.h"
 #include "store/rows/rows_internal.h"
 #include "store/rows/schema.h"
@@ -42,7 +43,8 @@ struct store {
     void *files_ctx;
     void (*changed)(void *ctx, const struct store_event *event);
     void *changed_ctx;
-    struct work_observer work_observer;
+    struct work_observer work_observer, disk_observer;
+    struct read_timer *timer;
     struct feed *feed;
     const struct script_host *script_host;
     const struct script_node *script_node;

@@ -202,6 +202,8 @@ static int load_file(struct store *s, char error[SCHEMA_ERROR_BYTES])
         return schema_explain(s->db, rc, "reading the origins table", error);
     s->origins_cap = s->n_origins;
     rc = rows_open(s->db, s->cache_bytes, m.totals, &s->rows);
+    if (rc == 0)
+        read_timer_watch_rows(s);
     return rc == 0 ? 0 : schema_explain(s->db, rc, "preparing to read the state file", error);
 }
 

@@ -41,6 +41,7 @@ struct work {
     uint64_t reported; /* `done` at the last call of the observer, minus the work noted since. */
     unsigned rows_read;
     bool stopped; /* A loop ended early because of the limit, so its result is incomplete. */
+    bool is_late; /* Only in a read outside the log: it has taken so long that it should end its page. */
     struct work_observer observer;
 };
 

@@ -181,7 +181,7 @@ bool family_matches(struct family *f, struct bytes glob, struct bytes text);
 /* For commands with a cursor: return what has been found so far, well before the work limit would reject it. */
 static inline bool family_page_is_full(const struct family *f)
 {
-    return f->work.limit != 0 && f->work.done > WORK_COMMAND_MAX / 2;
+    return f->work.is_late || (f->work.limit != 0 && f->work.done > WORK_COMMAND_MAX / 2);
 }
 /* If a read has ended early, replaces its outcome, which begins at offset `at`, by the reason, and returns true. Either
  * way it lifts the bound on the reply, so a read must append nothing after it. */

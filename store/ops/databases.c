@@ -50,7 +50,7 @@ static bool keep_large(void *ctx, const struct row *row)
 static void clear_one(struct family *f)
 {
     struct large l = {.work = &f->work};
-    struct rows_filter heads = {.value_len = PARTS_HEAD_BYTES};
+    struct rows_filter heads = {.value_len = PARTS_HEAD_BYTES, .work = &f->work};
     for (int type = 0; type < 32; type++)
         heads.types |= (uint32_t)(value_has_parts(type) != 0) << type;
     if (rows_total(f->rows, SPACE_PARTS).count > 0) {

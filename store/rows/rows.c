@@ -237,6 +237,24 @@ static struct item *read_file(struct rows *r, const struct place *at)
     return it;
 }
 
+static struct item *read_file_watched(struct rows *r, const struct place *at)
+{
+    const struct rows_disk_watch *w = &r->disk_watch;
+    if (w->before != NULL && !w->before(w->ctx)) {
+        fail(r, ROWS_ESTOPPED);
+        return NULL;
+    }
+    struct item *it = read_file(r, at);
+    if (w->after != NULL)
+        w->after(w->ctx, it != NULL ? item_bytes(it) : 0);
+    return it;
+}
+
+void rows_watch_disk(struct rows *r, struct rows_disk_watch watch)
+{
+    r->disk_watch = watch;
+}
+
 /* Keep a row that a run had at the start, as it was changed since SQLite had it. */
 static struct item *keep_recalled(struct rows *r, const struct change *c)
 {
@@ -287,7 +305,7 @@ static struct item *lookup(struct rows *r, const struct place *at)
     else
         it = recall_item(r, at);
     if (it == NULL && r->error == 0 && !all_resident(&r->areas[at->space]))
-        it = read_file(r, at);
+        it = read_file_watched(r, at);
     return it;
 }
 
@@ -324,7 +342,8 @@ static void evict_bucket(struct rows *r, struct area *a, const struct item *keep
 /* The hand goes round one area after the other, and rests while all that is there must stay. */
 static void evict(struct rows *r, const struct item *keep, int buckets)
 {
-    while (r->bytes > r->bytes_max && r->bytes > rows_dirty_bytes(r) && buckets-- > 0) {
+    while (r->bytes > r->bytes_max + r->extra_bytes && r->bytes > rows_dirty_bytes(r) + r->extra_bytes &&
+           buckets-- > 0) {
         struct area *a = &r->areas[r->hand];
         if (a->items > 0)
             evict_bucket(r, a, keep);
@@ -342,7 +361,7 @@ static int evict_step(const struct item *added)
 /* Tombstones that SQLite no longer needs would otherwise fill the whole cache, however few rows there are. */
 static void sweep_tombstones(struct rows *r, struct area *a, int buckets)
 {
-    while (a->sweep_left > 0 && buckets-- > 0) {
+    while (a->sweep_left > 0 && r->extra_bytes == 0 && buckets-- > 0) {
         for (struct item **at = bucket_of(a, a->sweep_at); *at != NULL;) {
             if ((*at)->change.row.deleted && item_clean(r, *at))
                 evict_item(r, at);
@@ -353,6 +372,17 @@ static void sweep_tombstones(struct rows *r, struct area *a, int buckets)
         a->sweep_at = (a->sweep_at + step) % ROWS_HASHES;
         a->sweep_left -= step < a->sweep_left ? step : a->sweep_left;
     }
+}
+
+void rows_hold(struct rows *r, size_t bytes)
+{
+    r->extra_bytes += bytes;
+}
+
+/* The bytes may have been held in the rows that a snapshot has replaced. */
+void rows_release_held(struct rows *r, size_t bytes)
+{
+    r->extra_bytes -= bytes < r->extra_bytes ? bytes : r->extra_bytes;
 }
 
 void rows_trim(struct rows *r)

@@ -169,6 +169,19 @@ void rows_observe(struct rows *r, struct rows_observer *o);
 /* Does nothing if the observer is not registered. */
 void rows_unobserve(struct rows_observer *o);
 
+/* Watches the lookups that read SQLite. If `before` returns false, the lookup fails with ROWS_ESTOPPED. `after` gets the
+ * memory that the row takes. */
+#define ROWS_ESTOPPED 1
+struct rows_disk_watch {
+    bool (*before)(void *ctx);
+    void (*after)(void *ctx, size_t bytes);
+    void *ctx;
+};
+void rows_watch_disk(struct rows *r, struct rows_disk_watch watch);
+/* Lets the cache exceed its bound by so many more bytes, or so many fewer. */
+void rows_hold(struct rows *r, size_t bytes);
+void rows_release_held(struct rows *r, size_t bytes);
+
 /* 0 or a store_err since the last call of this function. */
 int rows_error(struct rows *r);
 /* True when rows_error() has an error to return. Changes are dropped until then. */
@@ -184,6 +197,7 @@ void rows_walk_in(struct rows *r, enum space space, uint64_t from, bool (*each)(
 struct rows_filter {
     uint32_t types; /* A bit for each. */
     uint32_t value_len;
+    struct work *work; /* Its observer is called while rows are skipped. */
 };
 /* As rows_walk_in() from the start, but faster, because it may skip rows that the filter excludes. Which of those it
  * skips depends on the cache. */

@@ -12,13 +12,14 @@ struct rows_dry_run {
 
 struct rows {
     struct area areas[SPACE_N];
-    uint64_t generation;   /* The current one, from 1. */
-    uint64_t frozen;       /* The one being flushed; 0: none. */
-    uint64_t recalled;     /* That of rows which only runs had at the start; */
-    struct recall *recall; /* those that nobody has asked for yet. NULL: there are none. */
-    uint64_t merged;       /* The last one that SQLite has, */
-    uint64_t merging;      /* and the last that it is getting; the same when it gets none. */
-    size_t bytes_max;
+    uint64_t generation;           /* The current one, from 1. */
+    uint64_t frozen;               /* The one being flushed; 0: none. */
+    uint64_t recalled;             /* That of rows which only runs had at the start; */
+    struct recall *recall;         /* those that nobody has asked for yet. NULL: there are none. */
+    uint64_t merged;               /* The last one that SQLite has, */
+    uint64_t merging;              /* and the last that it is getting; the same when it gets none. */
+    size_t bytes_max, extra_bytes; /* rows_hold() */
+    struct rows_disk_watch disk_watch;
     size_t bytes, held[HELD_N]; /* Of all areas. */
     size_t hand;                /* The area under the clock hand. */
     sqlite3_stmt *begin, *end;

@@ -1,7 +1,7 @@
 /* walk.c - all rows of a space in the order of (hash, key): two ordered streams merged, memory's and SQLite's.
  * Where both have a row, memory's counts. */
 #include "store/base/buf.h"
-#include "store/base/pulse.h"
+#include "store/base/work.h"
 #include "store/rows/area.h"
 #include "store/rows/schema_internal.h"
 #include "store/rows/state_file.h"
@@ -156,8 +156,7 @@ int area_walk_keys(struct area *a, uint64_t from, const struct walk_fetch *fetch
 
 static int report_scan(void *ctx)
 {
-    (void)ctx;
-    pulse_add(SCAN_REPORT_STEPS);
+    work_report(ctx);
     return 0;
 }
 
@@ -170,7 +169,7 @@ int area_walk_some(struct area *a, struct rows_filter filter, const struct walk_
     if (w.rows != NULL) {
         sqlite3_bind_int64(w.rows, 1, filter.types);
         sqlite3_bind_int64(w.rows, 2, filter.value_len);
-        sqlite3_progress_handler(a->db, SCAN_REPORT_STEPS, report_scan, NULL);
+        sqlite3_progress_handler(a->db, SCAN_REPORT_STEPS, report_scan, filter.work);
     }
     int rc = walk_to_end(&w, each, ctx);
     if (w.rows != NULL)

@@ -2,11 +2,13 @@
 #include "node/server/requests/requests_internal.h"
 #include "store/base/work.h"
 #include "store/key_scan.h"
+#include "store/read_timer.h"
 #include <assert.h>
 
 #define RUN_US 5000
-#define SCANS_MAX 4        /* Reads in slices at once. Each may hold a reply of the maximum size. */
-#define SLOW_STEP_US 20000 /* A longer step is followed by an equally long pause. */
+#define SCANS_MAX 4                        /* Reads in slices at once. Each may hold a reply of the maximum size. */
+#define SLOW_STEP_US 20000                 /* A longer step is followed by an equally long pause. */
+#define HELD_BYTES_MAX ((size_t)256 << 20) /* Beyond this, a read no longer waits for the disk in slices. */
 
 static bool runs_in_slices(const struct long_read *l)
 {
@@ -31,6 +33,8 @@ void long_reads_remove(struct pipeline *p)
     TAILQ_REMOVE(&all->list, &p->long_read, link);
     all->n--;
     all->n_scans -= p->long_read.scan != NULL;
+    all->held_bytes -= p->long_read.held_bytes;
+    store_release_held(p->requests->store, p->long_read.held_bytes);
     key_scan_close(p->long_read.scan);
     p->long_read = (struct long_read){0};
 }
@@ -57,7 +61,10 @@ static void run_slice(struct requests *q, struct long_read *l)
         }
         q->long_reads.n_scans++;
     }
+    struct read_timer timer = {requests_slice(q), READ_IN_PAGES};
+    store_use_timer(q->store, &timer);
     int rc = key_scan_step(l->scan, q->owner->budgets.reads / 2, clock_ms(q), &outcome);
+    store_use_timer(q->store, NULL);
     if (rc == 0 && outcome == NULL)
         return;
     struct key_scan *scan = l->scan; /* It owns the outcome, so it must outlive the request. */
@@ -67,13 +74,20 @@ static void run_slice(struct requests *q, struct long_read *l)
     key_scan_close(scan);
 }
 
-static void run_whole(struct requests *q, struct long_read *l)
+static void run_attempt(struct requests *q, struct long_read *l)
 {
     struct outcome_buf outcome = {0};
     struct store_read_result result;
     struct bytes command = request_command(l->request);
+    struct read_timer timer = {requests_slice(q),
+                               q->long_reads.held_bytes < HELD_BYTES_MAX ? READ_REPEATED : READ_WHOLE};
+    store_use_timer(q->store, &timer);
     int rc = store_read_within(q->store, command.base, command.len, clock_ms(q), WORK_COMMAND_MAX, &outcome, &result);
-    finish(q, l->request, rc, &outcome);
+    store_use_timer(q->store, NULL);
+    l->held_bytes += timer.held_bytes;
+    q->long_reads.held_bytes += timer.held_bytes;
+    if (rc != 0 || !timer.has_stopped)
+        finish(q, l->request, rc, &outcome);
     outcome_buf_release(&outcome);
 }
 
@@ -121,7 +135,7 @@ void long_reads_run(struct requests *q)
     for (size_t left = all->n; left > 0 && at_us < until_us && (l = first_ready(q, at_us)) != NULL; left--) {
         move_to_end(all, l);
         uint64_t begun_us = at_us;
-        (runs_in_slices(l) ? run_slice : run_whole)(q, l);
+        (runs_in_slices(l) ? run_slice : run_attempt)(q, l);
         at_us = now_us(q);
         if (at_us - begun_us > SLOW_STEP_US)
             all->pause_until_us = at_us + (at_us - begun_us);

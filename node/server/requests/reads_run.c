@@ -1,6 +1,7 @@
 /* reads_run.c - runs confirmed reads on this node's state, for its own clients and, on the leader, for other nodes. */
 #include "node/server/requests/requests_internal.h"
 #include "store/base/work.h"
+#include "store/read_timer.h"
 #include <stdlib.h>
 
 #define PEER_REQUESTS_MAX 10000
@@ -17,31 +18,37 @@ static void leave_to_origin(struct requests *q, size_t at)
 }
 
 /* Runs the first read, and more until the outcomes or the time of this loop iteration reach their limit. Returns how
- * many; 0: they cannot be run. If may_leave is true, a read that exceeds the rest of the budget is left to its origin.
+ * many; 0: they cannot be run. If may_leave is true, a read that exceeds the rest of the budget or its time is left to its origin.
  * That moves all reads of a greedy connection behind those of the others. */
 static uint32_t run_piece(struct requests *q, struct bytes commands, bool may_leave, size_t outcome_max, uint64_t clock)
 {
     const struct requests_budgets *budgets = &q->owner->budgets;
     struct outcome_buf *out = &q->reads.outcomes;
     struct store_read_result result = {0};
+    struct read_timer timer = {0};
     uint64_t work = 0;
     uint32_t n = 0;
     out->len = 0;
     out->failed = false;
     for (bool is_last = false; !is_last && commands.len > 0 && out->len < READS_ANSWER_BYTES; n++) {
-        bool checks_time = (n + 1) % READS_PER_CLOCK_CHECK == 0 || result.work > budgets->free_read;
+        bool checks_time =
+            (n + 1) % READS_PER_CLOCK_CHECK == 0 || result.work > budgets->free_read || timer.has_used_disk;
         is_last = checks_time && now_us(q) >= q->reads.run_until_us;
         bool has_budget = !is_last && work + budgets->free_read < budgets->reads;
         uint64_t limit = !may_leave ? WORK_COMMAND_MAX : has_budget ? budgets->reads - work : budgets->free_read;
         size_t at = out->len;
         if (n % STORE_PREFETCH == 0)
             store_prefetch(q->store, commands.base, commands.len);
+        timer = (struct read_timer){requests_slice(q), may_leave ? READ_SHORT : READ_WHOLE};
+        timer.slice.length_us = is_last ? 0 : timer.slice.length_us;
+        store_use_timer(q->store, &timer);
         int rc = store_read_within(q->store, commands.base, commands.len, clock, limit, out, &result);
+        store_use_timer(q->store, NULL);
         if (rc != 0) {
             q->owner->store_failed(q->owner->ctx, rc);
             return 0;
         }
-        if (may_leave && (result.work > limit || out->len - at > outcome_max))
+        if (may_leave && (result.work > limit || timer.has_stopped || out->len - at > outcome_max))
             leave_to_origin(q, at);
         is_last = is_last || (!may_leave && result.work > budgets->reads);
         work += result.work;
