@@ -221,7 +221,8 @@ static const struct config_setting settings[] = {
     {"disk_timeout_ms", GROUP_STORAGE, SETTING_MS, false, FIELD(disk_timeout_ms), 0, 86400000, "30s",
      "Exit with status 4 if the disk does not respond for this long. 0 disables the timeout."},
     {"apply_timeout_ms", GROUP_STORAGE, SETTING_MS, false, FIELD(apply_timeout_ms), 0, 86400000, "20s",
-     "Restart the node if applying one command takes this long, so that 'holdfast status' can report the command. The "
+     "Restart the node if a command makes no progress for this long, so that 'holdfast status' can report the command. "
+     "The "
      "limit doubles with each retry. 0 disables the timeout."},
     {"script_timeout_ms", GROUP_STORAGE, SETTING_MS, false, FIELD(script_timeout_ms), 10, 10000, "1s",
      "Stop a script, and roll it back, when it has used this much CPU time. A script that does real work, such as "

@@ -7,9 +7,11 @@
 #include "node/server/conn/conn_internal.h"
 #include "node/server/conn/audit.h"
 #include "node/server/conn/tracker.h"
+#include "node/server/member/node.h"
 #include "node/server/tls/trust.h"
 
 #define CRON_MS 1000
+#define VISITS_A_KEEP_ALIVE 8
 
 static void on_idle(uv_idle_t *handle)
 {
@@ -36,12 +38,15 @@ void server_mark_dirty(struct server *s, struct conn *c)
 static bool visit_dirty(struct server *s)
 {
     bool ran = false;
+    unsigned n = 0;
     struct conn *c = SLIST_FIRST(&s->dirty);
     SLIST_INIT(&s->dirty);
     for (struct conn *next; c != NULL; c = next) {
         next = SLIST_NEXT(c, links.dirty);
         c->links.is_dirty = false;
         ran |= !s->closing && conn_tick(c);
+        if (!s->closing && ++n % VISITS_A_KEEP_ALIVE == 0)
+            node_keep_alive(s->node);
         conn_unref(c);
     }
     return ran;

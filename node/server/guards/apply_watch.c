@@ -43,6 +43,7 @@ struct apply_watch {
     struct record record;
     int fd;                /* -1: the file cannot be opened. */
     uint64_t last_suspect; /* The mark is saved for the entries up to this index. */
+    _Atomic uint64_t progress;
     struct store *store;
     struct watched_scripts scripts;
     uint64_t timeout_ms, retry_at_ms;
@@ -194,12 +195,12 @@ static void *watch(void *ctx)
     struct apply_watch *w = ctx;
     const struct apply_mark *mark = &w->record.current;
     char text[APPLY_MARK_TEXT_BYTES];
-    for (struct stall stall = {0}; thread_sleep_ms(&w->thread, STALL_LOOK_MS_MAX);) {
-        uint64_t before_ms = stall.ms, index = mark->index;
+    for (struct stall command = {0}, stall = {0}; thread_sleep_ms(&w->thread, STALL_LOOK_MS_MAX);) {
+        uint64_t before_ms = command.ms, index = mark->index, now_ms = clock_monotonic_ms();
         uint64_t serial = w->scripts.running->serial;
         uint64_t place = (index << 32 | mark->position) + serial + w->scripts.running->progress;
-        uint64_t ms = stall_look(&stall, clock_monotonic_ms(), index != 0 || serial % 2 == 1, place);
-        if (index != 0 && before_ms < SLOW_MS && ms >= SLOW_MS)
+        uint64_t ms = stall_look(&stall, now_ms, index != 0 || serial % 2 == 1, place + w->progress);
+        if (stall_look(&command, now_ms, index != 0, place) >= SLOW_MS && before_ms < SLOW_MS)
             log_warning("this node has been applying %s for %d s", apply_mark_text(mark, text), SLOW_MS / 1000);
         if (w->timeout_ms == 0 || ms < w->timeout_ms)
             continue;
@@ -209,6 +210,14 @@ static void *watch(void *ctx)
         w->restart();
     }
     return NULL;
+}
+
+bool apply_watch_note_progress(struct apply_watch *w)
+{
+    if (w == NULL || w->record.current.index == 0)
+        return false;
+    w->progress++;
+    return true;
 }
 
 /* ---- Startup ---- */

@@ -32,13 +32,14 @@ struct watched_scripts {
     void (*announce)(void *ctx);
     void *ctx;
 };
-/* If one command takes timeout_ms (0: no limit), `restart` is called on another thread, and must not return. The limit
- * doubles with each failure, so that a command that is only slow finishes. NULL: no memory or no thread.
- * last_index is that of the log. */
+/* If a command makes no progress for timeout_ms (0: no limit), `restart` is called on another thread, and must not
+ * return. The limit doubles with each failure. NULL: no memory or no thread. last_index is that of the log. */
 struct apply_watch *apply_watch_open(const char *dir, struct store *store, struct watched_scripts scripts,
                                      uint64_t last_index, uint64_t timeout_ms, void (*restart)(void));
 /* Call it after the store was closed. */
 void apply_watch_close(struct apply_watch *w);
+/* The running command has advanced. False: no entry is being applied, or w is NULL. */
+bool apply_watch_note_progress(struct apply_watch *w);
 /* Call it regularly. Returns the index of an entry that must not be applied yet, or 0. Without this backoff, a node in a
  * restart loop would never be up for long enough to report the entry. */
 uint64_t apply_watch_poll(struct apply_watch *w);

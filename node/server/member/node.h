@@ -55,6 +55,8 @@ const struct config *node_config(const struct node *n);
 uint64_t node_now_ms(const struct node *n);
 /* Call this between pieces of work that may add up to a long iteration. It sends heartbeats if they are overdue. */
 void node_keep_alive(struct node *n);
+/* The most time that a local command may take. Heartbeats continue during it. */
+struct slice node_long_slice(struct node *n);
 
 #define NODE_MEMBERS_MAX 16
 struct node_member {

@@ -52,9 +52,15 @@ struct backup_time {
 
 enum disk_space { DISK_HAS_SPACE, DISK_LOW, DISK_FULL };
 
+/* loop.c: a long iteration of the loop. */
+struct iteration {
+    uint64_t begun_ms, checked_ms, stalled_ms;
+};
+
 struct node {
     uv_loop_t *loop;
     uint64_t woke_ms; /* When the loop last had something to read. */
+    struct iteration iteration;
     struct config config;
     struct io *io;
     struct links *links;

@@ -4,7 +4,6 @@
 #include "node/server/events/history_file.h"
 #include "node/server/logging/log.h"
 #include "store/base/clock.h"
-#include "store/base/pulse.h"
 #include <stdlib.h>
 
 void node_drain(struct node *n, void (*on_drained)(void *ctx), void *ctx)
@@ -56,7 +55,6 @@ void node_close(struct node *n)
         return;
     struct replica *replica = n->cluster.replica;
     n->closing = true;
-    pulse_observe((struct work_observer){0});
     clock_wall_override(NULL, NULL);
     atomic_store(&n->stop_work, true);
     saver_end(&n->saver, true);

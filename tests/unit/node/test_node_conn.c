@@ -2,7 +2,6 @@
  * of buffers. The others are in tests/transcripts/connections/. */
 #include "node/server/conn/conn.h"
 #include "node/server/conn/server.h"
-#include "store/base/pulse.h"
 #include "tests/sim/net.h"
 #include "tests/sim/os/wrap.h"
 #include "tests/support/seed.h"
@@ -202,60 +201,6 @@ TEST(large_values_are_read_in_portions)
     assert_true(testbed_run_until(has_waiting_read, NULL));
     assert_int_equal(requests_stats(nodes[1].cluster->requests)->pending_reads,
                      1); /* The replies are known to be long by now. */
-}
-
-/* ---- Heartbeats ---- */
-
-/* The total capacity of all output buffers, and the most that it grew between two pulses. */
-static struct {
-    bool is_measured;
-    size_t capacity, largest_capacity, largest_step;
-} growth;
-static struct work_observer nodes_observer;
-
-static void measure_growth(void *ctx)
-{
-    size_t capacity = 0;
-    nodes_observer.progress(ctx);
-    if (!growth.is_measured)
-        return;
-    for (struct conn *c = server_first_conn(server); c != NULL; c = server_next_conn(c))
-        capacity += conn_output_cap(c);
-    if (capacity > growth.capacity + growth.largest_step)
-        growth.largest_step = capacity - growth.capacity;
-    if (capacity > growth.largest_capacity)
-        growth.largest_capacity = capacity;
-    growth.capacity = capacity;
-}
-
-WRAPPED(pulse_observe);
-void __wrap_pulse_observe(struct work_observer observer)
-{
-    if (observer.progress != NULL) {
-        nodes_observer = observer;
-        observer.progress = measure_growth;
-    }
-    __real_pulse_observe(observer);
-}
-
-TEST(heartbeats_continue_while_output_buffers_grow)
-{
-    enum { SUBSCRIBERS = 40, KEYS = 2000 };
-    char words[32];
-    struct wire *writer = BEGIN_NODE(NULL);
-    for (int i = 0; i < SUBSCRIBERS; i++)
-        wire_talk(wire_open(0), "PSUBSCRIBE *\r\n", "*3\r\n$10\r\npsubscribe\r\n$1\r\n*\r\n:1\r\n");
-    wire_send_text(writer, "MSET");
-    for (int i = 0; i < KEYS; i++) {
-        snprintf(words, sizeof words, " key:%d v", i);
-        wire_send_text(writer, words);
-    }
-    growth.is_measured = true;
-    wire_talk(writer, "\r\n", "+OK\r\n");
-    testbed_run_ms(WIRE_SETTLE_MS);
-    growth.is_measured = false;
-    assert_true(growth.largest_capacity > (8 << 20));
-    assert_in_range(growth.largest_step, 1, 1 << 20);
 }
 
 int main(void)
