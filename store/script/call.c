@@ -11,6 +11,7 @@
 #include "store/script/effects.h"
 #include "store/script/frozen/rates.h"
 #include "store/script/inputs.h"
+#include "store/text/glob.h"
 #include <math.h>
 #include <stdlib.h>
 #include <string.h>
@@ -396,13 +397,28 @@ static const char *prepare(lua_State *L, struct script_run *run, const struct by
     return NULL;
 }
 
+/* A clock for the slice of a permission check. It reports progress, and jumps when the script is over its limit. Below
+ * level 4 it stands still, because every node must get the same result. */
+static uint64_t report_and_check_limit(void *ctx)
+{
+    struct family *f = ctx;
+    work_report(&f->work);
+    return f->level >= LEVEL_FOURTH && work_is_over_limit(&f->work) ? UINT64_MAX : 1;
+}
+
 static const char *forbids(lua_State *L, const struct bytes *args, size_t n)
 {
-    const struct family *f = script_of(L)->f;
+    struct family *f = script_of(L)->f;
     if (f->caller.rights.len == 0)
         return NULL;
     script_charge(L, n * f->caller.rights.len / CALL_BYTES_A_STEP);
-    return f->host->forbids(f->caller.rights, args, n, script_of(L)->level);
+    struct slice slice = {report_and_check_limit, f, .length_us = 1, .begun_us = 1};
+    glob_use_slice(&slice);
+    const char *why = f->host->forbids(f->caller.rights, args, n, script_of(L)->level);
+    glob_use_slice(NULL);
+    if (slice.is_over)
+        script_charge(L, 1); /* Stops the script. */
+    return why;
 }
 
 int script_acl_check_cmd(lua_State *L)

@@ -4,9 +4,9 @@
  * mean what they mean in Redis: a class that is never closed ends with the pattern, "[]" matches nothing and "[^]"
  * anything, a backslash at the very end is itself, a range may be the wrong way round. */
 #include "store/text/glob.h"
-#include "store/base/pulse.h"
 
 #define GLOB_CHARGE_STEPS 4096 /* The meter is charged after this many. */
+#define GLOB_CALL_STEPS 8
 
 /* Does c fit the class whose text begins at *at, behind the bracket? Moves *at behind the class. */
 static bool glob_class(const uint8_t **at, const uint8_t *end, uint8_t c)
@@ -49,10 +49,22 @@ static bool glob_one(const uint8_t **at, const uint8_t *end, uint8_t c)
     }
 }
 
+static _Thread_local struct slice *slice;
+
+void glob_use_slice(struct slice *s)
+{
+    slice = s;
+}
+
+bool glob_is_stopped(void)
+{
+    return slice != NULL && slice->is_over;
+}
+
 static bool charge(const struct glob_meter *meter, uint64_t *steps)
 {
-    pulse_add(*steps + 1);
-    bool may_continue = meter == NULL || meter->charge(meter->ctx, *steps);
+    bool may_continue = (meter == NULL || meter->charge(meter->ctx, *steps)) &&
+                        (slice == NULL || slice_step(slice, GLOB_CALL_STEPS + *steps));
     *steps = 0;
     return may_continue;
 }
@@ -79,6 +91,8 @@ bool glob_match_metered(struct bytes pattern, struct bytes text, const struct gl
     const uint8_t *after_star = NULL; /* Where to go on in the pattern ... */
     const uint8_t *star_text = NULL;  /* ... once the last star has swallowed up to here. */
     uint64_t steps = 0;
+    if (glob_is_stopped())
+        return false;
     while (t < t_end) {
         const uint8_t *element = p;
         bool is_star = p < p_end && *p == '*', fits = !is_star && p < p_end && glob_one(&p, p_end, *t);
@@ -130,7 +144,6 @@ bool glob_may_begin(struct bytes pattern, struct bytes prefix)
     bool fits = true;
     for (size_t i = 0; fits && i < prefix.len && (p == end || *p != '*'); i++)
         fits = p < end && glob_one(&p, end, prefix.base[i]);
-    pulse_add((uint64_t)(p - pattern.base));
     return fits;
 }
 

@@ -1,6 +1,7 @@
 /* glob.h - Redis's patterns over bytes: * ? [a-z] [^x] \x. Case counts. */
 #pragma once
 #include "store/base/bytes.h"
+#include "store/base/slice.h"
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -15,6 +16,9 @@ struct glob_meter {
 };
 /* As glob_match(), but also false if the meter ended the match. meter may be NULL. */
 bool glob_match_metered(struct bytes pattern, struct bytes text, const struct glob_meter *meter);
+/* Until this is called with NULL, each match of this thread counts against the slice, and fails once that is over. */
+void glob_use_slice(struct slice *s);
+bool glob_is_stopped(void);
 
 /* Does the pattern start with a byte that matches only itself? */
 bool glob_has_prefix(struct bytes pattern);

@@ -125,28 +125,30 @@ static void run_config_get(struct call *call)
 {
     const struct config_setting *setting;
     char value[CONFIG_VALUE_MAX];
+    struct buf pairs = {0};
     size_t n = 0;
-    for (size_t i = 0; i < PARAMETERS_N; i++)
-        n += any_matches(call, parameters[i].name);
-    for (size_t i = 0; (setting = config_setting_at(i)) != NULL; i++)
-        n += any_matches(call, config_setting_name(setting));
-    resp_map(call->out, call->proto, n);
     for (size_t i = 0; i < PARAMETERS_N; i++) {
         if (!any_matches(call, parameters[i].name))
             continue;
         *value = '\0';
         parameter_value(call->server, &parameters[i], value, sizeof value);
-        resp_text(call->out, parameters[i].name);
-        resp_text(call->out, value);
+        resp_text(&pairs, parameters[i].name);
+        resp_text(&pairs, value);
+        n++;
     }
     for (size_t i = 0; (setting = config_setting_at(i)) != NULL; i++) {
         if (!any_matches(call, config_setting_name(setting)))
             continue;
         config_format(server_config(call->server), setting, value, sizeof value);
-        resp_text(call->out, config_setting_name(setting));
+        resp_text(&pairs, config_setting_name(setting));
         bool is_set = setting == setting_named("requirepass") ? !login_is_needless(call->server) : *value != '\0';
-        resp_text(call->out, config_setting_is_secret(setting) && is_set ? "(secret)" : value);
+        resp_text(&pairs, config_setting_is_secret(setting) && is_set ? "(secret)" : value);
+        n++;
     }
+    resp_map(call->out, call->proto, n);
+    buf_append(call->out, pairs.base, pairs.len);
+    call->out->failed |= pairs.failed;
+    buf_release(&pairs);
 }
 
 static const struct parameter *find_parameter(const struct bytes *name)

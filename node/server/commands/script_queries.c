@@ -3,6 +3,8 @@
 #include "node/server/commands/commands.h"
 #include "node/server/commands/commands_internal.h"
 #include "node/server/commands/scripts.h"
+#include "node/server/member/node.h"
+#include "store/text/glob.h"
 #include <string.h>
 
 static void add_reply(struct outcome_buf *out, const struct resp_value *v)
@@ -33,7 +35,14 @@ void scripts_ask_node(void *server, struct bytes rights, const struct bytes *arg
                         .out = &reply,
                         .script_rights = rights,
                         .proto = 2};
+    struct slice slice = node_long_slice(call.node);
+    glob_use_slice(&slice);
     call.row->run(&call);
+    glob_use_slice(NULL);
+    if (slice.is_over) {
+        reply.len = 0;
+        resp_error(&reply, REPLY_LOCAL_TOO_SLOW);
+    }
     if (!reply.failed && resp_value_parse(reply.text, reply.len, &used, &value) == RESP_VALUE_DONE) {
         add_reply(out, value);
         resp_value_free(value);

@@ -3,7 +3,6 @@
 #include "node/server/conn/slow.h"
 #include "node/server/conn/tx_run.h"
 #include "node/server/dispatch/reply.h"
-#include "store/base/pulse.h"
 
 static struct conn *conn_of(struct pipeline *p)
 {
@@ -72,7 +71,6 @@ static void put_outcome(struct conn *c, const struct request *r, struct bytes ou
 {
     size_t smaller_guess = c->reply_guess - c->reply_guess / 8;
     c->reply_guess = outcome.len > smaller_guess ? outcome.len : smaller_guess;
-    pulse_add(PULSE_CONNECTION + outcome.len / WORK_BYTES_A_UNIT);
     count_outcome(c, r->row, outcome);
     struct outcome id;
     if (r->op == OP_SESSION_OPEN && outcome_next(outcome.base, outcome.len, &id) > 0 && id.tag == OUTCOME_INT)

@@ -7,7 +7,6 @@
 #include "node/server/conn/tx_run.h"
 #include "node/server/dispatch/table.h"
 #include "node/server/member/status/facade.h"
-#include "store/base/pulse.h"
 #include <string.h>
 
 #define CATCH_UP_BRIEF_MS 500
@@ -141,7 +140,6 @@ bool catch_up_finish(struct conn *c)
 /* A closed connection is the only sign of a gap that the protocol has. */
 void catch_up_missed_messages(struct conn *c)
 {
-    pulse_add(PULSE_LOOKUP);
     if (!conn_subscribes_to_log(c))
         return;
     c->catch_up.has_failed = true;

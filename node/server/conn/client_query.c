@@ -3,7 +3,6 @@
 #include "node/server/conn/login.h"
 #include "node/server/dispatch/arg.h"
 #include "node/server/events/pubsub.h"
-#include "store/base/pulse.h"
 #include <stdlib.h>
 
 int client_query_compare_ids(const void *a, const void *b)
@@ -14,7 +13,6 @@ int client_query_compare_ids(const void *a, const void *b)
 
 static bool matches_id_and_type(const struct client_query *q, int64_t id, bool is_subscribed)
 {
-    pulse_add(PULSE_LOOKUP);
     return (q->ids == NULL || bsearch(&id, q->ids, q->n_ids, sizeof id, client_query_compare_ids) != NULL) &&
            (q->type == CLIENT_ANY || q->type == (is_subscribed ? CLIENT_PUBSUB : CLIENT_NORMAL));
 }

@@ -9,7 +9,6 @@
 #include "node/server/logging/log.h"
 #include "node/server/member/node.h"
 #include "raft/link/link.h"
-#include "store/base/pulse.h"
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -84,7 +83,6 @@ int conn_describe(struct conn *c, const char *more_fields, char *line, size_t ca
     const struct conn_facts *f = conn_facts(c);
     uint64_t now = uv_now(server_loop(s));
     char flags[16];
-    pulse_add(PULSE_CONNECTION + cap / WORK_BYTES_A_UNIT);
     const struct subscriptions *subs = conn_subscriptions(c);
     const struct tracker *t = c->tracker;
     snprintf(flags, sizeof flags, "%s%s%s%s%s%s%s%s", f->is_monitor ? "O" : "", pubsub_is_subscribed(subs) ? "P" : "",
@@ -155,7 +153,6 @@ void conn_close_because(struct conn *c, const char *why)
         return;
     log_debug("client %s (id %llu) closed: %s", c->facts.address, (unsigned long long)c->facts.id,
               c->life == CONN_OPEN ? why : c->end_reason);
-    pulse_add(PULSE_SYSTEM_CALL);
     c->life = CONN_CLOSED;
     conn_secure_end(c);
     conn_forget_wait(c);

@@ -12,6 +12,7 @@
 #include "node/server/conn/server_internal.h"
 #include "node/server/conn/tracker.h"
 #include "node/server/conn/tx.h"
+#include "node/server/dispatch/rights.h"
 #include "node/server/events/lock_watches.h"
 #include "node/server/events/pubsub.h"
 #include "raft/tls/stream.h"
@@ -35,6 +36,7 @@ enum conn_hold {
     HOLD_WRITE_PAUSE, /* The end of any CLIENT PAUSE. */
     HOLD_BARRIER,     /* The end of catch_up.before. */
     HOLD_RETRY,       /* input.retry_ms, because this node has yet to learn the users or the feature level. */
+    HOLD_TURN,        /* server.long_work_at_us, because the request needs more than a slice of time. */
 };
 
 enum conn_wire { WIRE_PLAIN, WIRE_EITHER, WIRE_HANDSHAKE, WIRE_TLS }; /* secure.c has the table. */
@@ -50,6 +52,10 @@ struct conn_input {
     size_t held_len; /* The parser still has the first request, which has this length; or 0. */
     uint64_t retry_ms;
     uint64_t level_until_ms; /* No request waits for a feature level beyond this time; 0: none has waited. */
+    struct conn_attempts {   /* To run the first request. */
+        struct rights_progress rights;
+        bool was_stopped; /* Its local command has run out of time once. */
+    } attempts;
 };
 
 struct conn {
@@ -77,9 +83,8 @@ struct conn {
     uint64_t failed_ms;        /* When this node last could not serve one of its requests; 0: never. */
     uint64_t delayed_until_ms; /* conn_delay() */
 
-    struct buf out;          /* Replies since the last write. */
-    struct buf sending;      /* Being written by libuv. */
-    size_t out_cap_reported; /* The capacity of `out` when its growth was last reported to pulse_add(). */
+    struct buf out;     /* Replies since the last write. */
+    struct buf sending; /* Being written by libuv. */
     uv_write_t write;
     bool is_writing;
 

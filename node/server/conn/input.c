@@ -35,6 +35,9 @@ static bool is_held(struct conn *c)
     case HOLD_RETRY:
         server_retry_held_soon(c->server);
         return conn_now_ms(c) < c->input.retry_ms;
+    case HOLD_TURN:
+        server_retry_held_soon(c->server);
+        return requests_now_us(c->pipeline.requests) < c->server->long_work_at_us;
     }
     return false;
 }
@@ -66,6 +69,16 @@ static bool has_run_long(struct conn *c, uint64_t *until_us)
     return c->input.now_us > *until_us;
 }
 
+/* Requests that need long run one at a time, and each is followed by an equally long pause for all of them. */
+static enum conn_hold run_in_turn(struct conn *c, size_t len)
+{
+    struct server *s = c->server;
+    uint64_t begun_us = requests_now_us(c->pipeline.requests);
+    enum conn_hold hold = conn_run_request(c, len);
+    s->long_work_at_us = 2 * requests_now_us(c->pipeline.requests) - begun_us;
+    return hold;
+}
+
 /* Handles the first request. Returns the bytes that are done with: 0 if the request is incomplete or held. */
 static size_t run_first(struct conn *c, const char *base, size_t len)
 {
@@ -79,9 +92,11 @@ static size_t run_first(struct conn *c, const char *base, size_t len)
         if (verdict != RESP_REQUEST)
             return verdict == RESP_MORE ? 0 : len;
     }
+    bool has_turn = in->hold == HOLD_TURN;
     in->hold = HOLD_NONE;
     in->unrun_bytes = len;
-    enum conn_hold hold = c->parser.n_args > 0 ? conn_run_request(c, request_len) : HOLD_NONE;
+    enum conn_hold hold =
+        c->parser.n_args > 0 ? (has_turn ? run_in_turn : conn_run_request)(c, request_len) : HOLD_NONE;
     in->held_len = hold != HOLD_NONE ? request_len : 0;
     if (hold != HOLD_NONE) {
         in->hold = hold;
@@ -89,6 +104,8 @@ static size_t run_first(struct conn *c, const char *base, size_t len)
         in->is_stalled = true;
         return 0;
     }
+    in->attempts.rights.n_passed = 0;
+    in->attempts.was_stopped = false;
     if (c->tracker != NULL && c->parser.n_args > 0)
         tracker_request_parsed(c);
     c->catch_up.covered_bytes -= request_len < c->catch_up.covered_bytes ? request_len : c->catch_up.covered_bytes;

@@ -169,7 +169,7 @@ static bool has_required_tls(struct conn *c, char error[ENCODING_ERROR_MAX])
 }
 
 bool login_admits(struct conn *c, const struct command_row *row, const struct bytes *args, size_t n,
-                  char error[ENCODING_ERROR_MAX])
+                  struct rights_progress *progress, char error[ENCODING_ERROR_MAX])
 {
     struct login *l = &c->login;
     struct user u;
@@ -192,7 +192,9 @@ bool login_admits(struct conn *c, const struct command_row *row, const struct by
     l->version = u.version;
     if (user_may_all(&u))
         return true;
-    const struct denial d = rights_judge(u.rights, row, args, n);
+    if (progress->user_version != u.version)
+        *progress = (struct rights_progress){progress->slice, .user_version = u.version};
+    const struct denial d = rights_judge_in_slice(u.rights, row, args, n, progress);
     return has_rights(c, &u, &d, error);
 }
 

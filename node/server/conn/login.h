@@ -5,6 +5,8 @@
 #include "node/server/dispatch/rights.h"
 #include "node/server/events/conn_calls.h"
 
+struct rights_progress;
+
 struct login {
     char user[USER_NAME_BYTES_MAX + 1];
     char hash[USER_HASH_CHARS + 1]; /* "": none was given. */
@@ -31,9 +33,10 @@ uint64_t login_narrowed(struct conn *c);
 /* Is whoever connects logged in? */
 bool login_is_needless(struct server *s);
 
-/* Before a request is run or queued, and again at EXEC. False: the error, and it is noted. */
+/* Before a request is run or queued, and again at EXEC. False: the error, and it is noted. If the check has
+ * paused in `progress`, the result means nothing yet. */
 bool login_admits(struct conn *c, const struct command_row *row, const struct bytes *args, size_t n,
-                  char error[ENCODING_ERROR_MAX]);
+                  struct rights_progress *progress, char error[ENCODING_ERROR_MAX]);
 /* The command that was admitted last, as command_stamp() does. names_client needs feature level 5. */
 bool login_stamp(struct conn *c, struct buf *buf, size_t at, bool names_client);
 /* Fill in the fields of an encoding that describe the node's password. */

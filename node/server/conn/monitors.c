@@ -6,7 +6,6 @@
 #include "node/server/member/node.h"
 #include "store/base/clock.h"
 #include "store/base/hex.h"
-#include "store/base/pulse.h"
 #include <stdio.h>
 
 #define REDACTED "(redacted)"
@@ -86,7 +85,6 @@ static void put_line(struct buf *out, const struct report *r, size_t n_shown)
     if (i < r->n)
         buf_append(out, rest, (size_t)snprintf(rest, sizeof rest, " \"... (%zu more arguments)\"", r->n - i));
     buf_append(out, "\r\n", 2);
-    pulse_add(out->len - start);
 }
 
 /* ---- Permissions ---- */
@@ -122,7 +120,6 @@ static size_t count_visible_args(const struct report *r, const struct user *u)
 static void report_to(struct conn *c, const struct report *r)
 {
     struct user u;
-    pulse_add(PULSE_CONNECTION);
     if (!login_may_monitor(c, &u)) {
         conn_cut_off(c, "its user lost permission for MONITOR");
         return;

@@ -2,7 +2,6 @@
 #include "node/server/conn/conn_internal.h"
 #include "node/server/conn/denials.h"
 #include "node/server/conn/server.h"
-#include "store/base/pulse.h"
 
 #define CONN_OUTPUT_KEEP (64u << 10) /* A larger buffer is given back when it is empty. */
 
@@ -10,20 +9,10 @@ static void on_written(uv_write_t *write, int status);
 
 /* ---- Replies ---- */
 
-/* Growing a buffer copies it. Subscribers receive the same messages, so all their buffers grow at the same message. */
-static void report_growth(struct conn *c)
-{
-    if (c->out.cap == c->out_cap_reported)
-        return;
-    c->out_cap_reported = c->out.cap;
-    pulse_add(c->out.len / WORK_BYTES_A_UNIT);
-}
-
 static void bound_output(struct conn *c)
 {
     size_t limit = c->server->config.max_output_bytes;
     char why[160];
-    report_growth(c);
     if (conn_output_bytes(c) <= limit)
         return;
     c->server->stats.output_cut_off++;
@@ -75,7 +64,6 @@ void conn_seal_pushes(struct conn *c)
 void conn_message(struct conn *c, enum topic_kind kind, struct bytes topic, struct bytes channel, struct bytes message)
 {
     static const char *const types[TOPIC_KINDS] = {"message", "pmessage", "smessage"};
-    pulse_add(PULSE_CONNECTION + (channel.len + message.len) / WORK_BYTES_A_UNIT);
     if (c->life != CONN_OPEN || c->catch_up.has_failed)
         return;
     if (!login_hears(c, kind, topic)) {
@@ -145,7 +133,6 @@ void conn_write_out(struct conn *c)
     struct server_stats *stats = &c->server->stats;
     if ((c->out.len == 0 && c->tls == NULL) || c->is_writing)
         return;
-    pulse_add(PULSE_SYSTEM_CALL + c->out.len / WORK_BYTES_A_UNIT);
     if (c->out.len > stats->max_output)
         stats->max_output = c->out.len;
     if (c->owner != NULL) {

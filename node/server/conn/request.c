@@ -7,8 +7,10 @@
 #include "node/server/conn/monitors.h"
 #include "node/server/conn/tx_run.h"
 #include "node/server/dispatch/reply.h"
+#include "node/server/events/listeners.h"
 #include "node/server/member/node.h"
 #include "store/ops/op_table.h"
+#include "store/text/glob.h"
 #include <stdio.h>
 
 #define STARTUP_MS 500 /* For so long after startup, a request waits for the users rather than gets LOADING. */
@@ -156,38 +158,62 @@ struct call conn_call(struct conn *c, const struct command_row *row)
                          .tx = &c->tx};
 }
 
-static void run_here(struct conn *c, const struct command_row *row, void (*run)(struct call *call))
+/* A command that runs out of time gets a second and longer attempt. Commands match patterns only to list names or to
+ * check permissions, so the first attempt has had no effect. EXEC limits its commands by itself. False: try again. */
+static bool run_timed(struct call *call, void (*run)(struct call *call))
+{
+    struct conn *c = call->conn;
+    bool is_last = c->input.attempts.was_stopped;
+    struct slice slice = is_last ? node_long_slice(c->node) : requests_slice(c->pipeline.requests);
+    size_t mark = c->out.len;
+    glob_use_slice(run == tx_run_exec ? NULL : &slice);
+    run(call);
+    glob_use_slice(NULL);
+    if (!slice.is_over)
+        return true;
+    c->out.len = mark;
+    c->input.attempts.was_stopped = true;
+    if (is_last)
+        resp_error(&c->out, REPLY_LOCAL_TOO_SLOW);
+    return is_last;
+}
+
+/* False: as run_timed(). */
+static bool run_here(struct conn *c, const struct command_row *row, void (*run)(struct call *call))
 {
     struct call call = conn_call(c, row);
     tracker_send(c);
     if (c->life == CONN_CLOSED)
-        return;
+        return true;
     size_t mark = c->out.len;
     c->input.now_us = 0; /* The command may take long. */
-    run(&call);
-    if (c->life == CONN_CLOSED)
-        return;
+    bool is_done = run_timed(&call, run);
+    if (c->life == CONN_CLOSED || !is_done)
+        return c->life == CONN_CLOSED;
     /* Subscribe and unsubscribe commands are confirmed by push messages, which CLIENT REPLY does not suppress. */
     if (run == row->run && (row->flags & ROW_PUBSUB) != 0 && (row->flags & ROW_SUBSCRIBER) != 0)
         conn_seal_pushes(c);
     else
         conn_seal(c, mark);
+    return true;
 }
 
-static void run(struct conn *c, const struct parsed *r)
+static enum conn_hold run(struct conn *c, const struct parsed *r)
 {
-    count(c, r->row, false);
+    if (!c->input.attempts.was_stopped)
+        count(c, r->row, false);
     if (is_queued(c, r)) {
         run_here(c, r->row, tx_run_queue);
-        return;
+        return HOLD_NONE;
     }
-    if (r->prepared == PREPARED_LOCAL) {
-        run_here(c, r->row, r->row->run);
-    } else {
+    if (r->prepared != PREPARED_LOCAL) {
         conn_submit(c, &r->encoding, true);
         tracker_request_sent(c, r->row, r->encoding.blocks);
+    } else if (!run_here(c, r->row, r->row->run)) {
+        return HOLD_TURN;
     }
     monitors_report(c, c->facts.database, r->row, c->parser.args, c->parser.n_args);
+    return HOLD_NONE;
 }
 
 /* For a request that the connection is permitted to send. */
@@ -201,12 +227,13 @@ static enum conn_hold run_admitted(struct conn *c, const struct parsed *r)
         r->prepared == PREPARED_LOCAL && !is_queued(c, r) ? catch_up_request(c, r->row) : CATCH_UP_RUN;
     if (verdict == CATCH_UP_WAIT)
         return HOLD_BARRIER;
-    if (is_audited && verdict == CATCH_UP_RUN)
+    if (r->prepared == PREPARED_LOCAL && pubsub_owes_messages(&node_listeners(c->node)->pubsub, &c->subscriptions))
+        return HOLD_RETRY;
+    if (is_audited && verdict == CATCH_UP_RUN && !c->input.attempts.was_stopped)
         audit_request(c, r->row, r->prepared == PREPARED_REFUSED || c->tx.queueing);
-    if (verdict == CATCH_UP_FAIL || r->prepared == PREPARED_REFUSED)
-        reject(c, r->row, verdict == CATCH_UP_FAIL ? REPLY_ISOLATED : r->encoding.error);
-    else
-        run(c, r);
+    if (verdict != CATCH_UP_FAIL && r->prepared != PREPARED_REFUSED)
+        return run(c, r);
+    reject(c, r->row, verdict == CATCH_UP_FAIL ? REPLY_ISOLATED : r->encoding.error);
     return HOLD_NONE;
 }
 
@@ -226,7 +253,12 @@ enum conn_hold conn_run_request(struct conn *c, size_t len)
         return run_admitted(c, &r);
     if (awaits_users(c))
         return HOLD_RETRY;
-    bool is_permitted = login_admits(c, r.row, c->parser.args, c->parser.n_args, r.encoding.error);
+    struct rights_progress *progress = &c->input.attempts.rights;
+    progress->is_paused = false;
+    progress->slice = requests_slice(c->pipeline.requests);
+    bool is_permitted = login_admits(c, r.row, c->parser.args, c->parser.n_args, progress, r.encoding.error);
+    if (progress->is_paused)
+        return HOLD_TURN;
     if (is_permitted && refused_state_admits(c, r.row, c->parser.args, c->parser.n_args, r.encoding.error))
         return fits_share(c, r.row) ? run_admitted(c, &r) : HOLD_NONE;
     if (c->pipeline.n > 0)

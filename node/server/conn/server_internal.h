@@ -72,6 +72,7 @@ struct server {
     uint64_t handshake_warned_ms;
 
     /* The state of other files */
+    uint64_t long_work_at_us; /* Requests with HOLD_TURN may run from then on. */
     struct server_stats stats;
     struct job_census *census;
     struct slow slow;

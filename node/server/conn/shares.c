@@ -4,7 +4,6 @@
 #include "node/server/dispatch/reply.h"
 #include "node/server/logging/log.h"
 #include "node/server/member/node.h"
-#include "store/base/pulse.h"
 #include "store/base/share.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -149,7 +148,6 @@ struct share_count shares_count(const struct conn *c, size_t (*measure)(const st
 {
     struct share_count count = {0};
     bool is_shared = node_has_several_users(c->node);
-    pulse_add(server_n_clients(c->server));
     for (const struct conn *other = server_first_conn(c->server); other != NULL; other = server_next_conn(other)) {
         size_t amount = measure(other);
         count.used += amount;

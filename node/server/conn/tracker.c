@@ -12,7 +12,6 @@
 #include "node/server/dispatch/table.h"
 #include "node/server/events/listeners.h"
 #include "node/server/member/node.h"
-#include "store/base/pulse.h"
 #include "store/codec/sort_options.h"
 #include <assert.h>
 #include <stdlib.h>
@@ -277,7 +276,6 @@ static void add_invalidation(void *ctx, const struct bytes *key, uint32_t group)
 {
     struct messages *m = ctx;
     bool is_broadcast = m->tracker->mode == TRACKER_BCAST;
-    pulse_add(PULSE_CONNECTION);
     if (key == NULL || !is_broadcast || group != m->group)
         end_message(m);
     m->group = group;

@@ -46,10 +46,11 @@ struct tx_watch {
 /* Zero-initialise; empty it with tx_reset(). */
 struct tx {
     enum tx_step step;
-    bool queueing;     /* Between MULTI and EXEC. */
-    bool spoiled;      /* Something was refused since MULTI: EXEC will be. */
-    bool watch_failed; /* A WATCH could not be answered: whatever EXEC follows it, unguarded, will be refused. */
-    bool may_write;    /* Some queued command may. */
+    uint64_t user_version; /* With which its first command was admitted. */
+    bool queueing;         /* Between MULTI and EXEC. */
+    bool spoiled;          /* Something was refused since MULTI: EXEC will be. */
+    bool watch_failed;     /* A WATCH could not be answered: whatever EXEC follows it, unguarded, will be refused. */
+    bool may_write;        /* Some queued command may. */
     struct tx_command *first, *last;
     size_t n_commands, n_data;
     struct tx_watch **watches; /* In the order of their arrival. */

@@ -4,7 +4,7 @@
  * and what a local command of a transaction changes (the protocol, the name) holds for the request that follows it.
  *
  * A transaction of reads only needs no log entry; one of local commands without watched keys needs no cluster. */
-#include "node/server/conn/server_internal.h"
+#include "node/server/conn/conn_internal.h"
 #include "node/server/conn/tx_run.h"
 #include "node/server/conn/buffer_budget.h"
 #include "node/server/conn/login.h"
@@ -16,11 +16,13 @@
 #include "node/server/member/node.h"
 #include "node/settings/config.h"
 #include "store/codec/outcome.h"
-#include "store/base/pulse.h"
 #include "store/ops/op_table.h"
+#include "store/text/glob.h"
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
+
+#define PART_STEPS 200 /* A local command may visit all connections, however short its reply is. */
 
 static void put_tx_error(struct call *call, int err)
 {
@@ -41,6 +43,8 @@ void tx_run_queue(struct call *call)
         return;
     }
     size_t bytes = 0;
+    if (t->n_commands == 0)
+        t->user_version = call->conn->login.version;
     for (size_t i = 0; i < call->n; i++)
         bytes += call->args[i].len;
     if (!buffer_budget_admit(call->conn, t->bytes, bytes)) {
@@ -184,37 +188,51 @@ static bool encode_all(struct call *call, bool *ret_writes)
     return true;
 }
 
-/* COMMAND and its subcommands have long replies and no effects. */
-static bool only_describes_commands(const struct command_row *row)
-{
-    return bytes_begin(bytes_of_text(row->name), "command");
-}
-
-static void run_part(struct call *call, const struct tx_command *c)
+/* SELECT always runs, because the later commands were encoded for its database. */
+static void run_part(struct call *call, const struct tx_command *c, struct slice *slice)
 {
     size_t mark = call->out->len;
-    bool is_dropped = mark > server_config(call->server)->max_output_bytes; /* The client is going to be cut off. */
-    if (is_dropped && only_describes_commands(c->row))
-        return;
     struct call part = *call;
     part.row = c->row;
     part.args = c->args;
     part.n = c->n;
     part.proto = call->facts->proto; /* HELLO may just have changed it. */
     part.in_exec = true;
-    c->row->run(&part);
-    pulse_add(PULSE_SYSTEM_CALL + (call->out->len - mark));
-    if (is_dropped)
+    bool selects = (c->row->flags & ROW_SELECTS) != 0;
+    glob_use_slice(slice);
+    if (selects || !slice->is_over)
+        c->row->run(&part);
+    glob_use_slice(NULL);
+    if (!selects && slice->is_over) {
+        call->out->len = mark;
+        resp_error(call->out, REPLY_LOCAL_TOO_SLOW);
+    }
+    slice_step(slice, PART_STEPS + call->out->len - mark);
+}
+
+/* The reply of COMMAND takes long to build, and is always the same. `previous` is the offset of the last reply. */
+static void run_or_repeat_part(struct call *call, const struct tx_command *c, const struct tx_command *before,
+                               size_t previous, struct slice *slice)
+{
+    size_t mark = call->out->len, len = mark - previous;
+    if (before == NULL || before->row != c->row || c->n + before->n > 2 || strcmp(c->row->name, "command") != 0)
+        run_part(call, c, slice);
+    else if (buf_reserve(call->out, len))
+        buf_append(call->out, call->out->base + previous, len);
+    if (mark > server_config(call->server)->max_output_bytes) /* The client is going to be cut off. */
         call->out->len = mark;
 }
 
 /* The replies of all commands in their order; outcomes are those of the TX_DATA ones. */
 static void reply_parts(struct call *call, const uint8_t *outcomes, size_t len)
 {
+    struct slice slice = node_long_slice(call->node);
     resp_array(call->out, call->tx->n_commands);
-    for (const struct tx_command *c = call->tx->first; c != NULL; c = c->next) {
+    size_t previous = 0;
+    for (const struct tx_command *c = call->tx->first, *before = NULL; c != NULL; before = c, c = c->next) {
+        size_t mark = call->out->len;
         if (c->kind == TX_LOCAL) {
-            run_part(call, c);
+            run_or_repeat_part(call, c, before, previous, &slice);
         } else if (c->kind == TX_REFUSED) {
             resp_error(call->out, c->error);
         } else {
@@ -223,6 +241,7 @@ static void reply_parts(struct call *call, const uint8_t *outcomes, size_t len)
             outcomes += span;
             len -= span;
         }
+        previous = mark;
     }
 }
 
@@ -263,8 +282,10 @@ static void ask_exec(struct call *call, bool writes)
 static bool is_still_admitted(struct call *call)
 {
     char error[ENCODING_ERROR_MAX];
+    if (call->tx->user_version == call->conn->login.version)
+        return true;
     for (const struct tx_command *c = call->tx->first; c != NULL; c = c->next) {
-        if (!login_admits(call->conn, c->row, c->args, c->n, error)) {
+        if (!login_admits(call->conn, c->row, c->args, c->n, &(struct rights_progress){0}, error)) {
             resp_errorf(call->out, REPLY_EXECABORT_BY, error);
             return false;
         }

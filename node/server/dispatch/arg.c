@@ -31,9 +31,10 @@ bool arg_int(const struct bytes *arg, int64_t *ret)
 bool arg_matches_name(const struct bytes *pattern, const char *name)
 {
     char lowered[128];
-    size_t len = pattern->len < sizeof lowered ? pattern->len : sizeof lowered;
+    size_t len = pattern->len;
+    if (len > sizeof lowered || glob_is_stopped())
+        return false;
     for (size_t i = 0; i < len; i++)
         lowered[i] = (char)tolower((unsigned char)pattern->base[i]);
-    return pattern->len <= sizeof lowered &&
-           glob_match((const uint8_t *)lowered, len, (const uint8_t *)name, strlen(name));
+    return glob_match((const uint8_t *)lowered, len, (const uint8_t *)name, strlen(name));
 }

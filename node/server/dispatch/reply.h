@@ -170,6 +170,8 @@
 #define REPLY_FLOODED "OVERLOADED the disk cannot keep up with the writes; nothing was done, try again later"
 #define REPLY_BUFFERS_FULL                                                                                             \
     "OVERLOADED this node's client buffers are full (limit: %zu bytes); nothing was done, try again later"
+#define REPLY_LOCAL_TOO_SLOW                                                                                           \
+    "TOOLARGE the command takes too long on this node (limit: 500 ms); send fewer or simpler patterns or commands"
 #define REPLY_NO_MEMORY "OVERLOADED this node is out of memory; nothing was done, try again later"
 #define REPLY_NO_SPACE                                                                                                 \
     "MISCONF no space: free disk space is below the reserve; writes are rejected until space is freed, but reads and " \

@@ -192,9 +192,26 @@ static bool is_open_ended(struct bytes pattern)
            memchr(pattern.base, '[', pattern.len) == NULL;
 }
 
+static _Thread_local struct rights_progress *progress; /* During rights_judge_in_slice(). */
+
+/* Has this name passed in an earlier slice, or must it wait for a later one? The first denial ends all checks. */
+static bool skips_name(struct bytes rights, struct bytes name)
+{
+    if (progress == NULL)
+        return false;
+    if (progress->n_seen++ < progress->n_passed)
+        return true;
+    progress->is_paused = progress->slice.is_over;
+    progress->n_passed += !progress->is_paused;
+    slice_step(&progress->slice, rights.len * (1 + name.len / 8));
+    return progress->is_paused;
+}
+
 static struct denial judge_key(struct bytes rights, struct bytes key, unsigned needs)
 {
     unsigned has = OF_PREFIX;
+    if (skips_name(rights, key))
+        return (struct denial){DENIED_NOTHING};
     for (struct bytes word; user_next_word(&rights, &word) && user_word_kind(word) == WORD_KEYS;) {
         size_t head = word.base[0] == '~' ? 1 : 3;
         struct bytes pattern = bytes_at(word.base + head, word.len - head);
@@ -307,7 +324,7 @@ static struct denial judge_defined_run(struct bytes rights, struct bytes workflo
     name[workflow.len] = ':';
     memcpy(name + workflow.len + 1, id.base, id.len);
     bool is_denied = judge_key(rights, bytes_at(name, workflow.len + 1 + id.len), needs).reason != DENIED_NOTHING;
-    return is_denied ? judge_key(bytes_of_text(""), workflow, needs) : (struct denial){DENIED_NOTHING};
+    return is_denied ? (struct denial){DENIED_KEY, workflow} : (struct denial){DENIED_NOTHING};
 }
 
 /* A schedule puts jobs on behalf of the user who sets it. A run can release and retry the job that it is tied to. Each
@@ -367,7 +384,7 @@ bool rights_allow_subscription(struct bytes rights, struct bytes name, bool is_p
 static struct denial judge_subscriptions(struct bytes rights, const struct bytes *names, size_t n, bool are_patterns)
 {
     for (size_t i = 0; i < n; i++)
-        if (!rights_allow_subscription(rights, names[i], are_patterns))
+        if (!skips_name(rights, names[i]) && !rights_allow_subscription(rights, names[i], are_patterns))
             return (struct denial){DENIED_CHANNEL, names[i]};
     return (struct denial){DENIED_NOTHING};
 }
@@ -588,6 +605,20 @@ static struct denial judge(struct bytes rights, const struct command_row *row, c
 struct denial rights_judge(struct bytes rights, const struct command_row *row, const struct bytes *args, size_t n)
 {
     return judge(rights, row, args, n, LEVEL_NEWEST);
+}
+
+struct denial rights_judge_in_slice(struct bytes rights, const struct command_row *row, const struct bytes *args,
+                                    size_t n, struct rights_progress *p)
+{
+    p->n_seen = 0;
+    progress = p;
+    struct denial d = rights_judge(rights, row, args, n);
+    progress = NULL;
+    if (d.reason != DENIED_NOTHING) { /* The last name has not passed, and the request may be judged again. */
+        p->n_passed = 0;
+        p->is_paused = false;
+    }
+    return d;
 }
 
 struct denial rights_judge_script(struct bytes rights, const struct command_row *row, const struct bytes *args,

@@ -2,6 +2,7 @@
  * categories, keys and reach of a command that they can call are for ever, as its encoder is. */
 #pragma once
 #include "node/server/dispatch/table.h"
+#include "store/base/slice.h"
 #include "store/codec/user.h"
 
 /* The categories of commands, "@read" and so on, by number from 0; NULL past the last. */
@@ -28,6 +29,15 @@ bool rights_read_some(struct bytes rights, struct bytes selection, bool is_patte
 bool rights_allow_subscription(struct bytes rights, struct bytes name, bool is_pattern);
 /* Of a request that has the arguments its row demands; of what stands in its frames, too. */
 struct denial rights_judge(struct bytes rights, const struct command_row *row, const struct bytes *args, size_t n);
+/* The same, but pauses when the slice is over. The result then means nothing: call it again with a new slice. */
+struct rights_progress {
+    struct slice slice;
+    size_t n_passed, n_seen; /* Names. Reset n_passed for another request, or for other rights. */
+    uint64_t user_version;   /* For the caller: whose rights they have passed. */
+    bool is_paused;
+};
+struct denial rights_judge_in_slice(struct bytes rights, const struct command_row *row, const struct bytes *args,
+                                    size_t n, struct rights_progress *p);
 /* The same inside a script, where the result must be that of the versions at this feature level. */
 struct denial rights_judge_script(struct bytes rights, const struct command_row *row, const struct bytes *args,
                                   size_t n, unsigned level);

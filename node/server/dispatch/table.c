@@ -5,7 +5,6 @@
 #include "node/server/dispatch/table.h"
 #include "node/server/dispatch/reply.h"
 #include "node/settings/config.h"
-#include "store/base/pulse.h"
 #include <assert.h>
 #include <stdio.h>
 #include <string.h>
@@ -64,7 +63,6 @@ void commands_add(const struct command_row *family)
 const struct command_row *commands_find(const void *name, size_t len)
 {
     assert(n_rows > 0);
-    pulse_add(PULSE_LOOKUP);
     for (uint32_t at = name_hash(name, len) % INDEX_N; name_index[at] != 0; at = (at + 1) % INDEX_N) {
         const struct command_row *row = &rows[name_index[at] - 1];
         if (same_name(row->name, name, len))

@@ -58,7 +58,6 @@ def test_long_reads_keep_the_order_of_their_connection_and_let_others_pass_slow(
 
 
 def test_a_slow_channel_pattern():
-    """Every node matches each published message against the patterns of all nodes."""
     channel = "a" * 65000
     with Cluster(request_timeout_ms=20000) as c:
         leader = c.wait_leader()
@@ -75,8 +74,7 @@ def mset(n):
 def undisturbed_by_a_long_request(c, leader, commands, most_keys):
     """Runs commands(n) with as many keys as keep the leader busy for about 2 s, and returns the errors.
 
-    That is well above the election timeout, and well below the 10 s after which a busy leader gives up its term on
-    purpose. A fixed number of keys can reach that limit on a loaded machine, so a small trial run sets the number."""
+    That is well above the election timeout. A small trial run sets the number of keys."""
     trial_keys, began = most_keys // 8, time.monotonic()
     errors, _ = heavy.undisturbed(c, [leader], commands(trial_keys))
     n = min(most_keys, int(trial_keys * 2 / (time.monotonic() - began)))
