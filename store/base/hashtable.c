@@ -1,6 +1,5 @@
 /* hashtable.c - the number of chains is a power of two; a thing is in the chain that the low bits of its hash name. */
 #include "store/base/hashtable.h"
-#include "store/base/pulse.h"
 #include <stdlib.h>
 
 #define HASHTABLE_CAP_FIRST 64
@@ -13,7 +12,6 @@ static struct hashtable_link **chain_of(const struct hashtable *t, uint64_t hash
 static void push(struct hashtable *t, struct hashtable_link *x)
 {
     struct hashtable_link **chain = chain_of(t, x->hash);
-    pulse_add(PULSE_LOOKUP);
     x->next = *chain;
     x->at = chain;
     if (x->next != NULL)
@@ -50,7 +48,6 @@ void hashtable_add(struct hashtable *t, struct hashtable_link *x, uint64_t hash)
 
 void hashtable_remove(struct hashtable *t, struct hashtable_link *x)
 {
-    pulse_add(PULSE_LOOKUP);
     *x->at = x->next;
     if (x->next != NULL)
         x->next->at = x->at;
@@ -66,7 +63,6 @@ static struct hashtable_link *with_hash(struct hashtable_link *x, uint64_t hash)
 
 struct hashtable_link *hashtable_first(const struct hashtable *t, uint64_t hash)
 {
-    pulse_add(PULSE_LOOKUP);
     return t->n == 0 ? NULL : with_hash(*chain_of(t, hash), hash);
 }
 

@@ -4,7 +4,6 @@
 #include "node/server/dispatch/reply.h"
 #include "node/server/events/listeners.h"
 #include "node/server/member/node.h"
-#include "store/base/pulse.h"
 
 #define PREFIX_SHOWN_MAX 128
 
@@ -34,7 +33,6 @@ static bool parse_redirect(struct call *call, const struct bytes *arg, struct tr
     for (struct conn *c = server_first_conn(call->server); c != NULL && o->redirect == NULL; c = server_next_conn(c))
         if (conn_facts(c)->id == (uint64_t)id)
             o->redirect = c;
-    pulse_add(server_n_clients(call->server));
     if (o->redirect == NULL)
         return reject(call, REPLY_REDIRECT_UNKNOWN);
     return tracker_may_redirect(call->conn, o->redirect) || reject(call, REPLY_REDIRECT_USER);
@@ -118,7 +116,6 @@ static int shown(struct bytes prefix)
 static bool check_overlap(struct call *call, struct bytes a, struct bytes b, const char *origin_of_b)
 {
     size_t len = a.len < b.len ? a.len : b.len;
-    pulse_add(1 + len / WORK_BYTES_A_UNIT);
     if (!bytes_equal(bytes_at(a.base, len), bytes_at(b.base, len)))
         return true;
     resp_errorf(call->out, REPLY_PREFIX_OVERLAPS, shown(a), a.base, origin_of_b, shown(b), b.base);

@@ -2,7 +2,6 @@
 #include "node/server/commands/commands_internal.h"
 #include "node/server/dispatch/rights.h"
 #include "store/codec/sort_options.h"
-#include "store/base/pulse.h"
 #include <string.h>
 
 static void put_words(struct call *call, const char *const *words, size_t n)
@@ -240,12 +239,10 @@ static void put_named_commands(struct call *call, void (*put)(struct call *call,
     size_t end = call->out->len + server_config(call->server)->max_output_bytes;
     for (size_t i = 2; i < call->n && call->out->len <= end; i++) {
         const struct command_row *row = commands_find(call->args[i].base, call->args[i].len);
-        size_t before = call->out->len;
         if (row != NULL)
             put(call, row);
         else if (has_nil_for_unknown)
             resp_nil(call->out, call->proto);
-        pulse_add(PULSE_LOOKUP + (call->out->len - before));
     }
 }
 

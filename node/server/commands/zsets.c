@@ -1,10 +1,7 @@
 /* zsets.c - the commands of sorted sets. Syntax is checked in Redis's order. */
 #include "node/server/commands/commands_internal.h"
-#include "store/base/pulse.h"
 #include "store/text/score.h"
 #include "store/ops/zset_ops.h"
-
-#define PULSE_SCORE 20 /* To parse a score, beside its bytes. */
 
 static enum zset_shape shape_of(const struct encoding *e, bool with_scores)
 {
@@ -20,7 +17,6 @@ static void encode_nums(struct encoding *e, const int64_t *nums, size_t n)
 static bool is_score(struct bytes arg)
 {
     double ignored;
-    pulse_add(PULSE_SCORE + arg.len);
     return score_read(arg, &ignored);
 }
 

@@ -2,7 +2,6 @@
 #include "node/server/monitor/cluster_limits.h"
 #include "node/server/conn/server.h"
 #include "node/server/member/status/onlooker.h"
-#include "store/base/pulse.h"
 #include <assert.h>
 
 static void add(void *ctx, const char *name, uint64_t used, uint64_t max)
@@ -56,7 +55,6 @@ static void rank(struct cluster_limit *l, struct bytes user, uint64_t held)
 static void add_holder(void *ctx, const char *limit, struct bytes user, uint64_t held)
 {
     const struct search *s = ctx;
-    pulse_add(PULSE_LOOKUP);
     if (s->user != NULL && !bytes_equal(*s->user, user))
         return;
     for (size_t i = 0; i < s->limits->n; i++)
