@@ -22,7 +22,8 @@ set(wrapped
   socket bind connect getsockname getsockopt setsockopt send recv shutdown ioctl poll # os/sockets.c
   pthread_create pthread_join pthread_detach pthread_mutex_lock pthread_mutex_unlock pthread_cond_wait
   pthread_cond_clockwait pthread_cond_signal pthread_cond_broadcast sem_wait sem_post nanosleep clock_nanosleep
-  setpriority) # os/threads.c
+  setpriority # os/threads.c
+  store_on_progress) # neighbors.c
 list(TRANSFORM wrapped PREPEND LINKER:--wrap=)
 add_library(simulator OBJECT ${sources} ../support/fakedisk.c ../support/version_model.c ../support/version_steps.c)
 target_link_libraries(simulator PUBLIC hf_store_salvage hf_node_server)
@@ -60,6 +61,7 @@ sim_test(sim_anything 2 1 4 --twice --anything)
 sim_test(sim_versions 3 1 12 --workload versions)
 sim_test(sim_whole 14 7 70 --whole)
 sim_test(sim_whole_twice 1 1 7 --twice --whole)
+sim_test(sim_neighbors 8 4 60 --neighbors)
 sim_test(sim_workflows 2 1 12 --program workflows)
 add_test(NAME sim_seeds COMMAND sim --seeds ${CMAKE_CURRENT_SOURCE_DIR}/seeds.txt)
 add_test(NAME sim_fresh COMMAND sim fresh 10)

@@ -149,6 +149,7 @@ static const struct choice {
     {"workload", "give all clients this workload", NULL, "NAME", take_workload},
     {"whole", "run all of holdfastd on each node, with connected clients", &options.whole},
     {"program", "like --whole, and give all clients this program", NULL, "NAME", take_program},
+    {"neighbors", "run heavy clients and bystanders on slow whole nodes", &options.neighbors},
     {"plant", "enable this bug of plants.txt (only in sim_planted)", NULL, "NAME", take_plant},
 };
 #define N_CHOICES (sizeof choices / sizeof choices[0])

@@ -20,6 +20,7 @@ struct link {
     bool stalled; /* Something was swallowed: nothing passes until the next connection. */
     bool cut;
     uint64_t slow_us; /* So much longer everything takes. */
+    uint64_t rate;    /* net_limit_rate() */
     uint64_t number;  /* Of the connection. */
     uint64_t free_us; /* When the last frame under way arrives. */
     struct frame {
@@ -280,6 +281,16 @@ uint64_t net_slowness_us(int i, int k)
     return links[i][k].slow_us;
 }
 
+void net_limit_rate(int i, int k, uint64_t bytes_per_s)
+{
+    links[i][k].rate = bytes_per_s;
+}
+
+uint64_t net_rate(int i, int k)
+{
+    return links[i][k].rate;
+}
+
 bool net_is_cut(int i, int k)
 {
     return links[i][k].cut;
@@ -290,6 +301,7 @@ void net_heal(void)
     for (int i = 0; i < n_nodes; i++) {
         for (int k = 0; k < i; k++) {
             links[i][k].slow_us = links[k][i].slow_us = 0;
+            links[i][k].rate = links[k][i].rate = 0;
             bool was = links[i][k].cut || links[k][i].cut;
             links[i][k].cut = links[k][i].cut = false;
             if (was && !profile.whole) /* TCP retransmits. */

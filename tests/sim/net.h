@@ -31,6 +31,9 @@ bool net_is_cut(int i, int k);
 /* Frames take so much longer, in their order, until all heals. */
 void net_slow(int i, int k, uint64_t us);
 uint64_t net_slowness_us(int i, int k);
+/* Between whole nodes, until all heals. 0: no limit. */
+void net_limit_rate(int i, int k, uint64_t bytes_per_s);
+uint64_t net_rate(int i, int k);
 /* All cuts end; connections that were stalled are made anew. */
 void net_heal(void);
 /* Both connections between i and k break, and are made anew. A whole node i also loses its clients. */

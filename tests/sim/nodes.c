@@ -508,7 +508,8 @@ static struct requests_budgets draw_small_budgets(void)
     return (struct requests_budgets){.entry = (uint32_t)between(CHANCE_BUDGETS, 2, 16) * BATCH_BUDGET_UNIT,
                                      .reads = (uint32_t)between(CHANCE_BUDGETS, 100, 800),
                                      .free_read = (uint32_t)between(CHANCE_BUDGETS, 1, 90),
-                                     .replay_bytes = REQUESTS_BUDGETS.replay_bytes};
+                                     .replay_bytes = REQUESTS_BUDGETS.replay_bytes,
+                                     .slice_us = world.seed % 8 == 0 ? REQUESTS_BUDGETS.slice_us : 0};
 }
 
 static int open_cluster(struct sim_node *n, char error[256])

@@ -53,6 +53,7 @@ struct sim_node {
     bool may_find_conflict; /* The other nodes have committed another history. */
     bool lacks_snapshot_room;
     uint64_t sync_us;             /* Added to every fsync; in a node that is not whole, to every I/O job. */
+    uint64_t read_us, report_us;  /* What a read of SQLite and a report of the work meter take a whole node's loop. */
     uint64_t log_blocks_until_us; /* Until then, writes to the standard error of a whole node block. */
     uint64_t vote_kills_until_us; /* Until then it loses power whenever it has voted in a later term than */
     uint64_t vote_kills_term;     /* that. */

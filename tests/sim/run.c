@@ -4,6 +4,7 @@
 #include "tests/sim/clients.h"
 #include "tests/sim/lost_logs.h"
 #include "tests/sim/members.h"
+#include "tests/sim/neighbors.h"
 #include "tests/sim/net.h"
 #include "tests/sim/nodes.h"
 #include "tests/sim/operators.h"
@@ -138,6 +139,8 @@ static void tell(uint64_t seed)
 uint64_t run_seed(uint64_t seed, const struct run_options *o)
 {
     struct fault_options faults = {o->fault_ms * 1000, o->skip};
+    if (o->neighbors)
+        return neighbors_run_seed(seed);
     if (o->whole)
         return whole_run_seed(seed, o);
     sqlite3_randomness(0, NULL); /* It keeps a state of its own, which must not come from the run before. */

@@ -15,6 +15,7 @@ struct run_options {
     bool jobs;                       /* In every run. */
     bool scenarios;                  /* In every run. */
     bool whole;                      /* See whole/whole.h. */
+    bool neighbors;                  /* See neighbors.h. */
     const char *program;             /* With whole: of all clients; NULL: each run draws its programs. */
     const struct workload *workload; /* Of all clients; NULL: each run draws its workloads. */
     const bool *skip;                /* Faults to leave out; NULL: none. */

@@ -32,7 +32,10 @@ static void check_log(int i)
 static void check_store(int i)
 {
     struct store *s = nodes[i].cluster->store;
+    uint64_t read_us = nodes[i].read_us;
+    nodes[i].read_us = 0; /* The check takes no time. */
     report(i, store_check_invariants(s));
+    nodes[i].read_us = read_us;
     next.store_event = world.events + STORE_PAUSE_EVENTS;
     for (enum space space = 0; space < SPACE_N; space++)
         next.store_event += rows_total(s->rows, space).count *

@@ -2,6 +2,7 @@
  * goes with the last connection. Locks are kept honestly, though one thread seldom contends with itself. There are no
  * temporary files, because the store keeps those in memory. */
 #include "tests/sim/disks.h"
+#include "tests/sim/nodes.h"
 #include "tests/sim/os/process.h"
 #include "tests/sim/world.h"
 #include <sqlite3.h>
@@ -166,6 +167,8 @@ static int vfs_close(sqlite3_file *base)
 static int vfs_read(sqlite3_file *base, void *buf, int len, sqlite3_int64 at)
 {
     struct file *f = (struct file *)base;
+    if (process_current() != NULL && process_is_main_thread() && nodes[process_current()->host].read_us != 0)
+        process_sleep_us(nodes[process_current()->host].read_us);
     long got = ops_of(f)->pread(f->file, buf, (size_t)len, (uint64_t)at);
     if (got == len)
         return SQLITE_OK;

@@ -27,7 +27,7 @@ sweep(replica failing_storage sweep_support hf_raft)
 sweep(conn simulator)
 target_compile_definitions(sweep_conn PRIVATE FAILING_IN_ALL_THREADS)
 set(bounds conn_accept conn_tick conn_cron batch_answer uv_read_start requests_flush listeners_end
-  proposer_flush node_keep_alive store_read_within handle_new uv_try_write uv_write world_in)
+  proposer_flush node_keep_alive store_read_within handle_new uv_try_write uv_write world_in world_in_with)
 list(TRANSFORM bounds PREPEND LINKER:--wrap=)
 target_link_options(sweep_conn PRIVATE ${bounds})
 

@@ -116,6 +116,8 @@ BOUND(false, int, uv_try_write, (uv_stream_t * s, const uv_buf_t *bufs, unsigned
 BOUND(false, int, uv_write, (uv_write_t * w, uv_stream_t *s, const uv_buf_t *bufs, unsigned n, uv_write_cb done),
       (w, s, bufs, n, done))
 BOUND(false, struct event *, world_in, (uint64_t us, int node, void (*run)(struct event *e)), (us, node, run))
+BOUND(false, struct event *, world_in_with,
+      (uint64_t us, int node, void (*run)(struct event *e), uint64_t a, uint64_t b), (us, node, run, a, b))
 
 /* Allocations also fail in the callbacks for input. A single node reads only from clients, so there is one pair. */
 static uv_alloc_cb nodes_on_alloc;

@@ -13,6 +13,7 @@
 #define FIRST_EPHEMERAL_PORT 32768
 #define EPHEMERAL_PORTS 28000
 #define WINDOW_BYTES ((size_t)256 << 10)
+#define PIECE_BYTES 8192
 #define RETRANSMIT_US 50000
 #define PROBE_MS 250
 #define ALL_BYTES UINT64_MAX
@@ -86,6 +87,18 @@ static void send_up_to(struct tcp *s, uint64_t position)
     if (s->arrives_us < world.now_us + delay_us)
         s->arrives_us = world.now_us + delay_us;
     schedule(s, s->arrives_us - world.now_us, deliver, position);
+}
+
+/* On a narrow link, the bytes from `position` on leave piece by piece, after those that are still waiting. */
+static void send_at_rate(struct tcp *s, uint64_t position, uint64_t rate)
+{
+    while (position < s->n_written) {
+        uint64_t len = s->n_written - position < PIECE_BYTES ? s->n_written - position : PIECE_BYTES;
+        s->leaves_us = (s->leaves_us > world.now_us ? s->leaves_us : world.now_us) + len * 1000000 / rate;
+        uint64_t at_us = s->leaves_us + net_slowness_us(s->host, s->peer->host);
+        s->arrives_us = at_us > s->arrives_us ? at_us : s->arrives_us;
+        send_up_to(s, position += len);
+    }
 }
 
 void buf_drop_front(struct buf *b, size_t len)
@@ -256,6 +269,11 @@ void tcp_connect_to_itself(struct tcp *s)
 
 /* ---- Reading and writing ---- */
 
+static uint64_t rate_of(const struct tcp *s)
+{
+    return are_nodes(s->host, s->peer->host) ? net_rate(s->host, s->peer->host) : 0;
+}
+
 static size_t free_window(const struct tcp *s)
 {
     bool is_client = !are_nodes(s->host, s->peer->host);
@@ -284,6 +302,11 @@ long tcp_write(struct tcp *s, struct bytes bytes)
     if (s->host != PROCESS_CLIENT_HOST && !fakedisk_powered(nodes[s->host].disk))
         return (long)len;
     must(buf_append(&s->out, bytes.base, len) ? s : NULL);
+    if (rate_of(s) != 0) {
+        s->n_written += len;
+        send_at_rate(s, s->n_written - len, rate_of(s));
+        return (long)len;
+    }
     if (len > 1 && percent(CHANCE_NET, profile.split_percent))
         send_up_to(s, s->n_written + between(CHANCE_NET, 1, len - 1));
     s->n_written += len;

@@ -20,6 +20,7 @@ struct tcp {
     struct buf in, out; /* Received and not read; written and not received. */
     uint64_t n_written;
     uint64_t arrives_us; /* Of the last segment. */
+    uint64_t leaves_us;  /* Of the last segment, on a link with a limited rate. */
     bool is_shut;        /* The end of the stream follows `out`. */
     bool resets;         /* That end is a reset. */
     bool at_eof;
