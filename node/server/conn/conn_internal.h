@@ -54,7 +54,8 @@ struct conn_input {
     uint64_t level_until_ms; /* No request waits for a feature level beyond this time; 0: none has waited. */
     struct conn_attempts {   /* To run the first request. */
         struct rights_progress rights;
-        bool was_stopped; /* Its local command has run out of time once. */
+        uint64_t until_seq; /* pubsub_owes_messages() */
+        bool was_stopped;   /* Its local command has run out of time once. */
     } attempts;
 };
 

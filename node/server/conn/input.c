@@ -104,8 +104,7 @@ static size_t run_first(struct conn *c, const char *base, size_t len)
         in->is_stalled = true;
         return 0;
     }
-    in->attempts.rights.n_passed = 0;
-    in->attempts.was_stopped = false;
+    in->attempts = (struct conn_attempts){0};
     if (c->tracker != NULL && c->parser.n_args > 0)
         tracker_request_parsed(c);
     c->catch_up.covered_bytes -= request_len < c->catch_up.covered_bytes ? request_len : c->catch_up.covered_bytes;

@@ -227,7 +227,8 @@ static enum conn_hold run_admitted(struct conn *c, const struct parsed *r)
         r->prepared == PREPARED_LOCAL && !is_queued(c, r) ? catch_up_request(c, r->row) : CATCH_UP_RUN;
     if (verdict == CATCH_UP_WAIT)
         return HOLD_BARRIER;
-    if (r->prepared == PREPARED_LOCAL && pubsub_owes_messages(&node_listeners(c->node)->pubsub, &c->subscriptions))
+    if (r->prepared == PREPARED_LOCAL &&
+        pubsub_owes_messages(&node_listeners(c->node)->pubsub, &c->subscriptions, &c->input.attempts.until_seq))
         return HOLD_RETRY;
     if (is_audited && verdict == CATCH_UP_RUN && !c->input.attempts.was_stopped)
         audit_request(c, r->row, r->prepared == PREPARED_REFUSED || c->tx.queueing);

@@ -179,13 +179,11 @@ void pubsub_message(struct pubsub *p, enum topic_kind kind, struct bytes channel
     make_room(p);
 }
 
-bool pubsub_owes_messages(const struct pubsub *p, struct subscriptions *of)
+bool pubsub_owes_messages(const struct pubsub *p, const struct subscriptions *of, uint64_t *until_seq)
 {
     const struct deliveries *d = &p->deliveries;
     const struct message *m = deliveries_is_slow(d, of) ? d->first : d->next;
-    if (of->awaited_seq == 0)
-        of->awaited_seq = d->next_seq;
-    if (m == NULL || m->seq >= of->awaited_seq || !pubsub_is_subscribed(of))
-        of->awaited_seq = 0;
-    return of->awaited_seq != 0;
+    if (*until_seq == 0)
+        *until_seq = d->next_seq;
+    return m != NULL && m->seq < *until_seq && pubsub_is_subscribed(of);
 }

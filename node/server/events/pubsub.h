@@ -48,7 +48,6 @@ struct subscriptions {
     bool has_changed;                /* The connection resets it. */
     uint64_t match_seq, match_steps; /* The latest message that its patterns were matched with, and the cost. */
     uint64_t slow_round;             /* In which the subscriber was last slow. */
-    uint64_t awaited_seq;            /* pubsub_owes_messages() */
 };
 
 static inline bool pubsub_is_subscribed(const struct subscriptions *of)
@@ -75,8 +74,9 @@ uint32_t pubsub_n_listeners(const struct pubsub *p, enum topic_kind kind, struct
 /* Delivers a message to the subscribers of a channel or shard channel, or queues it if that takes long. */
 void pubsub_message(struct pubsub *p, enum topic_kind kind, struct bytes channel, struct bytes message);
 void pubsub_deliver_queued(struct pubsub *p, struct slice slice);
-/* Is a message still queued for this subscriber that was published before the first call? Call it until it is false. */
-bool pubsub_owes_messages(const struct pubsub *p, struct subscriptions *of);
+/* Is a message still queued for this subscriber that was published before the first call? Pass *until_seq as 0 to
+ * that call, and unchanged to the later ones. */
+bool pubsub_owes_messages(const struct pubsub *p, const struct subscriptions *of, uint64_t *until_seq);
 /* Reports to all subscribers, or to the slow ones, that they may have missed messages. */
 void pubsub_report_gap(const struct pubsub *p, bool only_slow);
 /* The notifications of one change. */

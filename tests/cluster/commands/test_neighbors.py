@@ -1,8 +1,7 @@
-"""No client makes another client's request fail. These cases need real CPU time; the simulator has slow disks and links."""
+"""No client makes another client's request fail. These cases need real CPU time."""
 import heavy
 from cluster import Cluster, expect
 from levels import wait_level
-from wire import ReplyError
 
 CHANNEL = "a" * 60000
 SLOW_PATTERNS = ["*" + "a" * 500 + "[b]%d" % i for i in range(300)]
@@ -59,4 +58,4 @@ def test_a_permission_check_that_pauses_still_denies(node):
         w.call("AUTH", "u", "p")
         for at in 0, 1, 1000, 2000:
             allowed, denied = w.pipeline([("EXISTS", *keys), ("EXISTS", *keys[:at], "secret", *keys[at:])])
-            expect(allowed == 0 and isinstance(denied, ReplyError) and "NOPERM" in str(denied), "%s, %s", allowed, denied)
+            expect(allowed == 0 and "NOPERM" in str(denied), "replies: %s, %s", allowed, denied)

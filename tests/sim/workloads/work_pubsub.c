@@ -101,6 +101,9 @@ static void barrier_ended(struct barrier *b)
     struct subscriber *s = (struct subscriber *)b;
     if (!b->has_passed && s->is_calm && members_count(s->node))
         fail("a barrier timed out at n%d in a healthy cluster", s->node + 1);
+    if (b->has_passed &&
+        pubsub_owes_messages(&nodes[s->node].cluster->listeners.pubsub, &s->subscriptions, &(uint64_t){0}))
+        return; /* The subscriber tries again later. */
     if (b->has_passed && !pubsub_is_subscribed(&s->subscriptions)) {
         s->first_message = n_messages;
         if (pubsub_subscribe(&nodes[s->node].cluster->listeners.pubsub, &s->subscriptions, (struct conn *)s,

@@ -94,7 +94,7 @@ TEST(each_subscription_gets_each_of_its_messages_once)
             subscribe(&conns[i], kind, names[k]);
             is_subscribed[i][k] = true;
         } else if (chance_below(&chance, 4) == 0) {
-            while (pubsub_owes_messages(&pubsub, &conns[i].subscriptions))
+            for (uint64_t seq = 0; pubsub_owes_messages(&pubsub, &conns[i].subscriptions, &seq);)
                 pubsub_deliver_queued(&pubsub, slice_of(0));
             assert_memory_equal(conns[i].received, conns[i].wanted, sizeof conns[i].wanted);
             pubsub_unsubscribe(&pubsub, &conns[i].subscriptions, kind, bytes_of_text(names[k]));
