@@ -174,6 +174,14 @@ size_t store_cache_bytes(const struct store *s)
     return s->rows == NULL ? 0 : rows_cache_bytes(s->rows);
 }
 
+bool store_caches_all(const struct store *s)
+{
+    for (size_t space = 0; space < SPACE_N; space++)
+        if (s->rows == NULL || !rows_all_read(s->rows, (enum space)space))
+            return false;
+    return true;
+}
+
 struct key_index_status store_key_index(const struct store *s)
 {
     return s->rows == NULL ? (struct key_index_status){.state = KEY_INDEX_BUILDING} : rows_key_index_status(s->rows);

@@ -70,6 +70,7 @@ bool store_has_deadlines(const struct store *s); /* Is there anything, of any ki
 /* The cluster's Unix time minus the replicated clock. False: no leader has confirmed it yet (store/jobs/job_time.h). */
 bool store_time_offset(struct store *s, int64_t *ret_ms);
 size_t store_cache_bytes(const struct store *s);
+bool store_caches_all(const struct store *s); /* No lookup needs the disk. */
 struct key_index_status store_key_index(const struct store *s);
 size_t store_dirty_bytes(const struct store *s);   /* The daemon stops taking writes when this runs away. */
 size_t store_unsaved_bytes(const struct store *s); /* With members and origins; 0: the state file has everything. */

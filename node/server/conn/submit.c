@@ -29,8 +29,14 @@ static bool needs_log(const struct conn *c, const struct encoding *e)
     return pipeline_needs_log(&c->pipeline, &command);
 }
 
-/* In the log, a read cannot block, and a listing can neither run in slices nor use the key index. A read of many
- * keys would make every node wait for its disk. */
+/* In the log, such a read could make every node wait for its disk. */
+static bool may_load_much(const struct conn *c, const struct encoding *e)
+{
+    return c->pipeline.n > 0 && (e->n_args > LOGGED_READ_ARGS_MAX || op_may_be_heavy(e->op)) &&
+           !node_caches_all(c->node);
+}
+
+/* In the log, a read cannot block, and a listing can neither run in slices nor use the key index. */
 static enum request_path path_of(const struct conn *c, const struct encoding *e, bool may_be_stale)
 {
     if (c->facts.readonly && may_be_stale && !op_is_write(e->op))
@@ -38,7 +44,7 @@ static enum request_path path_of(const struct conn *c, const struct encoding *e,
     if (needs_log(c, e))
         return PATH_LOG;
     bool lists = e->op == OP_KEYS || e->op == OP_VLIST || (e->op == OP_SCAN && glob_has_prefix(e->args[0]));
-    return e->blocks || lists || e->n_args > LOGGED_READ_ARGS_MAX ? PATH_UNLOGGED_READ : PATH_READ;
+    return e->blocks || lists || may_load_much(c, e) ? PATH_UNLOGGED_READ : PATH_READ;
 }
 
 /* May the state record who has sent this command? Other writes need not carry the client into the log. */

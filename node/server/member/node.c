@@ -22,6 +22,11 @@ struct member_changes *node_member_changes(const struct node *n)
     return (struct member_changes *)&n->cluster.member_changes;
 }
 
+bool node_caches_all(const struct node *n)
+{
+    return store_caches_all(n->cluster.store);
+}
+
 const struct config *node_config(const struct node *n)
 {
     return &n->config;

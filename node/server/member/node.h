@@ -50,6 +50,7 @@ struct requests *node_requests(const struct node *n);
 struct cluster *node_cluster(struct node *n);
 struct listeners *node_listeners(struct node *n);
 struct member_changes *node_member_changes(const struct node *n);
+bool node_caches_all(const struct node *n); /* store_caches_all() */
 const struct config *node_config(const struct node *n);
 /* The loop's monotonic clock, as of this iteration. */
 uint64_t node_now_ms(const struct node *n);
