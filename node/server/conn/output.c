@@ -2,8 +2,10 @@
 #include "node/server/conn/conn_internal.h"
 #include "node/server/conn/denials.h"
 #include "node/server/conn/server.h"
+#include "node/server/member/node.h"
 
 #define CONN_OUTPUT_KEEP (64u << 10) /* A larger buffer is given back when it is empty. */
+#define PUSHES_A_KEEP_ALIVE 64
 
 static void on_written(uv_write_t *write, int status);
 
@@ -47,6 +49,8 @@ void conn_seal(struct conn *c, size_t mark)
 
 void conn_pushed(struct conn *c)
 {
+    if (++c->server->n_pushes % PUSHES_A_KEEP_ALIVE == 0)
+        node_keep_alive(c->node);
     server_mark_dirty(c->server, c);
     if (c->out.failed)
         conn_cut_off(c, "out of memory for the output buffer");

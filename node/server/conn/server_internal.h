@@ -73,6 +73,7 @@ struct server {
 
     /* The state of other files */
     uint64_t long_work_at_us; /* Requests with HOLD_TURN may run from then on. */
+    unsigned n_pushes;
     struct server_stats stats;
     struct job_census *census;
     struct slow slow;
