@@ -5,6 +5,7 @@
 #define CHEAP_BYTES_MAX (16u << 10) /* A longer command may be heavy. */
 #define CAREFUL_IN_FLIGHT 6         /* Batches of cheap writes. One of heavy writes may leave in addition. */
 #define LONG_LINK_US 1000           /* Over a shorter link, fewer and larger batches of reads are better. */
+#define PACED_COMMIT_US 50000
 #define NEVER UINT64_MAX
 
 _Static_assert(POLICY_IN_FLIGHT_MAX < BATCH_CUT_SKIP, "a cut must cancel all batches in flight");
@@ -103,11 +104,22 @@ static unsigned admitted_queues(const struct write_facts *f)
            (f->has_bulk_in_flight ? 0 : READY_BIT(READY_BULK));
 }
 
+/* Batches that leave together also return together, and the links idle in between. So while commits are slow, bulk
+ * writes leave evenly, a little faster than one window per commit. */
+static uint64_t bulk_at_us(const struct write_facts *f)
+{
+    if (f->commit_us < PACED_COMMIT_US || !f->has_bulk_in_flight)
+        return 0;
+    return f->last_bulk_us + f->commit_us * f->last_bulk_bytes / (f->window_bytes + f->window_bytes / 2);
+}
+
 struct write_plan policy_next_writes(const struct write_facts *f)
 {
     unsigned cheap = admitted_queues(f), ready = f->queues & cheap;
     if (f->is_careful)
         return careful_plan(f, cheap);
+    if (ready == READY_BIT(READY_BULK))
+        return (struct write_plan){later(usual_at_us(f, ready), bulk_at_us(f)), cheap, cheap};
     return (struct write_plan){ready != 0 ? usual_at_us(f, ready) : NEVER, cheap, cheap,
                                (ready & READY_BIT(READY_BULK)) != 0 && !f->has_bulk_in_flight};
 }

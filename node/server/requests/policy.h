@@ -51,6 +51,8 @@ struct write_facts {
     double command_us;
     uint64_t commit_us;         /* How long a recent batch took. */
     uint64_t last_sent_us;      /* When the newest batch in flight left. */
+    uint64_t last_bulk_us;      /* The same for bulk writes, */
+    size_t last_bulk_bytes;     /* and the size of that batch. */
     uint64_t collects_until_us; /* This node leads, and collects the batches of all nodes until then. */
     uint64_t deferred_until_us, heavy_at_us;
 };

@@ -128,8 +128,12 @@ static struct write_plan plan_writes(const struct requests *q)
         f.bytes_in_flight += b->bytes;
         f.commands_in_flight += b->n;
         f.has_heavy_in_flight |= b->is_heavy;
-        f.has_bulk_in_flight |= b->has_bulk;
         f.last_sent_us = b->first_sent_us;
+        if (b->has_bulk) {
+            f.has_bulk_in_flight = true;
+            f.last_bulk_us = b->first_sent_us;
+            f.last_bulk_bytes = b->bytes;
+        }
     }
     return policy_next_writes(&f);
 }

@@ -108,7 +108,22 @@ TEST(renewals_and_a_few_small_writes_pass_a_full_window)
     f.n_in_flight = POLICY_FEW_IN_FLIGHT;
     assert_int_equal(policy_next_writes(&f).queues, READY_RENEWAL_BITS);
     f.has_bulk_in_flight = false;
+    f.n_in_flight = 1;
     assert_true(policy_next_writes(&f).begins_with_bulk);
+}
+
+TEST(bulk_writes_leave_evenly_while_commits_are_slow)
+{
+    struct write_facts f = one_write(1);
+    f.queues = READY_BIT(READY_BULK);
+    f.has_bulk_in_flight = true;
+    f.last_bulk_us = 5000;
+    f.queued_bytes = f.last_bulk_bytes = f.window_bytes / 4;
+    assert_int_equal(due_us(f), 0);
+    f.commit_us = 600000;
+    assert_int_equal(due_us(f), 5000 + 100000);
+    f.queues |= WRITES;
+    assert_int_equal(due_us(f), 0);
 }
 
 TEST(deferred_writes_wait_only_while_they_are_alone)
