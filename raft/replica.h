@@ -51,7 +51,8 @@ struct replica_owner {
     void (*snapshot_make)(void *ctx);
     /* REPLICA_INCOMING_FILE has arrived whole: check it off the loop, then call replica_snapshot_checked(). */
     void (*snapshot_check)(void *ctx);
-    /* On an I/O thread: durably put the checked file in the place of the state's files. No entry is applied meanwhile. */
+    /* On an I/O thread: durably put the checked file in the place of the state's files. No entry is applied
+     * meanwhile. */
     void (*snapshot_replace)(void *ctx);
     /* Afterward, unless the replica has stopped: switch to the new state. 0, or the node must stop. */
     int (*snapshot_install)(void *ctx);

@@ -433,7 +433,8 @@ static void finish_install(struct replica *r)
         replica_follow_members(r);
 }
 
-/* If the old state was found corrupt meanwhile, the new file is about to be quarantined and must not be acknowledged. */
+/* If the old state was found corrupt meanwhile, the new file is about to be quarantined and must not be
+ * acknowledged. */
 static void files_replaced(struct io_job *job)
 {
     struct replica *r = replica_of(job);

@@ -59,7 +59,8 @@ void read_timer_watch_work(struct store *s, struct work *w)
     w->observer = (struct work_observer){on_progress, s->timer};
 }
 
-/* An attempt loads rows for at least as long as it took to repeat the earlier work, which is then at most half of all. */
+/* An attempt loads rows for at least as long as it took to repeat the earlier work, which is then at most half of
+ * all. */
 static bool may_read_disk(void *ctx)
 {
     struct store *s = ctx;

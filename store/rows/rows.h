@@ -169,8 +169,8 @@ void rows_observe(struct rows *r, struct rows_observer *o);
 /* Does nothing if the observer is not registered. */
 void rows_unobserve(struct rows_observer *o);
 
-/* Watches the lookups that read SQLite. If `before` returns false, the lookup fails with ROWS_ESTOPPED. `after` gets the
- * memory that the row takes. */
+/* Watches the lookups that read SQLite. If `before` returns false, the lookup fails with ROWS_ESTOPPED. `after` gets
+ * the memory that the row takes. */
 #define ROWS_ESTOPPED 1
 struct rows_disk_watch {
     bool (*before)(void *ctx);

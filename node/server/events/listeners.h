@@ -30,7 +30,8 @@ void listeners_init(struct listeners *l, struct store *store, const struct conn_
 void listeners_keep(struct listeners *l, size_t bytes, size_t value_bytes);
 /* No connection is left. */
 void listeners_release(struct listeners *l);
-/* Call it before an entry or a script. is_needed: a client may get the replies of its PUBLISH commands from this node. */
+/* Call it before an entry or a script. is_needed: a client may get the replies of its PUBLISH commands from this
+ * node. */
 void listeners_begin_count(struct listeners *l, bool is_needed);
 void listeners_begin(struct listeners *l);
 /* own_seq: the sequence number of the entry's batch if this node has sent it, and otherwise 0. */

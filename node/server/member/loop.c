@@ -30,9 +30,9 @@ static bool runs_script(const struct node *n)
     return n->cluster.script_guard.running.serial % 2 == 1;
 }
 
-/* The rule for heartbeats. Another leader would have to apply the same entry or run the same script, so they flow during
- * such shared work. All other time in an iteration is a stall of this node alone, and if it lasts, they stop so that
- * a healthy node takes over. `is_shared` describes the time since the last call. */
+/* The rule for heartbeats. Another leader would have to apply the same entry or run the same script, so they flow
+ * during such shared work. All other time in an iteration is a stall of this node alone, and if it lasts, they stop so
+ * that a healthy node takes over. `is_shared` describes the time since the last call. */
 static void keep_alive(struct node *n, bool is_shared)
 {
     struct iteration *i = &n->iteration;

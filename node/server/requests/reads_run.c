@@ -18,8 +18,8 @@ static void leave_to_origin(struct requests *q, size_t at)
 }
 
 /* Runs the first read, and more until the outcomes or the time of this loop iteration reach their limit. Returns how
- * many; 0: they cannot be run. If may_leave is true, a read that exceeds the rest of the budget or its time is left to its origin.
- * That moves all reads of a greedy connection behind those of the others. */
+ * many; 0: they cannot be run. If may_leave is true, a read that exceeds the rest of the budget or its time is left to
+ * its origin. That moves all reads of a greedy connection behind those of the others. */
 static uint32_t run_piece(struct requests *q, struct bytes commands, bool may_leave, size_t outcome_max, uint64_t clock)
 {
     const struct requests_budgets *budgets = &q->owner->budgets;
