@@ -212,7 +212,7 @@ static struct resp_value *await_beside_bystanders(struct wire *w)
     for (uint64_t end_us = world.now_us + TESTBED_WAIT_MS * UINT64_C(1000);
          (reply = wire_take(w)) == NULL && world.now_us < end_us;)
         step();
-    return checked(reply, "the reader");
+    return checked(reply, "the heavy client");
 }
 
 static void a_cold_read_yields(void)
@@ -234,6 +234,31 @@ static void a_cold_read_yields(void)
     resp_value_free(reply);
     if (world.now_us < begun_us + 2 * BYSTANDER_US_MAX)
         fail("the read was too fast to disturb anybody");
+    check_term(before);
+}
+
+/* The pipeline starts short, because the nodes learn only by applying writes that they are slow. */
+static void a_pipeline_of_cold_writes_is_paced(void)
+{
+    enum { FIRST_KEYS = 300, FIRST_DEPTH = 50 };
+    char command[32];
+    store_cold_keys();
+    open_bystanders();
+    uint64_t before = term(), begun_us = world.now_us;
+    for (int i = 0; i < NODES; i++)
+        nodes[i].read_us = between(CHANCE_DISKS, 1800, 2200);
+    struct wire *w = wire_open((int)below(CHANCE_WORKLOADS, NODES));
+    for (int n_sent = 0, n_done = 0; n_done < COLD_KEYS; n_done++) {
+        for (; n_sent < (n_done < FIRST_KEYS ? n_done + FIRST_DEPTH : COLD_KEYS); n_sent++) {
+            snprintf(command, sizeof command, "DEL key:%d\r\n", n_sent);
+            send_text(w, command);
+        }
+        resp_value_free(await_beside_bystanders(w));
+    }
+    say("the writes took %" PRIu64 " ms, and the slowest bystander %" PRIu64 " ms", (world.now_us - begun_us) / 1000,
+        slowest_us / 1000);
+    if (world.now_us < begun_us + 2 * BYSTANDER_US_MAX)
+        fail("the writes were too fast to disturb anybody");
     check_term(before);
 }
 
@@ -275,8 +300,12 @@ static void a_long_entry_keeps_the_leader(void)
 uint64_t neighbors_run_seed(uint64_t seed)
 {
     static const char *const flags[] = {"--cache-bytes", "1m", "--apply-timeout-ms", "3000", NULL};
-    static void (*const cases[])(void) = {a_long_entry_keeps_the_leader, writers_share_narrow_links, a_cold_read_yields,
-                                          a_leader_that_is_stalled_alone_is_replaced, one_follower_has_a_narrow_link};
+    static void (*const cases[])(void) = {a_long_entry_keeps_the_leader,
+                                          writers_share_narrow_links,
+                                          a_cold_read_yields,
+                                          a_leader_that_is_stalled_alone_is_replaced,
+                                          one_follower_has_a_narrow_link,
+                                          a_pipeline_of_cold_writes_is_paced};
     testbed_begin(&(struct testbed_options){.seed = seed, .n_nodes = NODES, .flags = flags});
     cases[seed % (sizeof cases / sizeof *cases)]();
     for (int i = 0; i < NODES; i++)

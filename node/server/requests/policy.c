@@ -72,7 +72,7 @@ static uint64_t usual_at_us(const struct write_facts *f, unsigned queues)
     bool are_few = f->n_in_flight < POLICY_FEW_IN_FLIGHT;
     if (f->n_in_flight >= POLICY_IN_FLIGHT_MAX)
         return NEVER;
-    if (!are_few && (double)f->commands_in_flight * f->command_us >= POLICY_APPLY_US_IN_FLIGHT)
+    if (!are_few && f->apply_us_in_flight >= POLICY_APPLY_US_IN_FLIGHT)
         return NEVER;
     if (is_full)
         return 0;

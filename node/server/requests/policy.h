@@ -43,8 +43,9 @@ bool policy_is_full(size_t n, size_t bytes, double command_us, size_t window_byt
 struct write_facts {
     unsigned queues; /* A READY_BIT() for each queue that is not empty. */
     size_t n_queued, queued_bytes;
-    size_t n_in_flight, commands_in_flight, bytes_in_flight;
-    size_t window_bytes; /* writes_window_bytes() */
+    size_t n_in_flight, bytes_in_flight;
+    double apply_us_in_flight; /* The expected time to apply those batches. */
+    size_t window_bytes;       /* writes_window_bytes() */
     bool has_heavy_in_flight, has_bulk_in_flight;
     bool is_careful;
     bool is_flooded; /* The state file is too far behind. */

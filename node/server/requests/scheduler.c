@@ -2,11 +2,12 @@
 #include "node/server/requests/requests_internal.h"
 #include <math.h>
 
-#define SHARE_MAX 64         /* The requests that a pipeline may add to a batch before the next pipeline does. */
-#define CAREFUL_US 1000000   /* After a cut. */
-#define HEAVY_RETRY_US 10000 /* The state machine's pause has an unknown length. */
-#define COMMAND_US_MIN 10.0  /* The next commands may have to read their rows from the disk. */
-#define COMMAND_US_MAX 250.0 /* On an overloaded machine, a small batch is delayed as long as a large one. */
+#define SHARE_MAX 64            /* The requests that a pipeline may add to a batch before the next pipeline does. */
+#define CAREFUL_US 1000000      /* After a cut. */
+#define HEAVY_RETRY_US 10000    /* The state machine's pause has an unknown length. */
+#define COMMAND_US_MIN 10.0     /* The next commands may have to read their rows from the disk. */
+#define COMMAND_US_MAX 250.0    /* On an overloaded machine, a small batch is delayed as long as a large one. */
+#define MEASURED_COMMANDS 100.0 /* At least, so that a few small batches do not hide a slow one. */
 
 void scheduler_init(struct scheduler *s)
 {
@@ -126,7 +127,7 @@ static struct write_plan plan_writes(const struct requests *q)
                             .heavy_at_us = s->heavy_at_us};
     for (const struct batch *b = batch_first(&q->writes.in_flight); b != NULL; b = TAILQ_NEXT(b, link)) {
         f.bytes_in_flight += b->bytes;
-        f.commands_in_flight += b->n;
+        f.apply_us_in_flight += b->n * fmax(s->command_us, s->measured_us);
         f.has_heavy_in_flight |= b->is_heavy;
         f.last_sent_us = b->first_sent_us;
         if (b->has_bulk) {
@@ -183,8 +184,10 @@ void scheduler_note_cut(struct requests *q, bool is_too_early)
  * but falls slowly, or a few fast batches would let seconds of work into flight. */
 void scheduler_note_applied(struct scheduler *s, uint32_t n, uint64_t us)
 {
-    s->applied_us = s->applied_us / 2 + (double)us;
-    s->n_applied = s->n_applied / 2 + n;
-    double estimate_us = fmax(s->applied_us / s->n_applied, s->command_us * 0.98);
+    double kept = fmax(0.5, 1 - n / MEASURED_COMMANDS);
+    s->applied_us = s->applied_us * kept + (double)us;
+    s->n_applied = s->n_applied * kept + n;
+    s->measured_us = s->applied_us / s->n_applied;
+    double estimate_us = fmax(s->measured_us, s->command_us * 0.98);
     s->command_us = fmin(fmax(estimate_us, COMMAND_US_MIN), COMMAND_US_MAX);
 }

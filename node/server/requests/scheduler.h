@@ -14,7 +14,8 @@ struct scheduler {
     uint64_t careful_until_us;     /* At least. */
     uint64_t heavy_at_us;          /* No possibly heavy write leaves before this time. */
     double applied_us, n_applied;  /* Of the recent batches of all nodes. Older ones count for less. */
-    double command_us;             /* The estimate that follows from those two. */
+    double measured_us;            /* Per command of those batches. */
+    double command_us;             /* The estimate that sizes a batch. It has an upper limit. */
 };
 
 void scheduler_init(struct scheduler *s);

@@ -94,7 +94,7 @@ TEST(full_batches_leave_until_a_limit_is_reached)
     struct write_facts many = f, large = f, slow = f;
     many.n_in_flight = POLICY_IN_FLIGHT_MAX;
     large.bytes_in_flight = 4 << 20;
-    slow.commands_in_flight = POLICY_APPLY_US_IN_FLIGHT / 10;
+    slow.apply_us_in_flight = POLICY_APPLY_US_IN_FLIGHT;
     assert_true(due_us(many) == NEVER && due_us(large) == NEVER && due_us(slow) == NEVER);
 }
 
