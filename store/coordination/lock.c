@@ -631,7 +631,7 @@ enum lock_standing lock_standing(struct rows *rows, struct bytes name, uint64_t 
     struct lock_record r;
     if (!lock_peek(rows, name, token, &r) || (r.flags & RECORD_WITHDRAWN) != 0)
         return LOCK_GONE;
-    *ret_until_ms = r.until_ms;
+    *ret_until_ms = is_grant_withheld(&r) ? (int64_t)r.since_ms : r.until_ms; /* The wait has ended at the grant. */
     return r.holds && !is_grant_withheld(&r) ? LOCK_HELD : LOCK_WAITING;
 }
 

@@ -40,8 +40,8 @@ static inline int coord_teardown(void **state)
 
 static inline void coord_note(void *ctx, const struct store_event *e)
 {
-    static const char *const words[] = {"granted", "timed-out", "withdrawn",  "orphaned",   "broken",
-                                        "offered", "wait-over", "wait-ended", "asked-again"};
+    static const char *const words[] = {"granted", "timed-out", "withdrawn",  "orphaned",    "broken",
+                                        "offered", "wait-over", "wait-ended", "asked-again", "absent"};
     struct coord *f = ctx;
     size_t len = strlen(f->events);
     if (e->kind == STORE_LOCK_BROKEN)

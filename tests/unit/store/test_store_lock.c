@@ -404,6 +404,24 @@ TEST(asking_once)
     assert_int_equal(standing, STORE_GONE);
 }
 
+/* A node adds the time that is left to the deadline of a request that is retried. */
+TEST(a_withheld_grant_has_no_time_left_to_wait)
+{
+    struct coord *f = *state;
+    coord_raise_level(f, LEVEL_SIXTH);
+    uint64_t a = coord_open(f, "a", 60000), b = coord_open(f, "b", 60000), left;
+    enum store_standing standing;
+    ACQUIRE(f, "l", a);
+    uint64_t token = token_of(ACQUIRE(f, "l", b, .wait = 5000));
+    const struct coord_command absent = {OP_LOCK_ABSENT, .n_nums = 3, .nums = {(int64_t)token}, .args = {text("l")},
+                                         .n_args = 1};
+    assert_string_equal(coord_run(f, &absent), "1");
+    release(f, "l", a, 0);
+    assert_int_equal(store_lock_standing(f->store, "l", 1, token, &standing, &left), 0);
+    assert_int_equal(standing, STORE_WAITING);
+    assert_int_equal(left, 0);
+}
+
 /* Releasing without a token also gives up waiting. */
 TEST(who_does_not_know_its_token_can_give_up)
 {
