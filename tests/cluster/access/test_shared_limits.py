@@ -4,7 +4,7 @@ from itertools import count
 from typing import Any
 
 from cluster import Cluster, expect, wait_for
-from logins import LockedCluster, new_user, says
+from logins import LockedCluster, new_user, says, stranger
 from replies import fields
 from wire import ReplyError, Wire
 
@@ -109,12 +109,17 @@ def wait_for_size(c: Cluster) -> None:
 
 
 def test_the_data_quota_is_shared() -> None:
+    """The pipeline goes to the leader. A follower may reply to writes before it has applied and counted them."""
     with LockedCluster(3, data_quota_bytes=20000000) as c:
-        a, b = team(c, "a"), team(c, "b")
+        a, b = new_user(c, c.wait_leader(), "a", "~a:* +@all -@admin"), team(c, "b")
         wait_for_size(c)
         n, error = leak(a, "a", fill, 300)
         expect(1400 < n < 1850 and error.startswith("MISCONF quota nearly reached"), "%d values: %s", n, error)
         leak(a, "a:more", fill, 1)
+        c.wait_same_state()
+        at_follower = stranger(c.followers()[0])
+        at_follower.call("AUTH", "a", "hush-a")
+        says(at_follower, fill("a:follower", 0), "MISCONF quota nearly reached")
         says(a, ("EVAL", "return redis.call('SET', KEYS[1], 1)", 1, "a:script"), "MISCONF")
         says(a, ("EVAL", "return redis.call('GET', KEYS[1])", 1, "a:0"), "xxx")
         n, error = leak(a, "a", LIMITS["sessions"][2])
