@@ -1,6 +1,7 @@
 """The locks of the Python client. test_exclusion.py checks them under faults."""
 import asyncio
 import signal
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import lua_programs as lua
@@ -78,6 +79,8 @@ def test_a_lost_lock_is_never_a_success():
 
         def await_expiry():
             wait_for(lambda: client.read("LOCK", "INFO", "l") is None, 20, "the lease to end")
+            latest_end = time.monotonic() + 0.001  # The cluster's clock counts whole milliseconds.
+            wait_for(lambda: time.monotonic() > latest_end, 20, "the lease to end by a finer clock")
 
         for lose, ttl in ((lambda: client.write("LOCK", "BREAK", "l"), None), (close_session, None), (await_expiry, 1)):
             for notice in (None, lambda lock: lock.check(), lambda lock: client.set("k", 1, lock=lock)):
