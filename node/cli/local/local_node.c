@@ -3,6 +3,7 @@
 #include "node/cli/local/local_node.h"
 #include "node/cli/spawn/spawn.h"
 #include "node/cli/transfer/cleanup.h"
+#include "node/cli/transfer/dialog.h"
 #include "node/client/descriptor.h"
 #include "node/client/fields.h"
 #include "store/base/escape.h"
@@ -208,19 +209,24 @@ bool local_node_connect(const struct local_node *n, struct channel *ret)
            channel_connect(ret, &address, channel_now_ms() + TIMEOUT_MS) == 0;
 }
 
-struct resp_value *local_node_ask(struct local_node *n, const char *command)
+struct resp_value *local_node_ask_with(struct local_node *n, const char *command, struct bytes arg)
 {
-    char line[128];
-    struct resp_value *reply;
+    struct dialog request = {0}; /* Only encodes the command. */
+    struct resp_value *reply = NULL;
     int64_t deadline_ms = channel_now_ms() + TIMEOUT_MS;
-    snprintf(line, sizeof line, "%s\r\n", command);
     if (!channel_is_open(&n->channel) && !local_node_connect(n, &n->channel))
         return NULL;
-    if (channel_send(&n->channel, line, strlen(line), deadline_ms) == 0 &&
-        channel_receive(&n->channel, deadline_ms, &reply) == 0)
-        return reply;
-    channel_close(&n->channel);
-    return NULL;
+    dialog_add(&request, command, arg);
+    if (request.out.failed || channel_send(&n->channel, request.out.base, request.out.len, deadline_ms) != 0 ||
+        channel_receive(&n->channel, deadline_ms, &reply) != 0)
+        channel_close(&n->channel);
+    buf_release(&request.out);
+    return reply;
+}
+
+struct resp_value *local_node_ask(struct local_node *n, const char *command)
+{
+    return local_node_ask_with(n, command, DIALOG_NO_ARG);
 }
 
 static bool is_connected(const char *info, int size, bool needs_level)

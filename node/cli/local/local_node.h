@@ -61,3 +61,5 @@ void local_node_close(struct local_node *n);
 bool local_node_connect(const struct local_node *n, struct channel *ret);
 /* Sends a command whose words are separated by spaces. Returns the reply, which the caller frees, or NULL. */
 struct resp_value *local_node_ask(struct local_node *n, const char *command);
+/* The same, where the word "?" stands for `arg`, which may contain any bytes. */
+struct resp_value *local_node_ask_with(struct local_node *n, const char *command, struct bytes arg);

@@ -1,4 +1,4 @@
-/* cmd_test.c - `holdfast test`. With --crash, a first round without a crash lists the points. */
+/* cmd_test.c - `holdfast test`. With --crash or --cancel, an undisturbed first round lists the points. */
 #include "node/cli/base/progress.h"
 #include "node/cli/local/local_node.h"
 #include "node/cli/process/guard.h"
@@ -16,7 +16,7 @@
 #define CRASH_TIMEOUT_MS_DEFAULT 60000
 #define ADVANCE_WAIT_MS (3600 * 1000)
 
-/* ---- Crashes ---- */
+/* ---- Crashes and cancellations ---- */
 
 static void print_output(int fd)
 {
@@ -31,7 +31,8 @@ static void print_repetition(const struct round_options *o, const struct crash_p
     char text[CRASH_POINT_TEXT_MAX];
     fputs("holdfast: to repeat this round, run:\n  ", stderr);
     escape_print_shell_word(stderr, program_invocation_name);
-    fprintf(stderr, " test --crash-at %s%s", crash_point_format(point, text), o->skips_time ? " --skip-time" : "");
+    fprintf(stderr, " test --%s-at %s%s", o->cancels ? "cancel" : "crash", crash_point_format(point, text),
+            o->skips_time ? " --skip-time" : "");
     if (o->timeout_ms != CRASH_TIMEOUT_MS_DEFAULT)
         fprintf(stderr, " --timeout %" PRId64 "ms", o->timeout_ms);
     for (size_t i = 0; i < o->n_workers; i++) {
@@ -53,27 +54,33 @@ static int crash_at_each(const struct round_options *o, const struct crash_point
     progress_begin(&progress);
     for (size_t i = 0; i < n; i++) {
         struct crashes crashes = {.target = points[i]};
-        progress_say(&progress, "crash point %zu of %zu", i + 1, n);
+        progress_say(&progress, "%s point %zu of %zu", o->event, i + 1, n);
         if (ftruncate(o->output_fd, 0) != 0)
             return ctl_say(CTL_OUTPUT, "cannot reset the test's output: %s", strerror(errno));
         int status = round_run(o, &crashes);
-        n_reached += crashes.what[0] != '\0';
+        n_reached += crashes.was_tested;
         if (status == CTL_OK && stop_request_signal() == 0)
             continue;
         progress_end(&progress);
         print_output(o->output_fd);
         if (stop_request_signal() != 0)
             return status;
-        ctl_say(CTL_OK, "the test failed with status %d at crash point %zu of %zu", status, i + 1, n);
-        ctl_say(CTL_OK, "%s", crashes.what[0] != '\0' ? crashes.what : "the test failed before the crash");
+        ctl_say(CTL_OK, "the test failed with status %d at %s point %zu of %zu", status, o->event, i + 1, n);
+        if (crashes.what[0] == '\0')
+            snprintf(crashes.what, sizeof crashes.what, "the test failed before the %s", o->event);
+        ctl_say(CTL_OK, "%s", crashes.what);
         print_repetition(o, &points[i]);
         return status;
     }
     progress_end(&progress);
     if (n_reached == 0)
-        return ctl_say(CTL_NO, "no crash was tested, because %s",
-                       n == 0 ? "no worker wrote anything; a worker must connect to HOLDFAST_NODES"
-                              : "the workers did not repeat the writes of the first round");
+        return ctl_say(CTL_NO, "no %s was tested, because %s", o->event,
+                       n == 0       ? "no worker wrote anything; a worker must connect to HOLDFAST_NODES"
+                       : o->cancels ? "no round found a workflow run to cancel; the test must start a run"
+                                    : "the workers did not repeat the writes of the first round");
+    if (o->cancels)
+        return ctl_say(CTL_OK, "the test passed at all %zu cancellation points; %zu of them canceled a run", n,
+                       n_reached);
     if (n_reached < n)
         return ctl_say(CTL_OK, "the test passed at %zu of %zu crash points; the others did not occur again", n_reached,
                        n);
@@ -92,8 +99,9 @@ static int crash_everywhere(struct round_options *o)
     if (first.is_out_of_memory)
         status = ctl_say(CTL_UNAVAILABLE, "out of memory");
     else if (stop_request_signal() == 0)
-        status = status == CTL_OK ? crash_at_each(o, first.points, first.n_points)
-                                  : (int)ctl_say(status, "the test failed with status %d without any crash", status);
+        status = status == CTL_OK
+                     ? crash_at_each(o, first.points, first.n_points)
+                     : (int)ctl_say(status, "the test failed with status %d without any %s", status, o->event);
     free(first.points);
     close(o->output_fd);
     return status;
@@ -106,9 +114,9 @@ static int run_once(const struct round_options *o, const char *point)
     if (point != NULL)
         crash_point_parse(point, &crashes.target);
     int status = round_run(o, &crashes);
-    if (point != NULL && crashes.what[0] == '\0' && stop_request_signal() == 0)
-        return ctl_say(status != CTL_OK ? status : CTL_NO, "no crash was tested, because the point %s did not occur",
-                       point);
+    if (point != NULL && !crashes.was_tested && stop_request_signal() == 0)
+        return ctl_say(status != CTL_OK ? status : CTL_NO, "no %s was tested, because the point %s %s", o->event, point,
+                       crashes.what[0] == '\0' ? "did not occur" : "had no run to cancel");
     return status;
 }
 
@@ -128,6 +136,7 @@ static bool make_directory(const char *fallback, char ret[PATH_MAX], char ret_en
 static int run_in_directories(const struct command_line *line, struct round_options *o)
 {
     char for_node[PATH_MAX] = "", for_scratch[PATH_MAX] = "";
+    const char *point = option_text(line, o->cancels ? "cancel-at" : "crash-at");
     struct job job = {0};
     int status = CTL_OUTPUT;
     if (!cleanup_start(&job))
@@ -138,7 +147,7 @@ static int run_in_directories(const struct command_line *line, struct round_opti
     local_node_isolate_environment();
     if (make_directory("/dev/shm", for_node, o->node_directory) &&
         make_directory("/tmp", for_scratch, o->scratch_directory))
-        status = option_given(line, "crash") ? crash_everywhere(o) : run_once(o, option_text(line, "crash-at"));
+        status = option_given(line, "crash") || option_given(line, "cancel") ? crash_everywhere(o) : run_once(o, point);
     cleanup_remove_tree(for_node);
     cleanup_remove_tree(for_scratch);
     cleanup_stop();
@@ -156,13 +165,21 @@ static enum ctl_exit cmd_test(struct ctl *ctl)
     if (line->n_before != 1)
         return ctl_say(CTL_USAGE, "expected '--' and then the test's command; see 'holdfast help test'");
     bool crashes = option_given(line, "crash") || option_given(line, "crash-at");
+    bool cancels = option_given(line, "cancel") || option_given(line, "cancel-at");
+    if (crashes && cancels)
+        return ctl_say(CTL_USAGE, "use only one of --crash, --crash-at, --cancel and --cancel-at");
     struct round_options o = {.command = ctl->argv,
+                              .cancels = cancels,
+                              .event = cancels ? "cancellation" : "crash",
                               .skips_time = option_given(line, "skip-time"),
-                              .timeout_ms = option_number(line, "timeout", crashes ? CRASH_TIMEOUT_MS_DEFAULT : 0),
+                              .timeout_ms =
+                                  option_number(line, "timeout", crashes || cancels ? CRASH_TIMEOUT_MS_DEFAULT : 0),
                               .output_fd = -1};
     o.workers = option_texts(line, "worker", &o.n_workers);
     if (crashes && o.n_workers == 0)
         return ctl_say(CTL_USAGE, "--crash and --crash-at need a worker to kill; add --worker 'COMMAND'");
+    if (cancels && o.n_workers == 0)
+        return ctl_say(CTL_USAGE, "--cancel and --cancel-at need a worker; add --worker 'COMMAND'");
     return run_in_directories(line, &o);
 }
 
@@ -219,7 +236,12 @@ const struct ctl_command test_command = {
          .help = "Repeat the test for each write of a worker, and kill the worker before or after that write."},
         {"crash-at", "POINT", .is_valid = is_crash_point, .only_one = "--crash or --crash-at",
          .expected = "a point that --crash has printed, such as before:queue-complete:3",
-         .help = "Run the test once, and kill the worker at this point, which --crash has printed."}),
+         .help = "Run the test once, and kill the worker at this point, which --crash has printed."},
+        {"cancel", .only_one = "--cancel or --cancel-at",
+         .help = "Repeat the test for each write of a worker, and cancel the runs before or after that write."},
+        {"cancel-at", "POINT", .is_valid = is_crash_point, .only_one = "--cancel or --cancel-at",
+         .expected = "a point that --cancel has printed, such as before:workflow-complete:1",
+         .help = "Run the test once, and cancel the runs at this point, which --cancel has printed."}),
     .help = {
         .summary = "Run a test against a throwaway node",
         .details = "Starts an empty node on free ports of 127.0.0.1, and runs COMMAND without a shell. Afterward it "
@@ -235,12 +257,17 @@ const struct ctl_command test_command = {
                    "it restarts. A crash after a write comes before the reply. A transaction or a script is one "
                    "write. Heartbeats, queue settings, rejected writes and empty polls do not count, and a worker "
                    "that asks for a job is killed only when it has got one. Only the output of a failed round is "
-                   "printed.",
-        .timeout = "Fail a round that takes longer than TIME (default: 60 s with crashes, otherwise no limit).",
+                   "printed.\n"
+                   "--cancel has the same rounds and points, and finds missing or late undo steps. It cancels every "
+                   "unfinished run that has no parent, and the worker continues. The test should check that each run "
+                   "is either done with its effects or canceled without them. A step can outlast its canceled run, so "
+                   "call 'holdfast test advance 0' before that check.",
+        .timeout = "Fail a round that takes longer than TIME (default: 60 s with crashes or cancellations, "
+                   "otherwise no limit).",
         .examples = "holdfast test -- holdfast incr visits\n"
                     "holdfast test --crash --worker 'holdfast set up yes' -- holdfast wait up yes",
         .exits = "0\tThe test passed in every round.\n"
-                 "1\tA worker failed, or no crash could be tested.\n"
+                 "1\tA worker failed, or no crash or cancellation could be tested.\n"
                  "9\tA round timed out.\n"
                  "N\tThe exit status of COMMAND in the round that failed."}};
 // clang-format on

@@ -1,6 +1,7 @@
 /* crashes.c - only writes with an effect count. A take has no point before it, because nobody knows yet whether it will
  * get work. */
 #include "node/cli/test/crashes.h"
+#include "node/cli/base/view.h"
 #include <stdio.h>
 
 bool crash_point_parse(const char *text, struct crash_point *ret)
@@ -40,12 +41,50 @@ static void list_points(struct crashes *c, const struct request *q)
     c->points[c->n_points++] = point;
 }
 
+/* A child run is left to its parent. The node replies 0 for a run that has finished or is already ending. */
+static bool cancel_run(struct local_node *node, const struct resp_value *run)
+{
+    const struct resp_value *name = view_field(run, "name");
+    if (name == NULL || view_field(run, "parent") != NULL)
+        return false;
+    struct resp_value *reply = local_node_ask_with(node, "WORKFLOW CANCEL ?", bytes_at(name->bytes, name->len));
+    bool is_canceled = reply != NULL && reply->type == RESP_INT && reply->n == 1;
+    resp_value_free(reply);
+    return is_canceled;
+}
+
+/* Returns how many runs were canceled. */
+static size_t cancel_runs(struct local_node *node)
+{
+    size_t n = 0;
+    struct resp_value *page = local_node_ask(node, "WORKFLOW LIST"), *next;
+    for (; page != NULL && page->type == RESP_ARRAY && page->n == 2; page = next) {
+        const struct resp_value *from = &page->parts[0], *runs = &page->parts[1];
+        for (int64_t i = 0; i < runs->n; i++)
+            n += cancel_run(node, &runs->parts[i]);
+        next = from->type == RESP_NIL
+                   ? NULL
+                   : local_node_ask_with(node, "WORKFLOW LIST FROM ?", bytes_at(from->bytes, from->len));
+        resp_value_free(page);
+    }
+    resp_value_free(page);
+    return n;
+}
+
 static bool reaches_target(struct crashes *c, int worker, const struct request *q, bool is_after, int number)
 {
     if (c->what[0] != '\0' || c->target.is_after != is_after || c->target.number != number)
         return false;
-    snprintf(c->what, sizeof c->what, "worker %d was killed just %s it %s", worker, is_after ? "after" : "before",
-             q->text);
+    const char *side = is_after ? "after" : "before";
+    if (c->cancels_on != NULL) {
+        size_t n = cancel_runs(c->cancels_on);
+        const char *runs = n == 0 ? "no run was" : n == 1 ? "the run was" : "the runs were";
+        snprintf(c->what, sizeof c->what, "%s canceled just %s worker %d %s", runs, side, worker, q->text);
+        c->was_tested = n > 0;
+        return false;
+    }
+    snprintf(c->what, sizeof c->what, "worker %d was killed just %s it %s", worker, side, q->text);
+    c->was_tested = true;
     return true;
 }
 

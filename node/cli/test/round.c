@@ -72,11 +72,14 @@ static int run_worker(struct round *r, struct worker *w)
     const char *command = r->options->workers[w - r->workers];
     if (w->process.keeper == 0 && channel_now_ms() >= w->start_ms)
         return start(r, &w->process, (char *[]){"/bin/sh", "-c", (char *)command, NULL}, &w->proxy.port);
+    bool had_reached_target = r->crashes->what[0] != '\0';
     proxy_run(&w->proxy);
     if (w->proxy.wants_crash) {
         process_tree_kill(&w->process);
         say(r, RUNNING, "%s", r->crashes->what);
         proxy_reset(&w->proxy);
+    } else if (!had_reached_target && r->crashes->what[0] != '\0') {
+        say(r, RUNNING, "%s", r->crashes->what);
     } else if (w->process.keeper != 0 && !process_tree_is_running(&w->process)) {
         if (w->process.status != 0)
             return say(r, CTL_NO, "worker %d exited with status %d: %s", w->proxy.worker, w->process.status, command);
@@ -97,15 +100,18 @@ static int run_test(struct round *r)
     return start(r, &r->test, r->options->command, &r->node.ports[PORT_CLIENT]);
 }
 
+/* With MAX 0, the node only learns the number of workers. `test advance` then also waits for a worker that still
+ * executes a step of a canceled run. */
 static int skip_time(struct round *r)
 {
+    const struct round_options *o = r->options;
     char command[48];
     size_t n_running = 0;
-    if (!r->options->skips_time || r->test.keeper == 0 || channel_now_ms() < r->skip_ms)
+    if (!(o->skips_time || o->cancels) || r->test.keeper == 0 || channel_now_ms() < r->skip_ms)
         return RUNNING;
     for (size_t i = 0; i < r->n_workers; i++)
         n_running += r->workers[i].process.keeper != 0;
-    snprintf(command, sizeof command, "CLOCK SKIP WORKERS %zu", n_running);
+    snprintf(command, sizeof command, "CLOCK SKIP WORKERS %zu%s", n_running, o->skips_time ? "" : " MAX 0");
     struct resp_value *reply = local_node_ask(&r->node, command);
     int status = RUNNING;
     if (reply != NULL && reply->type == RESP_ERROR)
@@ -210,6 +216,7 @@ int round_run(const struct round_options *o, struct crashes *crashes)
         return say(&r, CTL_OUTPUT, "cannot create the test's directories: %s", strerror(errno));
     setenv(ROUND_SCRATCH_VARIABLE, o->scratch_directory, true);
     local_node_init(&r.node, o->node_directory, 1);
+    crashes->cancels_on = o->cancels ? &r.node : NULL;
     int status = start_node(&r.node);
     if (status == CTL_OK)
         status = run(&r);

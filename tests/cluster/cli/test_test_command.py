@@ -1,4 +1,4 @@
-"""`holdfast test`: its node, its cleanup, time, and crashes of workers in each language."""
+"""`holdfast test`: its node, its cleanup, time, crashes of workers in each language, and cancellations."""
 import contextlib
 import os
 import re
@@ -25,6 +25,25 @@ def pay(w, _):
     w.step("charge", lambda step: print("x", file=open(os.environ["HOLDFAST_TEST_DIR"] + "/log", "a"), flush=True))
 client = holdfast.Client()
 client.work(client.define_workflow("pay", pay))
+"""
+
+ORDER_WORKER = """
+local state = require "state"
+assert(state.work({ state.define_workflow("order", function(w)
+  local function charge() w.step("charge", function() assert(state.set("charged", true)) end) end
+  local function refund() w.on_undo("refund", function() state.delete("charged") end) end
+  %s
+end) }))
+"""
+
+MAP_WORKER = """
+local state = require "state"
+local install = state.define_workflow("install", function(w, item)
+  w.step("install", function() assert(state.set(item.host, item.version)) end)
+end)
+assert(state.work({ install, state.define_workflow("release", function(w)
+  w.map("install", install, { { host = "a", version = "v2" }, { host = "b", version = "v2" } }, { parallel = 1, %s })
+end) }))
 """
 
 # It sends everything in one pipeline.
@@ -57,6 +76,10 @@ def shell(script: str) -> tuple[str, ...]:
 
 def python(program: str) -> str:
     return shlex.join([sys.executable, "-B", "-c", program])
+
+
+def lua(program: str) -> str:
+    return shlex.join(["lua5.4", "-e", program])
 
 
 def says(output: str, *texts: str) -> None:
@@ -161,6 +184,60 @@ def test_a_crash_falls_between_the_writes_of_a_pipeline() -> None:
         says(run(0, "--crash", "--worker", python(RAW_WORKER), *shell(test)), "passed at all 8 crash points")
         rounds = results.read().replace(" ", "").split()
     expect(rounds[:8] == ["1111", "1111", "2111", "2111", "2221", "2221", "2222", "2222"], "%s", rounds)
+
+
+def all_or_nothing(workflow: str, query: str, if_done: str, if_canceled: str) -> str:
+    """Returns a script that starts a run, whose name needs quoting, and checks its effects."""
+    return f"""
+        run=$(holdfast workflow start {workflow} 'a "b" ?')
+        wanted='{if_done}'
+        if ! holdfast workflow wait "$run"; then
+            holdfast workflow list --state canceled | grep -q {workflow}:
+            wanted='{if_canceled}'
+        fi
+        holdfast test advance 0
+        [ "$(echo $(holdfast call {query}))" = "$wanted" ]"""
+
+
+def test_cancel_finds_an_undo_step_that_is_registered_too_late() -> None:
+    test = shell(all_or_nothing("order", "EXISTS charged", "1", "0"))
+    late, early = lua(ORDER_WORKER % "charge() refund()"), lua(ORDER_WORKER % "refund() charge()")
+    says(run(0, "--crash", "--worker", late, *test), "the test passed at all")
+    output = run(1, "--cancel", "--worker", late, *test)
+    event = """the run was canceled just after worker 1 began step 'charge' of run 'order:a "b" ?'"""
+    says(output, event, "holdfast test --cancel-at after:workflow-step:1 ")
+    says(run(1, "--", "bash", "-c", output.splitlines()[-1]), event)
+    says(run(0, "--cancel", "--worker", early, *test), "the test passed at all", "of them canceled a run")
+
+
+def test_cancel_finds_a_map_without_undo() -> None:
+    """The items are child runs, which only their parent may cancel."""
+    test = shell("holdfast call MSET a v1 b v1" + all_or_nothing("release", "MGET a b", "v2 v2", "v1 v1"))
+    undo = 'undo = function(item) return { host = item.host, version = "v1" } end'
+    says(run(1, "--cancel", "--worker", lua(MAP_WORKER % ""), *test), "the run was canceled just")
+    says(run(0, "--cancel", "--worker", lua(MAP_WORKER % undo), *test), "the test passed at all")
+
+
+def test_cancel_reaches_every_run() -> None:
+    """There are more runs than one page of WORKFLOW LIST has."""
+    test = shell("""
+        for i in $(seq 120); do holdfast workflow start idle $i; done
+        holdfast queue put q a --id 7; holdfast queue wait q 7
+        [ "$(holdfast workflow list --state canceled | grep -c idle:)" = 120 ]""")
+    says(run(0, "--cancel-at", "before:queue-complete:1", "--worker", "holdfast queue work q -- true", *test),
+         "the runs were canceled just before worker 1 completed job '7'")
+
+
+def test_cancel_fails_if_it_has_tested_nothing() -> None:
+    test = shell("holdfast queue put q a --id 7; holdfast queue wait q 7")
+    no_run = "--worker", "holdfast queue work q -- true", *test
+    says(run(1, "--cancel", *no_run), "no cancellation was tested", "the test must start a run")
+    says(run(1, "--cancel-at", "before:queue-complete:1", *no_run), "had no run to cancel")
+    says(run(1, "--cancel-at", "before:set:1", *no_run), "did not occur")
+    says(run(2, "--cancel", "--", "true"), "add --worker")
+    says(run(2, "--cancel", "--crash-at", "after:set:1", *no_run), "use only one of")
+    says(run(2, "--cancel", "--cancel-at", "after:set:1", *no_run), "use only one --cancel or --cancel-at")
+    says(run(2, "--crash", "--crash-at", "after:set:1", *no_run), "use only one --crash or --crash-at")
 
 
 def rollout(status: int, program: str, *words: str) -> str:
