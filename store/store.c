@@ -17,6 +17,7 @@
 #include "store/jobs/job_holds.h"
 #include "store/jobs/job_time.h"
 #include "store/jobs/jobs.h"
+#include "store/jobs/workflow_gaps.h"
 #include "store/jobs/workflow_locks.h"
 #include "store/coordination/lock.h"
 #include "store/coordination/lock_absence.h"
@@ -288,6 +289,7 @@ static const struct family_hooks hooks = {.wakeup_note = wakeup_note,
                                           .job_holds_drop_session = job_holds_drop_session,
                                           .job_holds_count = job_holds_count,
                                           .workflow_lock_changed = workflow_lock_changed,
+                                          .workflow_gaps_set_last_holder = workflow_gaps_set_last_holder,
                                           .versions_record = versions_record,
                                           .versions_timer = versions_timer,
                                           .jobs_supply = jobs_supply,

@@ -112,6 +112,7 @@ static const struct arg_row arg_rows[ARG_N] = {
     [ARG_BUG] = {"BUG", "BUG", FLAG},
     [ARG_IFBUG] = {"IFBUG", "IFBUG", FLAG},
     [ARG_DEADLINE] = {"DEADLINE", "the deadline in ms", INTEGER, 1, JOB_MS_MAX},
+    [ARG_STRICT] = {"STRICT", "STRICT", FLAG},
 
     /* SCHEDULE */
     [ARG_CRON] = {"CRON", "the cron expression", TEXT, 1, CRON_BYTES_MAX},
@@ -129,6 +130,7 @@ struct syntax {
     uint8_t options[OPTIONS_MAX + 1];
     uint8_t options_from_level_4[OPTIONS_MAX + 1];
     uint8_t options_from_level_5[OPTIONS_MAX + 1];
+    uint8_t options_from_level_6[OPTIONS_MAX + 1];
 };
 
 static const struct syntax syntaxes[OP_END] = {
@@ -180,8 +182,9 @@ static const struct syntax syntaxes[OP_END] = {
     [OP_WORKFLOW_CREATE] = {{ARG_NAME},
                             {ARG_ID, ARG_INPUT, ARG_TYPE, ARG_KEEP, ARG_DELAY, ARG_PRIORITY, ARG_GROUP},
                             {ARG_END},
-                            {ARG_DEADLINE}},
-    [OP_WORKFLOW_RESUME] = {{ARG_NAME, ARG_ID, ARG_TOKEN}, {ARG_KEEP}, {ARG_END}, {ARG_DEADLINE}},
+                            {ARG_DEADLINE},
+                            {ARG_STRICT}},
+    [OP_WORKFLOW_RESUME] = {{ARG_NAME, ARG_ID, ARG_TOKEN}, {ARG_KEEP}, {ARG_END}, {ARG_DEADLINE}, {ARG_STRICT}},
     [OP_WORKFLOW_STEP] = {{ARG_NAME, ARG_TOKEN, ARG_PLACE, ARG_STEP},
                           {ARG_ATTEMPTS, ARG_BACKOFF, ARG_MAXBACKOFF, ARG_TIMEOUT, ARG_IFINTERRUPTED, ARG_WAIT},
                           {ARG_KEY, ARG_SUSPEND}},
@@ -206,7 +209,8 @@ static const struct syntax syntaxes[OP_END] = {
     [OP_WORKFLOW_UNLOCK] = {{ARG_NAME, ARG_TOKEN, ARG_LOCK}, {ARG_KEY}},
     [OP_WORKFLOW_SIGNAL] = {{ARG_NAME, ARG_SIGNAL}, {ARG_SIGNAL_PAYLOAD, ARG_TYPE, ARG_KEEP}, {ARG_SIGNAL_ID}},
     [OP_WORKFLOW_FINISH] = {{ARG_NAME, ARG_TOKEN, ARG_STEPS}, {ARG_RESULT, ARG_TYPE}},
-    [OP_WORKFLOW_ABORT] = {{ARG_NAME, ARG_TOKEN, ARG_REASON}, {ARG_END}, {ARG_TRACE}, {ARG_BUG}},
+    [OP_WORKFLOW_ABORT] =
+        {{ARG_NAME, ARG_TOKEN, ARG_REASON}, {ARG_END}, {ARG_TRACE}, {ARG_BUG}, {ARG_UNDO, ARG_POSITION}},
     [OP_WORKFLOW_RELEASE] = {{ARG_NAME, ARG_TOKEN}, {ARG_REASON, ARG_SUSPEND}},
     [OP_WORKFLOW_CANCEL] = {{ARG_NAME}, {ARG_END}, {ARG_FORCE}},
     [OP_WORKFLOW_RETRY] = {{ARG_NAME}, {ARG_FROMSTEP}, {ARG_END}, {ARG_IFBUG}},
@@ -340,14 +344,13 @@ static enum job_arg find_in(const uint8_t *options, struct bytes word)
 
 static enum job_arg find_option(const struct syntax *syntax, unsigned level, struct bytes word, struct job_args *ret)
 {
+    const uint8_t *const later[] = {syntax->options_from_level_4, syntax->options_from_level_5,
+                                    syntax->options_from_level_6};
     enum job_arg arg = find_in(syntax->options, word);
-    if (arg != ARG_END)
-        return arg;
-    arg = find_in(syntax->options_from_level_4, word);
-    unsigned needed = arg != ARG_END ? LEVEL_FOURTH : LEVEL_FIFTH;
-    if (arg == ARG_END)
-        arg = find_in(syntax->options_from_level_5, word);
-    ret->lacks_level = arg != ARG_END && level < needed ? needed : 0;
+    for (unsigned needed = LEVEL_FOURTH; arg == ARG_END && needed <= LEVEL_SIXTH; needed++) {
+        arg = find_in(later[needed - LEVEL_FOURTH], word);
+        ret->lacks_level = arg != ARG_END && level < needed ? needed : 0;
+    }
     return ret->lacks_level != 0 ? ARG_END : arg;
 }
 

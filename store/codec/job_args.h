@@ -123,6 +123,7 @@ enum job_arg {
     ARG_BUG,
     ARG_IFBUG,
     ARG_DEADLINE,
+    ARG_STRICT,
 
     /* SCHEDULE */
     ARG_CRON,

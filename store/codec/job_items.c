@@ -181,6 +181,7 @@ static const struct field_row workflow_fields[] = {
     {"bug", FIELD_BUG, BOOLEAN, LEVEL_5},
     {"deadline_ms", FIELD_TIME_LIMIT, INTEGER(1, JOB_MS_MAX), LEVEL_5},
     {"deadline_in_ms", FIELD_DEADLINE_IN, INTEGER(0, 2 * JOB_MS_MAX), LEVEL_5},
+    {"strict", FIELD_STRICT, BOOLEAN, .level = LEVEL_SIXTH},
     PARENT_FIELDS,
     {NULL},
 };
@@ -412,6 +413,10 @@ static bool check_step(const struct job_item *step, char error[JOB_ERROR_TEXT_BY
         allowed = map_states;
     if (strstr(kind, "lock") != NULL && !step->number[FIELD_NAMED])
         return reject(error, "a step of the kind '%s' must be named", kind);
+    if (step->level >= LEVEL_SIXTH && strstr(kind, "lock") != NULL && strcmp(state, "skipped") == 0)
+        return true;
+    if (step->level >= LEVEL_SIXTH && strcmp(kind, "wait") == 0 && strcmp(state, "ready") == 0)
+        return true;
     return strstr(allowed, state) != NULL || strcmp(state, "canceled") == 0 ||
            reject(error, "invalid state '%s' for the kind '%s': expected one of %s", state, kind, allowed);
 }

@@ -17,7 +17,8 @@ enum feature_level {
     /* Version 0.5: locks with an owner, versions of keys, locks and deadlines of runs, shared limits, and the time of
      * scripts. */
     LEVEL_FIFTH = 5,
-    /* Version 0.6: absent lock waiters, the first lease of an owner's request, and reservations of rate limits. */
+    /* Version 0.6: absent lock waiters, the first lease of an owner's request, reservations of rate limits, and strict
+     * workflows. */
     LEVEL_SIXTH = 6,
     /* Level N belongs to version 0.N. New replicated behavior goes into the newest level, until that is released. */
     LEVEL_NEWEST = LEVEL_SIXTH,

@@ -69,6 +69,7 @@ struct family_hooks {
     void (*job_holds_drop_session)(struct family *f, uint64_t session, struct bytes name);
     uint64_t (*job_holds_count)(struct family *f, uint64_t session);
     void (*workflow_lock_changed)(struct family *f, struct bytes run);
+    void (*workflow_gaps_set_last_holder)(struct family *f, struct bytes lock, struct bytes run);
     void (*versions_record)(struct family *f);
     void (*versions_timer)(struct family *f, struct bytes row_key);
     uint64_t (*jobs_supply)(struct family *f, struct bytes topic);

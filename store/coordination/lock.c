@@ -535,8 +535,11 @@ static void lock_break(struct family *f, const struct command *c)
     if (!lock_open(f, c->args[0], &l))
         return;
     uint32_t n = l.n_holders;
-    for (struct lock_record r; lock_last_holder(f, &l, &r);)
+    for (struct lock_record r; lock_last_holder(f, &l, &r);) {
+        if ((r.flags & RECORD_OF_RUN) != 0)
+            f->hooks->workflow_gaps_set_last_holder(f, l.name, lock_record_owner(&r));
         take_out(f, &l, &r, STORE_LOCK_WITHDRAWN);
+    }
     if (n > 0) {
         const struct store_event e = {
             .kind = STORE_LOCK_BROKEN, .name = l.name, .reason = c->args[1], .who = c->args[2]};

@@ -438,6 +438,8 @@ void lock_add(struct family *f, struct lock *l, const struct lock_record *r)
         spread_add(f, l, r);
     else
         l->records[lock_n_records(l)] = *r;
+    if (r->holds)
+        f->hooks->workflow_gaps_set_last_holder(f, l->name, bytes_of_text(""));
     count_in(l, r);
 }
 
@@ -453,6 +455,7 @@ void lock_update(struct family *f, struct lock *l, const struct lock_record *r)
 void lock_promote(struct family *f, struct lock *l, struct lock_record *r)
 {
     assert(!r->holds);
+    f->hooks->workflow_gaps_set_last_holder(f, l->name, bytes_of_text(""));
     count_out(l, r);
     r->holds = true;
     if (lock_record_has_entries(r)) {

@@ -4,7 +4,7 @@
 #include "store/context/version_rules.h"
 #include "store/coordination/session.h"
 #include "store/jobs/job_import.h"
-#include "store/jobs/workflow.h"
+#include "store/jobs/workflow_gaps.h"
 
 static const char *const shared_trees[BALANCES] = {[BALANCE_JOB_NAMES] = "names",
                                                    [BALANCE_JOB_HOLDS] = "holds",
@@ -59,6 +59,13 @@ static void check_shared_tree(struct invariants *c, enum balance which)
     }
 }
 
+static void check_gaps(struct invariants *c)
+{
+    struct job_tree t;
+    job_tree_open_shared(c->f, WORKFLOW_GAPS_TREE, false, &t);
+    btree_check_invariants(c, &t.tree);
+}
+
 static void check_stage(struct invariants *c)
 {
     struct job_stage stage;
@@ -80,6 +87,8 @@ static void check_record(struct invariants *c, enum job_kind kind, struct bytes 
         workflow_check_invariants(c, name);
     else if (kind == JOB_KIND_SHARED && bytes_equal(name, bytes_of_text(HOLDINGS_RECORD)))
         holdings_check_invariants(c, check_holding);
+    else if (kind == JOB_KIND_SHARED && bytes_equal(name, bytes_of_text(WORKFLOW_GAPS_TREE)))
+        check_gaps(c);
     else if (kind == JOB_KIND_STAGE)
         check_stage(c);
     else if (kind == JOB_KIND_SCHEDULE_PAYLOAD)

@@ -16,6 +16,7 @@
 #include "store/jobs/workflow.h"
 #include "store/jobs/job_holds.h"
 #include "store/jobs/workflow_events.h"
+#include "store/jobs/workflow_gaps.h"
 #include "store/jobs/workflow_locks.h"
 #include "store/jobs/workflow_record.h"
 #include <assert.h>
@@ -228,6 +229,7 @@ void workflow_close(struct workflow *w)
 void workflow_delete(struct workflow *w)
 {
     assert(w->indexed.exists);
+    workflow_gaps_forget(w, 1);
     workflow_locks_release(w);
     job_tree_discard(&w->tree);
     jobs_delete_record(w->f, JOB_KIND_WORKFLOW, w->name);

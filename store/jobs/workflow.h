@@ -124,6 +124,8 @@ struct workflow_run {
     bool has_bug;          /* It has stopped at a bug in the worker's code, and any start may try again. */
     int64_t time_limit_ms; /* 0: it has no deadline. */
     int64_t deadline_ms;   /* On the replicated clock. */
+    /* Feature level 6. Only a decision undoes the run, it only moves forward, and its locks have no gaps. */
+    bool is_strict;
 };
 
 struct workflow_step {
@@ -196,6 +198,10 @@ static inline bool workflow_is_ending(const struct workflow *w)
 static inline bool workflow_has_deadline(const struct workflow *w)
 {
     return w->run.time_limit_ms != 0 && !workflow_state_is_outcome(w->run.state) && !workflow_is_ending(w);
+}
+static inline bool workflow_is_final(const struct workflow *w)
+{
+    return w->run.is_strict && (w->run.state == WORKFLOW_FAILED || w->run.state == WORKFLOW_CANCELED);
 }
 static inline bool workflow_is_held(const struct workflow *w, uint64_t token)
 {

@@ -1,6 +1,7 @@
 /* workflow_ending.c - the cause of a failure is a text of its own, because each start clears the run's error. */
 #include "store/jobs/workflow_ending.h"
 #include "store/jobs/workflow_fanout.h"
+#include "store/jobs/workflow_gaps.h"
 #include "store/jobs/workflow_job.h"
 #include "store/jobs/workflow_locks.h"
 #include "store/jobs/workflow_rules.h"
@@ -40,11 +41,34 @@ static void stop_at(struct workflow *w, const struct workflow_step *undo)
     workflow_leave(w, WORKFLOW_STOPPED);
 }
 
+/* A run that has stopped does not request its lock again. */
+static void stop_at_gap(struct workflow *w)
+{
+    char text[2 * JOB_ID_BYTES_MAX + 160];
+    struct workflow_step lock, undo;
+    if (!workflow_gaps_forbid(w, &lock))
+        return;
+    if (w->run.next_undo > lock.position && workflow_step(w, w->run.next_undo, &undo))
+        snprintf(text, sizeof text,
+                 "undo step '%.*s' cannot run, because lock '%.*s' was broken and has had another holder; skip that "
+                 "step, or cancel the run by force",
+                 SHOW(undo.name), SHOW(lock.name));
+    else
+        snprintf(text, sizeof text,
+                 "the child runs cannot be undone, because lock '%.*s' was broken and has had another holder; cancel "
+                 "the run by force",
+                 SHOW(lock.name));
+    workflow_interrupt(w, bytes_of_text(text));
+    workflow_set_text(w, 0, WORKFLOW_ERROR, bytes_of_text(text));
+    workflow_leave(w, WORKFLOW_STOPPED);
+}
+
 void workflow_settle(struct workflow *w)
 {
     struct workflow_step step = {.state = STEP_DONE};
     if (!workflow_is_ending(w))
         return;
+    stop_at_gap(w);
     workflow_current_step(w, &step);
     if (step.state == STEP_RUNNING || step.state == STEP_MAPPING)
         return;

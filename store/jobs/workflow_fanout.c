@@ -5,6 +5,7 @@
 #include "store/jobs/workflow_fanout.h"
 #include "store/jobs/queue_ops.h"
 #include "store/jobs/workflow_ending.h"
+#include "store/jobs/workflow_gaps.h"
 #include "store/jobs/workflow_job.h"
 #include "store/jobs/workflow_locks.h"
 #include "store/jobs/workflow_rules.h"
@@ -49,7 +50,8 @@ static bool is_stopping(const struct fanout *m)
 static bool is_paused(struct fanout *m)
 {
     return m->w.f->level >= LEVEL_FIFTH &&
-           (m->w.run.state == WORKFLOW_STOPPED || workflow_locks_awaited(&m->w, &(struct workflow_step){0}));
+           (m->w.run.state == WORKFLOW_STOPPED || workflow_locks_awaited(&m->w, &(struct workflow_step){0}) ||
+            workflow_gaps_above(&m->w));
 }
 
 static bool can_reopen_item(const struct workflow_map *map)
@@ -215,8 +217,13 @@ bool workflow_fanout_needs_child(struct workflow *child)
     if (!workflow_text(child, 0, WORKFLOW_PARENT, &text))
         return false;
     map_link_decode(text, &link);
-    return workflow_open(child->f, job_key_bytes(&link.run), &parent) &&
-           workflow_map_load(&parent, link.position, &map) && workflow_map_item(&parent, &map, link.index, &item) &&
+    if (!workflow_open(child->f, job_key_bytes(&link.run), &parent))
+        return false;
+    /* A child stays as long as its parent, unless it has a retention of its own and cannot be retried. */
+    if (child->f->level >= LEVEL_SIXTH && child->run.keep_ms != parent.run.keep_ms &&
+        (child->run.state == WORKFLOW_DONE || parent.run.state == WORKFLOW_DONE || parent.run.is_strict))
+        return false;
+    return workflow_map_load(&parent, link.position, &map) && workflow_map_item(&parent, &map, link.index, &item) &&
            is_item_of(&map, &item, workflow_queue_name(&child->run), &child->run.job_id);
 }
 
@@ -330,7 +337,8 @@ static bool prepare_child(struct fanout *m, struct job_queue *q, struct job *job
     return true;
 }
 
-/* Another run may have taken the name of a child that was deleted. */
+/* Another run may have taken the name of a child that was deleted. If the parent or the child is strict, a
+ * new child replaces one that has failed or was canceled. */
 static bool is_name_taken(struct fanout *m, struct bytes id)
 {
     struct workflow other;
@@ -338,8 +346,10 @@ static bool is_name_taken(struct fanout *m, struct bytes id)
     struct bytes queue = job_key_bytes(&m->map.queue);
     if (!workflow_job_name_run(queue, id, &name) || bytes_equal(job_key_bytes(&name), m->w.name))
         return true;
-    return workflow_open(m->w.f, job_key_bytes(&name), &other) &&
-           (!other.run.is_defined || other.run.state == WORKFLOW_RUNNING);
+    if (!workflow_open(m->w.f, job_key_bytes(&name), &other))
+        return m->w.run.is_strict;
+    return !other.run.is_defined || other.run.state == WORKFLOW_RUNNING ||
+           (other.run.state > WORKFLOW_DONE && (other.run.is_strict || m->w.run.is_strict));
 }
 
 /* A retried item gets a new job under its earlier ID, which outside systems may know as an idempotency key. */

@@ -5,6 +5,7 @@
 #include "store/jobs/queue_ops.h"
 #include "store/jobs/schedule_jobs.h"
 #include "store/jobs/workflow_ending.h"
+#include "store/jobs/workflow_gaps.h"
 #include "store/jobs/workflow_locks.h"
 #include "store/jobs/workflow_rules.h"
 #include "store/text/number.h"
@@ -12,6 +13,7 @@
 #define UNTIED_DELAY_MS 60000 /* Not 0, because two suspended jobs of one run would wake each other without a pause. */
 #define DEFINED_ATTEMPTS 10   /* In a row that end without any progress, before a defined run stops. */
 #define EXCUSES_MAX 100       /* In one sleep or wait. Code that crashes before it gets there must not loop forever. */
+#define ANCESTOR_CHECK_MS 60000 /* An ancestor that gets its lock back does not wake all its descendants. */
 
 /* ---- From the run to its job ---- */
 
@@ -37,6 +39,8 @@ static int64_t blocked_for_ms(struct workflow *w)
     struct workflow_step step;
     if (workflow_locks_awaited(w, &step) && workflow_step_regains_lock(&step))
         return JOB_MS_MAX;
+    if (workflow_gaps_above(w))
+        return ANCESTOR_CHECK_MS;
     if (!workflow_current_step(w, &step) || !workflow_step_blocks(&step))
         return 0;
     int64_t left_ms = step.state == STEP_MAPPING ? JOB_MS_MAX : step.due_ms - jobs_after_ms(w->f, 0);
@@ -376,6 +380,13 @@ bool workflow_job_is_halted(struct job_queue *q, const struct job *job)
     struct workflow w;
     return workflow_job_open_run(q, job, &name, &w) &&
            ((w.run.state == WORKFLOW_STOPPED && !w.run.has_bug) || w.run.state == WORKFLOW_CANCELED);
+}
+
+bool workflow_job_is_final(struct job_queue *q, const struct job *job)
+{
+    struct job_key name;
+    struct workflow w;
+    return q->f->level >= LEVEL_SIXTH && workflow_job_open_run(q, job, &name, &w) && workflow_is_final(&w);
 }
 
 bool workflow_job_is_needed(struct job_queue *q, const struct job *job)

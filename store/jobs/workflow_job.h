@@ -64,6 +64,7 @@ void workflow_job_excuse(struct job_queue *q, struct job *job);
 void workflow_job_catch_up(struct job_queue *q, struct job *job, struct bytes run);
 /* Has the job's run stopped for another reason than a bug, or was it canceled? */
 bool workflow_job_is_halted(struct job_queue *q, const struct job *job);
+bool workflow_job_is_final(struct job_queue *q, const struct job *job);
 /* Is this finished job that of a defined run that can be retried? */
 bool workflow_job_is_needed(struct job_queue *q, const struct job *job);
 bool workflow_job_is_unfinished(struct job_queue *q, const struct job *job);

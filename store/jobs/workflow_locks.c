@@ -5,13 +5,13 @@
 #include "store/coordination/lock_runs.h"
 #include "store/jobs/workflow_ending.h"
 #include "store/jobs/workflow_fanout.h"
+#include "store/jobs/workflow_gaps.h"
 #include "store/jobs/workflow_job.h"
 #include "store/jobs/workflow_rules.h"
 #include "store/text/number.h"
 #include <stdio.h>
 
 #define ENTRY_BYTES 13
-#define ANCESTORS_MAX 100 /* An edited import can have a cycle. */
 
 struct needed_lock {
     uint32_t position;
@@ -93,17 +93,51 @@ bool workflow_locks_held_at(struct workflow *w, uint32_t index, struct workflow_
     return false;
 }
 
+bool workflow_locks_next_lost(struct workflow *w, struct workflow_step *step)
+{
+    struct needed_locks locks;
+    uint32_t after = step->position;
+    load(w, &locks);
+    for (uint32_t i = 0; i < locks.n; i++)
+        if (locks.at[i].position > after && !is_held(w, &locks.at[i], step) && step->attempt > 0)
+            return true;
+    return false;
+}
+
 /* ---- Which locks the run needs ---- */
+
+static bool find_needed(struct workflow *w, struct bytes name, struct workflow_step *ret)
+{
+    struct needed_locks locks;
+    load(w, &locks);
+    for (uint32_t i = 0; i < locks.n; i++)
+        if (workflow_step(w, locks.at[i].position, ret) && bytes_equal(job_name_bytes(&ret->name), name))
+            return true;
+    return false;
+}
 
 static bool needs(struct workflow *w, struct bytes name)
 {
-    struct needed_locks locks;
-    struct workflow_step step;
-    load(w, &locks);
-    for (uint32_t i = 0; i < locks.n; i++)
-        if (workflow_step(w, locks.at[i].position, &step) && bytes_equal(job_name_bytes(&step.name), name))
-            return true;
-    return false;
+    return find_needed(w, name, &(struct workflow_step){0});
+}
+
+static bool find_unlock(struct workflow *w, const struct workflow_step *lock, struct workflow_step *ret)
+{
+    return workflow_find_step(w, STEP_KIND_UNLOCK, job_name_bytes(&lock->name), job_name_bytes(&lock->key), ret);
+}
+
+bool workflow_locks_find_kept(struct workflow *w, struct bytes name, struct workflow_step *ret)
+{
+    return w->run.is_strict && find_needed(w, name, ret) && find_unlock(w, ret, &(struct workflow_step){0});
+}
+
+void workflow_locks_reuse(struct workflow *w, const struct workflow_step *kept, struct workflow_step *step)
+{
+    struct bytes token;
+    workflow_text(w, kept->position, WORKFLOW_RESULT, &token);
+    workflow_set_text(w, step->position, WORKFLOW_RESULT, family_kept_copy(w->f, KEEP_JOB_TEXT, token));
+    step->result_type = VALUE_INT;
+    workflow_finish_step(w, step, STEP_SKIPPED);
 }
 
 /* The run that waits for this one: through a map, or because it shares the job and has started this run. */
@@ -126,7 +160,7 @@ static bool is_needed_by_ancestor(struct workflow *w, struct bytes name)
     struct workflow ancestor;
     struct map_link link;
     struct job_key ancestor_name;
-    for (unsigned n = 0; n < ANCESTORS_MAX && find_waiting_run(w, &link); n++, w = &ancestor) {
+    for (unsigned n = 0; n < WORKFLOW_ANCESTORS_MAX && find_waiting_run(w, &link); n++, w = &ancestor) {
         ancestor_name = link.run;
         if (workflow_open(w->f, job_key_bytes(&ancestor_name), &ancestor) && needs(&ancestor, name))
             return !workflow_state_is_finished(ancestor.run.state);
@@ -167,7 +201,10 @@ void workflow_locks_add(struct workflow *w, const struct workflow_step *step)
 static void release(struct workflow *w, struct needed_lock *lock)
 {
     struct workflow_step step;
-    if (standing_of(w, lock, &step) != LOCK_GONE)
+    enum lock_standing standing = standing_of(w, lock, &step);
+    if (standing == LOCK_HELD && !w->run.is_strict && w->run.state > WORKFLOW_DONE) /* It may be retried. */
+        workflow_gaps_set_last_holder(w->f, job_name_bytes(&step.name), w->name);
+    if (standing != LOCK_GONE)
         lock_run_release(w->f, job_name_bytes(&step.name), lock->token);
     *lock = (struct needed_lock){.position = lock->position};
 }
@@ -191,9 +228,7 @@ static bool is_needed_before(struct workflow *w, const struct workflow_step *ste
 {
     struct workflow_step unlock;
     return step->kind == STEP_KIND_LOCK && (step->state == STEP_DONE || step->state == STEP_LOCKING) &&
-           !(workflow_find_step(w, STEP_KIND_UNLOCK, job_name_bytes(&step->name), job_name_bytes(&step->key),
-                                &unlock) &&
-             unlock.position < end);
+           !(find_unlock(w, step, &unlock) && unlock.position < end && unlock.state != STEP_SKIPPED);
 }
 
 uint32_t workflow_locks_count(struct workflow *w)
@@ -221,6 +256,7 @@ void workflow_locks_rebuild(struct workflow *w, uint32_t end)
         else
             release(w, &before.at[i]);
     }
+    workflow_gaps_forget(w, end);
     store(w, &locks);
 }
 
@@ -235,6 +271,11 @@ static void record_grant(struct workflow *w, struct needed_lock *lock, struct wo
     workflow_set_text(w, step->position, WORKFLOW_RESULT,
                       bytes_at(token, number_write_int(token, (int64_t)lock->token)));
     workflow_finish_step(w, step, STEP_DONE);
+    struct workflow_step later = *step;
+    while (w->run.is_strict && step->attempt > 1 && workflow_step(w, later.position + 1, &later))
+        if (later.kind == STEP_KIND_LOCK && later.state == STEP_SKIPPED &&
+            bytes_equal(job_name_bytes(&later.name), job_name_bytes(&step->name)))
+            workflow_locks_reuse(w, step, &later);
 }
 
 /* A worker must not use the earlier token, so the step is unfinished again. */
@@ -334,11 +375,14 @@ void workflow_locks_update(struct workflow *w)
 {
     struct needed_locks locks;
     struct needed_lock *lock;
-    struct workflow_step step;
+    struct workflow_step step, gap;
     load(w, &locks);
     if (!find_change(w, &locks, &lock, &step))
         return;
-    if (standing_of(w, lock, &step) == LOCK_HELD)
+    bool is_too_late = workflow_gaps_forbid(w, &gap) && gap.position == lock->position; /* Only after an import. */
+    if (is_too_late)
+        lock_run_release(w->f, job_name_bytes(&step.name), lock->token);
+    if (!is_too_late && standing_of(w, lock, &step) == LOCK_HELD)
         record_grant(w, lock, &step);
     else
         stop_without(w, lock, &step);

@@ -3,17 +3,27 @@
  * A run needs a lock from its step of the kind LOCK until the step of the kind UNLOCK that has the same name and key.
  * While it lacks one of these locks, no step and no item of a map begins.
  *
+ * A strict run keeps a lock for the undo steps that it has registered since the lock's step. The step of the kind UNLOCK
+ * is then SKIPPED, and so are all later steps for that lock.
+ *
  * Closing a run requests the locks that it lacks, one after the other, or releases them all if the run has finished. So
  * a run that is retried or imported gets its locks again, and no command can forget one. */
 #pragma once
 #include "store/jobs/workflow.h"
 
-#define WORKFLOW_LOCKS_MAX 100 /* That a run needs at a time. */
+#define WORKFLOW_LOCKS_MAX 100     /* That a run needs at a time. */
+#define WORKFLOW_ANCESTORS_MAX 100 /* That are examined. An edited import can have a cycle. */
 
 /* The step of the first lock that the run needs and does not hold. False: it holds them all. */
 bool workflow_locks_awaited(struct workflow *w, struct workflow_step *ret);
 /* The steps of the locks that the run holds, from index 0. False: there are no more. */
 bool workflow_locks_held_at(struct workflow *w, uint32_t index, struct workflow_step *ret);
+/* Advances *step to the next lock that the run has held, still needs, and lacks. Begin with the position 0. */
+bool workflow_locks_next_lost(struct workflow *w, struct workflow_step *step);
+/* The step of a lock that a strict run has kept in spite of an unlock. */
+bool workflow_locks_find_kept(struct workflow *w, struct bytes name, struct workflow_step *ret);
+/* Finishes a later step for that lock with the same token. */
+void workflow_locks_reuse(struct workflow *w, const struct workflow_step *kept, struct workflow_step *step);
 /* A lock step counts its grants as attempts. */
 static inline bool workflow_step_regains_lock(const struct workflow_step *step)
 {

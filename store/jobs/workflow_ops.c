@@ -5,6 +5,7 @@
 #include "store/jobs/queue_ops.h"
 #include "store/jobs/workflow_ending.h"
 #include "store/jobs/workflow_fanout.h"
+#include "store/jobs/workflow_gaps.h"
 #include "store/jobs/workflow_job.h"
 #include "store/jobs/workflow_rules.h"
 
@@ -95,7 +96,8 @@ static void workflow_op_signal(struct family *f, const struct command *c)
     } else if (a.has[ARG_SIGNAL_ID] && workflow_count_keys(&w, KEY_SIGNAL_ID) >= WORKFLOW_SIGNAL_IDS_MAX) {
         jobs_refuse(f, "REFUSED workflow '%.*s' has received too many signals with an ID (limit: %d)", SHOW(w.name),
                     WORKFLOW_SIGNAL_IDS_MAX);
-    } else if (w.run.state == WORKFLOW_DONE || w.run.state == WORKFLOW_CANCELED || w.run.ending == WORKFLOW_CANCELED) {
+    } else if (w.run.state == WORKFLOW_DONE || w.run.state == WORKFLOW_CANCELED || w.run.ending == WORKFLOW_CANCELED ||
+               workflow_is_final(&w)) {
         jobs_refuse(f, "REFUSED cannot signal workflow '%.*s': it is %s", SHOW(w.name),
                     workflow_is_ending(&w) ? "being canceled" : workflow_state_name(w.run.state));
     } else if (workflow_current_step(&w, &step) && step.state == STEP_WAITING &&
@@ -217,6 +219,24 @@ static bool demand_job(struct workflow *w)
     return obstacle == NULL;
 }
 
+/* False: the error has been replied. */
+static bool demand_way_forward(struct workflow *w)
+{
+    struct workflow_step lock;
+    if (workflow_is_final(w))
+        jobs_refuse(w->f,
+                    "REFUSED workflow '%.*s' is strict, so its state '%s' is final; to do its work again, start a run "
+                    "with a new ID: holdfast workflow start WORKFLOW ID INPUT",
+                    SHOW(w->name), workflow_state_name(w->run.state));
+    else if (workflow_gaps_forbid(w, &lock))
+        jobs_refuse(w->f,
+                    "REFUSED workflow '%.*s' is strict and has lost lock '%.*s', so it cannot continue; cancel it%s",
+                    SHOW(w->name), SHOW(lock.name), workflow_is_ending(w) ? " with FORCE" : "");
+    else
+        return true;
+    return false;
+}
+
 /* Saves a run whose current step has changed. A worker that holds it keeps it. */
 static void resume(struct workflow *w)
 {
@@ -245,7 +265,7 @@ static bool retry_current_step(struct workflow *w)
         workflow_retry(w);
         return true;
     }
-    if (!workflow_current_step(w, &step) || has_lost_job(w))
+    if (w->run.is_strict || !workflow_current_step(w, &step) || has_lost_job(w))
         return is_outcome;
     if (is_outcome || (w->run.state == WORKFLOW_IDLE && step.state == STEP_FAILED && !workflow_is_ending(w)))
         workflow_start_over(w, &step);
@@ -300,7 +320,12 @@ static bool demand_rewind(struct workflow *w, uint32_t position)
     struct workflow_step step;
     uint32_t undone_from = workflow_undone_from(w);
     bool drops_map = load_open_map(w, &map) && map.position >= position;
-    if (position > w->run.n_steps)
+    if (w->run.is_strict)
+        jobs_refuse(w->f,
+                    "REFUSED workflow '%.*s' is strict, so it repeats no finished step; cancel it, and start a run "
+                    "with a new ID",
+                    SHOW(w->name));
+    else if (position > w->run.n_steps)
         jobs_refuse(w->f, "NOTFOUND workflow '%.*s' has no step %u; it has %u steps", SHOW(w->name), position,
                     w->run.n_steps);
     else if (workflow_is_ending(w))
@@ -381,7 +406,8 @@ static void workflow_op_retry(struct family *f, const struct command *c)
         outcome_int(f->out, 0);
         return;
     }
-    if (!(position > 0 ? demand_rewind(&w, position) : demand_no_repeated_writes(&w)) || !demand_job(&w))
+    if (!demand_way_forward(&w) || !(position > 0 ? demand_rewind(&w, position) : demand_no_repeated_writes(&w)) ||
+        !demand_job(&w))
         return;
     if (position > 0)
         rewind_by_hand(&w, position);
@@ -390,7 +416,7 @@ static void workflow_op_retry(struct family *f, const struct command *c)
         resume(&w);
         repair_map(f, w.name);
     } else {
-        bool is_woken = workflow_job_wake(&w, true);
+        bool is_woken = (!w.run.is_strict || has_lost_job(&w)) && workflow_job_wake(&w, true);
         has_changed = repair_map(f, w.name) || is_woken;
         outcome_int(f->out, has_changed);
     }
@@ -401,8 +427,8 @@ static void workflow_op_retry(struct family *f, const struct command *c)
 /* A worker may have acted on the failure of its step already, so that step stays as it is. */
 static bool can_skip(const struct workflow *w, const struct workflow_step *step)
 {
-    if (step->state == STEP_REGISTERED ||
-        (workflow_is_ending(w) && step->kind != STEP_KIND_UNDO && w->run.state != WORKFLOW_STOPPED))
+    if (step->state == STEP_REGISTERED || (workflow_is_ending(w) && step->kind != STEP_KIND_UNDO &&
+                                           (w->run.state != WORKFLOW_STOPPED || w->run.is_strict)))
         return false;
     if (w->run.state == WORKFLOW_RUNNING)
         return !workflow_step_is_finished(step);
@@ -416,6 +442,13 @@ static bool find_step_to_skip(struct workflow *w, struct workflow_step *ret)
         return true;
     return w->f->level >= LEVEL_FOURTH && !workflow_is_ending(w) && w->run.state != WORKFLOW_RUNNING &&
            workflow_unfinished_step(w, ret) && can_skip(w, ret);
+}
+
+/* The undo step that a gap in a lock keeps from running. */
+static bool find_undo_after_gap(struct workflow *w, struct workflow_step *ret)
+{
+    return workflow_is_ending(w) && workflow_gaps_forbid(w, ret) && workflow_current_step(w, ret) &&
+           ret->state != STEP_MAPPING && workflow_step(w, w->run.next_undo, ret);
 }
 
 /* The author of a skipped wait counts as its sender, because the run continues with that author's result. */
@@ -437,9 +470,12 @@ static void workflow_op_skip(struct family *f, const struct command *c)
     struct workflow_step step;
     if (!jobs_read_args(f, c, &a) || !workflow_demand(f, &a, &w))
         return;
+    bool skips_undo = find_undo_after_gap(&w, &step);
+    if (!skips_undo && !demand_way_forward(&w))
+        return;
     if (!workflow_is_ending(&w) && workflow_undone_from(&w) != 0) {
         jobs_refuse(f, "REFUSED workflow '%.*s' has been undone, so it cannot continue; retry it", SHOW(w.name));
-    } else if (!find_step_to_skip(&w, &step)) {
+    } else if (!skips_undo && !find_step_to_skip(&w, &step)) {
         outcome_int(f->out, 0);
     } else if (step.state == STEP_RUNNING || step.state == STEP_MAPPING) {
         jobs_refuse(f, "REFUSED %s step %u ('%.*s') of workflow '%.*s'; cancel the workflow%s first",

@@ -3,6 +3,8 @@
 #include "store/coordination/users.h"
 #include "store/coordination/wakeup.h"
 #include "store/jobs/attempt_history.h"
+#include "store/jobs/workflow_deadlocks.h"
+#include "store/jobs/workflow_gaps.h"
 #include "store/jobs/workflow_job.h"
 #include "store/jobs/workflow_locks.h"
 #include "store/jobs/workflow_map.h"
@@ -143,6 +145,20 @@ static void reply_level_5(struct workflow *w)
     jobs_reply_text_or_nil(f, "awaited-lock", awaits ? job_name_bytes(&step.name) : bytes_of_text(""));
 }
 
+static void reply_taken_locks(struct workflow *w)
+{
+    struct outcome_buf names = {0};
+    uint32_t n = 0;
+    for (struct workflow_step lock = {0}; workflow_locks_next_lost(w, &lock);) {
+        if (!workflow_gaps_is_taken(w, &lock))
+            continue;
+        outcome_bulk(&names, lock.name.base, lock.name.len);
+        n++;
+    }
+    jobs_reply_name(w->f, "taken-locks");
+    jobs_reply_items(w->f->out, &names, n);
+}
+
 /* The caller appends n_more pairs. */
 static void reply_run(struct workflow *w, bool is_brief, uint32_t n_more)
 {
@@ -152,6 +168,10 @@ static void reply_run(struct workflow *w, bool is_brief, uint32_t n_more)
     bool is_level_4 = f->level >= LEVEL_FOURTH, has_input = run->is_defined && !is_brief;
     const struct user_name user = job_names_user(f, JOB_KIND_WORKFLOW, w->name);
     n_more += f->level >= LEVEL_FIFTH ? LEVEL_5_PAIRS + (user.len > 0) : 0;
+    bool has_gap = f->level >= LEVEL_SIXTH && run->state != WORKFLOW_DONE && !workflow_is_final(w) &&
+                   workflow_locks_next_lost(w, &(struct workflow_step){0});
+    bool is_deadlocked = f->level >= LEVEL_SIXTH && workflow_is_deadlocked(w);
+    n_more += run->is_strict + has_gap + is_deadlocked;
     outcome_map(f->out, (is_brief ? 15 : 17) + (is_level_4 ? LEVEL_4_PAIRS : 0) + 2 * has_input + n_more);
     jobs_reply_text(f, "name", w->name);
     reply_word(f, "state", workflow_state_name(run->state));
@@ -184,6 +204,12 @@ static void reply_run(struct workflow *w, bool is_brief, uint32_t n_more)
         reply_level_4(w, sees_job);
     if (f->level >= LEVEL_FIFTH)
         reply_level_5(w);
+    if (run->is_strict)
+        jobs_reply_int(f, "strict", 1);
+    if (has_gap)
+        reply_taken_locks(w);
+    if (is_deadlocked)
+        jobs_reply_int(f, "deadlock", 1);
     if (has_input) {
         reply_stored(w, "input", 0, WORKFLOW_INPUT);
         reply_word(f, "input-type", value_type_name(run->input_type));
@@ -419,8 +445,8 @@ uint64_t workflow_supply(struct family *f, struct job_topic topic)
         return WAKEUP_EVERYBODY;
     if (topic.kind == TOPIC_WORKFLOW_END)
         return 0;
-    bool blocks =
-        (workflow_current_step(&w, &last) && workflow_step_blocks(&last)) || workflow_locks_awaited(&w, &last);
+    bool blocks = (workflow_current_step(&w, &last) && workflow_step_blocks(&last)) ||
+                  workflow_locks_awaited(&w, &last) || workflow_gaps_above(&w);
     return blocks ? 0 : WAKEUP_EVERYBODY;
 }
 

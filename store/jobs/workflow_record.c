@@ -8,7 +8,7 @@
 #define HAS_LEVEL_5 0x40u
 
 enum { IS_NAMED = 1, HAS_WRITES = 2, HAS_ITEMS = 4 }; /* The flags of a step. */
-enum { HAS_LOCKS = 1, HAS_BUG = 2 };                  /* The flags of a run. */
+enum { HAS_LOCKS = 1, HAS_BUG = 2, IS_STRICT = 4 };   /* The flags of a run. */
 
 const char *workflow_state_name(enum workflow_state state)
 {
@@ -59,7 +59,8 @@ static void decode_extension(const uint8_t **at, struct workflow_run *ret)
 static void encode_level_5(const struct workflow_run *run, struct job_key *head)
 {
     head->base[0] |= HAS_LEVEL_5;
-    job_key_add_number(head, (run->has_locks ? HAS_LOCKS : 0) | (run->has_bug ? HAS_BUG : 0), 1);
+    job_key_add_number(
+        head, (run->has_locks ? HAS_LOCKS : 0) | (run->has_bug ? HAS_BUG : 0) | (run->is_strict ? IS_STRICT : 0), 1);
     job_key_add_number(head, (uint64_t)run->time_limit_ms, TIME_BYTES);
     job_key_add_number(head, (uint64_t)run->deadline_ms, 8);
 }
@@ -69,6 +70,7 @@ static void decode_level_5(const uint8_t **at, struct workflow_run *ret)
     uint64_t flags = job_key_take_number(at, 1);
     ret->has_locks = (flags & HAS_LOCKS) != 0;
     ret->has_bug = (flags & HAS_BUG) != 0;
+    ret->is_strict = (flags & IS_STRICT) != 0;
     ret->time_limit_ms = (int64_t)job_key_take_number(at, TIME_BYTES);
     ret->deadline_ms = (int64_t)job_key_take_number(at, 8);
 }
@@ -94,7 +96,7 @@ struct bytes workflow_record_encode(const struct workflow_run *run, unsigned lev
     job_key_add_counted(&head, job_name_bytes(&run->job_id));
     if (level >= LEVEL_FOURTH)
         encode_extension(run, &head);
-    if (run->has_locks || run->has_bug || run->time_limit_ms != 0)
+    if (run->has_locks || run->has_bug || run->is_strict || run->time_limit_ms != 0)
         encode_level_5(run, &head);
     size_t len = JOB_TREE_REF_BYTES + head.len;
     assert(len + run->queue_len <= WORKFLOW_RECORD_BYTES_MAX);

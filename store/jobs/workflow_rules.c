@@ -4,6 +4,7 @@
 #include "store/jobs/job_holds.h"
 #include "store/jobs/workflow_ending.h"
 #include "store/jobs/workflow_fanout.h"
+#include "store/jobs/workflow_gaps.h"
 #include "store/jobs/workflow_job.h"
 #include "store/jobs/workflow_locks.h"
 #include <assert.h>
@@ -211,6 +212,9 @@ void workflow_start_over(struct workflow *w, struct workflow_step *step)
         move_step(w, step, STEP_READY, ROW_NO_EXPIRY);
     } else if (workflow_step_is_map(step) && has_failed) {
         restart_map(w, step);
+    } else if (step->state == STEP_EXPIRED && w->run.is_strict) {
+        step->finished_ms = 0;
+        move_step(w, step, STEP_READY, ROW_NO_EXPIRY);
     } else if (step->state == STEP_EXPIRED || step->state == STEP_CANCELED) {
         workflow_rewind(w, step->position);
     }
@@ -221,6 +225,8 @@ void workflow_start_over(struct workflow *w, struct workflow_step *step)
 void workflow_retry(struct workflow *w)
 {
     struct workflow_step step;
+    if (workflow_is_final(w) || workflow_gaps_forbid(w, &step))
+        return;
     if (workflow_retry_repeats_writes(w) != 0) {
         workflow_set_text(w, 0, WORKFLOW_ERROR,
                           bytes_of_text("the run has been undone, and must be retried from a step that you choose"));

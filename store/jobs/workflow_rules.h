@@ -35,7 +35,8 @@ uint32_t workflow_undone_from(struct workflow *w);
 uint32_t workflow_retry_repeats_writes(struct workflow *w);
 /* Lets the current step begin again, as WORKFLOW RETRY does for a run with an outcome. */
 void workflow_start_over(struct workflow *w, struct workflow_step *step);
-/* Makes a stopped, failed or canceled run IDLE, or STOPPED if that would repeat writes. Feature level 4. */
+/* Makes a stopped, failed or canceled run IDLE, or STOPPED if that would repeat writes. Does nothing to a strict
+ * run that must not continue. Feature level 4. */
 void workflow_retry(struct workflow *w);
 
 void workflow_timer(struct family *f, struct bytes name);

@@ -195,6 +195,7 @@ static void workflow_op_create(struct family *f, const struct command *c)
         workflow_job_define(&w, &q, &job, a.has[ARG_INPUT] ? &a.text[ARG_INPUT] : NULL,
                             (enum value_type)a.number[ARG_TYPE]);
         w.run.keep_ms = a.has[ARG_KEEP] ? a.number[ARG_KEEP] : w.run.keep_ms;
+        w.run.is_strict = a.has[ARG_STRICT];
         workflow_set_deadline(&w, &a);
         workflow_events_add(&w, RUN_STARTED, VIA_COMMAND);
         workflow_job_put(&w, &q, &job);
@@ -270,7 +271,10 @@ static void workflow_op_resume(struct family *f, const struct command *c)
     }
     if (!has_run && !adopt(&q, &job, &a, &name, &w))
         return;
-    a.has[ARG_KEEP] = false;
+    /* Only the worker knows the definition of a child. */
+    a.has[ARG_KEEP] = a.has[ARG_KEEP] && f->level >= LEVEL_SIXTH && w.run.starts == 0 && (job.flags & JOB_IS_ITEM);
+    if (w.run.starts == 0)
+        w.run.is_strict = a.has[ARG_STRICT];
     if (w.run.state == WORKFLOW_IDLE && !demand_room_to_run(&w, job.session))
         return;
     if (w.run.state == WORKFLOW_IDLE)

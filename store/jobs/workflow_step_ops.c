@@ -7,6 +7,7 @@
 #include "store/jobs/queue_ops.h"
 #include "store/jobs/workflow_ending.h"
 #include "store/jobs/workflow_fanout.h"
+#include "store/jobs/workflow_gaps.h"
 #include "store/jobs/workflow_job.h"
 #include "store/jobs/workflow_locks.h"
 #include "store/jobs/workflow_ops.h"
@@ -155,7 +156,7 @@ static bool admit(struct request *r)
     bool is_under_way = is_current && (r->step.state == STEP_RUNNING || r->step.state == STEP_MAPPING);
     if (!workflow_demand_no_lost_lock(w))
         return false;
-    if (!is_under_way && workflow_locks_awaited(w, &current)) {
+    if (!is_under_way && (workflow_locks_awaited(w, &current) || workflow_gaps_above(w))) {
         wait_or_suspend(r);
         return false;
     }
@@ -182,7 +183,7 @@ static void add_step(struct request *r)
     enum job_arg duration = r->kind == STEP_KIND_SLEEP ? ARG_DURATION : ARG_TIMEOUT;
     bool has_deadline = r->kind != STEP_KIND_MAP && r->a.has[duration];
     r->step =
-        (struct workflow_step){.position = w->run.n_steps + 1,
+        (struct workflow_step){.position = r->is_new ? w->run.n_steps + 1 : r->step.position,
                                .kind = r->kind,
                                .state = first_states[r->kind],
                                .due_ms = has_deadline ? jobs_after_ms(w->f, r->a.number[duration]) : ROW_NO_EXPIRY,
@@ -225,9 +226,12 @@ static void workflow_op_step(struct family *f, const struct command *c)
                                                                 : STEP_KIND_STEP;
     if (!find_step(f, c, kind, &r) || !admit(&r))
         return;
-    if (r.is_new)
+    bool waits_again = !r.is_new && kind == STEP_KIND_WAIT && r.step.state == STEP_READY; /* After a retry. */
+    if (waits_again)
+        r.w.run.current = r.step.position;
+    if (r.is_new || waits_again)
         add_step(&r);
-    if (advance(&r.w, &r.step, &r.a) || r.is_new)
+    if (advance(&r.w, &r.step, &r.a) || r.is_new || waits_again)
         workflow_save(&r.w);
     reply_step(&r);
 }
@@ -255,9 +259,14 @@ static void workflow_op_record(struct family *f, const struct command *c)
 static void workflow_op_lock(struct family *f, const struct command *c)
 {
     struct request r;
+    struct workflow_step kept;
     if (!find_step(f, c, STEP_KIND_LOCK, &r) || !admit(&r))
         return;
-    if (r.is_new || r.step.state == STEP_READY) {
+    if (r.is_new && workflow_locks_find_kept(&r.w, r.name, &kept)) {
+        add_step(&r);
+        workflow_locks_reuse(&r.w, &kept, &r.step);
+        workflow_save(&r.w);
+    } else if (r.is_new || r.step.state == STEP_READY) {
         if (!workflow_locks_demand_new(&r.w, r.name))
             return;
         if (r.is_new)
@@ -285,12 +294,16 @@ static void workflow_op_unlock(struct family *f, const struct command *c)
         workflow_reply_step(&r.w, &r.step);
     } else if (workflow_is_ending(&r.w)) {
         workflow_refuse_ending(&r.w);
-    } else if (!workflow_find_step(&r.w, STEP_KIND_LOCK, r.name, r.a.text[ARG_KEY], &lock) || lock.state != STEP_DONE) {
+    } else if (!workflow_find_step(&r.w, STEP_KIND_LOCK, r.name, r.a.text[ARG_KEY], &lock) ||
+               !workflow_step_has_succeeded(&lock)) {
         jobs_refuse(f, "REFUSED workflow '%.*s' does not hold lock '%.*s'%s", SHOW(r.w.name), SHOW(r.name),
                     r.a.has[ARG_KEY] ? " under that key" : "");
     } else if (demand_switch(&r.w, r.w.run.current, true)) {
         add_step(&r);
-        workflow_locks_remove(&r.w, lock.position);
+        if (lock.state == STEP_SKIPPED || (r.w.run.is_strict && r.w.run.next_undo > lock.position))
+            workflow_finish_step(&r.w, &r.step, STEP_SKIPPED);
+        else
+            workflow_locks_remove(&r.w, lock.position);
         workflow_save(&r.w);
         workflow_reply_step(&r.w, &r.step);
     }

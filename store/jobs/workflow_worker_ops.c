@@ -144,11 +144,11 @@ static void workflow_op_finish(struct family *f, const struct command *c)
 
 /* A step that must not simply be repeated leaves the decision to a person. A run that is ending has no use for the result
  * of its last ordinary step. */
-static void stop_at_bug(struct workflow *w, const struct job_args *a)
+static void stop_run(struct workflow *w, const struct job_args *a)
 {
     struct workflow_step step;
     bool is_in_step = workflow_current_step(w, &step) && step.state == STEP_RUNNING;
-    if (!is_in_step)
+    if (!is_in_step && !a->has[ARG_POSITION])
         workflow_record_attempt(w, NULL, failure_of(a));
     workflow_interrupt(w, a->text[ARG_REASON]);
     if (is_in_step && workflow_is_ending(w) && step.kind != STEP_KIND_UNDO) {
@@ -158,7 +158,16 @@ static void stop_at_bug(struct workflow *w, const struct job_args *a)
     bool may_try_again = w->run.state == WORKFLOW_IDLE;
     workflow_set_text(w, 0, WORKFLOW_ERROR, jobs_truncate_reason(a->text[ARG_REASON]));
     workflow_leave(w, WORKFLOW_STOPPED);
-    w->run.has_bug = may_try_again;
+    w->run.has_bug = may_try_again && a->has[ARG_BUG];
+}
+
+/* A retry repeats the current step. The worker may have run other steps before it came to this failed one. */
+static void make_current(struct workflow *w, uint32_t position)
+{
+    struct workflow_step step;
+    if (workflow_current_step(w, &step) && !workflow_step_blocks(&step) && step.state != STEP_RUNNING &&
+        workflow_step(w, position, &step) && (step.state == STEP_FAILED || step.state == STEP_EXPIRED))
+        w->run.current = position;
 }
 
 static void fail_run(struct workflow *w, const struct job_args *a)
@@ -183,8 +192,10 @@ static void workflow_op_abort(struct family *f, const struct command *c)
     struct workflow w;
     if (!workflow_demand_held(f, c, &a, &w))
         return;
-    if (a.has[ARG_BUG])
-        stop_at_bug(&w, &a);
+    if (w.run.is_strict)
+        make_current(&w, (uint32_t)a.number[ARG_POSITION]);
+    if (a.has[ARG_BUG] || (w.run.is_strict && !a.has[ARG_UNDO]))
+        stop_run(&w, &a);
     else
         fail_run(&w, &a);
     workflow_save(&w);

@@ -16,10 +16,11 @@ const struct command_row workflows_commands[] = {
     {"workflow|create", -3, WRITE | OOM | FAST, JOB_COMMAND, "O(log N)",
      "Create a run of a defined workflow, with its job",
      "workflow [ID id] [INPUT input] [TYPE " JOB_TYPES
-     "] [KEEP milliseconds:int] [DELAY milliseconds:int] [PRIORITY priority:int] [GROUP group]" DEADLINE_OPTION,
+     "] [KEEP milliseconds:int] [DELAY milliseconds:int] [PRIORITY priority:int] [GROUP group]" DEADLINE_OPTION
+     " [STRICT]",
      JOB_OP_4(OP_WORKFLOW_CREATE)},
     {"workflow|resume", -5, WRITE | OOM | FAST, JOB_COMMAND, "O(log N)", "Give the run of a job to the job's worker",
-     "workflow id token:int [KEEP milliseconds:int]" DEADLINE_OPTION, JOB_OP_4(OP_WORKFLOW_RESUME)},
+     "workflow id token:int [KEEP milliseconds:int]" DEADLINE_OPTION " [STRICT]", JOB_OP_4(OP_WORKFLOW_RESUME)},
     {"workflow|step", -6, WRITE | OOM | BLOCK, JOB_COMMAND, "O(log N)", "Begin a step, or return its recorded result",
      HELD "position step [ATTEMPTS count:int] [BACKOFF milliseconds:int] [MAXBACKOFF milliseconds:int] [TIMEOUT "
           "milliseconds:int] [IFINTERRUPTED (RETRY | STOP)] " STEP_OPTIONS,
@@ -57,7 +58,7 @@ const struct command_row workflows_commands[] = {
     {"workflow|finish", -5, WRITE | FAST, JOB_COMMAND, "O(log N)", "End a run with its result",
      HELD "steps:int " RESULT_OPTIONS, JOB_OP(OP_WORKFLOW_FINISH)},
     {"workflow|abort", -5, WRITE | FAST, JOB_COMMAND, "O(log N)", "End a run as failed",
-     HELD "reason [TRACE trace] [BUG]", JOB_OP(OP_WORKFLOW_ABORT)},
+     HELD "reason [TRACE trace] [BUG] [UNDO] [POSITION position:int]", JOB_OP(OP_WORKFLOW_ABORT)},
     {"workflow|release", -4, WRITE | FAST, JOB_COMMAND, "O(log N)", "Leave an unfinished run to another worker",
      HELD "[REASON reason] [SUSPEND]", JOB_OP(OP_WORKFLOW_RELEASE)},
     {"workflow|get", -3, READ, JOB_COMMAND, "O(N) in the number of steps and signals", "Return a run with its steps",

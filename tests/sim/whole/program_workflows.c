@@ -5,6 +5,7 @@
  *   - Exactly the items that began are undone, and no item begins or ends once its undo has been sent.
  *   - A bug stops a run and keeps its lock. A run fails only after an abort or at its deadline, which is never early.
  *   - No finished run holds or awaits a lock, no run awaits a free lock, and in the end all runs have finished.
+ *   - A strict run keeps its lock for its undo items even after an unlock, and is never retried once it has finished.
  * The second lock and its runs are handled by force, which may take the lock away from work that has begun. */
 #include "tests/sim/checks.h"
 #include "tests/sim/os/process.h"
@@ -28,7 +29,7 @@
 static struct run {
     char name[16];
     int lock;
-    bool has_undo, unlocks, is_finished;
+    bool has_undo, unlocks, is_strict, is_finished;
     unsigned deadline_ms; /* 0: none. */
     uint64_t deadline_us; /* The deadline is not before this. */
     uint64_t delay_us;    /* It is so much later, unless a retry has been sent. */
@@ -197,7 +198,7 @@ static void work_on_item(struct connection *c)
     struct item *item = &items[payload < 0 ? -payload : payload];
     const struct run *r = item->run;
     long long lock_token = token_of(c, r);
-    bool needs_lock = r->lock != FORCED_LOCK && (payload > 0 || !r->may_have_unlocked);
+    bool needs_lock = r->lock != FORCED_LOCK && (payload > 0 || r->is_strict || !r->may_have_unlocked);
     connection_check(c, lock_token != 0 || !needs_lock, "item %lld of %s begins without the lock", payload, r->name);
     snprintf(id, sizeof id, "%s", field(job, "id")->bytes);
     item->has_begun |= payload > 0;
@@ -223,7 +224,7 @@ static bool send_for(const struct hold *h, const char *verb, const char *rest)
 static bool abort_run(const struct hold *h)
 {
     h->run->may_have_aborted = true;
-    send_for(h, "ABORT", "why");
+    send_for(h, "ABORT", "why UNDO");
     return false;
 }
 
@@ -311,6 +312,10 @@ static void go_forward(const struct hold *h)
     r->may_have_unlocked = r->unlocks;
     if (r->unlocks && !send_for(h, "UNLOCK", words))
         return;
+    if (r->is_strict && happens(h->c, 30)) {
+        abort_run(h);
+        return;
+    }
     sprintf(words, "%d", 3 + r->has_undo + r->unlocks);
     if (send_for(h, "FINISH", words))
         program_progresses(&program_workflows);
@@ -395,7 +400,8 @@ static void work_on_run(struct connection *c)
     long long id = value_number(field(c->reply, "id")), job_token = value_number(field(c->reply, "token"));
     struct hold h = {c, &runs[id]};
     uint64_t deadline_us = h.run->deadline_us;
-    if (!note_result(c, connection_call(c, "WORKFLOW RESUME flow %lld %lld", id, job_token)) ||
+    const char *strict = h.run->is_strict ? " STRICT" : "";
+    if (!note_result(c, connection_call(c, "WORKFLOW RESUME flow %lld %lld%s", id, job_token, strict)) ||
         !has_state(c->reply, "running"))
         return;
     check_cause(c, h.run, c->reply, deadline_us);
@@ -434,6 +440,7 @@ static void create_run(struct connection *c)
     unsigned delay_ms = happens(c, 30) ? 300 : 0;
     struct run *r = &runs[id];
     *r = (struct run){.lock = happens(c, 35) ? FORCED_LOCK : 0, .has_undo = happens(c, 65), .unlocks = happens(c, 30)};
+    r->is_strict = happens(c, 40);
     snprintf(r->name, sizeof r->name, "flow:%zu", id);
     if (happens(c, 40)) {
         r->deadline_ms = (unsigned)between(CHANCE_CLIENTS, 100, 3000);
@@ -452,6 +459,9 @@ static void retry(struct connection *c, struct run *r, const char *options)
     r->delay_us = 0;
     const struct resp_value *run = transact(c, "WORKFLOW GET %s BRIEF;WORKFLOW RETRY %s%s", r->name, r->name, options);
     r->is_finished = false;
+    if (run != NULL && value_number(field(run, "strict")) != 0 && value_number(run + 1) != 0)
+        connection_check(c, has_state(run, "stopped"), "a retry changes the strict run %s, which has not stopped",
+                         r->name);
     if (run == NULL || value_number(run + 1) == 0 || field(run, "ending")->type != RESP_NIL)
         return;
     if ((is_finished(run) || has_state(run, "stopped")) && soonest_us(sent_us, r->deadline_ms) > r->deadline_us)
@@ -475,7 +485,10 @@ static void inspect(struct connection *c, struct run *r)
         connection_check(c, awaits || holds == says_it_holds, "%s and its lock disagree", r->name);
     }
     check_cause(c, r, run, deadline_us);
-    if (has_state(run, "stopped"))
+    bool has_gap = r->is_strict && field(run, "taken-locks")->type != RESP_NIL;
+    if (has_state(run, "stopped") && has_gap)
+        connection_call(c, "WORKFLOW CANCEL %s%s", r->name, field(run, "ending")->type != RESP_NIL ? " FORCE" : "");
+    else if (has_state(run, "stopped"))
         retry(c, r, value_number(field(run, "bug")) != 0 ? " IFBUG" : "");
     else if (r->is_finished && run->type != RESP_NIL && happens(c, 50))
         retry(c, r, "");

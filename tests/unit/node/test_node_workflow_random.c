@@ -1,7 +1,7 @@
 /* test_node_workflow_random.c - random commands of workers and operators keep the invariants of runs, maps and jobs.
  * Whatever state they leave can be exported and imported. Correct workers then finish every run, with an operator only
  * where a run shows that it needs one, and no lock stays held. Deleting everything leaves no row behind. Some rounds
- * begin at feature level 4. */
+ * begin at feature level 4. Half of the rounds reach level 6, where the runs of the first workflow are strict. */
 #include "store/dump/dump.h"
 #include "tests/support/workflow_words.h"
 #include "tests/support/size.h"
@@ -15,7 +15,7 @@
 #define DRAIN_ROUNDS_MAX 200
 #define DEADLOCK_ROUNDS 20 /* After these, runs that wait for each other's locks are canceled. */
 #define LOCKS 3
-#define SHARED_ROWS_MAX 10 /* The time, the mark of retired IDs, and four empty trees. */
+#define SHARED_ROWS_MAX 12 /* The time, the mark of retired IDs, and five empty trees. */
 #define COUNT(array) (sizeof(array) / sizeof *(array))
 
 /* The first two are defined workflows. */
@@ -57,6 +57,8 @@ static const char *const worker_commands[] = {
     "WORKFLOW ABORT $W typo BUG",
     "WORKFLOW FINISH $W $n RESULT x",
     "WORKFLOW ABORT $W why",
+    "WORKFLOW ABORT $W why UNDO",
+    "WORKFLOW ABORT $W why POSITION $n",
     "WORKFLOW RELEASE $W",
     "WORKFLOW RELEASE $W SUSPEND",
     "QUEUE COMPLETE $J RESULT x",
@@ -105,6 +107,7 @@ static struct {
     struct coord *f;
     struct chance chance;
     bool is_level_5;
+    enum feature_level last_level; /* Of this round. */
     long long session;
     struct held jobs[HOLDS], runs[HOLDS];
     char names[RUNS_MAX][FIELD_BYTES];
@@ -114,6 +117,11 @@ static struct {
 static size_t below(size_t n)
 {
     return (size_t)chance_below(&t.chance, n);
+}
+
+static bool is_level_6(void)
+{
+    return t.is_level_5 && t.last_level == LEVEL_SIXTH;
 }
 
 static void list_runs(void)
@@ -213,7 +221,7 @@ static void drive(struct held w)
         if (strcmp(t.f->text, "nil") == 0)
             with_run(t.f, w, "RELEASE", "");
         if (t.f->text[0] == '!' && strstr(t.f->text, " lock '") != NULL) /* Random commands have taken it meanwhile. */
-            with_run(t.f, w, "ABORT", " why");
+            with_run(t.f, w, "ABORT", is_level_6() ? " why UNDO" : " why");
         if (t.f->text[0] == '!')
             fail_msg("a correct worker of %s was rejected: %s", w.name, t.f->text);
     }
@@ -269,10 +277,16 @@ static bool needs_level_5(const char *command)
     return false;
 }
 
+static struct held resume(struct held job)
+{
+    const char *strict = is_level_6() && job.name[1] == '0' ? " STRICT" : "";
+    return held_run(run(t.f, "WORKFLOW RESUME %s %s %lld%s", job.name, job.id, job.token, strict));
+}
+
 static void send_template(const char *from, size_t hold)
 {
     char line[512], *to = line;
-    if (!t.is_level_5 && needs_level_5(from))
+    if ((!t.is_level_5 && needs_level_5(from)) || (!is_level_6() && strstr(from, "ABORT $W why ") != NULL))
         return;
     for (; *from != '\0'; from++)
         to += *from == '$' ? put_blank(to, *++from, hold) : sprintf(to, "%c", *from);
@@ -294,7 +308,7 @@ static void get_work(size_t hold)
     if (job.token == 0)
         return;
     t.jobs[hold] = job;
-    t.runs[hold] = job.name[0] == 'd' && below(8) > 0 ? resume_job(t.f, job) : start_in(t.f, name, job, t.session);
+    t.runs[hold] = job.name[0] == 'd' && below(8) > 0 ? resume(job) : start_in(t.f, name, job, t.session);
     if (job.name[0] == 'q' && below(2) == 0)
         send_template(below(2) == 0 ? "QUEUE COMPLETE $J RESULT x" : "QUEUE FAIL $J why DEAD", hold);
 }
@@ -308,6 +322,8 @@ static void replace_session(void)
 static void raise_level(struct coord *f)
 {
     coord_raise_level(f, LEVEL_FIFTH);
+    if (t.last_level == LEVEL_SIXTH)
+        coord_raise_level(f, LEVEL_SIXTH);
     t.is_level_5 = true;
 }
 
@@ -436,7 +452,7 @@ static void move_to_new_store(void)
 /* WORKFLOW RESUME rejects a job whose ID is the name of another run. */
 static void work_on(struct held job)
 {
-    struct held w = job.name[0] == 'd' ? resume_job(t.f, job) : (struct held){0};
+    struct held w = job.name[0] == 'd' ? resume(job) : (struct held){0};
     if (job.name[0] == 'd' && t.f->text[0] == '!') {
         assert_contains(t.f->text, "; use another ID");
         with_job(t.f, job, "FAIL", " why DEAD");
@@ -545,6 +561,7 @@ TEST(every_run_can_finish_after_any_commands)
         memset(t.jobs, 0, sizeof t.jobs);
         workflow_words_setup((void **)&t.f);
         t.is_level_5 = false;
+        t.last_level = below(2) == 0 ? LEVEL_SIXTH : LEVEL_FIFTH;
         t.session = open_session(t.f);
         for (size_t i = 0, n = COMMANDS / 4 + below(COMMANDS); i < n; i++) {
             if (!t.is_level_5 && (round % 4 > 0 || below(COMMANDS) == 0))
