@@ -25,7 +25,8 @@
 --
 -- ### Failures of your functions
 --
--- Jobs, steps, workflows, `once`, `cached` and circuit breakers use one rule, in every Lua. Your function has failed if it:
+-- A strict workflow or its step fails only by raising an error. Jobs, other steps and workflows, `once`, `cached` and circuit
+-- breakers use one rule, in every Lua. Your function has failed if it:
 --
 -- - raises an error;
 -- - returns `nil, message` or `false, message`, or the results of a failed call of this module;

@@ -14,11 +14,11 @@ end
 local deploy = state.define_workflow("deploy", function(w, input)
   local function roll_back(job) return { host = job.host, version = input.previous } end
   w.lock("production")
-  w.map("canary", installs, jobs(input.version, 1, 1), { undo = roll_back })
-  w.wait("approved", 86400)
-  w.map("rollout", installs, jobs(input.version, 2, 20), { parallel = 5, undo = roll_back })
+  w.map("canary", installs, jobs(input.version, 1, 1), { on_failure = "undo", undo = roll_back })
+  w.wait("approved", 86400, { on_failure = "undo" })
+  w.map("rollout", installs, jobs(input.version, 2, 20), { parallel = 5, on_failure = "undo", undo = roll_back })
   return "deployed " .. input.version
-end)
+end, { strict = true })
 
 if arg[1] then deploy.start(arg[1], { version = arg[1], previous = arg[2] or "v1" }) end
 state.work({ deploy, { installs, function(job)

@@ -29,7 +29,7 @@ JOBS = 4  # The runs on the real clock wait most of the time.
 # The live files in which a runtime differs most from Lua 5.4 with the C module.
 LIVE_SAMPLES = {
     "gopher-lua/bridge": "calls event_loops failures integers locks named_locks queues results transaction workflows "
-                         "workflow_safety",
+                         "workflow_safety strict_workflows",
     "luajit/native": "event_loops failures globals integers requests transport",
     "lua5.1/native": "failures integers limits transport",
     "lua5.3/native": "integers transport",

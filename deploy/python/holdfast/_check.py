@@ -9,7 +9,7 @@ from typing import Any, Literal
 from . import _scope
 from ._backend import Backend
 from ._errors import Lost, StepsChanged
-from ._execution import Bug, Execution, Exit, Record
+from ._execution import Bug, Decision, Execution, Exit, Record, StepFailed
 from ._jobs import Attempt
 from ._replay import FINISHED, Triple, Workflow
 from ._user_code import is_bug
@@ -91,7 +91,7 @@ def check(backend: Backend, queue: bytes, function: Callable[[Workflow, Any], ob
 def _problems(backend: Backend, run: Record, name: str,
               function: Callable[[Workflow, Any], object]) -> Iterator[tuple[Problem, str]]:
     """The second replay is that of a cancellation."""
-    if run.get("state", "done") in ("done", "canceled"):
+    if run.get("state", "done") in ("done", "canceled") or run["state"] == "failed" and "strict" in run:
         return
     for is_ending in (True,) if run["ending"] else (False, True):
         execution = _DryExecution(backend, run)
@@ -113,7 +113,7 @@ def _problems(backend: Backend, run: Record, name: str,
             if isinstance(exit.error, StepsChanged):
                 yield ("bug" if isinstance(exit.error, Bug) else "new_step" if isinstance(exit.error, _NewStep) else
                        "missing_undo" if is_ending and workflow._missing_undo() else "mismatch"), str(exit.error)
-            elif exit.error:
+            elif exit.error and not isinstance(exit.error, (Decision, StepFailed)):
                 raise exit.error from None
 
 
@@ -123,7 +123,7 @@ def _replay(execution: Execution, workflow: Workflow, function: Callable[[Workfl
     except Exception as error:
         execution.check_held()
         execution.check_patches()
-        if is_bug(error):
+        if is_bug(error) or execution.is_strict and not (workflow._raised and error is workflow._raised[0]):
             execution.leave(Bug(error))
         if execution.run["state"] != "failed" and any(each["kind"] != "undo" for each in execution.unreached()):
             execution.mismatch(f"would fail before the code has reached all recorded steps: {error!r}")

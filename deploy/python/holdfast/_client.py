@@ -208,12 +208,14 @@ class Client(VersionCalls):
     def define_workflow(self, name: Key, function: WorkflowFunction | None = None, *, keep: float | None = None,
                         concurrency: int | None = None, per_group: int | None = None, max_jobs: int | None = None,
                         fair: bool | None = None, ordered: bool | None = None,
-                        deadline: float | None = None, start_timeout: float | None = None) -> Definition:
+                        deadline: float | None = None, start_timeout: float | None = None,
+                        strict: bool = False) -> Definition:
         """Define a workflow. `function(w, input)` is called from its beginning at each start of a run.
 
+        With `strict`, only a decision undoes a run, a run only moves forward, and its locks have no gaps.
         A program that only starts runs needs no function. A run fails `deadline` seconds after it was due to begin."""
         return Definition(self.queue(name, concurrency=concurrency, per_group=per_group, max_jobs=max_jobs, fair=fair,
-                                     ordered=ordered, start_timeout=start_timeout), function, keep, deadline)
+                                     ordered=ordered, start_timeout=start_timeout), function, keep, deadline, strict)
 
     def work(self, *entries: Definition | tuple[Queue, Handler], until_empty: bool = False, limit: int | None = None,
              drain: float = 25, stop: threading.Event | None = None) -> Counts:

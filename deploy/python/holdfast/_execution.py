@@ -29,6 +29,18 @@ class Bug(StepsChanged):
         self.__cause__ = cause
 
 
+class Decision(Error):
+    """The code has decided that the run fails and is undone."""
+
+
+class StepFailed(Error):
+    """The failure of the step at `position` stops a strict run."""
+
+    def __init__(self, failure: Error, position: int) -> None:
+        super().__init__(str(failure))
+        self.position = position
+
+
 class Exit(BaseException):
     """`except Exception` in a workflow does not catch it. `error` is None if the run is suspended."""
 
@@ -45,7 +57,7 @@ class Execution:
         self.attempt, self.run = attempt, run
         self.held: tuple[Word, Word] = (run["name"], run["token"])
         self.is_ending = run["ending"] is not None  # The function is replayed only to find its undo steps.
-        self.has_level_5 = "bug" in run
+        self.has_level_5, self.is_strict = "bug" in run, "strict" in run
         self.scope = Scope(attempt.backend, set(map(as_bytes, run.get("locks") or ())))
         self.exit: Exit | None = None
         self.records: list[Record] = []
@@ -153,6 +165,12 @@ class Execution:
     def unreached(self) -> list[Record]:
         """Return the recorded steps that the code has yet to reach."""
         return [each for each in self._unreached.values() if (each["kind"], each["key"]) != ("patch", OPTIONAL)]
+
+    def unreached_result(self) -> Record | None:
+        """Return a step that has succeeded after an undo step was registered, and that the code has yet to reach."""
+        first = next((each["position"] for each in self.records if each["kind"] == "undo"), self.n_steps)
+        return next((each for each in self._unreached.values() if each["position"] > first
+                     and each["kind"] in ("step", "map", "wait") and each["state"] in ("done", "skipped")), None)
 
     def check_patches(self, before: int | None = None) -> None:
         """Older code must not continue a run that has taken a patch."""

@@ -5,10 +5,10 @@ from collections import defaultdict, deque
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, Any, Literal
+from typing import TYPE_CHECKING, Any, Literal, NoReturn
 
-from ._errors import Failed, FailedItem, Lost, Timeout
-from ._execution import OPTIONAL, Bug, Execution, Record, StepId, identify
+from ._errors import Error, Failed, FailedItem, Lost, Timeout
+from ._execution import OPTIONAL, Bug, Decision, Execution, Exit, Record, StepFailed, StepId, identify
 from ._locks import RunLock
 from ._queues import Queue
 from ._sessions import log
@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from ._workflows import Definition
 
 IfInterrupted = Literal["retry", "stop"]
+OnFailure = Literal["undo", "raise"] | None
 Triple = tuple[str, bytes, bytes]  # The type, the group and the payload of an item.
 Group = Word | Callable[[Any], Word] | None
 
@@ -47,7 +48,10 @@ class Sender(Storable):
 
 
 class Workflow:
-    """The first argument of a workflow's function. Steps are found by their name and `key`."""
+    """The first argument of a workflow's function. Steps are found by their name and `key`.
+
+    If a step, a map, a wait or a lock fails, a strict run stops. With `on_failure="undo"` the run fails instead, and
+    with "raise" the call raises `Failed` or `Timeout`. Under the older rules, "raise" is the default."""
 
     def __init__(self, execution: Execution, name: str) -> None:
         self.name = name
@@ -61,15 +65,17 @@ class Workflow:
         self._waits: dict[str, Record] = {}  # By signal: the step of the latest wait.
         self._is_in_step = False
         self._n_passed_over = 0
+        self._raised: tuple[Error, int] | None = None  # The latest failure that a call has raised, with its position.
 
     def step(self, name: str, function: StepFunction, *, key: Word | None = None, attempts: int | None = None,
              backoff: Backoff | None = None, timeout: float | None = None,
-             if_interrupted: IfInterrupted = "retry") -> Any:
-        """Return the recorded result, or call `function(step)` and record its result. Raises `Failed`."""
+             if_interrupted: IfInterrupted = "retry", on_failure: OnFailure = None) -> Any:
+        """Return the recorded result, or call `function(step)` and record its result."""
+        undoes = _check_on_failure(on_failure) != "raise" and self._execution.is_strict
         words = ["*", name, *options(KEY=key), *_step_options(function, attempts, backoff, timeout, if_interrupted)]
-        step = self._reach("step", name, key, lambda _: self._run_step(words, key, function))
+        step = self._reach("step", name, key, lambda _: self._run_step(words, key, function, undoes))
         if step.get("state") == "failed":
-            raise Failed(f"step {name!r} failed: {step['error']}")
+            self._report(Failed(f"step {name!r} failed: {step['error']}"), step, on_failure)
         return step["value"] if "value" in step else decode_field(step, "result")
 
     def sleep(self, name: str, seconds: float, *, key: Word | None = None) -> None:
@@ -77,16 +83,16 @@ class Workflow:
         words: list[Word] = ["*", name, duration("seconds", seconds) or 0, *options(KEY=key)]
         self._reach("sleep", name, key, lambda _: self._execution.begin("SLEEP", *words), suspends=bool(seconds))
 
-    def wait(self, signal: str, wait: float | None = None, *, key: Word | None = None) -> Any:
-        """Free the worker until a signal arrives, and return its payload. Raises `Timeout` after `wait` seconds.
-
-        Returns `NO_VALUE`, which is true, if the signal has no payload."""
+    def wait(self, signal: str, wait: float | None = None, *, key: Word | None = None,
+             on_failure: OnFailure = None) -> Any:
+        """Free the worker until a signal arrives, and return its payload or None. Fails after `wait` seconds."""
+        _check_on_failure(on_failure)
         words = ["*", signal, *options(KEY=key, TIMEOUT=duration("wait", wait))]
         step = self._reach("wait", signal, key, lambda _: self._execution.begin("AWAIT", *words), suspends=wait != 0)
         self._waits[signal] = step
         if step.get("state") == "expired":
-            raise Timeout(f"timed out waiting for signal {signal!r}")
-        return NO_VALUE if step.get("result") is None else decode_field(step, "result")
+            self._report(Timeout(f"timed out waiting for signal {signal!r}"), step, on_failure)
+        return self._value(step)
 
     def sender(self, signal: str) -> Sender | None:
         """Return who has ended the latest `wait(signal)`. Every start of the run gets the same result.
@@ -100,10 +106,12 @@ class Workflow:
             return None
         return Sender(event["user"], event["address"], event["client"], event["recorded-at"] / 1000, event["action"])
 
-    def lock(self, name: Key, *, wait: float | None = None, key: Word | None = None) -> RunLock:
-        """Free the worker until the run owns the lock. Raises `Timeout` after `wait` seconds.
+    def lock(self, name: Key, *, wait: float | None = None, key: Word | None = None,
+             on_failure: OnFailure = None) -> RunLock:
+        """Free the worker until the run owns the lock. Fails after `wait` seconds.
 
         The run keeps the lock until it unlocks or ends. A `with` block unlocks only if it ends without an exception."""
+        _check_on_failure(on_failure)
         execution = self._execution
         execution.need_level_5("w.lock")
         self._unlock_late()
@@ -113,7 +121,7 @@ class Workflow:
         words = [full_name, *options(KEY=key, TIMEOUT=duration("wait", wait))]
         step = self._reach("lock", full_name, key, lambda _: execution.begin("LOCK", *words), suspends=wait != 0)
         if step.get("state") == "expired":
-            raise Timeout(f"timed out waiting for lock {name!r}")
+            self._report(Timeout(f"timed out waiting for lock {name!r}"), step, on_failure)
 
         def unlock() -> None:
             if sys.exc_info()[1] is not self._outer_error:  # As in `finally`. The exception may end the run.
@@ -122,8 +130,10 @@ class Workflow:
                 unlock_now()
 
         def unlock_now() -> None:
-            self._reach("unlock", full_name, key, lambda _: execution.record("UNLOCK", full_name, *options(KEY=key)))
-            execution.scope.run_locks.discard(as_bytes(full_name))
+            record = self._reach("unlock", full_name, key,
+                                 lambda _: execution.record("UNLOCK", full_name, *options(KEY=key)))
+            if record.get("state") != "skipped":
+                execution.scope.run_locks.discard(as_bytes(full_name))
             del self._locks[full_name]
 
         lock = RunLock(name, as_bytes(full_name), decode_field(step, "result") or 0, unlock)
@@ -132,7 +142,7 @@ class Workflow:
         return lock
 
     def unlock(self, name: Key) -> None:
-        """Release a lock of `w.lock` before the run ends."""
+        """Release a lock of `w.lock` before the run ends. A strict run keeps a lock that its undo steps need."""
         held = self._locks.get(as_text(self._execution.attempt.backend.name(name)))
         if held is None:
             raise RuntimeError(f"cannot unlock {name!r}: the run has not locked it with w.lock")
@@ -141,17 +151,17 @@ class Workflow:
     def map(self, name: str, target: "Queue | Definition", items: Iterable[Any], *, key: Word | None = None,
             parallel: int | None = None, max_failures: int | None = None, group: Group = None,
             priority: int | None = None, attempts: int | None = None, timeout: float | None = None,
-            undo: Callable[..., object] | None = None,
-            undo_queue: "Queue | Definition | None" = None) -> list[Any]:
+            undo: Callable[..., object] | None = None, undo_queue: "Queue | Definition | None" = None,
+            on_failure: OnFailure = None) -> list[Any]:
         """Put one job, or start one child run, for each item. Return the results in the order of the items.
 
-        Raises `Failed` if more than `max_failures` items fail. The result of a failed item is a `Failed` object, which
-        is false. An item that is done without a result has the result `NO_VALUE`, which is true.
+        Fails if more than `max_failures` items fail. The result of a failed item is a `Failed` object, which is false.
 
         If the run fails or is canceled, `undo(item)` or `undo(item, result)` is called for each item that began. It
         returns the payload of a job that reverses the item, or False. Those jobs go to `undo_queue` (default:
         `target`)."""
         queue = _queue_of("target", target)
+        _check_on_failure(on_failure)
         if isinstance(items, (str, bytes, bytearray, set, frozenset)):
             raise TypeError(f"items: expected a list, got {type(items).__name__}; pass [item] or sorted(items)")
         triples = [_triple(item, group, item) for item in items]
@@ -176,7 +186,7 @@ class Workflow:
                  *options(MAXFAILURES=max_failures)]
         step = self._reach("map", name, key, partial(self._run_map, queue, words, triples), suspends=True)
         if step.get("state") == "failed":
-            raise Failed(f"map {name!r} failed: {step['error']}")
+            self._report(Failed(f"map {name!r} failed: {step['error']}"), step, on_failure)
         if step.get("result") is not None:  # A person has skipped the map, and supplied its result.
             given: list[Any] = decode_field(step, "result")
             return given
@@ -188,7 +198,12 @@ class Workflow:
         """Register a step that runs if the run fails or is canceled. These steps run in reverse order."""
         words = [name, *_step_options(function, attempts, backoff, timeout, if_interrupted)]
         self._register(name, key, function,
-                       lambda bound, record: self._run_step([record["position"], *words], key, bound))
+                       lambda bound, record: self._run_step([record["position"], *words], key, bound, False))
+
+    def fail(self, reason: str) -> NoReturn:
+        """Fail the run, which then executes its undo steps. `except Exception` does not catch this."""
+        self._execution.check_patches()
+        self._execution.leave(Decision(str(reason)))
 
     def patched(self, name: str, *, optional: bool = False) -> bool:
         """Return False if the run passed this point under code without this call, and otherwise True."""
@@ -201,6 +216,22 @@ class Workflow:
                     execution.record("PATCH", name, *options(KEY=OPTIONAL if optional else None))
                 self._patched[name] = is_recorded or is_new
         return self._patched[name]
+
+    def _report(self, failure: Error, step: Record, on_failure: OnFailure) -> None:
+        """Returns only if the replay of an ending run passes over the step."""
+        if on_failure == "raise" or on_failure is None and not self._execution.is_strict:
+            self._raised = failure, step["position"]
+            raise failure
+        if not self._execution.is_ending:
+            self._execution.leave(Decision(str(failure)) if on_failure else StepFailed(failure, step["position"]))
+        self._pass_over()
+
+    def _value(self, record: Record) -> Any:
+        is_missing = record.get("result") is None
+        return NO_VALUE if is_missing and not self._execution.is_strict else decode_field(record, "result")
+
+    def _item_result(self, item: Record) -> Any:
+        return self._value(item) if item["state"] == "done" else FailedItem(item["error"] or "the item was not begun")
 
     def _unlock_late(self) -> None:
         unlocks, self._late_unlocks = self._late_unlocks, []
@@ -246,10 +277,14 @@ class Workflow:
                     raise RuntimeError(f"w.{kind} {name!r} frees the worker, so the run cannot keep the session's lock "
                                        f"{claims[0].name!r}; use w.lock, or release the lock first")
                 return self._execute(kind, name, record, run)
-            self._n_passed_over += 1  # A loop over a set may register the remaining undo steps after this step.
-            if self._n_passed_over > _PASSED_OVER_MAX or not self._missing_undo():
-                raise Replayed
+            self._pass_over()
             return {}
+
+    def _pass_over(self) -> None:
+        """A loop over a set may reach the remaining undo steps, or the results that they need, after this step."""
+        self._n_passed_over += 1
+        if self._n_passed_over > _PASSED_OVER_MAX or not (self._missing_undo() or self._execution.unreached_result()):
+            raise Replayed
 
     def _execute(self, kind: str, name: Word, record: Record | None, run: Callable[[Record | None], Record]) -> Record:
         """`Definition.check` replaces this method."""
@@ -270,12 +305,12 @@ class Workflow:
         except Exception as error:
             self._execution.leave(Bug(error, "cannot store the result of the run: "))
 
-    def _run_step(self, words: list[Any], key: Word | None, function: StepFunction) -> Record:
+    def _run_step(self, words: list[Any], key: Word | None, function: StepFunction, undoes: bool) -> Record:
         while True:
             record = self._execution.begin("STEP", *words)
             if record["state"] != "running":
                 return record
-            step = Step(self._execution, record, key)
+            step = Step(self._execution, record, key, undoes)
             step._run(function)
             if step._ended == "done":
                 return {"value": step._result}
@@ -323,7 +358,7 @@ class Workflow:
             if not free:
                 self._execution.mismatch(f"has a map '{step['name']}' whose item {item['index']} is not in the "
                                          f"worker's list; {advice}")
-            results[free.popleft()] = _item_result(item)
+            results[free.popleft()] = self._item_result(item)
         return results
 
     def _undo_jobs(self, map_id: StepId, function: Callable[[Any, Any], object], group: Group) -> list[Triple]:
@@ -334,7 +369,7 @@ class Workflow:
             if recorded["began"]:
                 item = decode(recorded["payload"], recorded["type"])
                 try:
-                    payload = function(item, _item_result(recorded))
+                    payload = function(item, self._item_result(recorded))
                     if payload is None:
                         raise TypeError("the function returned None; return the payload of the job that reverses the "
                                         "item, or False if there is nothing to undo")
@@ -353,19 +388,33 @@ class Workflow:
         return next((undo for undo in self._open_undos() if undo["position"] not in self._undo), None)
 
     def _find_undos(self, function: "Callable[[Workflow, Any], object]") -> None:
-        """An undo step is a closure, so the function is replayed to find it."""
+        """An undo step is a closure, so the function is replayed to find it.
+
+        An error may leave a closure without the values that it needs. Under the older rules, a deliberate error after
+        all steps is the reason why the run is ending."""
         execution, undos = self._execution, self._open_undos()
         try:
             with contextlib.suppress(Replayed):
                 function(self, decode_field(execution.run, "input"))
+        except Exit as exit:
+            if not isinstance(exit.error, Decision):
+                raise
         except Exception as error:  # A step that was passed over has no result, which can break correct code.
-            if self._missing_undo() and not self._n_passed_over and is_bug(error):
+            is_failed_step = self._raised is not None and error is self._raised[0]
+            if (not self._n_passed_over and not is_failed_step
+                    and (execution.is_strict or is_bug(error) or execution.unreached_result())):
                 execution.leave(Bug(error))
+        if execution.exit and isinstance(execution.exit.error, Decision):
+            execution.exit = None
         execution.check_held()
         execution.check_patches(undos[-1]["position"] if undos else 0)
         if undo := self._missing_undo():
             execution.mismatch(f"has an undo step '{undo['name']}' that the worker's code does not register; "
                                "run the earlier code, or cancel the workflow by force")
+        if execution.is_strict and (step := execution.unreached_result()):
+            execution.mismatch(f"has a {step['kind']} '{step['name']}' that the worker's code does not reach, and "
+                               "whose result an undo step may need; run the earlier code, or cancel the workflow by "
+                               "force")
 
     def _run_undos(self) -> None:
         """The server ends the run with the last undo step, or stops the run if one fails."""
@@ -392,10 +441,10 @@ def _triple(payload: object, group: Group, item: object) -> Triple:
     return kind, b"" if item_group is None else as_bytes(item_group), data
 
 
-def _item_result(item: Record) -> Any:
-    if item["state"] != "done":
-        return FailedItem(item["error"] or "the item was not begun")
-    return NO_VALUE if item["result"] is None else decode_field(item, "result")
+def _check_on_failure(on_failure: OnFailure) -> OnFailure:
+    if on_failure not in (None, "undo", "raise"):
+        raise ValueError(f"on_failure: expected 'undo' or 'raise', got {on_failure!r}")
+    return on_failure
 
 
 def _step_options(function: StepFunction, attempts: int | None, backoff: Backoff | None, timeout: float | None,

@@ -7,7 +7,7 @@ from typing import Any
 from . import _warnings
 from ._errors import Error, Lost, Refused, Timeout, from_reply
 from ._execute import CommandLine, ExecuteResult, execute
-from ._execution import Bug, Execution, Record
+from ._execution import Bug, Decision, Execution, Record
 from ._jobs import Effects, describe
 from ._values import Word, as_text, decode, decode_field, duration, encode, flags, is_none, options, typed
 
@@ -41,13 +41,14 @@ def _as_stored(value: object) -> Any:
 class Step:
     """The argument of a step's function. `key` is the key that the step was given, or None."""
 
-    def __init__(self, execution: Execution, record: Record, key: Word | None) -> None:
+    def __init__(self, execution: Execution, record: Record, key: Word | None, undoes: bool) -> None:
         self.name: str = record["name"]
         self.key: Any = key
         self.attempt: int = record["attempt"]
         self.token: int = execution.run["token"]
         self.checkpoint: Any = decode_field(record, "checkpoint")
         self._execution, self._record, self._position = execution, record, record["position"]
+        self._undoes = undoes  # A final failure undoes the run.
         self._ended: str | None = None
         self._result: Any = None
         self._failure: Exception | None = None
@@ -75,8 +76,12 @@ class Step:
         self._ended, self._result = "done", _as_stored(result)
 
     def fail(self, reason: str, *, delay: float | None = None, final: bool = False) -> None:
-        """Fail this attempt. `delay` replaces the step's backoff, and `final` gives up the remaining attempts."""
+        """Fail this attempt. `delay` replaces the step's backoff, and `final` gives up the remaining attempts.
+
+        In a strict run, a final failure acts as `w.fail`, unless the step has `on_failure="raise"`."""
         self._check_open()
+        if final and self._undoes:  # One command then fails the step and the run.
+            self._execution.leave(Decision(f"step {self.name!r} failed: {reason}"))
         self._fail(str(reason)[:4096], *options(DELAY=duration("delay", delay)), *flags(FINAL=final))
 
     def execute(self, command: CommandLine, **options: Any) -> ExecuteResult:
@@ -121,6 +126,7 @@ class Step:
                 self._execution.leave(Lost(str(error)))
             self._fail(reason, "TRACE", trace)
         if not self._ended:
+            self._execution.check_held()
             try:
                 self.complete(result)
             except Exception as error:  # Another attempt would repeat the step's effects in vain.

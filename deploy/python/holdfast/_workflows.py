@@ -10,7 +10,7 @@ from typing import Any
 from . import _check, _scope
 from ._backend import Backend
 from ._errors import TEMPORARY, Canceled, Error, Failed, Lost, Refused, StepsChanged, Stopped
-from ._execution import Bug, Execution, Exit
+from ._execution import Bug, Decision, Execution, Exit, StepFailed
 from ._jobs import Attempt, Ending, describe
 from ._link import Stop
 from ._queues import Queue
@@ -46,6 +46,7 @@ class RunInfo:
     locks: tuple[Key, ...] = ()
     awaited_lock: Key | None = None
     user: Key | None = None
+    strict: bool = False
 
 
 class Run:
@@ -68,7 +69,7 @@ class Run:
         return RunInfo(run["state"], decode_field(run, "input"), decode_field(run, "result"), run["error"],
                        as_dict(run["step"]).get("name"), bool(run.get("bug")), left and left / 1000,
                        tuple(map(self._lock_name, run.get("locks") or ())),
-                       awaited and self._lock_name(awaited), run.get("user")) if run else None
+                       awaited and self._lock_name(awaited), run.get("user"), "strict" in run) if run else None
 
     def _lock_name(self, full_name: Key) -> Key:
         return as_text(as_bytes(full_name).removeprefix(as_bytes(self._backend.settings.prefix)))
@@ -88,7 +89,9 @@ class Run:
         return bool(self._backend.write("WORKFLOW", "CANCEL", self._full_name, *flags(FORCE=force)))
 
     def retry(self, *, from_step: int | None = None) -> bool:
-        """Let a failed, stopped or canceled run continue. Return False if there is nothing to retry."""
+        """Let a stopped run continue. Return False if there is nothing to retry.
+
+        Only the older rules allow `from_step`, and the retry of a failed or canceled run."""
         return bool(self._backend.write("WORKFLOW", "RETRY", self._full_name, *options(FROMSTEP=from_step)))
 
 
@@ -96,11 +99,12 @@ class Definition:
     """A defined workflow. Each run is a job of `queue`. See `Client.define_workflow`."""
 
     def __init__(self, queue: Queue, function: WorkflowFunction | None, keep: float | None,
-                 deadline: float | None) -> None:
+                 deadline: float | None, strict: bool) -> None:
         if function is not None:
             check_function("workflow", function)
         self.queue = queue
-        self._backend, self._function, self._keep = queue._backend, function, options(KEEP=duration("keep", keep))
+        self._backend, self._function = queue._backend, function
+        self._keep, self._is_strict = options(KEEP=duration("keep", keep)), strict
         self._deadline = duration("deadline", deadline, 0.001)
         self._mismatch_delays: dict[Word, int] = {}
         self._bugs: dict[Word, Bug] = {}  # Below feature level 5, by the name of the run.
@@ -112,7 +116,7 @@ class Definition:
                  *options(ID=id, DELAY=duration("delay", delay), PRIORITY=priority, GROUP=group)]
         deadline_ms = duration("deadline", deadline, 0.001) or self._deadline
         self.queue._configure()
-        return self.run(_with_deadline(self._backend.write, deadline_ms, "CREATE", self.queue._full_name, *words)["id"])
+        return self.run(self._send(self._backend.write, deadline_ms, "CREATE", self.queue._full_name, *words)["id"])
 
     def run(self, id: Word) -> Run:
         """Return a handle for the run with this ID. Sends no request."""
@@ -124,6 +128,15 @@ class Definition:
         Return at most one finding for each run. Its `problem` is "bug", "mismatch", "missing_undo", "new_step", or
         "write" if the replay had to end at a write outside the steps."""
         return _check.check(self._backend, self.queue._full_name, self._needed_function())
+
+    def _send(self, write: Callable[..., Any], deadline_ms: int | None, *words: Word) -> dict[str, Any]:
+        try:
+            return as_dict(write("WORKFLOW", *words, *options(DEADLINE=deadline_ms), *flags(STRICT=self._is_strict)))
+        except Error as error:
+            if (deadline_ms or self._is_strict) and error.reply_code == "ERR":
+                need = "strict needs feature level 6" if self._is_strict else "deadline needs feature level 5"
+                raise Refused(f"{need} and valid arguments; the node replied: {error}") from None
+            raise
 
     def _needed_function(self) -> WorkflowFunction:
         if self._function is None:
@@ -151,7 +164,7 @@ class Definition:
                         self._backend.sessions.write(("WORKFLOW", "RETRY", run["name"], "IFBUG"), stop=stop)
 
     def _resume(self, function: WorkflowFunction, attempt: Attempt) -> None:
-        run = _with_deadline(attempt.write, self._deadline, "RESUME", *attempt.held, *self._keep)
+        run = self._send(attempt.write, self._deadline, "RESUME", *attempt.held, *self._keep)
         if run["state"] != "running":
             attempt.ended = "done" if run["state"] == "done" else "failed"
             return
@@ -164,7 +177,10 @@ class Definition:
             with _scope.entered(execution.scope):
                 attempt.ended = (_undo if execution.is_ending else _execute)(execution, workflow, function)
         except Exit as exit:
-            self._end_early(execution, exit.error)
+            if isinstance(exit.error, (Decision, StepFailed)):
+                attempt.ended = _abort(execution, workflow, exit.error)
+            else:
+                self._end_early(execution, exit.error)
         finally:
             execution.exit = execution.exit or Exit(Lost(f"this start of workflow {workflow.name!r} has ended"))
 
@@ -212,13 +228,14 @@ def _only_logged(what: str) -> Iterator[None]:
         log.warning("%s: %s", what, error)
 
 
-def _with_deadline(write: Callable[..., Any], deadline_ms: int | None, *words: Word) -> dict[str, Any]:
-    try:
-        return as_dict(write("WORKFLOW", *words, *options(DEADLINE=deadline_ms)))
-    except Error as error:
-        if deadline_ms and error.reply_code == "ERR":
-            raise Refused(f"deadline needs feature level 5 and valid arguments; the node replied: {error}") from None
-        raise
+def _abort(execution: Execution, workflow: Workflow, error: Decision | StepFailed) -> Ending:
+    is_decision = isinstance(error, Decision)
+    log.warning("workflow %r has %s: %s", workflow.name, "failed" if is_decision else "stopped", error)
+    words = options(POSITION=error.position) if isinstance(error, StepFailed) else flags(UNDO=execution.is_strict)
+    reason = str(error)[:4096].encode(errors="replace")
+    with contextlib.suppress(Lost):  # The run was canceled meanwhile.
+        execution.attempt.write("WORKFLOW", "ABORT", *execution.held, reason, *words)
+    return "released" if is_decision and workflow._undo else "failed"
 
 
 def _execute(execution: Execution, workflow: Workflow, function: WorkflowFunction) -> Ending:
@@ -231,7 +248,9 @@ def _execute(execution: Execution, workflow: Workflow, function: WorkflowFunctio
         execution.check_patches()
         if execution.attempt.is_excused(error):
             execution.leave(Lost(str(error)))
-        if is_bug(error):
+        if execution.is_strict and workflow._raised and error is workflow._raised[0]:
+            execution.leave(StepFailed(*workflow._raised))
+        if execution.is_strict or is_bug(error):
             execution.leave(Bug(error))
         log.warning("workflow %r has failed", workflow.name, exc_info=True)
         reason, trace = describe(error)

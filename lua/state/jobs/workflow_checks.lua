@@ -11,6 +11,7 @@ local key_order = require "state.runtime.key_order"
 local raising = require "state.runtime.raising"
 local reasons = require "state.runtime.reasons"
 local workflow_controls = require "state.jobs.workflow_controls"
+local workflow_link = require "state.jobs.workflow_link"
 local workflow_replay = require "state.jobs.workflow_replay"
 local workflow_starts = require "state.jobs.workflow_starts"
 local workflow_steps = require "state.jobs.workflow_steps"
@@ -19,6 +20,7 @@ local workflow_undo = require "state.jobs.workflow_undo"
 local format = string.format
 
 local STATES = { "running", "idle", "running", "stopped", "failed" } -- Workers move runs between the first two meanwhile.
+local ENDS_REPLAY = { [workflow_undo.REPLAYED] = true, [workflow_link.DECISION] = true, [workflow_link.STEP_FAILED] = true }
 local PROBLEMS = { steps_changed = "mismatch" }
 
 ---@class holdfast.Finding
@@ -34,9 +36,9 @@ local workflow_checks = {}
 ---@return string? problem
 ---@return string? message
 local function judge_end(hold, outcome)
-  local reason = reasons.of(outcome)
+  local reason = (hold.is_strict and reasons.of_strict or reasons.of)(outcome)
   local fault = not reason and workflow_steps.add_result({}, outcome[2])
-  if fault or reason and bugs.explain(reason) then
+  if fault or reason and not hold.exit and (hold.is_strict or bugs.explain(reason)) then
     return "bug", fault or reason
   end
   for _, record in ipairs(hold.replay.records) do
@@ -67,11 +69,11 @@ end
 ---@return holdfast.WorkflowEnd ended its code is the problem, if there is one
 local function replay(hold, run, fn)
   errors.try(workflow_replay.load, hold, run["step-count"])
-  if hold.exit or was_undone(hold) then
+  if hold.exit or was_undone(hold) or hold.is_strict and run.state == "failed" then
     return hold.exit or {}
   end
   local outcome, problem, message = workflow_starts.call(hold, run, fn), nil, nil
-  if hold.exit and hold.exit.code ~= workflow_undo.REPLAYED then
+  if hold.exit and not ENDS_REPLAY[hold.exit.code] then
     return { code = PROBLEMS[hold.exit.code] or hold.exit.code, message = hold.exit.message }
   elseif not hold.is_ending then
     problem, message = judge_end(hold, outcome)
@@ -79,6 +81,10 @@ local function replay(hold, run, fn)
   local missing = workflow_undo.find_missing(hold)
   if missing and not problem then
     problem, message = "missing_undo", format("the code does not register the undo step '%s'", missing.name)
+  end
+  local unreached = not problem and hold.is_strict and workflow_undo.find_unreached(hold)
+  if unreached then
+    problem, message = "mismatch", format("the code does not reach the %s '%s', so it cannot undo the run", unreached.kind, unreached.name)
   end
   return { code = problem, message = message }
 end

@@ -71,6 +71,7 @@ end
 ---@field parent? string the run whose map has started this one
 ---@field ending? string `"failed"` or `"canceled"` while the run waits for its jobs or executes its undo steps
 ---@field bug boolean whether a bug has stopped the run
+---@field strict boolean whether the run follows the strict rules
 ---@field deadline_in? number seconds until the run's deadline
 ---@field locks string[] the locks that the run holds
 ---@field awaited_lock? string the lock that the run waits for
@@ -96,7 +97,8 @@ local function describe(conn, run)
     error = run.error, worker = run.worker, user = run.user, starts = run.starts, step = run.step and describe_step(run.step),
     signals = run.signals, created_at = seconds(run["created-at"]) or 0, changed_at = seconds(run["changed-at"]) or 0,
     finished_at = seconds(run["finished-at"]), input = value(run.input, run["input-type"]), ending = run.ending,
-    bug = run.bug == 1, deadline_in = seconds(run["deadline-in"]), locks = locks, awaited_lock = awaited and awaited:sub(#conn.prefix + 1),
+    bug = run.bug == 1, strict = run.strict == 1, deadline_in = seconds(run["deadline-in"]), locks = locks,
+    awaited_lock = awaited and awaited:sub(#conn.prefix + 1),
     parent = run.parent and run.parent:sub(#conn.prefix + 1), history = run.history and job_listing.history(run.history) }
 end
 
@@ -236,19 +238,17 @@ local function add_managing(object, conn, full)
   ---@class holdfast.WorkflowControl
   local control = object
 
-  --- Lets a failed, stopped or canceled run continue, by trying its last step again. A run whose undo steps have run begins
-  --- again at its first step. The run's job returns to its queue. A
-  --- run without a job continues at the next `state.workflow`. [`WORKFLOW RETRY`](commands/managing-workflows.md#workflow-retry) describes the
-  --- effect on other runs.
+  --- Lets a stopped run continue, by trying its failed step again. The run's job returns to its queue. Under the
+  --- [older rules](lua/workflows.md#older-rules), it also retries a failed or canceled run.
   ---
   --- Returns `true`, or `false` if there is nothing to retry. On failure, returns `false, message, code`. The code is
-  --- `not_found` if there is no such run or step.
+  --- `not_found` if there is no such run or step, and `refused` if a strict run is final or has lost a lock.
   ---
   --- ```lua
   --- state.workflow("release:4", function() error("disk full") end)
   --- print(state.workflow_control("release:4").retry()) --> true
   --- ```
-  ---@param options? { from_step: integer? } `from_step` is a position: that step and all later ones are executed again
+  ---@param options? { from_step: integer? } only under the older rules: the step at `from_step` and all later ones are executed again
   ---@return boolean is_retried
   ---@return string? message
   ---@return holdfast.Code? code

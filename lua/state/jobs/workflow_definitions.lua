@@ -52,7 +52,7 @@ end
 
 ---@param attempt holdfast.Attempt
 ---@param fn fun(w: holdfast.Workflow, input: any): ...
----@param defaults { keep: number?, deadline: number? }
+---@param defaults { keep: number?, deadline: number?, strict: boolean? }
 local function execute(attempt, fn, defaults)
   local words = job_options.add({}, workflow_options.RESUME, "define_workflow", defaults, 3)
   local hold = { conn = attempt.conn, owner = attempt.owner, job = attempt, suspends = true, may_drain = true }
@@ -60,7 +60,7 @@ local function execute(attempt, fn, defaults)
     return job_link.write(attempt.conn, "WORKFLOW", "RESUME", attempt.queue, attempt.id, attempt.token, words)
   end)
   if not ok then
-    end_attempt(attempt, hold, { message = workflow_link.explain_deadline(defaults.deadline, reply, code), code = code })
+    end_attempt(attempt, hold, { message = workflow_link.explain_level(defaults, reply, code), code = code })
     return
   end
   local run = job_link.fields(reply)
@@ -100,7 +100,7 @@ end
 local function create_command(definition, n, id, input, options)
   local words, fault = { "WORKFLOW", "CREATE", definition.queue.full }, nil
   local defaults, has_deadline = definition.defaults, type(options) == "table" and options.deadline
-  job_options.add(words, workflow_options.RESUME, "start", has_deadline and { keep = defaults.keep } or defaults, n + 2)
+  job_options.add(words, workflow_options.RESUME, "start", has_deadline and { keep = defaults.keep, strict = defaults.strict } or defaults, n + 2)
   job_options.add(words, job_options.PUT, "start", { id = id }, n)
   if input ~= nil then
     local bytes, kind = check.value("start", input, n + 1)
@@ -145,7 +145,8 @@ local function definition_new(conn, meta, queue)
       ok, reply, code = job_link.write(conn, words)
     end
     if not ok then
-      return nil, workflow_link.explain_deadline(meta.defaults.deadline or options and options.deadline, reply, code), code
+      local used = { strict = meta.defaults.strict, deadline = meta.defaults.deadline or options and options.deadline }
+      return nil, workflow_link.explain_level(used, reply, code), code
     end
     local created = job_link.fields(reply --[[@as table]])
     return workflow_controls.new(conn, created.name), created.new == 1
@@ -164,7 +165,7 @@ local function definition_new(conn, meta, queue)
     return workflow_controls.new(conn, meta.queue.full .. ":" .. job_options.id("run", id, "ID"))
   end
 
-  --- Replays the function against every unfinished run, and every failed run that was not undone. Call it before you deploy
+  --- Replays the function against every unfinished run, and every failed run that could continue. Call it before you deploy
   --- new code. It executes no step and writes nothing: a write outside the steps fails with the code `refused`. The replay ends
   --- at the first unfinished step, so later code is not checked.
   ---
@@ -198,12 +199,11 @@ local function bind_definitions(state, conn)
 
   --- Defines a workflow, whose runs any client can start and any worker of [`state.work`](#statework) executes. `fn` receives
   --- the run's input. It is called from its beginning at each start, and its steps are found by their name and `key`, in any
-  --- order. A sleep, a wait, a backoff or a map frees the worker. The run fails if `fn`
-  --- [fails](#failures-of-your-functions). Defined workflows need feature level 4.
+  --- order. A sleep, a wait, a backoff or a map frees the worker. Pass `strict = true`, or
+  --- else the [older rules](#older-rules) apply. Defined workflows need feature level 4.
   ---
-  --- A *bug* stops the run and undoes nothing. A bug is an error of Lua itself or an invalid call of this module outside the steps,
-  --- or a result of a step or of `fn` that cannot be stored. Each worker retries such runs when it starts. Below feature level 5,
-  --- the run waits for other code instead.
+  --- A *bug* stops the run and undoes nothing. A bug is any error outside the steps, or a result of a step or of `fn` that cannot
+  --- be stored. Each worker retries such runs when it starts.
   ---
   --- Each run is a job of the queue `name`, which the field `queue` gives you. A job that `queue.put` or a schedule adds to
   --- that queue becomes a run too, with its payload as the input.
@@ -213,7 +213,7 @@ local function bind_definitions(state, conn)
   --- ```lua
   --- local greet = state.define_workflow("greet", function(w, input)
   ---   return w.step("compose", function() return "hello " .. input.name end)
-  --- end)
+  --- end, { strict = true })
   --- local run = assert(greet.start("ada", { name = "Ada" }))
   --- assert(state.work({ greet }, { until_empty = true }))
   --- print(run.wait().result) --> hello Ada
@@ -232,9 +232,9 @@ local function bind_definitions(state, conn)
     for option, value in next, options or {}, nil do
       settings[option] = value
     end
-    local defaults = { keep = settings.keep, deadline = settings.deadline }
+    local defaults = { keep = settings.keep, deadline = settings.deadline, strict = settings.strict }
     job_options.add({}, workflow_options.RESUME, "define_workflow", defaults, 3)
-    settings.keep, settings.deadline = nil, nil
+    settings.keep, settings.deadline, settings.strict = nil, nil, nil
     job_options.add({}, job_options.QUEUE, "define_workflow", settings, 3)
     local queue = s.queue(full:sub(#conn.prefix + 1), settings)
     return definition_new(conn, { __name = "holdfast.Definition", queue = getmetatable(queue).queue, defaults = defaults, fn = fn,

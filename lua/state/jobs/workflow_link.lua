@@ -26,6 +26,7 @@ local WAIT_MS_MAX = job_link.WAIT_MS_MAX
 ---@field may_drain boolean release the job when its worker drains
 ---@field is_level_4 boolean
 ---@field is_level_5 boolean
+---@field is_strict boolean
 ---@field is_check boolean? `workflow.check` replays the run, and does not hold it
 ---@field is_defined boolean every step is named
 ---@field is_ending boolean the run has failed or was canceled, so the function is replayed only to find its undo steps
@@ -43,8 +44,10 @@ local WAIT_MS_MAX = job_link.WAIT_MS_MAX
 ---@field is_in_step boolean?
 ---@field step_stops boolean? the running step must not be interrupted
 ---@field exit { message: string, code: string }? why the worker cannot continue
+---@field failed_position integer? of the step whose failure stops a strict run
 
-local workflow_link = { BUG = "bug" } -- The code of an exit that stops the run.
+-- The codes of exits. A bug or the failure of a step stops the run, and a decision fails it.
+local workflow_link = { BUG = "bug", STEP_FAILED = "step_failed", DECISION = "decision" }
 
 --- Unwinds the user's function. The first reason remains.
 ---@param hold holdfast.WorkflowHold
@@ -80,13 +83,14 @@ function workflow_link.check_level_5(hold, feature)
   end
 end
 
---- Explains why an older node has rejected a command that has the option DEADLINE.
----@param has_deadline any
+--- Explains why an older node has rejected a command that has the option STRICT or DEADLINE.
+---@param options { strict: any, deadline: any }
 ---@param message any
 ---@param code holdfast.Code?
 ---@return any message
-function workflow_link.explain_deadline(has_deadline, message, code)
-  return has_deadline and link.is_err_reply(message, code) and message .. " (the option deadline needs feature level 5)" or message
+function workflow_link.explain_level(options, message, code)
+  local need = options.strict and "strict needs feature level 6" or options.deadline and "deadline needs feature level 5"
+  return need and link.is_err_reply(message, code) and format("%s (the option %s)", message, need) or message
 end
 
 --- A suspension unwinds the job's function, which would end a session's lock that it has acquired.
@@ -155,15 +159,15 @@ end
 ---@param hold holdfast.WorkflowHold
 ---@param verb string
 ---@param words string[] those after the token
----@return integer position
+---@return table<string, any> step the fields of the reply
 function workflow_link.record(hold, verb, words)
   local ok, reply, code = workflow_link.write(hold, verb, words)
   if not ok then
     workflow_link.exit(hold, reply, code --[[@as holdfast.Code]])
   end
-  local position = job_link.fields(reply).position
-  hold.replay.n_steps = math.max(hold.replay.n_steps, position)
-  return position
+  local step = job_link.fields(reply)
+  hold.replay.n_steps = math.max(hold.replay.n_steps, step.position)
+  return step
 end
 
 --- Appends TRACE if the cluster stores it.

@@ -36,7 +36,7 @@ end
 ---@return table step
 function workflow_locks.acquire(hold, full, words)
   local step = workflow_link.reach(hold, "LOCK", compat.move(words, 1, #words, 2, { full }))
-  hold.locks[full] = step.state == "done" or nil
+  hold.locks[full] = step.state ~= "expired" or nil
   return step
 end
 
@@ -64,10 +64,8 @@ function workflow_locks.release(hold, full, section)
   local key = section and section.key
   if not workflow_replay.find_named(hold, "unlock", full, key) and not hold.is_ending then
     workflow_replay.check_patches(hold)
-    hold.locks[full] = nil
-    if not hold.is_check then
-      workflow_link.record(hold, "UNLOCK", { full, key and "KEY", key })
-    end
+    local step = hold.is_check and {} or workflow_link.record(hold, "UNLOCK", { full, key and "KEY", key })
+    hold.locks[full] = step.state == "skipped" or nil -- A strict run keeps the lock for its undo steps.
   end
   return true
 end

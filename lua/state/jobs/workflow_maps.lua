@@ -168,7 +168,7 @@ local function read_items(hold, step, visit)
     end
     for _, reply in ipairs(page) do
       local item = job_link.fields(reply)
-      visit(item, item.state == "done" and (not item.result or workflow_values.decode(item.result, item["result-type"])))
+      visit(item, item.state == "done" and workflow_values.outcome(hold, item))
     end
     n_read = n_read + #page
   end

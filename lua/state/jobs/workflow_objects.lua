@@ -6,6 +6,7 @@ local compat = require "state.runtime.compat"
 local integers = require "state.runtime.integers"
 local job_options = require "state.session.job_options"
 local raising = require "state.runtime.raising"
+local reasons = require "state.runtime.reasons"
 local workflow_controls = require "state.jobs.workflow_controls"
 local workflow_link = require "state.jobs.workflow_link"
 local workflow_locks = require "state.jobs.workflow_locks"
@@ -96,14 +97,19 @@ end
 --- A workflow must not continue past a failure that its code does not check.
 ---@param hold holdfast.WorkflowHold
 ---@param options? { on_failure: string? }
+---@param position integer? of the failed step
 ---@param message string
 ---@param code holdfast.Code
 ---@return nil
 ---@return string message
 ---@return holdfast.Code code
-local function report(hold, options, message, code)
-  if not options or options.on_failure ~= "return" then
-    hold.has_failed_step = true
+local function report(hold, options, position, message, code)
+  local on_failure = options and options.on_failure
+  if on_failure ~= "return" then
+    hold.has_failed_step, hold.failed_position = true, position
+    if on_failure == "undo" or hold.is_strict then
+      workflow_link.exit(hold, message, on_failure == "undo" and workflow_link.DECISION or workflow_link.STEP_FAILED)
+    end
     raising.failure(code, message)
   end
   return nil, message, code
@@ -134,11 +140,10 @@ local function add_steps(hold, object)
   local w = object
 
   --- Calls `fn` and records its first result, unless the step has finished in an earlier start. An attempt fails if `fn`
-  --- [fails](#failures-of-your-functions). `fn` runs **at least once**: it runs again if the worker
-  --- dies before the result is recorded.
+  --- raises an error. `fn` runs **at least once**: it runs again if the worker dies before the result is recorded.
   ---
-  --- Returns the recorded result, which may be `nil`. If the step has failed, the call raises an error, which fails the
-  --- workflow. With `on_failure = "return"`, it returns `nil, message, "failed"` instead.
+  --- Returns the recorded result, which may be `nil`. If the step has failed, the run stops, and `pcall` cannot prevent that.
+  --- With `on_failure = "undo"`, the run fails instead. With `on_failure = "return"`, the call returns `nil, message, "failed"`.
   ---
   --- ```lua
   --- assert(state.workflow("deploy:v1", function(w)
@@ -160,16 +165,17 @@ local function add_steps(hold, object)
     check_function("step", fn)
     job_options.add(words, workflow_options.STEP, "step", options, 3)
     local record, position = locate(hold, "step", words[1], options)
-    local result, reason
+    local result, failed
     if position then
       hold.is_in_step, hold.step_stops = true, options and options.if_interrupted == "stop"
-      result, reason = workflow_steps.run(hold, compat.move(words, 1, #words, 2, { position }), fn)
+      local undoes = hold.is_strict and not (options and options.on_failure == "return")
+      result, failed = workflow_steps.run(hold, compat.move(words, 1, #words, 2, { position }), fn, undoes)
       hold.is_in_step, hold.step_stops = false, false
     elseif record then
-      result, reason = workflow_steps.outcome(record)
+      result, failed = workflow_steps.outcome(record)
     end
-    if reason then
-      return report(hold, options, format("step '%s' failed: %s", words[1], reason), "failed")
+    if failed then
+      return report(hold, options, failed.position, format("step '%s' failed: %s", words[1], failed.error or ""), "failed")
     end
     return result
   end
@@ -196,8 +202,8 @@ local function add_steps(hold, object)
   --- Waits for a signal, and records its payload. Each call consumes the oldest signal of that name. The signal may have
   --- arrived before the call, or before the run started. The first call records the deadline.
   ---
-  --- Returns the payload, or `true` if the signal has none or the wait was skipped. At the deadline, the call raises an error,
-  --- which fails the workflow. With `on_failure = "return"`, it returns `nil, message, "timeout"` instead.
+  --- Returns the payload, or `nil` if the signal has none or the wait was skipped. A timeout counts as the failure of a step. With
+  --- `on_failure = "return"`, the call then returns `nil, message, "timeout"`, so test the message.
   ---
   --- ```lua
   --- assert(state.workflow_control("deploy:v3").signal("approved", "alice"))
@@ -227,9 +233,9 @@ local function add_steps(hold, object)
     local step = block(hold, "wait", job_options.add(words, workflow_options.AWAIT, "wait", options, 3), options)
     hold.waits[words[1]] = step
     if step.state == "expired" then
-      return report(hold, options, format("timed out waiting for signal '%s'", words[1]), "timeout")
+      return report(hold, options, step.position, format("timed out waiting for signal '%s'", words[1]), "timeout")
     end
-    return not step.result or workflow_values.decode(step.result, step["result-type"])
+    return workflow_values.outcome(hold, step)
   end
 
   --- Identifies the sender of the signal that the latest `w.wait(signal)` has consumed, or the person who has skipped that
@@ -264,8 +270,8 @@ local function add_structure(hold, object)
   local w = object
 
   --- Puts one job for each item of a list, exactly once, and waits for all of them. Given a defined workflow instead of a
-  --- queue, it starts one child run for each item. The run owns these jobs: it keeps their results, cancels them when it is
-  --- canceled, and puts them again when it is rewound. The list must have the same items at every start, in any order.
+  --- queue, it starts one child run for each item. The run owns these jobs: it keeps their results, and cancels them when it
+  --- is canceled. The list must have the same items at every start, in any order.
   ---
   --- When more than `max_failures` items have failed, no further item begins, and the map fails as soon as the running ones
   --- have ended. A retry of the run repeats only the items that are not done. The function needs feature level 4.
@@ -274,7 +280,7 @@ local function add_structure(hold, object)
   --- returns the payload of the job that reverses the item, or `false` for none. Those jobs get the item's group, and the map's
   --- `parallel`, `priority`, `attempts` and `timeout`. If one fails, the run stops. The option needs feature level 5.
   ---
-  --- Returns an array of the results in the order of the list, and a table of errors by index. A result is `true` if the job
+  --- Returns an array of the results in the order of the list, and a table of errors by index. A result is `nil` if the job
   --- has none, and `false` if the item has failed. A map that has failed is reported as by `w.step`.
   ---
   --- ```lua
@@ -282,7 +288,7 @@ local function add_structure(hold, object)
   --- local sum = state.define_workflow("sum", function(w, numbers)
   ---   local doubled = w.map("double", doublings, numbers, { parallel = 2 })
   ---   return doubled[1] + doubled[2] + doubled[3]
-  --- end)
+  --- end, { strict = true })
   --- local run = assert(sum.start("small", { 1, 2, 3 }))
   --- local function double(job) return 2 * job.payload end
   --- assert(state.work({ sum, { doublings, double } }, { until_empty = true }))
@@ -319,7 +325,7 @@ local function add_structure(hold, object)
     if not step then
       return {}, {}
     elseif step.state == "failed" then
-      return report(hold, options, format("map '%s' failed: %s", text, step.error or ""), "failed")
+      return report(hold, options, step.position, format("map '%s' failed: %s", text, step.error or ""), "failed")
     elseif step.result then
       return workflow_values.decode(step.result, step["result-type"]), {}
     end
@@ -337,7 +343,7 @@ local function add_structure(hold, object)
   --- print(select(3, state.workflow("order:1044", function(w)
   ---   w.on_undo("unreserve", function() print("unreserved") end)
   ---   w.step("reserve", function() end)
-  ---   w.step("charge", function() error("card declined") end)
+  ---   w.fail("card declined")
   --- end)))
   --- --> unreserved
   --- --> failed
@@ -351,6 +357,24 @@ local function add_structure(hold, object)
     local words = job_options.add({}, workflow_options.UNDO, "on_undo", options, 3)
     check_between_steps(hold, "on_undo")
     workflow_undo.register(hold, { name = text, key = key_of(options), words = words, fn = fn })
+  end
+
+  --- Fails the run, which then executes its undo steps. You may call it inside a step, and `pcall` cannot prevent it.
+  ---
+  --- Returns nothing, because the call ends the workflow's function.
+  ---
+  --- ```lua
+  --- local refund = state.define_workflow("refund", function(w)
+  ---   w.fail("too late")
+  --- end, { strict = true })
+  --- local run = assert(refund.start(1))
+  --- assert(state.work({ refund }, { until_empty = true }))
+  --- print(run.get().state, run.get().error) --> failed too late
+  --- ```
+  ---@param reason any as for `step.fail`
+  function w.fail(reason)
+    workflow_replay.check_patches(hold)
+    workflow_link.exit(hold, reason == nil and "no reason given" or reasons.text(reason), workflow_link.DECISION)
   end
 
   --- Decides between old and new code, so that you can change a workflow while its runs are under way. Each run always gets
@@ -424,12 +448,13 @@ local function add_locks(hold, object)
       hold.is_in_step = false
     end
     if step and step.state == "expired" then
-      return report(hold, options, format("timed out waiting for lock '%s'", check.string("lock", name, 1)), "timeout")
+      return report(hold, options, step.position, format("timed out waiting for lock '%s'", check.string("lock", name, 1)), "timeout")
     end
     return workflow_locks.enter(hold, full, key_of(options), step or {})
   end
 
-  --- Releases a lock of `w.lock` before the run ends. Undo steps then run without that lock.
+  --- Releases a lock of `w.lock` before the run ends. A strict run keeps the lock if it has registered an undo step since
+  --- `w.lock`.
   ---
   --- Returns `true`. The call raises an error if the run does not hold the lock.
   ---

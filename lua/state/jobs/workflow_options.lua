@@ -41,14 +41,16 @@ workflow_options.WORKFLOW = { keep = duration("KEEP"), deadline = deadline, wait
 ---@field backoff? number|number[] seconds before a retry: fixed, or `{ first, longest }` to double (default: `{ 1, 300 }`)
 ---@field timeout? number seconds that each attempt may take, after which the worker loses the run (default: no limit)
 ---@field if_interrupted? string `"stop"` leaves an attempt that was cut off or timed out to a person (default: `"retry"`)
----@field on_failure? string `"return"` returns the failure of the step (default: `"raise"`)
+---@field on_failure? string `"undo"` fails and undoes the run; `"return"` returns the failure (default: a strict run stops)
 ---@field key? holdfast.Key tells steps of the same name apart, as in a loop; such a step is found by its name and key
 
 local key = rules.text("KEY")
 
 workflow_options.SLEEP = { key = key }
 workflow_options.PATCH = { optional = flag(nil) }
-workflow_options.AWAIT = { key = key, on_failure = choice("raise", "return") }
+workflow_options.AWAIT = { key = key, on_failure = function(words, value)
+  return value ~= "raise" and choice("undo", "return")(words, value) or nil
+end }
 workflow_options.STEP = { attempts = job_options.QUEUE.attempts, backoff = job_options.QUEUE.backoff, timeout = job_options.QUEUE.timeout,
   if_interrupted = choice("retry", "stop", "IFINTERRUPTED"), on_failure = workflow_options.AWAIT.on_failure, key = key }
 workflow_options.UNDO = { attempts = job_options.QUEUE.attempts, backoff = job_options.QUEUE.backoff,
@@ -80,6 +82,7 @@ workflow_options.MAP = { parallel = integer("PARALLEL", 1, 1000), max_failures =
   undo = function(_, value) return type(value) ~= "function" and check.expected("function", value) or nil end }
 
 ---@class holdfast.DefinitionOptions
+---@field strict? boolean new runs follow the [strict rules](../guides/workflows.md#the-three-rules); needs feature level 6
 ---@field keep? number seconds to keep a run after it has finished (default: 30 days)
 ---@field deadline? number as for `state.workflow`; a run's `delay` is added
 ---@field concurrency? integer as for `state.queue`; a run counts only while a worker executes it
@@ -89,8 +92,8 @@ workflow_options.MAP = { parallel = integer("PARALLEL", 1, 1000), max_failures =
 ---@field start_timeout? number seconds that a new run may wait for a worker before it fails (default: no limit)
 ---@field max_jobs? integer unfinished runs (default: 1,000,000)
 
-workflow_options.DEFINITION = { keep = no_words, deadline = no_words, concurrency = no_words, per_group = no_words, ordered = no_words,
-  fair = no_words, start_timeout = no_words, max_jobs = no_words }
+workflow_options.DEFINITION = { strict = no_words, keep = no_words, deadline = no_words, concurrency = no_words, per_group = no_words,
+  ordered = no_words, fair = no_words, start_timeout = no_words, max_jobs = no_words }
 
 ---@class holdfast.StartOptions
 ---@field delay? number as for `queue.put`
@@ -100,11 +103,11 @@ workflow_options.DEFINITION = { keep = no_words, deadline = no_words, concurrenc
 
 workflow_options.START = { delay = job_options.PUT.delay, priority = job_options.PUT.priority, group = job_options.PUT.group,
   deadline = deadline }
-workflow_options.RESUME = { keep = duration("KEEP"), deadline = deadline }
+workflow_options.RESUME = { keep = duration("KEEP"), deadline = deadline, strict = flag("STRICT") }
 
 ---@class holdfast.StepFailOptions
 ---@field delay? number seconds until the next attempt (default: the step's backoff)
----@field final? boolean fail the step even if it has attempts left
+---@field final? boolean fail the step even if it has attempts left; in a strict run, that undoes the run
 
 workflow_options.STEP_FAIL = { delay = duration("DELAY"), final = flag("FINAL") }
 workflow_options.SIGNAL = { keep = duration("KEEP"), id = rules.text("ID") }

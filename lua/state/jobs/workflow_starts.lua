@@ -1,6 +1,7 @@
 --- state/jobs/workflow_starts.lua - one start of a run: calls the workflow's function under one token, and records its outcome.
 local _ENV = require "state.runtime.standard"()
 local bugs = require "state.runtime.bugs"
+local compat = require "state.runtime.compat"
 local errors = require "state.runtime.errors"
 local holds = require "state.session.holds"
 local integers = require "state.runtime.integers"
@@ -19,6 +20,7 @@ local workflow_values = require "state.jobs.workflow_values"
 local format = string.format
 
 local MAIN_THREAD = {}
+local ENDS_REPLAY = { [workflow_undo.REPLAYED] = true, [workflow_link.DECISION] = true }
 local ENDS_HOLD = { failed = true, stopped = true, suspended = true, lost = true }
 
 ---@class holdfast.WorkflowEnd
@@ -63,9 +65,27 @@ local function stop(hold, reason, outcome, is_bug)
   if not hold.is_level_5 then
     return { message = format("STEPMISMATCH workflow '%s' waits for corrected code: %s", hold.full, reason), code = "steps_changed" }
   end
-  local words = workflow_link.add_trace(hold, { reason, is_bug and "BUG" or nil }, reasons.traceback(outcome))
+  local words = hold.exit and hold.exit.code == workflow_link.STEP_FAILED and { reason, "POSITION", integers.text(hold.failed_position) }
+    or workflow_link.add_trace(hold, { reason, is_bug and "BUG" or nil }, reasons.traceback(outcome))
   local ok, message, code = workflow_link.write(hold, "ABORT", words)
   return ok and workflow_starts.halted(hold.conn, hold.full, "stopped", reason) or { message = message, code = code }
+end
+
+--- Fails the run.
+---@param hold holdfast.WorkflowHold
+---@param reason string
+---@param outcome holdfast.Outcome
+---@return holdfast.WorkflowEnd
+local function fail(hold, reason, outcome)
+  local trace = not hold.has_failed_step and reasons.traceback(outcome) or nil
+  local words = workflow_link.add_trace(hold, { reason, hold.is_strict and "UNDO" or nil }, trace)
+  local ok, message, code = workflow_link.write(hold, "ABORT", words)
+  if not ok then
+    return { message = message, code = code }
+  elseif next(hold.undo) or hold.replay.undos[1] then
+    return { message = reason, code = "lost" } -- The next start runs the undo steps.
+  end
+  return workflow_starts.halted(hold.conn, hold.full, "failed", reason)
 end
 
 --- Records what the workflow's function has returned or raised.
@@ -73,25 +93,31 @@ end
 ---@param outcome holdfast.Outcome
 ---@return holdfast.WorkflowEnd
 local function finish(hold, outcome)
-  local words, reason = { integers.text(workflow_replay.count_reached(hold)) }, reasons.of(outcome, "workflow")
+  local judge = hold.is_strict and reasons.of_strict or reasons.of
+  local words, reason = { integers.text(workflow_replay.count_reached(hold)) }, judge(outcome, "workflow")
   local fault, result
   if not reason then
     fault, result = workflow_steps.add_result(words, outcome[2])
   end
   if reason and outages.excuse(hold.conn, hold, "WORKFLOW", hold.full, "") then
     return { message = reason, code = "lost" }
-  elseif fault or reason and bugs.explain(reason) then
+  elseif fault or reason and (hold.is_strict or bugs.explain(reason)) then
     return stop(hold, fault or reason --[[@as string]], outcome, true)
   elseif reason then
-    words = workflow_link.add_trace(hold, { reason }, not hold.has_failed_step and reasons.traceback(outcome) or nil)
+    return fail(hold, reason, outcome)
   end
-  local ok, message, code = workflow_link.write(hold, reason and "ABORT" or "FINISH", words)
-  if not ok then
-    return { message = message, code = code }
-  elseif reason and (next(hold.undo) or hold.replay.undos[1]) then
-    return { message = reason, code = "lost" } -- The next start runs the undo steps.
-  end
-  return reason and workflow_starts.halted(hold.conn, hold.full, "failed", reason) or { result = result }
+  local ok, message, code = workflow_link.write(hold, "FINISH", words)
+  return ok and { result = result } or { message = message, code = code }
+end
+
+--- An error in the replay of an ending run may have left an undo step without the values that it needs. Under the older rules,
+--- a deliberate error after all steps is the reason why the run is ending. A step that was passed over can break correct code.
+---@param hold holdfast.WorkflowHold
+---@param outcome holdfast.Outcome
+---@return string? reason
+local function find_replay_error(hold, outcome)
+  local reason = not hold.exit and hold.n_skipped == 0 and (hold.is_strict and reasons.of_strict or reasons.of)(outcome)
+  return reason and (hold.is_strict or bugs.explain(reason) or workflow_undo.find_unreached(hold)) and reason or nil
 end
 
 --- Calls the workflow's function, once the records are loaded.
@@ -100,10 +126,12 @@ end
 ---@param fn fun(w: holdfast.Workflow, input: any): ...
 ---@return holdfast.Outcome
 function workflow_starts.call(hold, run, fn)
-  if hold.is_defined then
-    return errors.try(fn, workflow_objects.new(hold), (workflow_values.decode(run.input, run["input-type"])))
+  local arguments = { workflow_objects.new(hold), n = hold.is_defined and 2 or 1 }
+  arguments[2] = hold.is_defined and workflow_values.decode(run.input, run["input-type"])
+  if hold.is_ending then
+    return errors.try(threads.call_for_closures, fn, arguments, bugs.examine)
   end
-  return errors.try(fn, workflow_objects.new(hold))
+  return errors.try(fn, compat.unpack(arguments, 1, arguments.n))
 end
 
 ---@param hold holdfast.WorkflowHold
@@ -121,20 +149,28 @@ local function execute(hold, run, fn)
   if outcome[1] then
     outcome = workflow_starts.call(hold, run, fn)
   end
-  if hold.is_ending and (not hold.exit or hold.exit.code == workflow_undo.REPLAYED) then
+  if hold.is_ending and (not hold.exit or ENDS_REPLAY[hold.exit.code]) then
+    local fault = find_replay_error(hold, outcome)
+    if fault then
+      return stop(hold, fault, outcome, true)
+    end
     hold.exit = nil
     outcome = errors.try(workflow_undo.run, hold)
     local reason = not hold.exit and reasons.of(outcome) -- Of a map's undo function.
     if not hold.exit then
-      return reason and stop(hold, reason, outcome, bugs.explain(reason)) or { message = "the undo steps have finished", code = "lost" }
+      return reason and stop(hold, reason, outcome, hold.is_strict or bugs.explain(reason))
+        or { message = "the undo steps have finished", code = "lost" }
     end
   elseif not hold.exit then
     errors.try(workflow_replay.check_patches, hold)
   end
-  if hold.exit and hold.exit.code == workflow_link.BUG then
-    return stop(hold, hold.exit.message, outcome, true)
+  local exit = hold.exit
+  if exit and (exit.code == workflow_link.BUG or exit.code == workflow_link.STEP_FAILED) then
+    return stop(hold, exit.message, outcome, true)
+  elseif exit and exit.code == workflow_link.DECISION then
+    return fail(hold, exit.message, outcome)
   end
-  return hold.exit or finish(hold, outcome)
+  return exit or finish(hold, outcome)
 end
 
 --- Adds the run's fields to `hold`, and makes it the current one while `body` runs.
@@ -146,7 +182,7 @@ function workflow_starts.with_hold(hold, run, body)
   local conn, thread, outer = hold.conn, threads.task() or MAIN_THREAD, workflow_starts.current(hold.conn)
   hold.n_unserved, hold.n_holds, hold.outer, hold.has_parent = conn.n_unserved, holds.n_added, outer, run.parent ~= nil
   hold.is_level_4, hold.is_level_5 = run.defined ~= nil, run.bug ~= nil
-  hold.is_defined, hold.is_ending = run.defined == 1, run.ending ~= nil
+  hold.is_defined, hold.is_strict, hold.is_ending = run.defined == 1, run.strict == 1, run.ending ~= nil
   hold.undo, hold.patched, hold.n_skipped, hold.locks, hold.sections, hold.waits = {}, {}, 0, {}, {}, {}
   for _, name in ipairs(run.locks or {}) do
     hold.locks[name] = true

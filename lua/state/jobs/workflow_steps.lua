@@ -34,6 +34,7 @@ local REASON_BYTES_MAX = 4100 -- The server truncates to 4,096 bytes, between tw
 ---@field result any as a later start will read it
 ---@field failure? string why `step.complete` has failed
 ---@field fault? string why the latest result could not be stored
+---@field undoes? boolean a final `step.fail` undoes the run
 ---@field is_in_doubt? boolean a completion with effects had an unknown outcome
 
 ---@class holdfast.Step
@@ -268,7 +269,8 @@ local function step_new(attempt)
   end
 
   --- Ends this attempt as a failure, with options that an error cannot express. After this call, the results of the
-  --- step's function are ignored.
+  --- step's function are ignored. In a strict run, a `final` failure acts as `w.fail`, unless the step has
+  --- `on_failure = "return"`.
   ---
   --- Returns nothing. The call raises an error if the worker has lost the run.
   ---
@@ -284,7 +286,11 @@ local function step_new(attempt)
   function step.fail(reason, options)
     local words = job_options.add({}, workflow_options.STEP_FAIL, "fail", options, 2)
     check_open(attempt, "fail")
-    fail(attempt, reason == nil and "no reason given" or reasons.text(reason), words)
+    reason = reason == nil and "no reason given" or reasons.text(reason)
+    if attempt.undoes and options and options.final then -- One command then fails the step and the run.
+      workflow_link.exit(attempt.hold, format("step '%s' failed: %s", fields.name, reason), workflow_link.DECISION)
+    end
+    fail(attempt, reason, words)
   end
 
   --- Runs a command, and stops it with all its descendants if the run is canceled or lost, if the step or the run's job
@@ -329,19 +335,21 @@ end
 ---@param hold holdfast.WorkflowHold
 ---@param fields table the reply of WORKFLOW STEP
 ---@param fn fun(step: holdfast.Step): ...
+---@param undoes? boolean
 ---@return boolean is_done
 ---@return any result
-local function run_attempt(hold, fields, fn)
+local function run_attempt(hold, fields, fn, undoes)
   ---@type holdfast.StepAttempt
   local attempt = { hold = hold, fields = fields, position = integers.text(fields.position),
-    checkpoint = { fields.checkpoint, fields["checkpoint-type"] }, n_unserved = hold.conn.n_unserved }
+    checkpoint = { fields.checkpoint, fields["checkpoint-type"] }, n_unserved = hold.conn.n_unserved, undoes = undoes }
   local outcome = shutdown.finishing(function(step)
     return errors.try(fn, step)
   end, step_new(attempt))
   bugs.note(nil) -- A bug inside a step is an ordinary failure.
   workflow_link.check_held(hold)
   check_stored(attempt)
-  local reason = reasons.of(outcome, not (attempt.ended or attempt.failure) and "step") or attempt.failure
+  local judge = hold.is_strict and reasons.of_strict or reasons.of
+  local reason = judge(outcome, not (attempt.ended or attempt.failure) and "step") or attempt.failure
   if not attempt.ended and reason then
     if outages.excuse(hold.conn, attempt, "WORKFLOW", hold.full, attempt.position) then
       workflow_link.write(hold, "RELEASE", { "REASON", reason }) -- The step counts as interrupted, not as failed.
@@ -363,15 +371,16 @@ end
 ---@param hold holdfast.WorkflowHold
 ---@param words string[] of WORKFLOW STEP, after the token
 ---@param fn fun(step: holdfast.Step): ...
+---@param undoes? boolean a final `step.fail` undoes the run
 ---@return any result
----@return string? reason why the step has failed
-function workflow_steps.run(hold, words, fn)
+---@return table? failed the step, if it has failed
+function workflow_steps.run(hold, words, fn, undoes)
   while true do
     local step = workflow_link.reach(hold, "STEP", words)
     if step.state ~= "running" then
       return workflow_steps.outcome(step)
     end
-    local is_done, result = run_attempt(hold, step, fn)
+    local is_done, result = run_attempt(hold, step, fn, undoes)
     if is_done then
       return result, nil
     end
@@ -380,9 +389,9 @@ end
 
 ---@param step table the fields of a finished step
 ---@return any result
----@return string? reason why the step has failed
+---@return table? failed the step, if it has failed
 function workflow_steps.outcome(step)
-  return workflow_values.decode(step.result, step["result-type"]), step.state == "failed" and (step.error or "") or nil
+  return workflow_values.decode(step.result, step["result-type"]), step.state == "failed" and step or nil
 end
 
 return workflow_steps

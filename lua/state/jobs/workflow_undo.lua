@@ -1,8 +1,8 @@
 --- state/jobs/workflow_undo.lua - registers the undo steps of a run, and executes them when the run is ending.
 --
 -- An undo step is a closure, so the worker first replays the workflow's function to get it. That replay executes nothing, and
--- ends at the first step that has not succeeded. In a loop over a hash table, that step may come before some registrations.
--- The replay then passes over such steps until it has every closure.
+-- ends at the first step that has not succeeded. In a loop over a hash table, that step may come before some registrations,
+-- or before a result that a closure needs. The replay then passes over such steps until it has every closure and result.
 local _ENV = require "state.runtime.standard"()
 local compat = require "state.runtime.compat"
 local integers = require "state.runtime.integers"
@@ -14,6 +14,7 @@ local workflow_steps = require "state.jobs.workflow_steps"
 
 local format = string.format
 
+local HAS_RESULT = { step = true, map = true, wait = true }
 local SKIPPED_MAX = 10000 -- A loop may wait for a result that no skipped step returns.
 
 ---@class holdfast.UndoStep
@@ -33,7 +34,7 @@ function workflow_undo.register(hold, undo)
     hold.undo[record.position] = undo
   elseif not hold.is_ending and not hold.is_check then
     workflow_replay.check_patches(hold)
-    hold.undo[workflow_link.record(hold, "ONUNDO", { undo.name, undo.key and "KEY", undo.key })] = undo
+    hold.undo[workflow_link.record(hold, "ONUNDO", { undo.name, undo.key and "KEY", undo.key }).position] = undo
   end
 end
 
@@ -44,6 +45,18 @@ function workflow_undo.find_missing(hold)
   for i = #undos, 1, -1 do
     if not hold.undo[undos[i].position] then
       return undos[i]
+    end
+  end
+  return nil
+end
+
+---@param hold holdfast.WorkflowHold
+---@return table? record of a step that has succeeded after an undo step was registered, and that the function has not reached
+function workflow_undo.find_unreached(hold)
+  local first = hold.replay.undos[1]
+  for position, record in pairs(first and hold.replay.unreached or {}) do
+    if position > first.position and HAS_RESULT[record.kind] and (record.state == "done" or record.state == "skipped") then
+      return record
     end
   end
   return nil
@@ -60,7 +73,9 @@ function workflow_undo.admit(hold, record, options)
     return true
   end
   hold.n_skipped = hold.n_skipped + 1
-  if hold.n_skipped > SKIPPED_MAX or not workflow_undo.find_missing(hold) then
+  -- Under the older rules, the function may have caught the failure, so passing over it would take another path.
+  local lacks_result = (hold.is_strict or not record) and workflow_undo.find_unreached(hold)
+  if hold.n_skipped > SKIPPED_MAX or not (lacks_result or workflow_undo.find_missing(hold)) then
     workflow_link.exit(hold, "the workflow is ending", workflow_undo.REPLAYED --[[@as holdfast.Code]])
   end
   return false
@@ -91,6 +106,11 @@ function workflow_undo.run(hold)
   if missing then
     workflow_replay.mismatch(hold, format("has an undo step '%s' that the worker's code does not register; run the earlier code, "
       .. "or cancel the workflow by force", missing.name))
+  end
+  local unreached = hold.is_strict and workflow_undo.find_unreached(hold)
+  if unreached then
+    workflow_replay.mismatch(hold, format("has a %s '%s' that the worker's code does not reach, and whose result an undo step may "
+      .. "need; run the earlier code, or cancel the workflow by force", unreached.kind, unreached.name))
   end
   hold.is_in_step = true
   for i = #undos, 1, -1 do

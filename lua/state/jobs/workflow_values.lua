@@ -50,4 +50,12 @@ function workflow_values.decode(bytes, kind)
   return value
 end
 
+--- The payload of a wait, or the result of an item. Under the older rules, a missing value is `true`.
+---@param hold holdfast.WorkflowHold
+---@param fields table
+---@return any
+function workflow_values.outcome(hold, fields)
+  return not fields.result and not hold.is_strict or workflow_values.decode(fields.result, fields["result-type"])
+end
+
 return workflow_values

@@ -108,7 +108,8 @@ local function start(call)
       leave_owner(call, code == "unknown")
       local waits = call.has_started or call.job and call.job.is_worker
       if is_closed or not waits or left_ms == 0 or not job_link.is_temporary(code) then
-        return nil, workflow_link.explain_deadline(call.has_deadline, reply, code), (code == "unknown" or code == "stopped") and "unavailable" or code
+        return nil, workflow_link.explain_level({ deadline = call.has_deadline }, reply, code),
+          (code == "unknown" or code == "stopped") and "unavailable" or code
       end
       n_failures = n_failures + 1
       attempts.back_off(call.conn, n_failures)

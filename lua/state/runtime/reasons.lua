@@ -151,6 +151,21 @@ function reasons.of(outcome, kind)
   return nil
 end
 
+--- As `reasons.of`, for a strict run: only an error is a failure.
+---@param outcome holdfast.Outcome
+---@param kind? string|false
+---@return string? reason
+function reasons.of_strict(outcome, kind)
+  local reason = reasons.of(outcome)
+  if not outcome[1] then
+    return reason
+  elseif kind and (reason or outcome[2] and looks_failed(outcome[2])) and raising.is_new_place(kind) then
+    raising.warn(format("the %s counts as done, although it has returned a failure (%s); in a strict run, raise an error to fail, "
+      .. "as with assert", kind, reason or "a record"))
+  end
+  return nil
+end
+
 --- The frames of this library, and of its protected calls, would bury those of the user's code. A long path loses its start.
 ---@param line string
 ---@return string?

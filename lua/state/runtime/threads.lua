@@ -18,7 +18,7 @@ local ONE_ITEM, NO_CLEANUPS = { true }, {}
 -- nginx runs LuaJIT with a `coroutine` of its own, which lacks isyieldable.
 local threads = { PCALL_CAN_YIELD = isyieldable ~= nil or package ~= nil and package.loaded.jit ~= nil }
 
-local outer_of = setmetatable({}, { __mode = "kv" }) -- Maps a nested coroutine to the program's own coroutine.
+local outer_of = setmetatable({}, { __mode = "kv" }) -- Maps a nested coroutine to the program's own, or to false for the main thread.
 
 ---@return thread? coroutine nil in the main thread
 function threads.current()
@@ -26,7 +26,7 @@ function threads.current()
     return nil
   end
   local thread, is_main = running()
-  return not is_main and thread and (outer_of[thread] or thread) or nil
+  return not is_main and thread and outer_of[thread] ~= false and (outer_of[thread] or thread) or nil
 end
 
 ---@class holdfast.HostTask
@@ -188,6 +188,26 @@ local function bind(fn, arguments)
   return function()
     return fn(unpack(arguments, 1, arguments.n))
   end
+end
+
+--- Calls a function whose closures are used after it has raised an error. gopher-lua would reuse the stack slots of their
+--- variables, unless the function has a coroutine of its own.
+---@param fn function
+---@param arguments table packed
+---@param examine fun(outcome: holdfast.Outcome) sees the error where it was raised
+---@return any ... the results of fn
+function threads.call_for_closures(fn, arguments, examine)
+  if not compat.IS_GOPHER_LUA or not running or threads.can_yield() then
+    return fn(unpack(arguments, 1, arguments.n))
+  end
+  local nested = coroutine.create(bind(fn, arguments))
+  outer_of[nested] = threads.current() or false
+  local outcome = pack(coroutine.resume(nested))
+  examine(outcome)
+  if not outcome[1] then
+    error(outcome[2], 0)
+  end
+  return unpack(outcome, 2, outcome.n)
 end
 
 --- Calls `fn(...)` in protected mode. `fn` may yield. If `coroutine.close` ends the coroutine meanwhile, calls `on_close`.

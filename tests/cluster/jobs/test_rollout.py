@@ -150,10 +150,12 @@ def prepare(c):
         source = file.read()
     expect(source.count("\n") <= 30, "the example has %d lines", source.count("\n"))
     source = source.replace("attempts = 5, timeout", "attempts = 5, backoff = 0, keep = 0, keep_dead = 0, timeout")
-    patched = source.replace('  w.wait("approved"', PATCH)
-    expect(patched != source and "keep = 0" in source, "the example has changed")
-    quick = QUICK_INSTALL + source.replace("job.execute(", "install(")
-    for name, text in ("install", INSTALL), ("old.lua", source), ("new.lua", patched), ("quick.lua", quick):
+    lenient = source.replace("strict = true", "strict = false")  # For the tests that retry a failed run.
+    patched = lenient.replace('  w.wait("approved"', PATCH)
+    expect(patched != lenient != source and "keep = 0" in source, "the example has changed")
+    quick, retried = (QUICK_INSTALL + text.replace("job.execute(", "install(") for text in (source, lenient))
+    files = {"install": INSTALL, "old.lua": lenient, "new.lua": patched, "quick.lua": quick, "retried.lua": retried}
+    for name, text in files.items():
         with open(os.path.join(c.dir, name), "w") as file:
             file.write(text)
     os.chmod(c.dir + "/install", 0o755)
@@ -189,11 +191,11 @@ def test_a_retried_deploy_waits_for_a_newer_one_and_a_rollback_touches_only_its_
     deploy, newer = Deploy(node, "overlap"), "overlap:deploy:v3"
     open(deploy.hosts + "/web1", "w").close()
     with node.ticking():
-        deploy.reap(deploy.start_worker("first", 0, "quick"), "first")
+        deploy.reap(deploy.start_worker("first", 0, "retried"), "first")
         expect(deploy.info()["state"] == "failed", "v2 is %s", deploy.info())
         expect({line[1] for line in deploy.lines()[1:]} == {"web1"}, "other hosts were touched: %s", deploy.lines())
         os.remove(deploy.hosts + "/web1")
-        worker = deploy.start_worker("second", 0, "quick", "v3")
+        worker = deploy.start_worker("second", 0, "retried", "v3")
         wait_for(lambda: deploy.info(newer)["step"].get("state") == "waiting", 30, "v3 awaits its approval")
         deploy.send("WORKFLOW", "RETRY", deploy.run)
         wait_for(lambda: deploy.info()["awaited-lock"], 30, "v2 waits for the lock")
