@@ -13,7 +13,7 @@
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-.:/@+,="
 #define UNTAKEN_MS 30000 /* A worker that is merely restarting takes a job sooner. */
 
-enum listing { QUEUES, STOPPED_RUNS, FAILED_RUNS, SCHEDULES, N_LISTINGS };
+enum listing { QUEUES, STOPPED_RUNS, FAILED_RUNS, IDLE_RUNS, RUNNING_RUNS, SCHEDULES, N_LISTINGS };
 
 static const struct {
     const char *command, *state;
@@ -23,6 +23,8 @@ static const struct {
     [QUEUES] = {"QUEUE", NULL, "queues", "queue list"},
     [STOPPED_RUNS] = {"WORKFLOW", "stopped", "stopped workflow runs", "workflow list --state stopped"},
     [FAILED_RUNS] = {"WORKFLOW", "failed", "failed workflow runs", "workflow list --state failed"},
+    [IDLE_RUNS] = {"WORKFLOW", "idle", "idle workflow runs", "workflow list --state idle"},
+    [RUNNING_RUNS] = {"WORKFLOW", "running", "running workflow runs", "workflow list --state running"},
     [SCHEDULES] = {"SCHEDULE", NULL, "schedules", "schedule list"},
 };
 
@@ -60,6 +62,11 @@ static int64_t needs_person(const struct resp_value *run)
     return !has_bug(run);
 }
 
+static int64_t is_deadlocked(const struct resp_value *run)
+{
+    return view_int(run, "deadlock") != 0;
+}
+
 static int64_t is_blocked(const struct resp_value *schedule)
 {
     return view_field(schedule, "error") != NULL;
@@ -87,6 +94,10 @@ static const struct kind {
     {STOPPED_RUNS, needs_person, "workflow run has stopped and needs a person",
      "workflow runs have stopped and need a person", "see", "workflow show", ""},
     {FAILED_RUNS, each, "workflow run has failed", "workflow runs have failed", "see", "workflow show", ""},
+    {IDLE_RUNS, is_deadlocked, "workflow run is in a deadlock", "workflow runs are in a deadlock", "see",
+     "workflow show", ""},
+    {RUNNING_RUNS, is_deadlocked, "running workflow run is in a deadlock", "running workflow runs are in a deadlock",
+     "see", "workflow show", ""},
     {SCHEDULES, is_blocked, "schedule is blocked and cannot put its job",
      "schedules are blocked and cannot put their jobs", "see", "schedule show", ""},
     {SCHEDULES, is_overdue, "schedule is overdue", "schedules are overdue", "see", "schedule show", ""},
@@ -188,13 +199,16 @@ static int64_t queue_number(const char *info, const char *part)
     return at != NULL ? strtoll(at + strlen(part), NULL, 10) : 0;
 }
 
-static bool may_have_notes(const char *info, enum listing listing)
+static bool may_have_notes(const struct report_node *node, const char *info, enum listing listing)
 {
     if (listing == QUEUES)
         return queue_number(info, ",dead=") > 0 || queue_number(info, ",backlog_age_ms=") >= UNTAKEN_MS ||
                queue_number(info, ",waiting=") > queue_number(info, ",backlog=");
     if (listing == SCHEDULES)
         return number(info, "schedules_blocked") > 0 || number(info, "schedules_overdue") > 0;
+    if (listing == IDLE_RUNS || listing == RUNNING_RUNS) /* A deadlock needs two locks. */
+        return number(node->info->bytes, "active_locks") > 1 &&
+               number(info, listing == IDLE_RUNS ? "workflows_idle" : "workflows_running") > 0;
     return number(info, listing == STOPPED_RUNS ? "workflows_stopped" : "workflows_failed") > 0;
 }
 
@@ -227,7 +241,7 @@ void job_notes_add(const struct ctl *ctl, struct report *r)
     struct ask info = {.address = node->address};
     ask_all(ctl, &info, 1, 2, (const char *const[]){"INFO", "jobs"});
     for (enum listing listing = 0; listing < N_LISTINGS; listing++)
-        if (info.reply != NULL && info.reply->bytes != NULL && may_have_notes(info.reply->bytes, listing))
+        if (info.reply != NULL && info.reply->bytes != NULL && may_have_notes(node, info.reply->bytes, listing))
             add_notes(ctl, r, node->address, listing);
     ask_release(&info, 1);
 }

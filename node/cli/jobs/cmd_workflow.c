@@ -30,6 +30,7 @@ static bool print_obstacle(FILE *to, const struct resp_value *run)
     if (view_field(run, "awaited-lock") != NULL) {
         fputs("lock ", to);
         view_print(to, run, "awaited-lock");
+        fputs(view_int(run, "deadlock") != 0 ? " (deadlock)" : "", to);
     } else if (workflow_in_state(step, "waiting")) {
         fputs("signal ", to);
         view_print(to, step, "name");
@@ -253,7 +254,7 @@ static void note_ending(const struct ctl *ctl, const struct resp_value *run)
                 "workflow '%s' has not ended yet: jobs or child runs in queue '%s' must end first (%" PRId64 " left)%s",
                 name, view_text(map, "queue"), view_int(map, "open"),
                 option_given(ctl->options, "force") ? "" : ", which needs their workers");
-    if (n_undo > 0)
+    if (n_undo > 0 && !workflow_in_state(run, "stopped"))
         ctl_say(CTL_OK,
                 "workflow '%s' has not ended yet: a worker must run its undo steps (%" PRId64
                 " left); --force omits them",

@@ -11,3 +11,5 @@ extern const struct ctl_verb workflow_start_verb, workflow_show_verb, workflow_r
 /* workflow_advice.c */
 /* Prints why a run does not continue, and the commands that let it. */
 void workflow_advise(const struct ctl *ctl, const struct resp_value *run);
+/* Prints the command that does the work of a final run again, under a new ID. */
+void workflow_print_restart(const struct ctl *ctl, const char *name, FILE *to);

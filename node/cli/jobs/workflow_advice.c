@@ -1,10 +1,13 @@
 /* workflow_advice.c - the end of `holdfast workflow show`: why a run does not continue, and what a person can do. */
 #include "node/cli/base/text.h"
 #include "node/cli/jobs/workflow.h"
+#include "store/base/escape.h"
+#include "store/codec/job_args.h"
 #include <inttypes.h>
 #include <string.h>
 
 #define CHILDREN_MAX 5
+#define INPUT_SHOWN_MAX 2000
 
 /* Prints a command that can be pasted into a shell. `argument` may be NULL. */
 static void suggest(const struct ctl *ctl, const char *command, const char *name, const char *argument,
@@ -35,6 +38,46 @@ static void suggest_rewind(const struct ctl *ctl, const char *name)
          "writes and all items of their maps, even if they had succeeded.");
     suggest(ctl, "workflow retry --from-step N", name, NULL,
             "Choose the first step whose work is missing, and check that the later ones can be repeated");
+}
+
+static void print_words(FILE *to, const char *before, const char *word)
+{
+    fputs(before, to);
+    escape_print_shell_word(to, word);
+}
+
+/* The new ID depends only on the old one, so the command can be repeated safely. */
+void workflow_print_restart(const struct ctl *ctl, const char *name, FILE *to)
+{
+    char id[JOB_ID_BYTES_MAX + 1];
+    struct job_call call;
+    job_call_init(&call, "WORKFLOW", "GET", name);
+    job_call_option(&call, "COUNT", "1");
+    struct resp_value *run = workflow_read(ctl, &call);
+    if (run == NULL)
+        return;
+    job_call_init(&call, "QUEUE", "GET", view_text(run, "queue"));
+    job_call_text(&call, view_text(run, "job"));
+    struct resp_value *job = workflow_read(ctl, &call);
+    const struct resp_value *input = view_field(run, "input");
+    const char *workflow = namespace_strip_text(view_text(run, "queue")), *text = view_text(run, "input");
+    bool is_shown =
+        input != NULL && input->len <= INPUT_SHOWN_MAX && strlen(text) == input->len && strcmp(text, "-") != 0;
+    fputs("  To do its work again, start a new run:\n    holdfast workflow start", to);
+    if (workflow != view_text(run, "queue"))
+        print_words(to, " --namespace ", option_text(ctl->options, "namespace"));
+    if (job != NULL && view_field(job, "group") != NULL)
+        print_words(to, " --group ", view_text(job, "group"));
+    if (input != NULL && strcmp(view_text(run, "input-type"), "raw") != 0)
+        print_words(to, " --type ", view_text(run, "input-type"));
+    snprintf(id, sizeof id, "%.249s-again", view_text(run, "job"));
+    print_words(to, workflow[0] == '-' || id[0] == '-' || text[0] == '-' ? " -- " : " ", workflow);
+    print_words(to, " ", id);
+    if (is_shown)
+        print_words(to, " ", text);
+    fputs(input != NULL && !is_shown ? " - < INPUT_FILE\n" : "\n", to);
+    resp_value_free(job);
+    resp_value_free(run);
 }
 
 /* ---- Runs that need a decision ---- */
@@ -79,18 +122,34 @@ static void advise_on_bug(const struct ctl *ctl, const char *name, const struct 
     suggest(ctl, "workflow retry", name, NULL, "If the corrected code is running already");
 }
 
+/* A strict run has lost a lock. */
+static void advise_on_gap(const struct ctl *ctl, const char *name, const struct resp_value *run)
+{
+    if (view_field(run, "ending") == NULL) {
+        puts("\nThe run is strict and has lost a lock, so it cannot continue.");
+        return;
+    }
+    puts("\nThe run has lost a lock, so its undo steps could overwrite another holder's work.");
+    if (!workflow_in_state(view_field(run, "step"), "mapping"))
+        suggest(ctl, "workflow skip", name, NULL, "To omit the next undo step, once you have done what it should do");
+}
+
 static void advise_on_stop(const struct ctl *ctl, const char *name, const struct resp_value *run)
 {
     const struct resp_value *step = view_field(run, "step");
     bool is_ending = view_field(run, "ending") != NULL, is_interrupted = workflow_in_state(step, "interrupted");
     bool is_undo = workflow_is_kind(step, "undo");
+    bool has_failed = workflow_in_state(step, "failed") && (is_undo || (workflow_is_strict(run) && !is_ending));
+    const struct resp_value *taken = view_field(run, "taken-locks");
     struct workflow_survey survey = workflow_survey(ctl, run);
     if (survey.is_undone) {
         puts("\nThe run needs a decision.");
         advise_on_undone(ctl, name, &survey);
     } else if (workflow_has_bug(run)) {
         advise_on_bug(ctl, name, run);
-    } else if (is_undo ? is_interrupted || workflow_in_state(step, "failed") : is_interrupted && !is_ending) {
+    } else if (workflow_is_strict(run) && taken != NULL && (!is_ending || taken->n > 0)) {
+        advise_on_gap(ctl, name, run);
+    } else if (has_failed || (is_interrupted && (is_undo || !is_ending))) {
         ask_about_step(is_undo ? "Undo step" : "Step", step);
         suggest(ctl, "workflow retry", name, NULL,
                 view_field(step, "map") != NULL ? "To repeat the failed items" : "To execute the step again");
@@ -105,15 +164,20 @@ static void advise_on_stop(const struct ctl *ctl, const char *name, const struct
     else
         suggest(ctl, "workflow cancel", name, NULL,
                 survey.n_undo_left > 0 ? "To give up the run, and execute its undo steps" : "To give up the run");
+    if (workflow_has_bug(run) && !is_ending && survey.n_undo_left > 0)
+        puts("If the bug is outside the steps, the undo steps need the corrected code too.");
 }
 
 static void advise_on_failure(const struct ctl *ctl, const char *name, const struct resp_value *run)
 {
     struct workflow_survey survey = workflow_survey(ctl, run);
-    puts("\nThe run has failed, and does not continue by itself.");
+    puts(workflow_is_final(run) ? "\nThe run is strict and has ended, so it never continues."
+                                : "\nThe run has failed, and does not continue by itself.");
     if (view_field(run, "parent") != NULL) {
         suggest(ctl, "workflow show", view_text(run, "parent"), NULL,
                 "Its parent decides whether it runs again. To see it");
+    } else if (workflow_is_final(run)) {
+        workflow_print_restart(ctl, name, stdout);
     } else if (survey.is_undone) {
         advise_on_undone(ctl, name, &survey);
     } else if (workflow_has_passed_failure(run, &survey)) {
@@ -172,6 +236,8 @@ static void advise_on_code(const struct ctl *ctl, const char *name, const struct
     if (view_field(run, "ending") != NULL) {
         suggest(ctl, "workflow cancel --force", name, NULL,
                 "If there will be none, to end the run without its remaining undo steps");
+    } else if (workflow_is_strict(run)) {
+        suggest(ctl, "workflow cancel", name, NULL, "If there will be none, to give up the run");
     } else if (view_int(run, "step-count") > 0) {
         puts("If there will be none, retry the run from a step. That discards later undo steps.");
         suggest_rewind(ctl, name);
@@ -241,6 +307,11 @@ static void advise_on_awaited_lock(const struct ctl *ctl, const struct resp_valu
         view_print(stdout, holder, "name");
     }
     puts("'.");
+    if (view_int(run, "deadlock") != 0) {
+        puts("This is a deadlock: the holder waits for this run, directly or through other\n"
+             "runs. Cancel one of them, and take locks in the same order everywhere.");
+        suggest(ctl, "workflow cancel", view_text(run, "name"), NULL, "To cancel this run");
+    }
     if (holder != NULL && view_int(holder, "session") == 0 && view_int(holder, "left") < 0)
         suggest(ctl, "workflow show", view_text(holder, "name"), NULL, "To see that run");
     suggest(ctl, "lock info", view_text(run, "awaited-lock"), NULL, "To see all holders and waiters");
@@ -250,7 +321,7 @@ static void advise_on_awaited_lock(const struct ctl *ctl, const struct resp_valu
 static void warn_of_lost_locks(const struct ctl *ctl, const struct resp_value *run)
 {
     struct workflow_survey survey = workflow_survey(ctl, run);
-    if (workflow_has_lost_locks(run, &survey))
+    if (!workflow_is_strict(run) && workflow_has_lost_locks(run, &survey))
         puts("\nThe run no longer holds a lock that it has acquired. A retry acquires it again,\n"
              "but keeps the finished steps. If another holder has changed their work since,\n"
              "retry with --from-step at the lock's step instead.");
@@ -272,7 +343,7 @@ void workflow_advise(const struct ctl *ctl, const struct resp_value *run)
         puts("\nThe run has received a signal, but no worker has started it.");
     else if (workflow_in_state(run, "stopped"))
         advise_on_stop(ctl, name, run);
-    else if (workflow_in_state(run, "failed"))
+    else if (workflow_in_state(run, "failed") || workflow_is_final(run))
         advise_on_failure(ctl, name, run);
     else if (workflow_in_state(run, "idle"))
         advise_on_idle(ctl, name, run);

@@ -20,12 +20,28 @@ struct plan {
 
 static void make_plan(const struct ctl *ctl, const struct resp_value *run, struct plan *ret)
 {
-    ret->survey = workflow_survey(ctl, run);
+    ret->survey = workflow_survey_from(ctl, run, option_number(ctl->options, "from-step", 1));
     ret->from_step = option_number(ctl->options, "from-step", ret->survey.is_undone ? 1 : 0);
     if (run == NULL || ret->from_step == 0)
         return;
     workflow_describe_steps(ctl, view_text(run, "name"), 1, ret->from_step - 1, ret->kept);
     workflow_describe_steps(ctl, view_text(run, "name"), ret->from_step, view_int(run, "step-count"), ret->repeated);
+}
+
+/* Below feature level 6, the cluster does not know the other holders. */
+static void note_locks(const struct resp_value *before, const struct plan *plan)
+{
+    const char *name = view_text(before, "name");
+    const struct resp_value *taken = view_field(before, "taken-locks");
+    for (int64_t i = 0; taken != NULL && taken->type == RESP_ARRAY && i < taken->n; i++)
+        ctl_say(CTL_OK, "another holder has had lock '%s' since workflow '%s' lost it", taken->parts[i].bytes, name);
+    if (taken != NULL && taken->n == 0)
+        ctl_say(CTL_OK, "no other holder has had a lock of workflow '%s' since the run lost it", name);
+    if (plan->from_step == 0 && workflow_has_lost_locks(before, &plan->survey) && (taken == NULL || taken->n > 0))
+        ctl_say(CTL_OK,
+                "workflow '%s' had lost its lock, and keeps its finished steps; if another holder has changed their "
+                "work, retry it with --from-step at the lock's step",
+                name);
 }
 
 static void note_plan(const struct ctl *ctl, const struct resp_value *before, const struct plan *plan)
@@ -47,11 +63,7 @@ static void note_plan(const struct ctl *ctl, const struct resp_value *before, co
                 "step %" PRId64 " of workflow '%s' stays failed, because the run continued after it; 'holdfast "
                 "workflow show' explains how to repeat it",
                 survey->last_failed, name);
-    if (from_step == 0 && workflow_has_lost_locks(before, survey))
-        ctl_say(CTL_OK,
-                "workflow '%s' had lost its lock, and keeps its finished steps; if another holder has changed their "
-                "work, retry it with --from-step at the lock's step",
-                name);
+    note_locks(before, plan);
     if (from_step > 0 && survey->last_undo_left >= from_step)
         ctl_say(CTL_OK,
                 "undo steps of workflow '%s' were discarded without running; they apply again once the run has "
@@ -60,6 +72,9 @@ static void note_plan(const struct ctl *ctl, const struct resp_value *before, co
     if (from_step > 0 && survey->last_succeeded >= from_step && n_signals > 0)
         ctl_say(CTL_OK, "stored signals dropped from workflow '%s': %" PRId64 "; send them again, with new IDs if any",
                 name, n_signals);
+    if (from_step > 0 && survey->n_repeated > 0)
+        ctl_say(CTL_OK, "committed steps that workflow '%s' executes again: %" PRId64 ", namely %s%s", name,
+                survey->n_repeated, survey->repeated, survey->n_repeated > REPEATED_NAMED_MAX ? ", ..." : "");
 }
 
 /* `before` is the run, or NULL if it cannot be read. *ret is the reply, which may be an error. */
@@ -79,7 +94,8 @@ static enum ctl_exit retry(const struct ctl *ctl, struct bytes name, const struc
         return ctl_surprised();
     if ((*ret)->n == 0 || before == NULL)
         return CTL_OK;
-    note_plan(ctl, before, &plan);
+    if (!workflow_is_strict(before))
+        note_plan(ctl, before, &plan);
     struct resp_value *after = workflow_peek(ctl, view_text(before, "name"));
     workflow_note_resumer(ctl, after);
     resp_value_free(after);
@@ -96,6 +112,8 @@ static enum ctl_exit retry_one(const struct ctl *ctl, const char *name)
         status = reply->n != 0 ? view_changed(ctl, true) : ctl_say(CTL_NO, "workflow '%s' has nothing to retry", name);
     if (status == CTL_REFUSED && before != NULL && view_field(before, "ending") != NULL)
         ctl_say(status, "to give up its undo steps, use 'holdfast workflow cancel --force'");
+    if (status == CTL_REFUSED && workflow_is_final(before))
+        workflow_print_restart(ctl, name, stderr);
     resp_value_free(reply);
     resp_value_free(before);
     return status;
@@ -221,7 +239,7 @@ const struct ctl_verb workflow_retry_verb = {
     .run = workflow_retry,
     .options = OPTIONS(
         {"from-step", "N", OPTION_INTEGER, 1, INT64_MAX, .expected = "the position of a step, from 1",
-         .help = "Delete step N and all later steps, so that they are executed again. The steps before N count as "
+         .help = "Not for strict runs. Delete step N and all later steps, so that they are executed again. The steps before N count as "
                  "done, even if a later step has reversed their work. If a deleted step had succeeded, stored signals "
                  "are dropped too."},
         {"state", "STATE", .only_one = "--state or --dead", .is_valid = can_be_retried,
@@ -229,12 +247,14 @@ const struct ctl_verb workflow_retry_verb = {
         {"limit", "N", OPTION_INTEGER, 1, QUEUE_JOBS_MAX, .help = "Retry at most N runs (default: all)."},
         OPTION_NAMESPACE),
     .help = {
-        .summary = "Let stopped, failed or canceled runs continue",
+        .summary = "Let stopped runs continue",
         .details = "The current step is executed again, unless it is done or skipped. A map repeats only the items "
-                   "that are not done. A run that has been undone starts over from its first step. For a run in a "
-                   "backoff or a sleep, the rest of the delay is skipped, and a wait begins again. A run that is done "
-                   "never runs again. If steps are deleted, the command reports on standard error which it keeps and "
-                   "which it repeats.\n" HELP_RESUMING "\n"
+                   "that are not done. A run that is done never runs again. Neither does a strict run that has failed "
+                   "or was canceled: the command then prints how to start a new run.\n"
+                   "Under the older rules, the command also retries a failed or canceled run. A run that has been "
+                   "undone starts over from its first step. For a run in a backoff or a sleep, the rest of the delay "
+                   "is skipped, and a wait begins again. The command reports on standard error which committed steps "
+                   "it repeats, and whether another holder has had a lock of the run.\n" HELP_RESUMING "\n"
                    "With --state, the command retries each run in that state whose name starts with PREFIX. It is not "
                    "atomic. It prints the number of runs that it retried, and reports each refusal on standard error.",
         .examples = "holdfast workflow retry deploy:v2\n"

@@ -41,6 +41,16 @@ bool workflow_has_finished(const struct resp_value *run)
     return workflow_in_state(run, "done") || workflow_in_state(run, "failed") || workflow_in_state(run, "canceled");
 }
 
+bool workflow_is_strict(const struct resp_value *run)
+{
+    return run != NULL && view_int(run, "strict") != 0;
+}
+
+bool workflow_is_final(const struct resp_value *run)
+{
+    return workflow_is_strict(run) && workflow_has_finished(run) && !workflow_in_state(run, "done");
+}
+
 bool workflow_has_level_4(const struct resp_value *run)
 {
     return view_field(run, "defined") != NULL;
@@ -202,6 +212,15 @@ void workflow_describe_steps(const struct ctl *ctl, const char *name, int64_t fi
     resp_value_free(page);
 }
 
+static void name_repeated_step(const struct resp_value *step, struct workflow_survey *s)
+{
+    size_t len = strlen(s->repeated);
+    const char *key = view_text(step, "key");
+    if (s->n_repeated++ < REPEATED_NAMED_MAX)
+        snprintf(s->repeated + len, sizeof s->repeated - len, "%s%" PRId64 " (%.60s%s%.30s%s)", len > 0 ? ", " : "",
+                 view_int(step, "position"), view_text(step, "name"), *key ? "[" : "", key, *key ? "]" : "");
+}
+
 static void survey_step(const struct resp_value *step, struct workflow_survey *s)
 {
     bool has_succeeded = workflow_in_state(step, "done") || workflow_in_state(step, "skipped");
@@ -211,6 +230,10 @@ static void survey_step(const struct resp_value *step, struct workflow_survey *s
     if (workflow_in_state(step, "failed") || workflow_in_state(step, "expired") ||
         (workflow_in_state(step, "done") && map != NULL && view_int(map, "done") < view_int(map, "size")))
         s->last_failed = view_int(step, "position");
+    bool has_effects = map != NULL ? view_int(map, "done") > 0 : workflow_in_state(step, "done");
+    if (has_effects && (workflow_is_kind(step, "step") || workflow_is_kind(step, "map")) &&
+        view_int(step, "position") >= s->from_step)
+        name_repeated_step(step, s);
     s->n_locks += (workflow_is_kind(step, "lock") && view_int(step, "attempt") > 0) - workflow_is_kind(step, "unlock");
     bool is_uncovered = workflow_is_kind(step, "step") || (workflow_is_kind(step, "map") && !s->awaits_own_map);
     s->has_early_work |= is_uncovered && !s->has_general_undo;
@@ -238,9 +261,9 @@ static int64_t survey_page(const struct ctl *ctl, const char *name, int64_t from
     return n;
 }
 
-struct workflow_survey workflow_survey(const struct ctl *ctl, const struct resp_value *run)
+struct workflow_survey workflow_survey_from(const struct ctl *ctl, const struct resp_value *run, int64_t from_step)
 {
-    struct workflow_survey s = {0};
+    struct workflow_survey s = {.from_step = from_step};
     if (run == NULL || !workflow_has_level_4(run))
         return s;
     for (int64_t n_seen = 0, n = 1; n > 0 && n_seen < view_int(run, "step-count"); n_seen += n)

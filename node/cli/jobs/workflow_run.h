@@ -14,6 +14,9 @@ struct resp_value *workflow_peek(const struct ctl *ctl, const char *name);
 bool workflow_in_state(const struct resp_value *map, const char *state);
 bool workflow_is_kind(const struct resp_value *step, const char *kind);
 bool workflow_has_finished(const struct resp_value *run);
+bool workflow_is_strict(const struct resp_value *run);
+/* Is it a strict run that has failed or was canceled? */
+bool workflow_is_final(const struct resp_value *run);
 bool workflow_has_level_4(const struct resp_value *run);
 /* Has its last worker given up the run because the code does not match the recorded steps? */
 bool workflow_needs_code(const struct resp_value *run);
@@ -46,6 +49,7 @@ enum workflow_resumer workflow_find_resumer(const struct ctl *ctl, const struct 
 /* Prints a note if the run is idle and no worker will receive it. */
 void workflow_note_resumer(const struct ctl *ctl, const struct resp_value *run);
 
+#define REPEATED_NAMED_MAX 20
 /* What the steps of a run say about undoing and rewinding it. All 0 below feature level 4. */
 struct workflow_survey {
     int64_t n_undo_left;    /* Undo steps that have not succeeded. */
@@ -58,8 +62,15 @@ struct workflow_survey {
     bool awaits_own_map;    /* The latest step is the undo step of a map, which follows it. */
     bool has_general_undo;  /* It has an undo step that may reverse all later steps, unlike that of a map. */
     bool is_undone;         /* The run has ended after an undo step had begun, so a retry starts it over. */
+    /* The steps and maps with committed work, from the position from_step on. */
+    int64_t from_step, n_repeated;
+    char repeated[REPEATED_NAMED_MAX * 104];
 };
-struct workflow_survey workflow_survey(const struct ctl *ctl, const struct resp_value *run);
+struct workflow_survey workflow_survey_from(const struct ctl *ctl, const struct resp_value *run, int64_t from_step);
+static inline struct workflow_survey workflow_survey(const struct ctl *ctl, const struct resp_value *run)
+{
+    return workflow_survey_from(ctl, run, 1);
+}
 /* Has a failed run continued after the failure of a step? A plain retry does not repeat that step. */
 bool workflow_has_passed_failure(const struct resp_value *run, const struct workflow_survey *survey);
 /* Would a retry continue with a lock that others may have held meanwhile? */

@@ -391,3 +391,21 @@ def test_during_an_upgrade_from_0_3_slow():
         confirm(b, "old", "Skip the step")
         b.wait_text("outcome", "was skipped")
         expect_no_harm(b)
+
+
+def test_a_deadlock_is_shown_and_a_final_run_has_no_retry():
+    with Protected() as c, Browser() as b, c.nodes[0].wire() as w:
+        session = open_session(w)
+        runs = [start_workflow(w, name, session, []) for name in ("first", "second")]
+        for run, lock in zip(runs * 2, "abba"):
+            w.call("WORKFLOW", "LOCK", *run, lock)
+        w.call("WORKFLOW", "CREATE", "order", "ID", 1, "STRICT")
+        w.call("WORKFLOW", "CANCEL", "order:1")
+        open_as(b, c.nodes[0], "default", PASSWORD)
+        go(b, "runs")
+        b.wait_text("browse-page", "deadlock")
+        go(b, "run", name="first")
+        b.wait_text("browse-page", "held by second", "This is a deadlock")
+        go(b, "run", name="order:1")
+        b.wait_text("browse-page", "order:1 canceled")
+        expect(buttons(b) == [], "a final run has the buttons %s", buttons(b))

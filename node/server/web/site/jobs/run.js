@@ -9,7 +9,7 @@ import { holderLink, lockLink } from "../data/locks.js";
 import { itemTable, mapProgress, readFailedItems } from "./items.js";
 import { callout, duration, failedAttempts, hasLevel4, heading, jobLink, moment, nowMs, queueLink, readTimed, runLink, section, storedValue, took } from "./parts.js";
 import { answerWait, retryFrom, runActions } from "./run_actions.js";
-import { RETRIED_STATES, isAwaiting, isCause, isMismatched, runBadge, stepName } from "./runs.js";
+import { RETRIED_STATES, cannotContinue, isAwaiting, isCause, isMismatched, runBadge, stepName } from "./runs.js";
 import { STEP_TONES } from "./states.js";
 
 /** @typedef {import("../base/route.js").Route} Route */
@@ -37,13 +37,15 @@ async function failure(run) {
   const items = step?.map ? await readFailedItems(run.name, step, 0, FAILED_ITEMS_SHOWN) : [];
   return callout(run.state === "stopped" ? "warn" : "bad", html("b", {}, `The run ${ending}`, step && [" at ", stepName(step)]), run.error && block(run.error),
     step?.map && itemTable(step.map, items), trace && html("details", { open: "" }, html("summary", {}, "Traceback"), block(trace)),
+    cannotContinue(run) && !run.ending && note("The run is strict, so it cannot continue. To do its work again, start a run with a new ID."),
     Boolean(run.bug) && note("The run keeps its recorded steps and its locks. Correct the code, and then ", run.defined ? "restart a worker, or retry the run." : run.job ? "retry the run." : "start its program again."));
 }
 
-/** @param {string} name @returns {Promise<HTMLElement>} */
-async function lockWait(name) {
-  const holder = (await read(0, "LOCK", "INFO", name).catch(nullIfDenied))?.holders[0];
-  return callout("pink", html("b", {}, "Waiting for the lock ", lockLink(name)), holder && [", which is held by ", holderLink(holder)]);
+/** @param {any} run @returns {Promise<HTMLElement>} */
+async function lockWait(run) {
+  const name = run["awaited-lock"], holder = (await read(0, "LOCK", "INFO", name).catch(nullIfDenied))?.holders[0];
+  return callout(run.deadlock ? "warn" : "pink", html("b", {}, "Waiting for the lock ", lockLink(name)), holder && [", which is held by ", holderLink(holder)],
+    Boolean(run.deadlock) && note("This is a deadlock: the holder waits for this run, directly or through other runs. Cancel one of them."));
 }
 
 /** @param {any} run @returns {Promise<any>} */
@@ -86,7 +88,7 @@ function stepValue(name, bytes) {
 
 /** A run that has been undone must register all its undo steps again. @param {any} run @returns {Promise<number>} The last position from which it can be retried. */
 async function lastRetryPosition(run) {
-  if (run.ending || !(RETRIED_STATES.includes(run.state) || isMismatched(run))) return 0;
+  if (run.strict || run.ending || !(RETRIED_STATES.includes(run.state) || isMismatched(run))) return 0;
   if (run.step?.kind !== "undo" || run.step.state === "registered") return Infinity;
   const { steps = [] } = await read(0, "WORKFLOW", "GET", run.name, "BRIEF") ?? {};
   return Number(steps.find((step) => step.kind === "undo")?.position ?? run.step.position);
@@ -144,7 +146,7 @@ export async function runPage(route) {
   const run = await readTimed("WORKFLOW", "GET", name, "FROMSTEP", position(route.at) + 1, "COUNT", PAGE_STEPS, ...(await hasLevel4() ? ["HISTORY"] : []));
   if (!run) return heading(path, label(name), null, note("This run does not exist. A finished run is removed after its retention."));
   return [
-    heading(path, [label(name, 512), " ", runBadge(run)], await buttons(runActions(run)), html("div", {}, await need(run), run.state !== "stopped" && run["awaited-lock"] && await lockWait(run["awaited-lock"])), facts(run)),
+    heading(path, [label(name, 512), " ", runBadge(run)], await buttons(runActions(run)), html("div", {}, await need(run), run.state !== "stopped" && run["awaited-lock"] && await lockWait(run)), facts(run)),
     typeof run.input === "string" && section("Input", run["input-type"], storedValue(run.input, "input")),
     await stepList(route, run),
     run.result !== null && section("Result", run["result-type"], storedValue(run.result, "result")),

@@ -2,7 +2,7 @@
 import { Outdated, readFirst, send } from "../base/actions.js";
 import { label, utf8 } from "../base/text.js";
 import { hasLevel4 } from "./parts.js";
-import { OPEN_STATES, RETRIED_STATES, isAwaiting, isCause, stepName } from "./runs.js";
+import { OPEN_STATES, RETRIED_STATES, cannotContinue, isAwaiting, isCause, stepName } from "./runs.js";
 
 /** @typedef {import("../base/actions.js").Action} Action */
 
@@ -97,13 +97,13 @@ function cancel(run) {
 /** @param {any} run @returns {Array<Action | false>} */
 export function runActions(run) {
   const { name, state, step } = run, isDelayed = OPEN_STATES.includes(state) && ["backoff", "sleeping"].includes(step?.state);
-  const isStuck = ["stopped", "failed"].includes(state) && isCause(run, step) && step.kind !== "lock";
+  const isStuck = ["stopped", "failed"].includes(state) && isCause(run, step) && step.kind !== "lock" && !cannotContinue(run);
   return [
-    RETRIED_STATES.includes(state) && onCurrentStep(run, {
+    RETRIED_STATES.includes(state) && !cannotContinue(run) && onCurrentStep(run, {
       label: "Retry", kind: "primary", command: ["WORKFLOW", "RETRY", name], ask: { title: ["Retry ", label(name), "?"], text: retryText(run) },
     }, "The run was retried, and waits for a worker."),
-    isDelayed && state !== "stopped" && onCurrentStep(run, {
-      label: "Continue now", command: ["WORKFLOW", "RETRY", name], ask: { title: ["Skip the rest of the delay of ", stepName(step), "?"] },
+    isDelayed && state !== "stopped" && !(run.strict && step.state === "backoff") && onCurrentStep(run, {
+      label: "Continue now", command: ["WORKFLOW", run.strict ? "SKIP" : "RETRY", name], ask: { title: ["Skip the rest of the delay of ", stepName(step), "?"] },
     }, "The run continues."),
     isStuck && onCurrentStep(run, {
       label: "Skip the step", kind: "danger", command: ["WORKFLOW", "SKIP", name],

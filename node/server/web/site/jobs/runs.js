@@ -19,6 +19,8 @@ export const isAwaiting = (run) => run.step?.state === "waiting" && (run.state =
 export const MISMATCH = "STEPMISMATCH";
 /** @param {any} run @returns {boolean} True if the code of the workers does not fit the recorded steps. */
 export const isMismatched = (run) => run.state === "idle" && Boolean(run.error?.startsWith(MISMATCH));
+/** @param {any} run @returns {boolean} True for a strict run that has ended, or that has lost a lock. */
+export const cannotContinue = (run) => Boolean(run.strict) && (run.state !== "stopped" || (Boolean(run["taken-locks"]) && !run.ending));
 /** The code may have handled a step's failure, and failed later. A run that fails because of a step quotes that step's error. @param {any} run @param {any} step */
 export const isCause = (run, step) => ["failed", "interrupted", "expired"].includes(step?.state) &&
   ((run.state === "stopped" && step.position === run.step.position && (step.state === "interrupted" || step.kind === "undo")) ||
@@ -27,7 +29,8 @@ export const isCause = (run, step) => ["failed", "interrupted", "expired"].inclu
 export const stepName = (step) => [label(step.name), step.key && [faint(" "), label(`[${step.key}]`)]];
 /** @param {any} run @returns {HTMLElement} */
 export const runBadge = (run) => (run.state === "stopped" ? badge("warn", run.bug ? "stopped by a bug" : "needs a person") : run.ending ? badge("orange", "ending")
-  : isMismatched(run) ? badge("warn", "does not fit the code") : run["awaited-lock"] ? badge("pink", "waits for a lock")
+  : isMismatched(run) ? badge("warn", "does not fit the code") : run.deadlock ? badge("warn", "deadlock")
+  : run["awaited-lock"] ? badge("pink", "waits for a lock")
   : isAwaiting(run) ? badge("pink", "waits for a signal") : badge(RUN_TONES[run.state], run.state));
 
 /** @returns {Promise<?Object<string, bigint>>} The user's runs by state. Null: the user's permissions are not plain prefixes. */
@@ -60,7 +63,7 @@ export async function readRuns({ state, search, cursor }, wanted = PAGE_ITEMS, r
 // ---- Actions on many runs ----
 
 const VERBS = [
-  { word: "RETRY", verb: "Retry", past: "Retried", kind: "primary", states: RETRIED_STATES, text: "Each run repeats the step at which it ended. A run that has been undone starts over, and also repeats the steps that no undo step has reversed." },
+  { word: "RETRY", verb: "Retry", past: "Retried", kind: "primary", states: RETRIED_STATES, text: "Each run repeats the step at which it ended. A strict run that has ended is refused. Any other run that has been undone starts over, and also repeats the steps that no undo step has reversed." },
   { word: "CANCEL", verb: "Cancel", past: "Canceled", kind: "danger", states: OPEN_STATES, text: "Each run loses its worker, and its undo steps are executed." },
 ];
 
