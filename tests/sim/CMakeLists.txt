@@ -70,24 +70,32 @@ add_test(NAME sim_campaign COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/campaign_test.sh)
 set_tests_properties(sim sim_anything sim_campaign sim_jobs sim_operators sim_types sim_versions sim_whole sim_workflows
   PROPERTIES LABELS costly)
 
-# The same with the bugs of plants.txt, to see that it finds them: planted.sh. Not part of `all`. A test checks that the
-# replacements still apply, and `deploy/test planted` runs them.
-set(PLANT ${CMAKE_CURRENT_SOURCE_DIR}/plant.py)
-set(PLANTS ${CMAKE_CURRENT_SOURCE_DIR}/plants.txt)
-set(PLANTED_DIR ${CMAKE_CURRENT_BINARY_DIR}/planted)
-file(STRINGS ${PLANTS} PLANTED_IN REGEX "^in ")
-list(TRANSFORM PLANTED_IN REPLACE "^in " "")
-list(REMOVE_DUPLICATES PLANTED_IN)
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${PLANTS})
-set(PLANTED_OUT ${PLANTED_IN})
-list(TRANSFORM PLANTED_IN PREPEND ${CMAKE_SOURCE_DIR}/)
-list(TRANSFORM PLANTED_OUT PREPEND ${PLANTED_DIR}/)
-add_custom_command(OUTPUT ${PLANTED_OUT} ${PLANTED_DIR}/planted.h
-  COMMAND ${PLANT} ${PLANTS} ${CMAKE_SOURCE_DIR} ${PLANTED_DIR} DEPENDS ${PLANT} ${PLANTS} ${PLANTED_IN})
-add_test(NAME sim_plants COMMAND ${PLANT} ${PLANTS} ${CMAKE_SOURCE_DIR} ${CMAKE_CURRENT_BINARY_DIR}/plants_fit)
-# The linker prefers these objects to their originals in the libraries.
-add_executable(sim_planted EXCLUDE_FROM_ALL main.c ${PLANTED_OUT})
-target_compile_definitions(sim_planted PRIVATE HOLDFAST_PLANT)
-target_include_directories(sim_planted PRIVATE ${PLANTED_DIR})
+# The program NAME has the bugs of the file PLANTS, and is not part of `all`. The test TEST checks that the replacements
+# still apply, and `deploy/test planted` runs them.
+function(planted_program name test plants)
+  set(plant ${CMAKE_CURRENT_SOURCE_DIR}/plant.py)
+  set(dir ${CMAKE_CURRENT_BINARY_DIR}/${name}_sources)
+  file(STRINGS ${plants} originals REGEX "^in ")
+  list(TRANSFORM originals REPLACE "^in " "")
+  list(REMOVE_DUPLICATES originals)
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${plants})
+  list(TRANSFORM originals PREPEND ${dir}/ OUTPUT_VARIABLE copies)
+  list(TRANSFORM originals PREPEND ${CMAKE_SOURCE_DIR}/)
+  add_custom_command(OUTPUT ${copies} ${dir}/planted.h
+    COMMAND ${plant} ${plants} ${CMAKE_SOURCE_DIR} ${dir} DEPENDS ${plant} ${plants} ${originals})
+  add_test(NAME ${test} COMMAND ${plant} ${plants} ${CMAKE_SOURCE_DIR} ${CMAKE_CURRENT_BINARY_DIR}/${test}_fit)
+  # The linker prefers these objects to their originals in the libraries.
+  add_executable(${name} EXCLUDE_FROM_ALL ${ARGN} ${copies})
+  target_compile_definitions(${name} PRIVATE HOLDFAST_PLANT)
+  target_include_directories(${name} PRIVATE ${dir})
+  set_target_properties(${name} PROPERTIES EXPORT_COMPILE_COMMANDS OFF) # Linters would miss planted.h until it is built.
+endfunction()
+
+# The simulator must find these bugs: planted.sh.
+planted_program(sim_planted sim_plants ${CMAKE_CURRENT_SOURCE_DIR}/plants.txt main.c)
 target_link_libraries(sim_planted simulator)
-set_target_properties(sim_planted PROPERTIES EXPORT_COMPILE_COMMANDS OFF) # Linters would miss planted.h until it is built.
+
+# The generator of strict workflows must find these: tests/planted/.
+planted_program(planted_holdfastd strict_plants ${CMAKE_SOURCE_DIR}/tests/harness/strict/plants.txt
+  ../../node/server/main.c ../support/planted_server.c)
+target_link_libraries(planted_holdfastd hf_node_server)

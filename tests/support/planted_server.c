@@ -1,0 +1,18 @@
+/* planted_server.c - enables the bug of tests/harness/strict/plants.txt that the variable HOLDFAST_PLANT names. */
+#include <stdlib.h>
+#include <string.h>
+
+#ifdef HOLDFAST_PLANT /* Only the build of planted_holdfastd generates the header. */
+#include "planted.h"
+
+enum plant planted = PLANT_NONE;
+
+__attribute__((constructor)) static void enable_plant(void)
+{
+    static const char *const names[] = PLANT_NAMES;
+    const char *name = getenv("HOLDFAST_PLANT");
+    for (size_t i = 0; name != NULL && i < sizeof names / sizeof names[0]; i++)
+        if (strcmp(name, names[i]) == 0)
+            planted = (enum plant)i;
+}
+#endif
