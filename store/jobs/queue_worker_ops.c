@@ -15,6 +15,21 @@
 #include <xxhash.h>
 
 #define KEPT_STEP_MS 1000 /* So that one entry examines many jobs that are kept for their batch. */
+#define HELD_BACK_MS 1000
+#define HELD_BACK_MAX 100 /* In one take. A blocked worker is woken again if jobs remain. */
+
+/* Delays the items that must not begin, until their maps have withdrawn them. */
+static bool find_next(struct job_queue *q, struct job *ret)
+{
+    for (int n = 0; n < HELD_BACK_MAX && job_queue_next(q, ret); n++) {
+        if (!workflow_fanout_holds_back(q, ret))
+            return true;
+        job_queue_requeue(q, ret, HELD_BACK_MS);
+        job_queue_close(q);
+        job_queue_open(q->f, q->name, q);
+    }
+    return false;
+}
 
 /* Replies with the job. */
 static void begin_attempt(struct job_queue *q, struct job *job, uint64_t session)
@@ -52,7 +67,7 @@ static void queue_op_take(struct family *f, const struct command *c)
         outcome_simple(f->out, "EMPTY");
         return;
     }
-    if (!job_queue_next(&q, &job)) {
+    if (!find_next(&q, &job)) {
         enum job_topic_kind kind = a.has[ARG_UNTILEMPTY] ? TOPIC_TAKE_OR_EMPTY : TOPIC_TAKE;
         jobs_wait(f, (struct job_topic){.kind = kind, .name = q.name}, a.number[ARG_WAIT]);
         return;
@@ -80,7 +95,7 @@ static void queue_op_take_any(struct family *f, const struct command *c)
     bool ends = a.has[ARG_UNTILEMPTY];
     for (uint32_t i = 0; i < a.n_rest; i++) {
         open_for_worker(f, a.rest[i], session, &q);
-        if (job_queue_next(&q, &job)) {
+        if (find_next(&q, &job)) {
             begin_attempt(&q, &job, session);
             job_queue_close(&q);
             return;
@@ -141,7 +156,7 @@ static void queue_op_complete(struct family *f, const struct command *c)
         job_queue_set_text(&q, &job, JOB_RESULT, a.text[ARG_RESULT]);
     if (!a.has[ARG_NEXT])
         outcome_ok(f->out);
-    else if (job_queue_next(&q, &job))
+    else if (find_next(&q, &job))
         begin_attempt(&q, &job, session);
     else
         outcome_nil_array(f->out);

@@ -191,6 +191,18 @@ void workflow_fanout_job_changed(struct job_queue *q, const struct job *job, enu
     fanout_close(&m, is_idle || m.step.due_ms < now_ms ? m.step.due_ms : now_ms);
 }
 
+bool workflow_fanout_holds_back(struct job_queue *q, const struct job *job)
+{
+    struct map_link link;
+    struct fanout m;
+    struct map_item item;
+    if (q->f->level < LEVEL_SIXTH || (job->flags & JOB_HAS_RUN) || !find_item(q, job, &link, &m, &item) ||
+        !m.w.run.is_strict || (!is_stopping(&m) && !is_paused(&m)))
+        return false;
+    fanout_close(&m, jobs_after_ms(q->f, 0));
+    return true;
+}
+
 const char *workflow_fanout_admit_revival(struct job_queue *q, const struct job *job)
 {
     struct map_link link;
