@@ -444,11 +444,21 @@ static bool find_step_to_skip(struct workflow *w, struct workflow_step *ret)
            workflow_unfinished_step(w, ret) && can_skip(w, ret);
 }
 
-/* The undo step that a gap in a lock keeps from running. */
+/* The undo step that a gap in a lock keeps from running, once no job is under way. */
 static bool find_undo_after_gap(struct workflow *w, struct workflow_step *ret)
 {
-    return workflow_is_ending(w) && workflow_gaps_forbid(w, ret) && workflow_current_step(w, ret) &&
-           ret->state != STEP_MAPPING && workflow_step(w, w->run.next_undo, ret);
+    struct workflow_map map;
+    return workflow_is_ending(w) && workflow_gaps_forbid(w, ret) &&
+           (!load_open_map(w, &map) || (map.position == w->run.next_undo && map.counts[MAP_ITEM_OPEN] == 0)) &&
+           workflow_step(w, w->run.next_undo, ret);
+}
+
+/* A repeated command must not skip the sleep or the wait that follows in a strict run. */
+static bool is_meant(const struct workflow *w, const struct workflow_step *step, const struct job_args *a)
+{
+    if (a->has[ARG_POSITION])
+        return a->number[ARG_POSITION] == step->position;
+    return !w->run.is_strict || w->run.state == WORKFLOW_STOPPED;
 }
 
 /* The author of a skipped wait counts as its sender, because the run continues with that author's result. */
@@ -475,9 +485,9 @@ static void workflow_op_skip(struct family *f, const struct command *c)
         return;
     if (!workflow_is_ending(&w) && workflow_undone_from(&w) != 0) {
         jobs_refuse(f, "REFUSED workflow '%.*s' has been undone, so it cannot continue; retry it", SHOW(w.name));
-    } else if (!skips_undo && !find_step_to_skip(&w, &step)) {
+    } else if ((!skips_undo && !find_step_to_skip(&w, &step)) || !is_meant(&w, &step, &a)) {
         outcome_int(f->out, 0);
-    } else if (step.state == STEP_RUNNING || step.state == STEP_MAPPING) {
+    } else if (!skips_undo && (step.state == STEP_RUNNING || step.state == STEP_MAPPING)) {
         jobs_refuse(f, "REFUSED %s step %u ('%.*s') of workflow '%.*s'; cancel the workflow%s first",
                     step.state == STEP_RUNNING ? "a worker is executing" : "the items are still running in",
                     step.position, SHOW(step.name), SHOW(w.name), w.run.next_undo != 0 ? " with FORCE" : "");

@@ -257,7 +257,7 @@ local function add_managing(object, conn, full)
   end
 
   --- Lets the run continue without its last step, which has failed, was interrupted, or is a sleep or a wait. Use this
-  --- function when you have finished the step by hand.
+  --- function when you have finished the step by hand. A strict run must have stopped.
   ---
   --- Returns `true`, or `false` if there is no such step. Fails as `control.retry` does, and with `refused` while a worker is
   --- executing the step.

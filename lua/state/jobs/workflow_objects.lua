@@ -277,7 +277,8 @@ local function add_structure(hold, object)
   --- have ended. A retry of the run repeats only the items that are not done. The function needs feature level 4.
   ---
   --- With `undo`, a run that fails or is canceled reverses each item that has begun. `undo(item, result)` does no work itself: it
-  --- returns the payload of the job that reverses the item, or `false` for none. Those jobs get the item's group, and the map's
+  --- returns the payload of the job that reverses the item, or `false` for none. `result` is `false` if the item is not done;
+  --- such a child run has already executed its own undo steps. The undo jobs get the item's group, and the map's
   --- `parallel`, `priority`, `attempts` and `timeout`. If one fails, the run stops. The option needs feature level 5.
   ---
   --- Returns an array of the results in the order of the list, and a table of errors by index. A result is `nil` if the job

@@ -229,15 +229,18 @@ static enum ctl_exit workflow_skip(struct ctl *ctl)
     struct job_call call;
     int64_t n = 0;
     begin_decision(ctl, &call, "SKIP", "workflow skip");
+    job_call_int_option(&call, ctl->options, "step", "POSITION");
     enum ctl_exit status = write_with_value(ctl, &call, 2, "RESULT", &n);
     if (status != CTL_OK)
         return status;
-    if (n == 0)
-        return ctl_say(CTL_NO, "workflow '%s' has no step to skip", ctl->argv[1]);
     struct resp_value *run = workflow_peek(ctl, ctl->argv[1]);
-    workflow_note_resumer(ctl, run);
+    if (n == 0)
+        ctl_say(CTL_NO, "workflow '%s' has no step to skip%s", ctl->argv[1],
+                workflow_is_strict(run) ? "; to end a sleep or a wait, give its position with --step" : "");
+    else
+        workflow_note_resumer(ctl, run);
     resp_value_free(run);
-    return view_changed(ctl, true);
+    return n != 0 ? view_changed(ctl, true) : CTL_NO;
 }
 
 /* Says what must still happen before a run that is ending has finished. */
@@ -359,7 +362,11 @@ static const struct ctl_verb cancel_verb = {
 
 static const struct ctl_verb skip_verb = {
     .name = "skip", .usage = "NAME [RESULT]", .args_min = 1, .args_max = 2, .run = workflow_skip,
-    .options = OPTIONS(OPTION_TYPE_AND_JSON("RESULT"), OPTION_NAMESPACE),
+    .options = OPTIONS(
+        {"step", "N", OPTION_INTEGER, 1, WORKFLOW_STEPS_MAX,
+         .help = "Skip the step only if it has the position N. A strict run that has not stopped needs this option. "
+                 "Needs feature level 6."},
+        OPTION_TYPE_AND_JSON("RESULT"), OPTION_NAMESPACE),
     .help = {
         .summary = "Skip the current step of a run, and let the run continue",
         .details = "Use this command when you have finished an interrupted or failed step by hand, or to end a "

@@ -66,6 +66,8 @@ void workflow_print_restart(const struct ctl *ctl, const char *name, FILE *to)
     fputs("  To do its work again, start a new run:\n    holdfast workflow start", to);
     if (workflow != view_text(run, "queue"))
         print_words(to, " --namespace ", option_text(ctl->options, "namespace"));
+    if (job != NULL && view_int(job, "priority") != 0)
+        fprintf(to, " --priority %" PRId64, view_int(job, "priority"));
     if (job != NULL && view_field(job, "group") != NULL)
         print_words(to, " --group ", view_text(job, "group"));
     if (input != NULL && strcmp(view_text(run, "input-type"), "raw") != 0)
@@ -130,7 +132,10 @@ static void advise_on_gap(const struct ctl *ctl, const char *name, const struct 
         return;
     }
     puts("\nThe run has lost a lock, so its undo steps could overwrite another holder's work.");
-    if (!workflow_in_state(view_field(run, "step"), "mapping"))
+    const struct resp_value *step = view_field(run, "step");
+    if (workflow_in_state(step, "mapping") && !workflow_is_kind(step, "undo"))
+        puts("That includes the undo steps of its child runs, whose work you must reverse by hand.");
+    else
         suggest(ctl, "workflow skip", name, NULL, "To omit the next undo step, once you have done what it should do");
 }
 
@@ -246,7 +251,7 @@ static void advise_on_code(const struct ctl *ctl, const char *name, const struct
 
 /* ---- Maps ---- */
 
-/* Names the children that no worker can advance: those that have stopped, or those that wait for a signal. */
+/* Names the children that no worker can advance: those that have stopped, or wait for a signal or in a deadlock. */
 static void advise_on_children(const struct ctl *ctl, const char *name, const char *queue, bool is_stopped)
 {
     struct job_call call;
@@ -259,11 +264,14 @@ static void advise_on_children(const struct ctl *ctl, const char *name, const ch
     const struct resp_value *runs = page != NULL && page->n == 2 ? &page->parts[1] : NULL;
     for (int64_t i = 0, n = 0; runs != NULL && runs->type == RESP_ARRAY && i < runs->n && n < CHILDREN_MAX; i++) {
         const struct resp_value *child = &runs->parts[i];
+        bool is_deadlocked = view_int(child, "deadlock") != 0;
         if (strcmp(view_text(child, "parent"), name) != 0 ||
-            (!is_stopped && !workflow_in_state(view_field(child, "step"), "waiting")))
+            (!is_stopped && !is_deadlocked && !workflow_in_state(view_field(child, "step"), "waiting")))
             continue;
         suggest(ctl, "workflow show", view_text(child, "name"), NULL,
-                is_stopped ? "A child run needs a decision. To see it" : "A child run waits for a signal. To see it");
+                is_stopped      ? "A child run needs a decision. To see it"
+                : is_deadlocked ? "A child run is in a deadlock. To see it"
+                                : "A child run waits for a signal. To see it");
         n++;
     }
     resp_value_free(page);

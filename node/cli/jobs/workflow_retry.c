@@ -73,8 +73,8 @@ static void note_plan(const struct ctl *ctl, const struct resp_value *before, co
         ctl_say(CTL_OK, "stored signals dropped from workflow '%s': %" PRId64 "; send them again, with new IDs if any",
                 name, n_signals);
     if (from_step > 0 && survey->n_repeated > 0)
-        ctl_say(CTL_OK, "committed steps that workflow '%s' executes again: %" PRId64 ", namely %s%s", name,
-                survey->n_repeated, survey->repeated, survey->n_repeated > REPEATED_NAMED_MAX ? ", ..." : "");
+        ctl_say(CTL_OK, "workflow '%s' executes these committed steps again: %s%s", name, survey->repeated,
+                survey->n_repeated > REPEATED_NAMED_MAX ? ", and later ones" : "");
 }
 
 /* `before` is the run, or NULL if it cannot be read. *ret is the reply, which may be an error. */
@@ -112,7 +112,9 @@ static enum ctl_exit retry_one(const struct ctl *ctl, const char *name)
         status = reply->n != 0 ? view_changed(ctl, true) : ctl_say(CTL_NO, "workflow '%s' has nothing to retry", name);
     if (status == CTL_REFUSED && before != NULL && view_field(before, "ending") != NULL)
         ctl_say(status, "to give up its undo steps, use 'holdfast workflow cancel --force'");
-    if (status == CTL_REFUSED && workflow_is_final(before))
+    if (status == CTL_REFUSED && workflow_is_final(before) && view_field(before, "parent") != NULL)
+        ctl_say(status, "a retry of its parent '%s' starts such a run", view_text(before, "parent"));
+    else if (status == CTL_REFUSED && workflow_is_final(before))
         workflow_print_restart(ctl, name, stderr);
     resp_value_free(reply);
     resp_value_free(before);

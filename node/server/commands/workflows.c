@@ -76,7 +76,7 @@ const struct command_row workflows_commands[] = {
     {"workflow|retry", -3, WRITE | FAST, JOB_COMMAND, "O(log N)", "Let a stopped, failed or canceled run continue",
      "name [FROMSTEP position:int | IFBUG]", JOB_OP(OP_WORKFLOW_RETRY)},
     {"workflow|skip", -3, WRITE | FAST, JOB_COMMAND, "O(log N)", "Let a run continue without its current step",
-     "name " RESULT_OPTIONS, JOB_OP(OP_WORKFLOW_SKIP)},
+     "name " RESULT_OPTIONS " [POSITION position:int]", JOB_OP(OP_WORKFLOW_SKIP)},
     {"workflow|delete", -3, WRITE | FAST, JOB_COMMAND, "O(log N)", "Delete a run with its steps and signals",
      "name [FORCE]", JOB_OP(OP_WORKFLOW_DELETE)},
     {"workflow|help", 2, ANYTIME, NO_KEYS, LOCAL(run_help), "jobs", "7.2.0", "O(1)", "List the subcommands",

@@ -153,7 +153,7 @@ def test_a_retry_under_the_older_rules_names_committed_steps_and_other_holders(n
         for undoes in (False, True):
             defined.start(int(undoes), undoes)
         client.work(defined, until_empty=True)
-        shell("workflow", "retry", "deploy:1", error="executes again: 1, namely 3 (install[web1])\n")
+        shell("workflow", "retry", "deploy:1", error="committed steps again: 3 (install[web1])\n")
         shell("workflow", "retry", "deploy:0", error="another holder has had lock 'production' since workflow")
         shell("workflow", "retry", "deploy:0", status=NO)
         client.work(defined, until_empty=True)

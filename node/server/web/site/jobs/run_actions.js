@@ -103,7 +103,8 @@ export function runActions(run) {
       label: "Retry", kind: "primary", command: ["WORKFLOW", "RETRY", name], ask: { title: ["Retry ", label(name), "?"], text: retryText(run) },
     }, "The run was retried, and waits for a worker."),
     isDelayed && state !== "stopped" && !(run.strict && step.state === "backoff") && onCurrentStep(run, {
-      label: "Continue now", command: ["WORKFLOW", run.strict ? "SKIP" : "RETRY", name], ask: { title: ["Skip the rest of the delay of ", stepName(step), "?"] },
+      label: "Continue now", command: run.strict ? ["WORKFLOW", "SKIP", name, "POSITION", step.position] : ["WORKFLOW", "RETRY", name],
+      ask: { title: ["Skip the rest of the delay of ", stepName(step), "?"] },
     }, "The run continues."),
     isStuck && onCurrentStep(run, {
       label: "Skip the step", kind: "danger", command: ["WORKFLOW", "SKIP", name],
