@@ -339,6 +339,7 @@ static bool prepare_child(struct fanout *m, struct job_queue *q, struct job *job
         workflow_job_define(&child, q, job, &input, item->payload_type);
         workflow_set_text(&child, 0, WORKFLOW_PARENT, link);
         child.run.keep_ms = m->w.run.keep_ms;
+        child.run.is_strict = m->w.run.is_strict; /* Until its first start. */
         workflow_events_add(&child, RUN_STARTED, VIA_PARENT);
     } else if (child.run.state != WORKFLOW_DONE && workflow_state_is_outcome(child.run.state)) {
         workflow_retry(&child);
@@ -349,8 +350,7 @@ static bool prepare_child(struct fanout *m, struct job_queue *q, struct job *job
     return true;
 }
 
-/* Another run may have taken the name of a child that was deleted. If the parent or the child is strict, a
- * new child replaces one that has failed or was canceled. */
+/* Another run may have taken the name of a child that was deleted. */
 static bool is_name_taken(struct fanout *m, struct bytes id)
 {
     struct workflow other;
@@ -358,10 +358,22 @@ static bool is_name_taken(struct fanout *m, struct bytes id)
     struct bytes queue = job_key_bytes(&m->map.queue);
     if (!workflow_job_name_run(queue, id, &name) || bytes_equal(job_key_bytes(&name), m->w.name))
         return true;
-    if (!workflow_open(m->w.f, job_key_bytes(&name), &other))
+    return workflow_open(m->w.f, job_key_bytes(&name), &other) &&
+           (!other.run.is_defined || other.run.state == WORKFLOW_RUNNING);
+}
+
+/* If the parent or the child is strict, a new child replaces one that has failed or was canceled. The old child keeps
+ * its job, which nobody can retry once the item has another ID. */
+static bool needs_new_child(struct fanout *m, struct bytes id)
+{
+    struct workflow child;
+    struct job_key name;
+    if (m->w.f->level < LEVEL_SIXTH || !m->map.starts_runs ||
+        !workflow_job_name_run(job_key_bytes(&m->map.queue), id, &name))
+        return false;
+    if (!workflow_open(m->w.f, job_key_bytes(&name), &child))
         return m->w.run.is_strict;
-    return !other.run.is_defined || other.run.state == WORKFLOW_RUNNING ||
-           (other.run.state > WORKFLOW_DONE && (other.run.is_strict || m->w.run.is_strict));
+    return child.run.state > WORKFLOW_DONE && (child.run.is_strict || m->w.run.is_strict);
 }
 
 /* A retried item gets a new job under its earlier ID, which outside systems may know as an idempotency key. */
@@ -381,6 +393,8 @@ static bool put_item(struct fanout *m, struct job_queue *q, struct map_item *ite
     struct map_link link = {.position = m->step.position, .index = item->index};
     struct job_key buffer;
     struct bytes payload;
+    if (job.id.len > 0 && needs_new_child(m, job_name_bytes(&job.id)))
+        job.id.len = 0;
     bool has_job = job.id.len > 0 && job_queue_find(q, job_name_bytes(&job.id), &old);
     if (has_job && !(old.flags & JOB_IS_ITEM)) {
         job.id.len = 0;
