@@ -36,7 +36,6 @@ WORKERS = dict(lua=["lua5.4", str(HERE / "worker.lua")], python=[sys.executable,
 ACTIONS = dict(retry=6, retry_from_step=1, retry_job=2, skip=2, cancel=2, force=0.5, signal=1, tick=3, fix=1,
                deploy_bug=1, break_lock=8, take_lock=2, release_locks=1, kill=2)
 DELAYS_MS = dict(tick=10, wait_a_minute=60000)
-REFUSALS = ("REFUSED", "NOTFOUND")
 TURNS_MAX = 1000
 SETTLE_S = 20 * PATIENCE * BUSY
 
@@ -98,11 +97,11 @@ class Trial:
         self.log.append(f"{self.now:5} ms  " + " ".join(map(str, words)))
 
     def send(self, *words: object) -> Any:
-        """Returns the reply, or the code of a refusal. The job of a child that was replaced is not found."""
+        """Returns the reply, or "REFUSED"."""
         try:
             reply = self.wire.call(*words)
         except ReplyError as error:
-            expect(error.code in REFUSALS, "%s: %s", words, error)
+            expect(error.code == "REFUSED", "%s: %s", words, error)
             reply = error.code
         self.note("operator:", *words, "=>", reply)
         return reply
@@ -222,6 +221,9 @@ class Trial:
         if id not in run.outcomes:
             self.note(run.name, "passed", id, outcome)
             self.seen.update([f"passed {run.op['kind']}", f"handled {outcome}"])
+            if run.op["kind"] == "lock" and outcome == "value":  # The run may release the lock within this turn.
+                for other in self.runs.values():
+                    other.taken |= other.broken & {run.op["lock"]}
         run.pass_op(id, outcome)
 
     def begin(self, worker: Worker, effect: Effect) -> None:
@@ -330,27 +332,20 @@ class Trial:
     def resume(self, action: str, run: Run) -> bool:
         before = run.status
         is_final = before.state in ("failed", "canceled") or bool(run.broken) and not before.ending
-        if action == "skip" and not is_final and not self.can_skip(run):
+        if action == "skip" and not is_final and before.bug:  # The oracle cannot know which step that would skip.
             return False
         reply = self.send(*dict(retry=("WORKFLOW", "RETRY", run.name), skip=("WORKFLOW", "SKIP", run.name),
                                 retry_from_step=("WORKFLOW", "RETRY", run.name, "FROMSTEP", 1),
                                 retry_job=("QUEUE", "RETRY", *run.name.split(":")))[action])
         if action == "skip" and reply == 1:
+            run.expect(before.state == "stopped", 2, f"was {before.state}, and has skipped a step")
             run.skip()
         self.observe([run])
-        if run.parent and not run.has_started:  # A child becomes strict at its first start.
-            return True
         if before.state != "done" and (is_final or action == "retry_from_step"):
-            run.expect(reply in REFUSALS, 2, f"was {before.state}, and {action} returned {reply}")
+            run.expect(reply == "REFUSED", 2, f"was {before.state}, and {action} returned {reply}")
         elif action == "retry" and before.state == "stopped" and not run.has_gap:
             run.expect(run.status.state != "stopped", 2, "is still stopped after a retry")
         return True
-
-    def can_skip(self, run: Run) -> bool:
-        """Only where the oracle knows which step the command skips."""
-        if run.status.state == "stopped":
-            return not run.status.bug
-        return run.status.state == "idle" and not run.status.ending and run.op["kind"] in ("sleep", "wait")
 
     def replace_worker(self, worker: Worker) -> None:
         self.note("operator: kills the", worker.language, "worker")
