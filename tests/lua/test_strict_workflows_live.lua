@@ -146,6 +146,20 @@ return context.with_clients(connect, {
     end
   end },
 
+  { "a failure that the code has caught does not keep a later result from an undo step", function(state)
+    local log = {}
+    local flow = state.define_workflow("caught", function(w)
+      local seen = {}
+      w.on_undo("refund", function() log[#log + 1] = seen.payment end)
+      pcall(w.step, "mail", raise)
+      seen.payment = w.step("charge", function() return "pay-1" end)
+      w.fail("out of stock")
+    end)
+    assert(flow.start("x"))
+    work(state, { flow })
+    check.equal(log, { "pay-1" })
+  end },
+
   { "a strict run is not undone by code that lacks a recorded step", function(state)
     local run, _, _, flow = cancel_with_other_code(state, "renamed", true, function(hooks) hooks.charge = "pay" end)
     check.equal(run.get().state, "idle")

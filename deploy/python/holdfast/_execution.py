@@ -36,7 +36,7 @@ class Decision(Error):
 class StepFailed(Error):
     """The failure of the step at `position` stops a strict run."""
 
-    def __init__(self, failure: Error, position: int) -> None:
+    def __init__(self, failure: Exception, position: int) -> None:
         super().__init__(str(failure))
         self.position = position
 

@@ -248,8 +248,8 @@ def _execute(execution: Execution, workflow: Workflow, function: WorkflowFunctio
         execution.check_patches()
         if execution.attempt.is_excused(error):
             execution.leave(Lost(str(error)))
-        if execution.is_strict and workflow._raised and error is workflow._raised[0]:
-            execution.leave(StepFailed(*workflow._raised))
+        if execution.is_strict and workflow._raised == (error, execution.n_steps):  # No step has followed the failure.
+            execution.leave(StepFailed(error, execution.n_steps))
         if execution.is_strict or is_bug(error):
             execution.leave(Bug(error))
         log.warning("workflow %r has failed", workflow.name, exc_info=True)

@@ -117,7 +117,8 @@ end
 ---@return string? reason
 local function find_replay_error(hold, outcome)
   local reason = not hold.exit and hold.n_skipped == 0 and (hold.is_strict and reasons.of_strict or reasons.of)(outcome)
-  return reason and (hold.is_strict or bugs.explain(reason) or workflow_undo.find_unreached(hold)) and reason or nil
+  local is_early = not hold.has_failed_step and workflow_undo.find_unreached(hold)
+  return reason and (hold.is_strict or is_early or bugs.explain(reason)) and reason or nil
 end
 
 --- Calls the workflow's function, once the records are loaded.

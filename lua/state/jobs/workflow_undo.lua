@@ -68,14 +68,16 @@ end
 ---@param options? table
 ---@return boolean is_replayed false if the call is to be passed over
 function workflow_undo.admit(hold, record, options)
-  local raises = record and (record.state == "failed" or record.state == "expired") and not (options and options.on_failure == "return")
-  if record and not raises then
+  local on_failure = options and options.on_failure
+  if record and (record.state ~= "failed" and record.state ~= "expired" or on_failure == "return") then
     return true
   end
+  local missing, unreached = workflow_undo.find_missing(hold), workflow_undo.find_unreached(hold)
+  if record and unreached and not missing and not hold.is_strict and on_failure ~= "undo" then
+    return true -- The function may have caught this failure, and then executed the other step.
+  end
   hold.n_skipped = hold.n_skipped + 1
-  -- Under the older rules, the function may have caught the failure, so passing over it would take another path.
-  local lacks_result = (hold.is_strict or not record) and workflow_undo.find_unreached(hold)
-  if hold.n_skipped > SKIPPED_MAX or not (lacks_result or workflow_undo.find_missing(hold)) then
+  if hold.n_skipped > SKIPPED_MAX or not (missing or unreached) then
     workflow_link.exit(hold, "the workflow is ending", workflow_undo.REPLAYED --[[@as holdfast.Code]])
   end
   return false

@@ -33,6 +33,15 @@ def cleans_up(w, items):
         w.step("clean up", nothing)
 
 
+def reverses(w, items):
+    """A retry must not ship after this refund."""
+    try:
+        w.step("ship", throw, on_failure="raise")
+    except holdfast.Failed:
+        w.step("refund by hand", nothing)
+        raise
+
+
 def handles(w, items):
     try:
         w.step("ship", lambda step: step.fail("no", final=True), on_failure="raise")
@@ -56,7 +65,7 @@ def run_with_undo(client, name, body):
 
 
 def test_only_a_decision_undoes_a_run(node):
-    stops = [throw, typo, catches, cleans_up, lambda w, _: w.step("ship", throw, on_failure="raise"),
+    stops = [throw, typo, reverses, catches, cleans_up, lambda w, _: w.step("ship", throw, on_failure="raise"),
              lambda w, _: w.wait("approved", 0), lambda w, items: w.map("all", items, ["bad"])]
     decisions = [lambda w, _: w.fail("declined"),
                  lambda w, _: w.step("ship", lambda step: w.fail("declined"), on_failure="raise"),
@@ -67,7 +76,7 @@ def test_only_a_decision_undoes_a_run(node):
     with connect(node) as client:
         for i, body in enumerate(stops):
             run, was_undone = run_with_undo(client, f"stops{i}", body)
-            same((i, run.get().state, run.get().strict, run.get().bug, was_undone), (i, "stopped", True, i < 2, False))
+            same((i, run.get().state, run.get().strict, run.get().bug, was_undone), (i, "stopped", True, i < 3, False))
         for i, body in enumerate(decisions):
             run, was_undone = run_with_undo(client, f"decides{i}", body)
             same((i, run.get().state, was_undone), (i, "failed", True))
