@@ -43,6 +43,7 @@ class Run:
         self.job_ids: dict[str, str] = {}
         self.undos: dict[str, tuple[str, set[str]]] = {}  # Still owed, oldest first: the operation, and its locks.
         self.begun_undos: set[str] = set()
+        self.failed_undo_jobs: set[str] = set()  # Their map reports them only when its other jobs have ended.
         self.locks: set[str] = set()
         self.kept: set[str] = set()  # The locks that an undo step needs.
         self.broken: set[str] = set()
@@ -100,7 +101,7 @@ class Run:
         if old.state == "stopped" and new.state != "stopped":
             self.expect(may_resume or new.ending or new.state in FINISHED, 1, "has continued by itself")
             self.has_error, self.resumed = False, self.now
-            if not old.bug:
+            if not old.bug and not new.ending and new.state not in FINISHED:  # A retry, not a cancel.
                 self.failures.clear()
                 self.op_began = self.now
         if self.parent and new.state in FINISHED and new.state != old.state:
@@ -163,6 +164,7 @@ class Run:
         self.expect(self.status.ending and self.status.state != "stopped", 1, f"undoes {id} without a decision")
         self.expect(id in self.next_undos(), 2, f"undoes {id} instead of {self.next_undos()}")
         self.begun_undos.add(id)
+        self.failed_undo_jobs.discard(id)
         needs = [(self, self.undos[id][1])] + ([(self.parent, self.parent.locks)] if self.parent else [])
         for holder, locks in needs:
             for lock in locks:
@@ -172,7 +174,9 @@ class Run:
     def end_undo(self, id: str, answer: str, is_job: bool) -> None:
         if answer == "ok":
             self.undos.pop(id, None)
-        elif answer != "kill" or is_job:
+        elif is_job:
+            self.failed_undo_jobs.add(id)
+        elif answer != "kill":
             self.has_error = True
 
     def skip(self) -> None:
@@ -194,7 +198,8 @@ class Run:
             self.decisions.add("canceled")
         self.expect(end in self.decisions or end not in ("failed", "canceled"), 1, f"ends as {end} without a decision")
         if status.state == "stopped":
-            self.expect(self.has_error or self.has_failed(None) or self.has_gap, 1, "has stopped without an error")
+            has_error = self.has_error or self.failed_undo_jobs & self.undos.keys()
+            self.expect(has_error or self.has_failed(None) or self.has_gap, 1, "has stopped without an error")
         elif status.state == "done":
             self.expect(self.op is END and not self.broken, 1, f"is done at {self.op['id']}")
         elif self.is_finished:
