@@ -46,7 +46,8 @@ static void print_words(FILE *to, const char *before, const char *word)
     escape_print_shell_word(to, word);
 }
 
-/* The new ID depends only on the old one, so the command can be repeated safely. */
+/* The new ID depends only on the old one, so the command can be repeated safely. It has a prefix, because a
+ * generated ID begins with a reserved one. */
 void workflow_print_restart(const struct ctl *ctl, const char *name, FILE *to)
 {
     char id[JOB_ID_BYTES_MAX + 1];
@@ -72,8 +73,8 @@ void workflow_print_restart(const struct ctl *ctl, const char *name, FILE *to)
         print_words(to, " --group ", view_text(job, "group"));
     if (input != NULL && strcmp(view_text(run, "input-type"), "raw") != 0)
         print_words(to, " --type ", view_text(run, "input-type"));
-    snprintf(id, sizeof id, "%.249s-again", view_text(run, "job"));
-    print_words(to, workflow[0] == '-' || id[0] == '-' || text[0] == '-' ? " -- " : " ", workflow);
+    snprintf(id, sizeof id, "again-%.249s", view_text(run, "job"));
+    print_words(to, workflow[0] == '-' || text[0] == '-' ? " -- " : " ", workflow);
     print_words(to, " ", id);
     if (is_shown)
         print_words(to, " ", text);

@@ -241,9 +241,9 @@ const struct ctl_verb workflow_retry_verb = {
     .run = workflow_retry,
     .options = OPTIONS(
         {"from-step", "N", OPTION_INTEGER, 1, INT64_MAX, .expected = "the position of a step, from 1",
-         .help = "Not for strict runs. Delete step N and all later steps, so that they are executed again. The steps before N count as "
-                 "done, even if a later step has reversed their work. If a deleted step had succeeded, stored signals "
-                 "are dropped too."},
+         .help = "Not for strict runs. Delete step N and all later steps, so that they are executed again. The steps "
+                 "before N count as done, even if a later step has reversed their work. If a deleted step had "
+                 "succeeded, stored signals are dropped too."},
         {"state", "STATE", .only_one = "--state or --dead", .is_valid = can_be_retried,
          .expected = "failed, stopped or canceled", .help = "Select the runs that are failed, stopped or canceled."},
         {"limit", "N", OPTION_INTEGER, 1, QUEUE_JOBS_MAX, .help = "Retry at most N runs (default: all)."},

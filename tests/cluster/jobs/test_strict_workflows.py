@@ -150,8 +150,8 @@ def test_the_refusal_of_a_retry_prints_a_command_that_starts_the_work_again(node
         same(shell("workflow", "show", "--namespace", "shop", "order:-7").splitlines()[-1], command)
         subprocess.run(command, shell=True, check=True, stdout=subprocess.DEVNULL,
                        env=dict(shell.env, PATH=os.path.dirname(HOLDFAST)))
-        same(defined.run("-7-again").get().input, {"note": "it's $5"})
-        same(shell.json("queue", "show", "shop:order", "--", "-7-again")[0]["group"], "ada")
+        same(defined.run("again--7").get().input, {"note": "it's $5"})
+        same(shell.json("queue", "show", "shop:order", "--", "again--7")[0]["group"], "ada")
 
 
 def test_a_retry_under_the_older_rules_names_committed_steps_and_other_holders(node):
