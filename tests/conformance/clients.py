@@ -11,7 +11,7 @@ import threading
 from dataclasses import dataclass
 from typing import Any
 
-from cluster import BUILD, PATIENCE, TOP, Failed
+from cluster import BUILD, PATIENCE, TOP, Failed, wait_stopped
 from faults.distance import DistantCluster, client_build, python_package
 from lua_programs import prepare_process
 from lua_runtimes import GOPHER, REFERENCE, Runtime
@@ -115,6 +115,8 @@ class Driver:
     def signal(self, number: signal.Signals) -> None:
         self.is_reusable = False
         os.killpg(self.process.pid, number)
+        if number == signal.SIGSTOP:
+            wait_stopped(lambda _, group: group == self.process.pid)
 
     def exit(self) -> int:
         """The end of its input makes a driver exit without closing its client."""

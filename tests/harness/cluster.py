@@ -81,6 +81,21 @@ def wait_for(condition, deadline_s, what):
         time.sleep(POLL_S)
 
 
+def wait_stopped(selects):
+    """Wait for SIGSTOP to take effect in the processes for which selects(pid, group) is true.
+
+    kill() returns at once, and all threads keep running until the one that has received the signal gets a CPU."""
+    def running_threads():
+        for pid in map(int, filter(str.isdigit, os.listdir("/proc"))):
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+                for thread in os.listdir("/proc/%d/task" % pid) if selects(pid, os.getpgid(pid)) else ():
+                    with open("/proc/%d/task/%s/stat" % (pid, thread), "rb") as stat:
+                        if stat.read().rpartition(b") ")[2].startswith((b"R", b"S")):
+                            yield thread
+
+    wait_for(lambda: not any(running_threads()), 20, "all threads to stop")
+
+
 class Ports:
     """Ports next to each other, for one who will listen there later or now and then: a name of their own for each keeps
     them from being given to anyone else, in this process or another."""
@@ -189,6 +204,7 @@ class Node:
         """SIGSTOP: alive for the kernel, silent for everyone."""
         self.process.send_signal(signal.SIGSTOP)
         self.paused = True
+        wait_stopped(lambda pid, _: pid == self.process.pid)
 
     def resume(self):
         self.process.send_signal(signal.SIGCONT)
