@@ -38,7 +38,11 @@ local STOPS = {
   function(w, items) w.map("all", items, { "bad" }) end,
 }
 
+local LONG_REASON = string.rep("x", 12 * 1024 * 1024) -- More than a node accepts in one request.
+
 local DECISIONS = {
+  function(w) w.fail(LONG_REASON) end,
+  function(w) w.step("ship", function(step) step.fail(LONG_REASON, { final = true }) end) end,
   function(w) w.fail("declined") end,
   function(w) pcall(w.fail, "declined") return "done" end,
   function(w) w.step("ship", function() w.fail("declined") end, { on_failure = "return" }) end,

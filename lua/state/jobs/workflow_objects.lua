@@ -375,7 +375,7 @@ local function add_structure(hold, object)
   ---@param reason any as for `step.fail`
   function w.fail(reason)
     workflow_replay.check_patches(hold)
-    workflow_link.exit(hold, reason == nil and "no reason given" or reasons.text(reason), workflow_link.DECISION)
+    workflow_link.exit(hold, reasons.of_argument(reason), workflow_link.DECISION)
   end
 
   --- Decides between old and new code, so that you can change a workflow while its runs are under way. Each run always gets

@@ -286,7 +286,7 @@ local function step_new(attempt)
   function step.fail(reason, options)
     local words = job_options.add({}, workflow_options.STEP_FAIL, "fail", options, 2)
     check_open(attempt, "fail")
-    reason = reason == nil and "no reason given" or reasons.text(reason)
+    reason = reasons.of_argument(reason)
     if attempt.undoes and options and options.final then -- One command then fails the step and the run.
       workflow_link.exit(attempt.hold, format("step '%s' failed: %s", fields.name, reason), workflow_link.DECISION)
     end

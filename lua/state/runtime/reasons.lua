@@ -98,6 +98,13 @@ function reasons.text(value)
   return others == "{}" and message or message .. " " .. others
 end
 
+--- The text of the argument of `w.fail` or `step.fail`, cut to about the length that the server stores.
+---@param value any
+---@return string
+function reasons.of_argument(value)
+  return value == nil and "no reason given" or sub(reasons.text(value), 1, TEXT_BYTES_MAX)
+end
+
 --- The text of a value that was raised.
 ---@param err any
 ---@return string
