@@ -124,6 +124,8 @@ enum job_arg {
     ARG_IFBUG,
     ARG_DEADLINE,
     ARG_STRICT,
+    ARG_LATE,
+    ARG_DONE,
 
     /* SCHEDULE */
     ARG_CRON,

@@ -32,7 +32,7 @@ static bool find_next(struct job_queue *q, struct job *ret)
 }
 
 /* Replies with the job. */
-static void begin_attempt(struct job_queue *q, struct job *job, uint64_t session)
+static void begin_attempt(struct job_queue *q, struct job *job, uint64_t session, bool names_queue)
 {
     struct family *f = q->f;
     int64_t timeout_ms = queue_timeout_ms_of(q, job);
@@ -43,7 +43,7 @@ static void begin_attempt(struct job_queue *q, struct job *job, uint64_t session
     job_queue_clear_text(q, job, JOB_PROGRESS);
     job_queue_move(q, job, JOB_ACTIVE, timeout_ms == 0 ? ROW_NO_EXPIRY : jobs_after_ms(f, timeout_ms));
     queue_rate_count(q, job->token);
-    queue_reply_taken(q, job, f->command->op == OP_QUEUE_TAKEANY);
+    queue_reply_taken(q, job, names_queue);
 }
 
 static void open_for_worker(struct family *f, struct bytes name, uint64_t session, struct job_queue *ret)
@@ -72,8 +72,20 @@ static void queue_op_take(struct family *f, const struct command *c)
         jobs_wait(f, (struct job_topic){.kind = kind, .name = q.name}, a.number[ARG_WAIT]);
         return;
     }
-    begin_attempt(&q, &job, session);
+    begin_attempt(&q, &job, session, false);
     job_queue_close(&q);
+}
+
+/* For one of several queues. True: the job has been replied. False: *q has none, and needs no closing. */
+static bool take_from(struct family *f, struct bytes name, uint64_t session, struct job_queue *q)
+{
+    struct job job;
+    open_for_worker(f, name, session, q);
+    if (!find_next(q, &job))
+        return false;
+    begin_attempt(q, &job, session, true);
+    job_queue_close(q);
+    return true;
 }
 
 /* The command is woken when one more queue becomes empty, and then returns nil unless all are. */
@@ -81,7 +93,6 @@ static void queue_op_take_any(struct family *f, const struct command *c)
 {
     struct job_args a;
     struct job_queue q;
-    struct job job;
     struct job_topic topics[QUEUE_TAKE_ANY_MAX];
     uint64_t session = (uint64_t)c->nums[JOB_NUM_SESSION];
     if (!jobs_read_args(f, c, &a))
@@ -94,12 +105,8 @@ static void queue_op_take_any(struct family *f, const struct command *c)
         return;
     bool ends = a.has[ARG_UNTILEMPTY];
     for (uint32_t i = 0; i < a.n_rest; i++) {
-        open_for_worker(f, a.rest[i], session, &q);
-        if (find_next(&q, &job)) {
-            begin_attempt(&q, &job, session);
-            job_queue_close(&q);
+        if (take_from(f, a.rest[i], session, &q))
             return;
-        }
         bool awaits_end = a.has[ARG_UNTILEMPTY] && job_queue_unfinished(&q) > 0;
         topics[i] = (struct job_topic){.kind = awaits_end ? TOPIC_TAKE_OR_EMPTY : TOPIC_TAKE, .name = q.name};
         ends = ends && !awaits_end;
@@ -139,7 +146,7 @@ static void queue_op_complete(struct family *f, const struct command *c)
     struct job_args a;
     struct job_queue q;
     struct job job;
-    if (!demand_held(f, c, &a, &q, &job) || (a.has[ARG_NEXT] && !session_touch(f, job.session)))
+    if (!demand_held(f, c, &a, &q, &job) || ((a.has[ARG_NEXT] || a.has[ARG_QUEUES]) && !session_touch(f, job.session)))
         return;
     uint64_t session = job.session;
     job.result_type = (enum value_type)a.number[ARG_TYPE];
@@ -154,10 +161,18 @@ static void queue_op_complete(struct family *f, const struct command *c)
     job_queue_finish(&q, &job, JOB_DONE);
     if (a.has[ARG_RESULT] && !is_item)
         job_queue_set_text(&q, &job, JOB_RESULT, a.text[ARG_RESULT]);
+    if (a.has[ARG_QUEUES]) {
+        job_queue_close(&q);
+        for (uint32_t i = 0; i < a.n_rest; i++)
+            if (take_from(f, a.rest[i], session, &q))
+                return;
+        outcome_nil_array(f->out);
+        return;
+    }
     if (!a.has[ARG_NEXT])
         outcome_ok(f->out);
     else if (find_next(&q, &job))
-        begin_attempt(&q, &job, session);
+        begin_attempt(&q, &job, session, false);
     else
         outcome_nil_array(f->out);
     job_queue_close(&q);

@@ -9,6 +9,10 @@ bool workflow_demand_held(struct family *f, const struct command *c, struct job_
 bool workflow_demand_no_lost_lock(struct workflow *w);
 /* May the worker suspend the run? False: the error has been replied. */
 bool workflow_demand_tie(struct workflow *w);
+/* False: the error has been replied. */
+bool workflow_demand_running(struct workflow *w, const struct workflow_step *step);
+/* Records the result of the running step, and closes the run. */
+void workflow_reply_to_complete(struct workflow *w, struct workflow_step *step, const struct job_args *a);
 
 /* workflow_step_ops.c: beginning steps. */
 /* May a step be added at this position, or the run finish there? False: the error has been replied. */
@@ -33,4 +37,6 @@ void workflow_reply_to_cancel(struct workflow *w, bool is_forced, enum run_via v
 uint64_t workflow_supply(struct family *f, struct job_topic topic);
 /* Without `steps` and `signals`. */
 void workflow_reply_run(struct workflow *w, bool is_brief);
+/* For the worker that has received a strict run: with its first steps. */
+void workflow_reply_strict_run(struct workflow *w);
 void workflow_reply_step(struct workflow *w, const struct workflow_step *step);

@@ -4,6 +4,7 @@
 #include "store/coordination/wakeup.h"
 #include "store/jobs/attempt_history.h"
 #include "store/jobs/workflow_deadlocks.h"
+#include "store/jobs/workflow_ending.h"
 #include "store/jobs/workflow_gaps.h"
 #include "store/jobs/workflow_job.h"
 #include "store/jobs/workflow_locks.h"
@@ -12,6 +13,7 @@
 
 #define RUNS_PAGE_DEFAULT 100
 #define STEPS_BYTES_MAX ((size_t)4 << 20) /* A page ends with the step or item that exceeds it. */
+#define FIRST_STEPS_BYTES_MAX (64 << 10)  /* Every node builds this reply, and the worker's session stores it. */
 
 /* ---- Steps and runs ---- */
 
@@ -238,6 +240,27 @@ static void reply_steps(struct workflow *w, const struct job_args *a)
            workflow_step(w, first + n, &step);
          n++)
         reply_step(w, &step, a->has[ARG_BRIEF], a->has[ARG_HISTORY]);
+    f->out = out;
+    jobs_reply_items(out, &items, n);
+}
+
+void workflow_reply_strict_run(struct workflow *w)
+{
+    struct family *f = w->f;
+    struct workflow_step step;
+    struct outcome_buf items = {0}, *out = f->out;
+    uint32_t n = 0;
+    reply_run(w, false, 2);
+    jobs_reply_int(f, "late-steps", workflow_may_cut_short(w));
+    jobs_reply_name(f, "steps");
+    f->out = &items;
+    for (size_t len = 0; workflow_step(w, n + 1, &step); n++, len = items.len) {
+        workflow_reply_step(w, &step);
+        if (items.len > FIRST_STEPS_BYTES_MAX) {
+            items.len = len;
+            break;
+        }
+    }
     f->out = out;
     jobs_reply_items(out, &items, n);
 }

@@ -280,7 +280,10 @@ static void workflow_op_resume(struct family *f, const struct command *c)
     if (w.run.state == WORKFLOW_IDLE)
         begin_run(&w, &a, job.session);
     workflow_job_follow(&w);
-    workflow_reply_run(&w, false);
+    if (w.run.is_strict && w.run.state == WORKFLOW_RUNNING)
+        workflow_reply_strict_run(&w);
+    else
+        workflow_reply_run(&w, false);
 }
 
 const struct op_row workflow_start_ops[] = {

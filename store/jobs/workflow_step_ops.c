@@ -182,12 +182,13 @@ static void add_step(struct request *r)
     struct workflow *w = &r->w;
     enum job_arg duration = r->kind == STEP_KIND_SLEEP ? ARG_DURATION : ARG_TIMEOUT;
     bool has_deadline = r->kind != STEP_KIND_MAP && r->a.has[duration];
+    bool is_late = r->a.has[ARG_LATE] || r->a.has[ARG_DONE];
     r->step =
         (struct workflow_step){.position = r->is_new ? w->run.n_steps + 1 : r->step.position,
                                .kind = r->kind,
                                .state = first_states[r->kind],
                                .due_ms = has_deadline ? jobs_after_ms(w->f, r->a.number[duration]) : ROW_NO_EXPIRY,
-                               .started_ms = jobs_time_ms(w->f),
+                               .started_ms = is_late ? w->run.changed_ms : jobs_time_ms(w->f),
                                .is_named = r->position == 0};
     job_name_set(&r->step.name, r->name);
     job_name_set(&r->step.key, r->a.text[ARG_KEY]);
@@ -218,20 +219,35 @@ static void reply_step(struct request *r)
         workflow_reply_step(&r->w, &r->step);
 }
 
+/* LATE and DONE report an attempt that the worker has begun, so they never begin a further one. False: the error has been replied. */
+static bool demand_late(struct request *r)
+{
+    if (r->a.has[ARG_RESULT] && !r->a.has[ARG_DONE]) {
+        jobs_refuse(r->w.f, "ERR syntax error: RESULT needs DONE");
+        return false;
+    }
+    return r->is_new || !(r->a.has[ARG_LATE] || r->a.has[ARG_DONE]) || workflow_demand_running(&r->w, &r->step);
+}
+
 static void workflow_op_step(struct family *f, const struct command *c)
 {
     struct request r;
     enum workflow_step_kind kind = c->op == OP_WORKFLOW_SLEEP   ? STEP_KIND_SLEEP
                                    : c->op == OP_WORKFLOW_AWAIT ? STEP_KIND_WAIT
                                                                 : STEP_KIND_STEP;
-    if (!find_step(f, c, kind, &r) || !admit(&r))
+    if (!find_step(f, c, kind, &r) || !demand_late(&r) || !admit(&r))
         return;
     bool waits_again = !r.is_new && kind == STEP_KIND_WAIT && r.step.state == STEP_READY; /* After a retry. */
     if (waits_again)
         r.w.run.current = r.step.position;
     if (r.is_new || waits_again)
         add_step(&r);
-    if (advance(&r.w, &r.step, &r.a) || r.is_new || waits_again)
+    bool has_changed = advance(&r.w, &r.step, &r.a) || r.is_new || waits_again;
+    if (r.a.has[ARG_DONE]) {
+        workflow_reply_to_complete(&r.w, &r.step, &r.a);
+        return;
+    }
+    if (has_changed)
         workflow_save(&r.w);
     reply_step(&r);
 }

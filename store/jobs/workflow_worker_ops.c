@@ -38,6 +38,16 @@ bool workflow_demand_tie(struct workflow *w)
 
 /* ---- The running step ---- */
 
+bool workflow_demand_running(struct workflow *w, const struct workflow_step *step)
+{
+    if (step->state == STEP_RUNNING)
+        return true;
+    jobs_refuse(w->f, "%s step %u ('%.*s') of workflow '%.*s' is not running: its state is %s",
+                step->state == STEP_DONE ? "COMPLETED" : "REFUSED", step->position, SHOW(step->name), SHOW(w->name),
+                workflow_step_state_name(step->state));
+    return false;
+}
+
 /* workflow_demand_held(), and the step at the command's position must be running. */
 static bool demand_running(struct family *f, const struct command *c, struct job_args *a, struct workflow *w,
                            struct workflow_step *step)
@@ -45,14 +55,9 @@ static bool demand_running(struct family *f, const struct command *c, struct job
     if (!workflow_demand_held(f, c, a, w) || !workflow_demand_no_lost_lock(w))
         return false;
     uint32_t position = (uint32_t)a->number[ARG_POSITION];
-    if (!workflow_step(w, position, step))
-        jobs_refuse(f, "REFUSED step %u of workflow '%.*s' has not begun", position, SHOW(w->name));
-    else if (step->state != STEP_RUNNING)
-        jobs_refuse(f, "%s step %u ('%.*s') of workflow '%.*s' is not running: its state is %s",
-                    step->state == STEP_DONE ? "COMPLETED" : "REFUSED", position, SHOW(step->name), SHOW(w->name),
-                    workflow_step_state_name(step->state));
-    else
-        return true;
+    if (workflow_step(w, position, step))
+        return workflow_demand_running(w, step);
+    jobs_refuse(f, "REFUSED step %u of workflow '%.*s' has not begun", position, SHOW(w->name));
     return false;
 }
 
@@ -84,18 +89,22 @@ static void save_after_step(struct workflow *w)
     workflow_job_follow(w);
 }
 
+void workflow_reply_to_complete(struct workflow *w, struct workflow_step *step, const struct job_args *a)
+{
+    note_writes(w->f, step);
+    step->result_type = workflow_set_result(w, step->position, a);
+    workflow_finish_step(w, step, STEP_DONE);
+    save_after_step(w);
+    outcome_ok(w->f->out);
+}
+
 static void workflow_op_complete(struct family *f, const struct command *c)
 {
     struct job_args a;
     struct workflow w;
     struct workflow_step step;
-    if (!demand_running(f, c, &a, &w, &step))
-        return;
-    note_writes(f, &step);
-    step.result_type = workflow_set_result(&w, step.position, &a);
-    workflow_finish_step(&w, &step, STEP_DONE);
-    save_after_step(&w);
-    outcome_ok(f->out);
+    if (demand_running(f, c, &a, &w, &step))
+        workflow_reply_to_complete(&w, &step, &a);
 }
 
 static struct past_attempt failure_of(const struct job_args *a)

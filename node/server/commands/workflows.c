@@ -23,7 +23,7 @@ const struct command_row workflows_commands[] = {
      "workflow id token:int [KEEP milliseconds:int]" DEADLINE_OPTION " [STRICT]", JOB_OP_4(OP_WORKFLOW_RESUME)},
     {"workflow|step", -6, WRITE | OOM | BLOCK, JOB_COMMAND, "O(log N)", "Begin a step, or return its recorded result",
      HELD "position step [ATTEMPTS count:int] [BACKOFF milliseconds:int] [MAXBACKOFF milliseconds:int] [TIMEOUT "
-          "milliseconds:int] [IFINTERRUPTED (RETRY | STOP)] " STEP_OPTIONS,
+          "milliseconds:int] [IFINTERRUPTED (RETRY | STOP)] " STEP_OPTIONS " [LATE] [DONE " RESULT_OPTIONS "]",
      JOB_OP(OP_WORKFLOW_STEP)},
     {"workflow|checkpoint", -6, WRITE | OOM | FAST, JOB_COMMAND, "O(log N)", "Store how far the running step has come",
      HELD "position:int value [TYPE " JOB_TYPES "]", JOB_OP(OP_WORKFLOW_CHECKPOINT)},

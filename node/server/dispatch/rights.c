@@ -302,13 +302,12 @@ static unsigned needs_of_job_command(const struct command_row *row)
     return only_adds ? MAY_WRITE : MAY_READ | MAY_WRITE;
 }
 
-/* The names follow the first QUEUES, which no valid session or time to wait can be. */
-static struct denial judge_queue_list(struct bytes rights, const struct bytes *args, size_t n)
+/* The options begin at args[i], and the names follow QUEUES. Of the values before it, only a result can be any word. */
+static struct denial judge_queue_list(struct bytes rights, const struct bytes *args, size_t i, size_t n)
 {
     struct denial d = {DENIED_NOTHING};
-    size_t i = 3;
     while (i < n && !arg_is(&args[i], "queues"))
-        i++;
+        i += arg_is(&args[i], "result") ? 2 : 1;
     while (++i < n && d.reason == DENIED_NOTHING)
         d = judge_key(rights, args[i], MAY_READ | MAY_WRITE);
     return d;
@@ -333,8 +332,10 @@ static struct denial judge_job_command(struct bytes rights, const struct command
                                        size_t n)
 {
     if (row->op == OP_QUEUE_TAKEANY)
-        return judge_queue_list(rights, args, n);
+        return judge_queue_list(rights, args, 3, n);
     struct denial d = judge_key(rights, args[2], needs_of_job_command(row));
+    if (row->op == OP_QUEUE_COMPLETE && d.reason == DENIED_NOTHING)
+        return judge_queue_list(rights, args, 5, n);
     if (row->op == OP_SCHEDULE_SET && n > 4 && d.reason == DENIED_NOTHING)
         return judge_key(rights, args[4], MAY_WRITE);
     if (row->op == OP_WORKFLOW_MAP && n > 5 && d.reason == DENIED_NOTHING)

@@ -68,6 +68,8 @@ def test_what_each_command_needs(node):
     needs["rw"] += ["QUEUE CANCELMANY NAME waiting"]
     needs["w"] += ["QUEUE PUT NAME x UNIQUE k REPLACE"]
     needs["rw"] += ["QUEUE RETRYMANY NAME", "QUEUE TAKEANY SESSION QUEUES NAME", "QUEUE TAKEANY SESSION WAIT 0 queues own NAME own"]
+    needs["rw"] += ["QUEUE COMPLETE NAME a 1 QUEUES own", "QUEUE COMPLETE own queues 1 RESULT queues TYPE raw QUEUES own NAME",
+                    "QUEUE COMPLETE own result 1 RESULT result NEXT QUEUES NAME"]
     needs["r"] += ["WORKFLOW GET NAME", "WORKFLOW WAIT NAME 0"]
     needs["w"] += ["WORKFLOW SIGNAL NAME go"]
     needs["rw"] += ["WORKFLOW " + rest for rest in (

@@ -275,6 +275,17 @@ static bool map_items(const struct hold *h)
     return send_for(h, "MAP", words) && has_succeeded(h, h->c->reply);
 }
 
+/* The second transaction stands for a repetition after a lost reply. */
+static bool complete_late(const struct hold *h)
+{
+    const char *name = h->run->name;
+    if (transact(h->c, "WORKFLOW STEP %s %lld * check DONE", name, h->token) == NULL)
+        return false;
+    connection_check(h->c, transact(h->c, "WORKFLOW STEP %s %lld * check DONE", name, h->token) == NULL,
+                     "the step of %s is completed twice", name);
+    return transact(h->c, "WORKFLOW STEP %s %lld * check", name, h->token) != NULL;
+}
+
 static bool execute_step(const struct hold *h, long long lock_token)
 {
     const struct run *r = h->run;
@@ -291,7 +302,8 @@ static bool execute_step(const struct hold *h, long long lock_token)
         return false;
     if (happens(h->c, 20))
         return abort_run(h);
-    if (transact(h->c, "WORKFLOW COMPLETE %s %lld %lld", r->name, h->token, position) == NULL)
+    if (h->token % 2 == 0 ? !complete_late(h)
+                          : transact(h->c, "WORKFLOW COMPLETE %s %lld %lld", r->name, h->token, position) == NULL)
         return false;
     connection_check(h->c, token_of(h->c, r) == lock_token || r->lock == FORCED_LOCK, "the step of %s loses the lock",
                      r->name);
@@ -525,7 +537,7 @@ static void operate(struct connection *c)
         inspect(c, r);
 }
 
-#define EXPECTED_ERRORS "STALETOKEN SESSIONEXPIRED NOTFOUND REFUSED STEPMISMATCH EXECABORT"
+#define EXPECTED_ERRORS "STALETOKEN SESSIONEXPIRED NOTFOUND REFUSED STEPMISMATCH EXECABORT COMPLETED"
 
 static void run(struct connection *c)
 {

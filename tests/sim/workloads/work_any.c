@@ -96,6 +96,7 @@ static const char *const job_writes[] = {
     "WORKFLOW DELETE $w",
     /* Defined workflows. */
     "WORKFLOW CREATE $q ID $j INPUT $v KEEP $t", "WORKFLOW CREATE $q DELAY $t GROUP $g", "WORKFLOW RESUME $Q $J $T",
+    "QUEUE COMPLETE $Q $J $T QUEUES $q $Q", "WORKFLOW STEP $W $U * $f LATE", "WORKFLOW STEP $W $U * $f DONE RESULT $v",
     "WORKFLOW RESUME $Q $J $T KEEP $t", "WORKFLOW STEP $W $U * $f KEY $n SUSPEND",
     "WORKFLOW SLEEP $W $U * $f $t SUSPEND",
     "WORKFLOW MAP $W $U $f $q 2 PARALLEL $n MAXFAILURES 1 WAIT $t ITEMS raw $g $v int $g $n",

@@ -16,7 +16,7 @@ static const struct workload *running;
 static uint64_t leases[LEASES_MAX]; /* Until when each session certainly lasts. */
 static size_t n_leases;
 static uint64_t draining_us;
-static bool has_begun, has_level_4, has_level_5;
+static bool has_begun, has_level_4, has_level_5, has_level_6;
 
 void workers_begin(void)
 {
@@ -24,7 +24,7 @@ void workers_begin(void)
         workers[k] = (struct worker){.client = k, .uses_once = k % 2 == 1};
     n_leases = 0;
     draining_us = NEVER;
-    has_begun = has_level_4 = has_level_5 = false;
+    has_begun = has_level_4 = has_level_5 = has_level_6 = false;
 }
 
 /* ---- Time ---- */
@@ -57,6 +57,11 @@ bool workers_have_level_4(void)
 bool workers_have_level_5(void)
 {
     return has_level_5;
+}
+
+bool workers_have_level_6(void)
+{
+    return has_level_6;
 }
 
 const char *workers_drain(void)
@@ -170,6 +175,7 @@ void workers_choose(struct op *op)
     running = op->work;
     has_level_4 |= store_level(nodes[op->node].cluster->store) >= LEVEL_FOURTH;
     has_level_5 |= store_level(nodes[op->node].cluster->store) >= LEVEL_FIFTH;
+    has_level_6 |= store_level(nodes[op->node].cluster->store) >= LEVEL_SIXTH;
     op->kind = choose_step(w, op);
     op->is_write = op->kind == STEP_CALL ? !w->call.is_read : op->kind != STEP_IDLE;
     if (op->kind == STEP_OPEN)

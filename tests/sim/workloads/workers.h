@@ -79,3 +79,4 @@ bool workers_have_begun(void);
 /* Has a worker seen a node at feature level 4? */
 bool workers_have_level_4(void);
 bool workers_have_level_5(void);
+bool workers_have_level_6(void);
