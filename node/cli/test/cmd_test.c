@@ -251,6 +251,8 @@ const struct ctl_command test_command = {
                    "login or a namespace. They receive these variables:\n"
                    "HOLDFAST_NODES\tThe address to connect to.\n"
                    "HOLDFAST_TEST_DIR\tAn empty directory, which the test and the workers share.\n"
+                   "HOLDFAST_SEPARATE_WRITES\tOnly for workers. They then do not combine writes, so that each is a "
+                   "point for a crash.\n"
                    "COMMAND starts when all workers have asked for work, or after 2 s.\n"
                    "With --crash, a first round lists the workers' writes. Each further round has a new node and a "
                    "new directory, and one crash: the worker and its descendants get SIGKILL, its sessions end, and "

@@ -61,7 +61,8 @@ static int start(struct round *r, struct process_tree *process, char *const *arg
     const int streams[] = {is_foreground ? STDIN_FILENO : r->null_fd, fd >= 0 ? fd : STDOUT_FILENO,
                            fd >= 0 ? fd : STDERR_FILENO};
     snprintf(nodes, sizeof nodes, "HOLDFAST_NODES=%s", port->address);
-    struct spawn command = {argv, .variables = (char *[]){nodes, NULL}, .streams = streams};
+    char *separate = process == &r->test ? NULL : "HOLDFAST_SEPARATE_WRITES=1";
+    struct spawn command = {argv, .variables = (char *[]){nodes, separate, NULL}, .streams = streams};
     if (!process_tree_start(process, &command, is_foreground))
         return say(r, CTL_NOT_RUN, "cannot create a process: %s", strerror(errno));
     return RUNNING;
