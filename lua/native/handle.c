@@ -223,6 +223,15 @@ static int handle_start(lua_State *L)
     return 1;
 }
 
+/* handle:send_later(...): see client_send_later(). */
+static int handle_send_later(lua_State *L)
+{
+    struct arguments storage;
+    struct client_request request = arguments_check(L, 2, &storage);
+    client_send_later(handle_check(L)->client, &request);
+    return 0;
+}
+
 /* handle:pending() -> how many started requests are not done. */
 static int handle_pending(lua_State *L)
 {
@@ -402,6 +411,7 @@ void handle_init(lua_State *L)
         {"lengths", handle_lengths},
         {"end_session", handle_end_session},
         {"start", handle_start},
+        {"send_later", handle_send_later},
         {"pending", handle_pending},
         {"busy_ms", handle_busy_ms},
         {"set_timeout", handle_set_timeout},

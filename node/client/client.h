@@ -155,6 +155,10 @@ struct client_request {
     const char *const *argv;
     const size_t *lens;
 };
+
+/* The heartbeat sends this request with a renewal of the session in about a second, and ignores the reply. The request must be idempotent. A
+ * further call replaces it, or withdraws it if argc is 0. Does nothing without a session. */
+void client_send_later(struct client *c, const struct client_request *request);
 int client_read_many(struct client *c, size_t n, const struct client_request *requests, struct resp_value **ret);
 /* What earlier attempts at a write have done. All zero for a new request. */
 struct client_progress {

@@ -9,6 +9,7 @@
 #define RETRY_MS_MIN 20
 #define RETRY_MS_MAX 200
 #define EARLY_PARTS 12 /* A round includes the sessions that become due within this part of their TTL. */
+#define LATE_MS 1000   /* Of a request. The heartbeat sends it earlier if a beat comes first. */
 #define NO_SLOT SIZE_MAX
 
 struct keepalive {
@@ -20,6 +21,9 @@ struct keepalive {
     uint64_t n_failures;
     bool is_gone; /* A node has reported that the session has ended. */
     size_t slot;
+    struct buf late;   /* See keepalive_send_later(). */
+    int64_t late_ms;   /* When that request is due. */
+    bool is_late_sent; /* In the current round. */
 };
 
 static bool (*_Atomic renewal_condition)(void);
@@ -56,7 +60,21 @@ void keepalive_stop(struct keepalive *k)
     pthread_mutex_lock(&k->set->mutex);
     LIST_REMOVE(k, link);
     pthread_mutex_unlock(&k->set->mutex);
+    buf_release(&k->late);
     free(k);
+}
+
+void keepalive_send_later(struct keepalive *k, const struct client_request *request)
+{
+    pthread_mutex_lock(&k->set->mutex);
+    buf_release(&k->late);
+    if (request->argc > 0)
+        leader_conn_encode(&k->late, request->argc, request->argv, request->lens);
+    if (k->late.failed)
+        buf_release(&k->late);
+    k->late_ms = channel_now_ms() + LATE_MS;
+    k->is_late_sent = false;
+    pthread_mutex_unlock(&k->set->mutex);
 }
 
 void keepalive_renewed(struct keepalive *k, int64_t sent_ms)
@@ -108,7 +126,8 @@ static int64_t renewal_ms(const struct client_group *group)
  * supervised command is stopped. */
 static int64_t due_ms(const struct keepalive *k, int64_t lead_ms)
 {
-    return k->is_gone ? INT64_MAX : k->renewed_ms + clamp(k->ttl_ms / 3 - lead_ms, k->ttl_ms / 6, k->ttl_ms / 3);
+    int64_t at_ms = k->renewed_ms + clamp(k->ttl_ms / 3 - lead_ms, k->ttl_ms / 6, k->ttl_ms / 3);
+    return k->is_gone ? INT64_MAX : k->late.len > 0 && k->late_ms < at_ms ? k->late_ms : at_ms;
 }
 
 int64_t keepalives_due_ms(struct keepalives *set, const struct client_group *group)
@@ -121,7 +140,7 @@ int64_t keepalives_due_ms(struct keepalives *set, const struct client_group *gro
     return first_ms;
 }
 
-/* Returns the number of sessions, and their shortest TTL. */
+/* Returns the number of requests, and the shortest TTL. */
 static size_t begin_round(struct keepalives *set, int64_t until_ms, int64_t lead_ms, struct buf *out,
                           int64_t *ret_ttl_ms)
 {
@@ -135,6 +154,11 @@ static size_t begin_round(struct keepalives *set, int64_t until_ms, int64_t lead
             continue;
         snprintf(session, sizeof session, "%" PRIu64, k->session);
         leader_conn_encode(out, 3, (const char *const[]){"SESSION", "KEEPALIVE", session}, NULL);
+        k->is_late_sent = k->late.len > 0;
+        if (k->is_late_sent) {
+            buf_append(out, k->late.base, k->late.len);
+            n++;
+        }
         *ret_ttl_ms = k->ttl_ms < *ret_ttl_ms ? k->ttl_ms : *ret_ttl_ms;
     }
     pthread_mutex_unlock(&set->mutex);
@@ -153,6 +177,8 @@ static bool settle(struct keepalives *set, struct exchange *x)
         bool is_renewed = reply != NULL && reply->type != RESP_ERROR;
         if (is_renewed && x->conn->sent_ms > k->renewed_ms)
             k->renewed_ms = x->conn->sent_ms;
+        if (is_renewed && k->is_late_sent)
+            buf_release(&k->late);
         k->is_gone |= reply != NULL && leader_conn_reply_is(reply, "SESSIONEXPIRED");
         k->n_failures += !is_renewed || exchange_has_had_failures(x);
         is_settled &= is_renewed || k->is_gone;

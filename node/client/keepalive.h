@@ -22,6 +22,8 @@ struct keepalive *keepalive_start(struct keepalives *set, uint64_t session, unsi
 void keepalive_stop(struct keepalive *k);
 /* A request that names the session, and that was sent at sent_ms, has succeeded. */
 void keepalive_renewed(struct keepalive *k, int64_t sent_ms);
+/* See client_send_later(). */
+void keepalive_send_later(struct keepalive *k, const struct client_request *request);
 /* For how long the session is certain to live if nothing renews it; 0 if it may have ended. Measured on this machine's
  * clock from when the last renewal was sent, so the result is never too high. */
 int64_t keepalive_left_ms(struct keepalive *k);

@@ -155,6 +155,16 @@ int64_t client_session_left_ms(struct client *c, uint64_t session)
     return left_ms;
 }
 
+void client_send_later(struct client *c, const struct client_request *request)
+{
+    struct session *s = &c->own_session;
+    client_check_process(c);
+    pthread_mutex_lock(&s->mutex);
+    if (s->keepalive != NULL)
+        keepalive_send_later(s->keepalive, request);
+    pthread_mutex_unlock(&s->mutex);
+}
+
 /* ---- Writes ---- */
 
 void client_repeat_write(struct client *c)
