@@ -35,7 +35,6 @@ class _DryExecution(Execution):
     def __init__(self, backend: Backend, run: Record) -> None:
         super().__init__(Attempt(backend, b"", {"id": "", "token": 0}, lambda: False, Counter()), run)
         self.scope.is_read_only = True
-        self.records = [as_dict(step) for step in run["steps"]]
 
     def read(self, verb: str, *words: Word) -> Any:
         return self.or_leave(partial(self.attempt.backend.link.call, "WORKFLOW", verb, self.held[0], *words))

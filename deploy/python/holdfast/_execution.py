@@ -1,14 +1,19 @@
 """One start of a workflow's run: its recorded steps, and the requests of the worker that holds it.
 
 When the worker cannot continue, `Exit` unwinds the workflow's function. That function may catch even this exception,
-so every later call raises it again."""
+so every later call raises it again.
+
+A step of a strict run may be *late*: it begins before the cluster has recorded it, and one commit records it together
+with its result. The step is recorded earlier if it lasts, reads `step.attempt` or sends any other command."""
 import contextlib
+import threading
 from collections.abc import Callable
 from functools import partial
 from typing import Any, NoReturn, TypeVar
 
 from ._errors import TEMPORARY, Error, Lost, NotFound, StepsChanged
-from ._jobs import Attempt, Effects, describe
+from ._jobs import COMBINES_WRITES, Attempt, Effects, describe
+from ._nodes import now
 from ._scope import Scope
 from ._values import Word, as_bytes, as_dict
 
@@ -18,6 +23,9 @@ StepId = tuple[str, bytes, bytes]  # The kind, the name and the key.
 
 OPTIONAL = "optional"  # The key of a patch that the code may lack.
 _WAIT_S = 10  # Of one request for a step that blocks.
+_STEPS_MAX = 10000
+_LATE_S = 0.5  # Then a late step is recorded, so that people can see it.
+_CONFIRMED_S_MAX = 0.01  # After more time between two steps, the worker asks whether it still holds the run.
 
 
 class Bug(StepsChanged):
@@ -60,7 +68,10 @@ class Execution:
         self.has_level_5, self.is_strict = "bug" in run, "strict" in run
         self.scope = Scope(attempt.backend, set(map(as_bytes, run.get("locks") or ())))
         self.exit: Exit | None = None
-        self.records: list[Record] = []
+        self.allows_late_steps = bool(run.get("late-steps")) and attempt.fields["attempt"] == 1 and COMBINES_WRITES
+        self.late_step: list[Word] = []  # WORKFLOW STEP after the token, for a running step that may not be recorded.
+        self._confirmed_at = now()  # When the latest request succeeded.
+        self.records: list[Record] = list(map(as_dict, run.get("steps", ())))
         self.n_steps = 0  # With those of this start.
         self._unreached: dict[StepId, Record] = {}
         self._reached: set[StepId] = set()
@@ -84,9 +95,11 @@ class Execution:
     def or_leave(self, send: Callable[[], T]) -> T:
         self.check_held()
         try:
-            return send()
+            reply = send()
         except Error as error:
             self.leave(Lost(str(error)) if isinstance(error, NotFound) else error)
+        self._confirmed_at = now()
+        return reply
 
     def read(self, verb: str, *words: Word) -> Any:
         return self.or_leave(partial(self.attempt.read, "WORKFLOW", verb, self.held[0], *words))
@@ -99,6 +112,7 @@ class Execution:
         self.check_held()
         try:
             self.attempt.write("WORKFLOW", verb, *self.held, *words, effects=effects)
+            self._confirmed_at = now()
         except Error as error:
             is_guard = effects and error.reply_code == "STALETOKEN" and self.or_leave(self.attempt.is_held)
             if isinstance(error, (Lost, StepsChanged, *TEMPORARY)) and not is_guard:
@@ -131,6 +145,30 @@ class Execution:
             self.write("RELEASE", "SUSPEND")
             self.leave(None)
         return self.record(verb, *words, "SUSPEND", *(last or ()))
+
+    def begin_late(self, words: list[Word]) -> threading.Timer | None:
+        """Begin a new step without a request, if nothing depends on its record. Cancel the timer when the step ends."""
+        if (not self.allows_late_steps or now() - self._confirmed_at > _CONFIRMED_S_MAX or self.scope.run_locks
+                or self._unreached and self.unreached() or self.n_steps >= _STEPS_MAX or self.attempt.is_stopping()):
+            return None
+        timer = threading.Timer(_LATE_S, self.try_to_record, [late_step := [*words, "LATE"]])
+        timer.daemon = True
+        try:
+            timer.start()
+        except RuntimeError:  # The interpreter is exiting, or the process has too many threads.
+            return None
+        self.n_steps, self.late_step = self.n_steps + 1, late_step
+        return timer
+
+    def record_late_step(self) -> None:
+        if self.late_step:
+            self.write("STEP", *self.late_step)
+            self.late_step = []
+
+    def try_to_record(self, late_step: list[Word]) -> None:
+        """The worker's next command reports any error."""
+        with contextlib.suppress(Error):
+            self.attempt.write("WORKFLOW", "STEP", *self.held, *late_step)
 
     def give_up(self, reason: bytes | str) -> None:
         """Release the run, and show the reason."""

@@ -2,6 +2,7 @@
 import contextlib
 import inspect
 import math
+import os
 import threading
 import time
 import traceback
@@ -28,10 +29,20 @@ Ending = Literal["done", "failed", "released", "lost"]
 Effects = Callable[["Transaction"], object]
 
 NO_JOB = "auto-0"  # No job has this ID.
+# `holdfast test` sets the variable, so that it can crash a worker between any two writes.
+COMBINES_WRITES = not os.environ.get("HOLDFAST_SEPARATE_WRITES")
 _SENDS_MAX = 5  # Of a request that keeps failing although the cluster accepts other writes.
 _EXCUSES_MAX = 3  # For one attempt. A job whose own requests always time out must become dead eventually.
 _OUTAGE_WAIT_S = 30  # Then the worker turns to other jobs, which may need no disk space.
 _TEXT_MAX = 4096
+
+# A transaction that ONCE can wrap. ARGV has the length and the words of each command. Returns the first reply.
+_SCRIPT = """local at, replies = 1, {}
+while ARGV[at] do
+  replies[#replies + 1] = redis.call(unpack(ARGV, at + 1, at + ARGV[at]))
+  at = at + 1 + ARGV[at]
+end
+return replies[1]"""
 
 
 def describe(error: BaseException) -> tuple[bytes, bytes]:
@@ -72,6 +83,10 @@ class Transaction:
         self._commands.append(_commands.checked(command))
 
 
+def _add_writes(writes: list[list[Word]], transaction: Transaction) -> None:
+    transaction._commands += writes
+
+
 class Attempt:
     def __init__(self, backend: Backend, queue: bytes, fields: dict[str, Any], is_stopping: Stop,
                  excuses: Counter[object], lease: Lease | None = None) -> None:
@@ -80,6 +95,9 @@ class Attempt:
         self.ended: Ending | None = None
         self.failure: BaseException | None = None  # Fails the job even if its function returns.
         self.mismatch: str | None = None  # Why the job was left to a worker with other code.
+        self.next_words: Callable[[], list[Word]] = list  # The options with which the completion takes a job.
+        self.next: dict[str, Any] | None = None  # The job that it has taken.
+        self.was_next_rejected = False
         self._excuses, self._lease = excuses, lease
         self._supervisors: set[Supervisor] = set()
         self._giving_back = threading.RLock()  # The worker must not close its session while the drain returns the job.
@@ -114,14 +132,34 @@ class Attempt:
         """With `effects`, the command must be one that the server rejects when it is repeated."""
         if effects is None:
             return self.persist(partial(self.backend.write, *words, wait=wait))
+        commands = [encode(command) for command in (words, *self._collect(effects), ["EXEC"])]
+        request = Request(commands, self.backend.settings.timeout, is_write=True, is_transaction=True)
+        return self.persist(lambda: [unwrap(reply) for reply in self.backend.link.send(request)])
+
+    def _collect(self, effects: Effects) -> list[list[Word]]:
         transaction = Transaction(self.backend)
         check_function("effects", effects)
         returned = effects(transaction)
         if inspect.isawaitable(returned) or inspect.isgenerator(returned):
             raise TypeError(f"effects: the function returned a {type(returned).__name__}, whose writes would be lost")
-        commands = [encode(command) for command in (words, *transaction._commands, ["EXEC"])]
-        request = Request(commands, self.backend.settings.timeout, is_write=True, is_transaction=True)
-        return self.persist(lambda: [unwrap(reply) for reply in self.backend.link.send(request)])
+        return transaction._commands
+
+    def complete_and_take(self, *words: Word, effects: Effects | None = None) -> None:
+        """After any error, an ordinary completion decides. If the session is then in doubt, the worker's next take
+        repeats its sequence number, and so receives the job."""
+        next_words = [] if self.ended else self.next_words()
+        if not (next_words and self._lease):
+            return self.end("done", "COMPLETE", *words, effects=effects)
+        command: list[Word] = ["QUEUE", "COMPLETE", *self.held, *words, *next_words]
+        if effects is not None:
+            writes = self._collect(effects)
+            command = ["EVAL", _SCRIPT, 0, *(word for each in (command, *writes) for word in (len(each), *each))]
+            effects = partial(_add_writes, writes)
+        try:
+            self.next, self.ended = as_dict(self._lease.write_or_repeat(command)), "done"
+        except Error as error:
+            self.end("done", "COMPLETE", *words, effects=effects)
+            self.was_next_rejected = error.reply_code in ("ERR", "NOPERM")  # QUEUES needs feature level 6.
 
     def end(self, how: Ending, verb: str, *words: Word, effects: Effects | None = None) -> None:
         if self.ended == "lost":
@@ -250,10 +288,14 @@ class Job:
             "HOLDFAST_JOB_ATTEMPT": self.attempt, "HOLDFAST_JOB_GROUP": self.group, "HOLDFAST_JOB_PAYLOAD": None,
         }), command, **options)
 
-    def complete(self, result: object = None, effects: Effects | None = None) -> None:
-        """Complete the job now. The writes that `effects(tx)` adds commit with the completion, exactly once."""
+    def complete(self, result: object = None, effects: Effects | None = None, *, take_next: bool = False) -> None:
+        """Complete the job now. The writes that `effects(tx)` adds commit with the completion, exactly once.
+
+        With `take_next`, the same commit takes the worker's next job. That job's attempt and its timeout begin at once,
+        so pass it only in the last call of your function."""
+        end = self._attempt.complete_and_take if take_next else partial(self._attempt.end, "done", "COMPLETE")
         try:
-            self._attempt.end("done", "COMPLETE", *optional("RESULT", result), effects=effects)
+            end(*optional("RESULT", result), effects=effects)
         except Exception as error:
             self._attempt.failure = error  # The job must not complete without its effects.
             raise

@@ -27,6 +27,7 @@ Group = Word | Callable[[Any], Word] | None
 
 FINISHED = ("done", "failed", "skipped", "expired")
 _PASSED_OVER_MAX = 10000  # A loop may wait for a result that no such step returns.
+_NAME_BYTES_MAX, _ATTEMPTS_MAX = 255, 1000000
 _CHUNK_ITEMS_MAX, _CHUNK_BYTES_MAX = 1000, 256 * 1024
 
 
@@ -73,7 +74,10 @@ class Workflow:
         """Return the recorded result, or call `function(step)` and record its result."""
         undoes = _check_on_failure(on_failure) != "raise" and self._execution.is_strict
         words = ["*", name, *options(KEY=key), *_step_options(function, attempts, backoff, timeout, if_interrupted)]
-        step = self._reach("step", name, key, lambda _: self._run_step(words, key, function, undoes))
+        may_be_late = (timeout is None and if_interrupted == "retry" and not self._undo
+                       and _is_surely_valid(name, key, attempts))
+        step = self._reach("step", name, key,
+                           lambda record: self._run_step(words, key, function, undoes, may_be_late and not record))
         if step.get("state") == "failed":
             self._report(Failed(f"step {name!r} failed: {step['error']}"), step, on_failure)
         return step["value"] if "value" in step else decode_field(step, "result")
@@ -305,15 +309,25 @@ class Workflow:
         except Exception as error:
             self._execution.leave(Bug(error, "cannot store the result of the run: "))
 
-    def _run_step(self, words: list[Any], key: Word | None, function: StepFunction, undoes: bool) -> Record:
+    def _run_step(self, words: list[Any], key: Word | None, function: StepFunction, undoes: bool,
+                  may_be_late: bool = False) -> Record:
+        execution = self._execution
+        timer = execution.begin_late(words) if may_be_late else None
         while True:
-            record = self._execution.begin("STEP", *words)
+            record = execution.begin("STEP", *words) if timer is None else {
+                "position": execution.n_steps, "name": as_text(as_bytes(words[1])), "state": "running", "attempt": 1,
+                "due-in": None}
             if record["state"] != "running":
                 return record
-            step = Step(self._execution, record, key, undoes)
-            step._run(function)
+            step = Step(execution, record, key, undoes)
+            try:
+                step._run(function)
+            finally:
+                if timer:
+                    timer.cancel()
             if step._ended == "done":
                 return {"value": step._result}
+            timer = None
 
     def _run_map(self, queue: Queue, words: list[Any], triples: list[Triple], record: Record | None) -> Record:
         execution = self._execution
@@ -445,6 +459,12 @@ def _check_on_failure(on_failure: OnFailure) -> OnFailure:
     if on_failure not in (None, "undo", "raise"):
         raise ValueError(f"on_failure: expected 'undo' or 'raise', got {on_failure!r}")
     return on_failure
+
+
+def _is_surely_valid(name: Word, key: Word | None, attempts: object) -> bool:
+    """The server checks these arguments, and a step that it rejects must not run."""
+    return (all(0 < len(as_bytes(word)) <= _NAME_BYTES_MAX for word in (name, key) if word is not None)
+            and (attempts is None or isinstance(attempts, int) and 0 < attempts <= _ATTEMPTS_MAX))
 
 
 def _step_options(function: StepFunction, attempts: int | None, backoff: Backoff | None, timeout: float | None,

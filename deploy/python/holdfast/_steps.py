@@ -44,7 +44,6 @@ class Step:
     def __init__(self, execution: Execution, record: Record, key: Word | None, undoes: bool) -> None:
         self.name: str = record["name"]
         self.key: Any = key
-        self.attempt: int = record["attempt"]
         self.token: int = execution.run["token"]
         self.checkpoint: Any = decode_field(record, "checkpoint")
         self._execution, self._record, self._position = execution, record, record["position"]
@@ -54,9 +53,17 @@ class Step:
         self._failure: Exception | None = None
         self._unstorable: Exception | None = None
 
+    @property
+    def attempt(self) -> int:
+        """The number of this attempt, from 1. Interrupted attempts count."""
+        if not self._ended:  # The function may rely on a later attempt having a greater number.
+            self._execution.record_late_step()
+        return int(self._record["attempt"])
+
     def save(self, checkpoint: object) -> None:
         """Store how far the step has come. A later attempt finds the value in `checkpoint`."""
         self._check_open()
+        self._execution.record_late_step()
         self._execution.try_write("CHECKPOINT", self._position, *typed(checkpoint))
         self.checkpoint = _as_stored(checkpoint)
 
@@ -68,12 +75,14 @@ class Step:
         except Exception as error:
             self._failure = self._unstorable = error
             raise
+        late = self._execution.late_step
         try:
-            self._execution.try_write("COMPLETE", self._position, *words, effects=effects)
+            self._execution.try_write("STEP" if late else "COMPLETE", *([*late, "DONE"] if late else [self._position]),
+                                      *words, effects=effects)
         except Exception as error:
             self._failure = error  # The step must not complete without its effects.
             raise
-        self._ended, self._result = "done", _as_stored(result)
+        self._ended, self._result, self._execution.late_step = "done", _as_stored(result), []
 
     def fail(self, reason: str, *, delay: float | None = None, final: bool = False) -> None:
         """Fail this attempt. `delay` replaces the step's backoff, and `final` gives up the remaining attempts.
@@ -105,6 +114,7 @@ class Step:
             raise Refused(f"the attempt at step {self.name!r} has already ended ({self._ended})")
 
     def _fail(self, *words: Word) -> None:
+        self._execution.record_late_step()
         with contextlib.suppress(Refused):  # The server refuses a repetition.
             self._execution.try_write("FAIL", self._position, *words)
         self._ended = "failed"
@@ -121,6 +131,7 @@ class Step:
             if error is self._unstorable:
                 self._stop(error)
             reason, trace = describe(error)
+            self._execution.record_late_step()
             if self._execution.attempt.is_excused(error, self._position):
                 self._execution.give_up(reason)  # The step counts as interrupted, not as failed.
                 self._execution.leave(Lost(str(error)))

@@ -1,5 +1,6 @@
 """The loop of a worker."""
 import contextlib
+import math
 import os
 import threading
 from collections import Counter
@@ -10,7 +11,7 @@ from typing import Any
 from ._backend import Backend
 from ._drain import Drain
 from ._errors import TEMPORARY, Error, Lost, Refused
-from ._jobs import NO_JOB, Attempt, describe
+from ._jobs import COMBINES_WRITES, NO_JOB, Attempt, describe
 from ._link import Interrupted, Stop
 from ._mismatches import CHECK_S, Mismatch, Mismatches
 from ._sessions import Lease, log
@@ -57,16 +58,21 @@ class Worker:
         self._attempt: Attempt | None = None
         self._excuses: Counter[object] = Counter()
         self._left = Mismatches(backend)
+        self._n_left = math.inf  # The attempts that may still begin.
+        self._takes_next = COMBINES_WRITES
 
     def _is_stopping(self) -> bool:
         return self._drain.has_begun or self._stop is not None and self._stop.is_set()
 
     def run(self, limit: int | None) -> Counts:
         endings: Counter[str] = Counter()
+        self._n_left = math.inf if limit is None else limit
         with self._drain:
             try:
-                while limit is None or endings.total() < limit:
-                    self._attempt = self._take()
+                while self._n_left > 0:
+                    self._n_left -= 1
+                    fields = self._attempt and self._attempt.next
+                    self._attempt = self._new_attempt(fields) if fields else self._take()
                     if self._attempt is None:
                         break
                     if self._sources[-1].is_plain and self._attempt.fields.get("defined"):
@@ -74,6 +80,7 @@ class Worker:
                         raise Refused(f"{self._attempt} belongs to a defined workflow; pass that workflow to work()")
                     self._drain.claim_wakeup_fd()
                     endings[self._run_attempt(self._attempt)] += 1
+                    self._takes_next &= not self._attempt.was_next_rejected
                     if self._until_empty:
                         self._left.note(self._attempt)
             finally:
@@ -88,11 +95,17 @@ class Worker:
         how: list[Word] = ["-", "WAIT", milliseconds(wait), *flags(UNTILEMPTY=self._until_empty)]
         return ["QUEUE", "TAKEANY", *how, "QUEUES", *names] if names[1:] else ["QUEUE", "TAKE", *names, *how]
 
+    def _next_words(self) -> list[Word]:
+        if not self._takes_next or self._n_left <= 0 or self._is_stopping():
+            return []
+        return ["QUEUES", *(source.queue for source in self._sources)] if self._sources[1:] else ["NEXT"]
+
     def _take(self) -> Attempt | None:
         """Wait for a job, through any outage. A request with an unknown outcome is repeated, so it loses no job."""
         n_failures = 0
         with contextlib.suppress(Interrupted):
             while not self._is_stopping():
+                is_repeated = False
                 try:
                     for source in self._sources:
                         source.configure(self._is_stopping)
@@ -100,12 +113,17 @@ class Worker:
                         break
                     if self._lease is None or not self._lease.is_usable():
                         self._lease = self._backend.sessions.take(self._is_stopping)
+                    is_repeated = self._lease.in_doubt
                     reply = self._lease.write_or_repeat(self._take_command(), _WAIT_S, self._is_stopping)
                 except TEMPORARY as error:
                     n_failures += 1
                     self._backend.link.back_off(n_failures)
                     log.warning("the worker cannot take a job, and will retry: %s", error)
                     continue
+                except Error:
+                    if not is_repeated:
+                        raise
+                    continue  # This may be the error of a completion.
                 if reply == "EMPTY":
                     self._left.jobs.clear()  # Other workers have finished them.
                     break
@@ -118,7 +136,9 @@ class Worker:
         name = as_bytes(fields.get("queue") or self._sources[0].queue)
         while self._sources[-1].queue != name:
             self._sources.append(self._sources.pop(0))
-        return Attempt(self._backend, name, fields, self._is_stopping, self._excuses, self._lease)
+        attempt = Attempt(self._backend, name, fields, self._is_stopping, self._excuses, self._lease)
+        attempt.next_words = self._next_words
+        return attempt
 
     def _run_attempt(self, attempt: Attempt) -> str:
         try:
@@ -145,6 +165,10 @@ class Worker:
     def _give_back(self) -> None:
         if attempt := self._attempt:
             attempt.give_back()
+            if attempt.next:
+                with contextlib.suppress(Error):
+                    self._backend.link.call("QUEUE", "RELEASE", *self._new_attempt(attempt.next).held,
+                                            timeout=self._backend.link.cleanup_timeout())
 
     def _leave(self) -> None:
         """Closing the session would cost its job an attempt, so the job is returned first."""

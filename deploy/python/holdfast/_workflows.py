@@ -177,6 +177,8 @@ class Definition:
             with _scope.entered(execution.scope):
                 attempt.ended = (_undo if execution.is_ending else _execute)(execution, workflow, function)
         except Exit as exit:
+            if execution.late_step and isinstance(exit.error, (Bug, Decision)):
+                execution.try_to_record(execution.late_step)
             if isinstance(exit.error, (Decision, StepFailed)):
                 attempt.ended = _abort(execution, workflow, exit.error)
             else:

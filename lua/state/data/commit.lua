@@ -19,6 +19,7 @@ local format, gsub = string.format, string.gsub
 -- KEYS: the keys that are set or deleted. ARGV: the number of reads, and the key and version of each; the number of
 -- commands, and for each the number of its words and those words; for each of KEYS the number of words after the key,
 -- "VSET", "DEL" or "REVERT", and those words. A revert is tried first, because its version may have been deleted.
+-- The script returns 0 if a key has changed, and otherwise the job that QUEUE COMPLETE has taken, or 1.
 local SCRIPT = [[
 local n = tonumber(ARGV[1])
 for i = 1, n do
@@ -27,12 +28,14 @@ for i = 1, n do
     return 0
   end
 end
-local at = 2 * n + 3
+local at, taken = 2 * n + 3, nil
 for _ = 1, tonumber(ARGV[at - 1]) do
   local last = at + tonumber(ARGV[at])
   local reply = redis.pcall(unpack(ARGV, at + 1, last))
   if type(reply) == 'table' and reply.err then
     error({ err = reply.err .. (ARGV[at + 1] == 'VINCR' and " (key '" .. ARGV[at + 2] .. "')" or '') })
+  elseif ARGV[at + 1] == 'QUEUE' and ARGV[at + 2] == 'COMPLETE' and reply and reply[1] then
+    taken = reply
   end
   at = last + 1
 end
@@ -45,12 +48,12 @@ for i = 1, #KEYS do
   end
   at = at + 2 + words
 end
-return 1]]
+return taken or 1]]
 
 ---@class holdfast.Run one run of a transaction's function
 ---@field seen table<string, { version: integer, value: any }> by the key with its namespace
 ---@field queued table<string, { full: string, value: any, bytes: string, kind: string?, options: string[], revision: integer? }> the writes
----@field commands string[][]
+---@field commands string[][] the first one gets the field `taken` if it has taken a job
 
 ---@generic T
 ---@param to T[]
@@ -114,6 +117,7 @@ local function commit(conn, t)
       local message = gsub(done, " script: %x+, on @user_script:%d+%.", "")
       return false, message, code
     end
+    t.commands[1].taken = type(done) == "table" and done or nil
   elseif next(t.queued) then
     ok, done, code = link.write(conn, "EVAL", SCRIPT, script_words(t))
   elseif next(t.seen) then
@@ -124,7 +128,7 @@ local function commit(conn, t)
   if not ok then
     return false, done, code
   end
-  return true, done == 1
+  return true, done ~= 0
 end
 
 return commit

@@ -30,7 +30,6 @@ local SETTLE_MS_MAX = 2000 -- Of each request after an abandoned take, so that a
 local STOPPED = "the worker stopped before the job had finished" -- Also in lua/native/held_job.c.
 local SESSION_ENDED = "the worker's session ended" -- Feature level 3 stores only this text for a lost attempt.
 local MAIN_THREAD = {}
-local NEXT = { "NEXT" }
 
 ---@class holdfast.Attempt: holdfast.Evidence
 ---@field conn table for the requests about this job
@@ -44,12 +43,18 @@ local NEXT = { "NEXT" }
 ---@field n_holds integer `holds.n_added` at that time
 ---@field is_worker boolean `queue.work` runs the attempt, so its last request waits for the end of an outage
 ---@field stop? holdfast.Stop that of the worker, once its handler has started
+---@field taker? holdfast.Taker that of the worker
 ---@field ended? "done"|"failed"|"released"|"lost"|"unknown"
 ---@field failure? string why decoding the payload, `job.complete` or a workflow has failed
 ---@field unconfirmed? string why the latest `job.alive` or `job.progress` got no reply
 ---@field on_failure? fun(reason: string) ends the attempt in place of an ordinary failure
 ---@field mismatch? string why the job was left to a worker with other code
 ---@field is_suspended? boolean a workflow has released the job
+
+---@class holdfast.Taker lets a completion take the worker's next job
+---@field words fun(): string[]? the options of QUEUE COMPLETE; nil if the worker must not take a job now
+---@field accept fun(reply: any[])
+---@field lacks_level_6 boolean?
 
 local attempts = {}
 
@@ -135,18 +140,17 @@ function attempts.follows_loss(attempt)
   return job.error == SESSION_ENDED
 end
 
----@alias holdfast.Send fun(attempt: holdfast.Attempt, words: string[]?): boolean, any, holdfast.Code?
+---@alias holdfast.Send fun(): boolean, any, holdfast.Code?
 
 --- Calls `send` again after each outage. A repetition is safe, because the token fences the request.
 ---@param attempt holdfast.Attempt
 ---@param send holdfast.Send
----@param words string[]?
 ---@param reply string the message of the first call, which has failed
 ---@param code holdfast.Code?
 ---@return boolean ok
 ---@return any reply or message
 ---@return holdfast.Code? code
-local function resend_through_outages(attempt, send, words, reply, code)
+local function resend_through_outages(attempt, send, reply, code)
   local ok, n_sends, n_failures, is_in_doubt = false, 1, 0, code == "unknown"
   while is_temporary(code) and n_sends < SENDS_MAX and attempt.owner.handle do
     n_failures = n_failures + 1
@@ -155,7 +159,7 @@ local function resend_through_outages(attempt, send, words, reply, code)
     if status == "done" then
       return false, "COMPLETED " .. label(attempt), "refused"
     elseif not is_temporary(why) then
-      ok, reply, code = send(attempt, words)
+      ok, reply, code = send()
       is_in_doubt = is_in_doubt or code == "unknown"
       if is_temporary(code) and (status == "lost" or not outages.rejects_writes(attempt.conn, "QUEUE", attempt.queue)) then
         n_sends = n_sends + 1
@@ -169,11 +173,10 @@ end
 ---@param attempt holdfast.Attempt
 ---@param how "done"|"failed"|"released"
 ---@param send holdfast.Send
----@param words? string[] passed to `send`
 ---@return boolean ok
 ---@return any reply or message
 ---@return holdfast.Code? code
-local function finish(attempt, how, send, words)
+local function finish(attempt, how, send)
   if attempt.ended == "lost" or not attempt.ended and not attempt.owner.handle then
     attempts.mark_ended(attempt, "lost")
     return false, label(attempt) .. " is no longer held by this worker", "lost"
@@ -181,9 +184,9 @@ local function finish(attempt, how, send, words)
     return false, format("the attempt at %s has already ended (%s)", label(attempt), attempt.ended), "refused"
   end
   local is_worker = attempt.is_worker
-  local ok, reply, code = send(attempt, words)
+  local ok, reply, code = send()
   if not ok and is_worker then
-    ok, reply, code = resend_through_outages(attempt, send, words, reply, code)
+    ok, reply, code = resend_through_outages(attempt, send, reply, code)
   end
   if code == "refused" and sub(reply, 1, 10) == "COMPLETED " then
     attempts.mark_ended(attempt, "done")
@@ -209,21 +212,56 @@ local function finish_with(attempt, how, verb, words)
   end)
 end
 
+---@param owner holdfast.Owner
+---@param code holdfast.Code? of a request for a job
+local function note_take(owner, code)
+  if code == "unknown" then
+    owner.was_aborted, owner.has_take_in_doubt = true, true
+  end
+end
+
+--- With `next_words`, the request gets the deadline of a wait, because an unknown outcome delays the next job.
+---@param attempt holdfast.Attempt
+---@param result string[] the options RESULT and TYPE
+---@param effects? fun(tx: holdfast.Transaction)
+---@param next_words? string[] the options that take the next job
+---@return boolean ok
+---@return any reply or message
+---@return holdfast.Code? code
+local function send_completion(attempt, result, effects, next_words)
+  local command = compat.move(result, 1, #result, 6, { "QUEUE", "COMPLETE", attempt.queue, attempt.id, attempt.token })
+  local ok, reply, code
+  if next_words then
+    compat.move(next_words, 1, #next_words, #command + 1, command)
+  end
+  if effects then
+    ok, reply, code = transaction.run_with(attempt.conn, command, effects)
+    reply = ok and command.taken or not ok and reply
+  elseif next_words then
+    ok, reply, code = job_link.translate(owners.send(attempt.owner, "wait", WAIT_MS_MAX, command))
+  else
+    ok, reply, code = job_link.write(attempt.conn, command)
+  end
+  code = not ok and code or nil
+  if next_words then
+    note_take(attempt.owner, code)
+  end
+  return ok, reply, code
+end
+
 ---@param attempt holdfast.Attempt
 ---@param bytes? string the encoded result
 ---@param kind? string its type
 ---@param effects? fun(tx: holdfast.Transaction)
+---@param takes_next? boolean the same commit may take the worker's next job
 ---@return boolean ok
----@return any reply or message
+---@return any message
 ---@return holdfast.Code? code
-function attempts.complete(attempt, bytes, kind, effects)
+function attempts.complete(attempt, bytes, kind, effects, takes_next)
   local fault = bytes and job_options.size_fault("result", bytes)
   if fault then
     return false, fault, "too_large"
-  elseif not effects then
-    return finish_with(attempt, "done", "COMPLETE", bytes and { "RESULT", bytes, "TYPE", kind } or {})
-  end
-  if attempt.ended == "unknown" then -- `effects` could see its own earlier writes, and abort before the job is checked.
+  elseif effects and attempt.ended == "unknown" then -- `effects` could see its own earlier writes, and abort before the job is checked.
     local status, message = attempts.status(attempt)
     if not status then
       return false, message, "unknown"
@@ -234,49 +272,20 @@ function attempts.complete(attempt, bytes, kind, effects)
       attempts.mark_ended(attempt, "lost")
     end
   end
-  local command = { "QUEUE", "COMPLETE", attempt.queue, attempt.id, attempt.token }
-  if bytes then
-    command[6], command[7], command[8], command[9] = "RESULT", bytes, "TYPE", kind
+  local taker, result = attempt.taker, bytes and { "RESULT", bytes, "TYPE", kind } or {}
+  local next_words = takes_next and taker and not attempt.owner.was_aborted and taker.words() or nil
+  local function send()
+    return send_completion(attempt, result, effects, next_words)
   end
-  return finish(attempt, "done", function()
-    local ok, message, code = transaction.run_with(attempt.conn, command, effects)
-    return ok, not ok and message or nil, not ok and code or nil
-  end)
-end
-
----@param owner holdfast.Owner
----@param code holdfast.Code? of a request for a job
-local function note_take(owner, code)
-  if code == "unknown" then
-    owner.was_aborted, owner.has_take_in_doubt = true, true
+  local ok, reply, code = finish(attempt, "done", send)
+  if next_words and next_words[2] and link.is_err_reply(reply, code) then -- QUEUES needs feature level 6.
+    next_words = nil
+    ok, reply, code = finish(attempt, "done", send)
+    taker.lacks_level_6 = ok
+  elseif ok and type(reply) == "table" then
+    taker.accept(reply)
   end
-end
-
---- The request gets the deadline of a wait, because an unknown outcome delays the next job.
----@type holdfast.Send
-local function send_complete_and_take(attempt, words)
-  local ok, reply, code = owners.send(attempt.owner, "wait", WAIT_MS_MAX, "QUEUE", "COMPLETE", attempt.queue, attempt.id,
-    attempt.token, words)
-  if ok then
-    return true, reply, nil
-  end
-  note_take(attempt.owner, code)
-  return job_link.translate(ok, reply, code)
-end
-
---- Completes the job, and takes the next one in the same commit.
----@param attempt holdfast.Attempt
----@param bytes? string the encoded result
----@param kind? string its type
----@return boolean ok
----@return any reply that of QUEUE TAKE, or message
----@return holdfast.Code? code
-function attempts.complete_and_take(attempt, bytes, kind)
-  if attempt.owner.was_aborted or bytes and job_options.size_fault("result", bytes) then
-    local ok, message, code = attempts.complete(attempt, bytes, kind)
-    return ok, not ok and message or nil, code
-  end
-  return finish(attempt, "done", send_complete_and_take, bytes and { "NEXT", "RESULT", bytes, "TYPE", kind } or NEXT)
+  return ok, reply, code
 end
 
 ---@param attempt holdfast.Attempt

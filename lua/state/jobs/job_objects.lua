@@ -40,10 +40,11 @@ end
 ---@param attempt holdfast.Attempt
 ---@param result any
 ---@param effects any
+---@param options any
 ---@return boolean ok
 ---@return string? message
 ---@return holdfast.Code? code
-local function complete(attempt, result, effects)
+local function complete(attempt, result, effects, options)
   attempt.failure = "job.complete raised an error" -- Remains if the caller catches that error.
   local bytes, kind
   if result ~= nil then
@@ -52,7 +53,9 @@ local function complete(attempt, result, effects)
   if effects ~= nil and type(effects) ~= "function" then
     check.bad_argument(2, "complete", check.expected("function", effects))
   end
-  local ok, message, code = attempts.complete(attempt, bytes, kind, effects)
+  options = type(options) == "table" and options or nil -- Released versions ignore a third argument.
+  local takes_next = job_options.add({}, job_options.COMPLETE, "complete", options, 3)[1] ~= nil
+  local ok, message, code = attempts.complete(attempt, bytes, kind, effects, takes_next)
   attempt.failure = not ok and "job.complete failed: " .. message or nil
   return outcome(ok, message, code)
 end
@@ -78,6 +81,8 @@ local function functions_of(attempt)
   --- In `effects`, `tx.increment` of a key that the transaction has not read or set is applied by the server, and returns
   --- nothing. Workers that share a counter therefore do not conflict. Call `tx.get` if you need the number.
   ---
+  --- Pass `take_next` only in the last call of your function: the next job's attempt and its timeout begin at once.
+  ---
   --- Returns `true`. On failure, returns `false, message, code`. The code is `lost` if the worker no longer holds the job.
   --- After `unknown`, the job is either done or will run again; repeat the call to find out. After any other code, the
   --- worker still holds the job, and `queue.work` fails the attempt when your function returns.
@@ -93,11 +98,12 @@ local function functions_of(attempt)
   --- ```
   ---@param result? holdfast.Value up to 256 KiB when encoded
   ---@param effects? fun(tx: holdfast.Transaction) writes to commit with the completion
+  ---@param options? { take_next: boolean? } `take_next` also takes the worker's next job, which saves a commit
   ---@return boolean ok
   ---@return string? message
   ---@return holdfast.Code? code
-  function job.complete(result, effects)
-    return complete(attempt, result, effects)
+  function job.complete(result, effects, options)
+    return complete(attempt, result, effects, options)
   end
 
   --- Ends this attempt as a failure. The job runs again after a backoff, or becomes dead if it has no attempt left.

@@ -26,7 +26,6 @@ local max, min = math.max, math.min
 local INFINITY, WAIT_MS_MAX = compat.INFINITY, job_link.WAIT_MS_MAX
 
 local SESSION_JOBS_MAX = 1000 -- The server allows 1,024.
-local STREAK_JOBS_MAX, STREAK_MS_MAX = 16, 10 -- Of one queue, before a worker checks its empty queues again.
 local CLAIMED_WAIT_MS = 1000 -- For a job that must run alone, while the other workers of the process are parked.
 local SHARED_DELAY_MS = "1000" -- Of a released job, so that an idle worker of this process does not take it again.
 local WORK_OPTIONS = check.set_of "until_empty limit idle on_error drain signals stop_when"
@@ -59,8 +58,7 @@ local CLOSED = "the client was closed"
 ---@field client table
 ---@field sources table<string, holdfast.Source> by the full name of the queue
 ---@field queues holdfast.QueueState[] in the order of their next turns
----@field n_streak integer further jobs that the current queue may supply without a turn for the others
----@field streak_end_ms number
+---@field taker holdfast.Taker
 ---@field stop holdfast.Stop
 ---@field seat holdfast.Seat? only in an event loop
 ---@field should_pause? fun(): boolean interrupts a wait for a job; nil if nothing can
@@ -153,13 +151,11 @@ local function prepare_owner(worker)
   return true, nil, nil
 end
 
---- Moves the queue that has supplied a job to the end of the order. If it was there already, the other queues are empty,
---- and it may supply a few short jobs in a row, which saves a commit for each.
+--- Moves the queue that has supplied a job to the end of the order.
 ---@param worker holdfast.Worker
 ---@param name string
 local function rotate(worker, name)
   local queues = worker.queues
-  worker.n_streak, worker.streak_end_ms = queues[#queues].full == name and STREAK_JOBS_MAX or 0, core.recent_ms() + STREAK_MS_MAX
   while queues[#queues].full ~= name do
     local first = table.remove(queues, 1)
     queues[#queues + 1] = first
@@ -263,25 +259,33 @@ local function next_attempt(worker)
   return nil, CLOSED, "unavailable"
 end
 
---- May the completion of a job take the next job of the same queue?
 ---@param worker holdfast.Worker
----@return boolean
-local function may_take_next(worker)
-  if worker.queues[2] then
-    worker.n_streak = worker.n_streak - 1
-    if worker.n_streak <= 0 or core.now_ms() >= worker.streak_end_ms then
-      return false
+---@return holdfast.Taker
+local function taker_new(worker)
+  local taker, queues = {}, worker.queues
+  function taker.words()
+    if worker.n_left <= 0 or stopping.has_begun(worker.stop) or worker.seat and not isolation.allows_next()
+      or queues[2] and (taker.lacks_level_6 or not job_link.COMBINES_WRITES) then
+      return nil
     end
+    local words = { queues[2] and "QUEUES" or "NEXT" }
+    for i = 1, queues[2] and #queues or 0 do
+      words[i + 1] = queues[i].full
+    end
+    return words
   end
-  return worker.n_left > 0 and not stopping.has_begun(worker.stop) and (not worker.seat or isolation.allows_next())
+  function taker.accept(reply)
+    worker.next = attempts.new(queues[1], worker.owner --[[@as holdfast.Owner]], reply)
+    rotate(worker, worker.next.queue)
+  end
+  return taker
 end
 
 --- Completes the job with the result of a handler that has succeeded.
----@param worker holdfast.Worker
 ---@param attempt holdfast.Attempt
 ---@param result any
 ---@return string? reason why the attempt has failed
-local function complete_with(worker, attempt, result)
+local function complete_with(attempt, result)
   if attempt.failure or attempt.ended then -- A job must not complete without the effects of job.complete.
     return attempt.failure
   elseif not result and attempt.unconfirmed then
@@ -295,14 +299,8 @@ local function complete_with(worker, attempt, result)
       return "BADRESULT " .. fault -- For an item of a map, this code stops the run instead of undoing it.
     end
   end
-  local complete = may_take_next(worker) and attempts.complete_and_take or attempts.complete
-  local ok, reply = complete(attempt, bytes, kind)
-  if not ok then
-    return "cannot complete the job: " .. reply
-  elseif type(reply) == "table" then
-    worker.next = attempts.new(worker.sources[attempt.queue].queue, attempt.owner, reply)
-  end
-  return nil
+  local ok, message = attempts.complete(attempt, bytes, kind, nil, true)
+  return not ok and "cannot complete the job: " .. message or nil
 end
 
 --- A failure of the cluster costs no attempt. A job with a single attempt must not run twice, so it fails anyway.
@@ -343,7 +341,7 @@ local function run_attempt(worker, attempt)
   worker.next = nil
   worker.n_left = worker.n_left - 1
   attempt.n_unserved = conn.n_unserved
-  attempt.stop = worker.stop
+  attempt.stop, attempt.taker = worker.stop, worker.taker
   stopping.watch(worker.stop, attempt.owner, attempt.queue, attempt)
   local job, reason, traceback = job_objects.new(attempt), attempt.failure, nil
   if not reason then
@@ -351,7 +349,7 @@ local function run_attempt(worker, attempt)
     local outcome = errors.try(worker.sources[attempt.queue].handler, job)
     attempts.set_current(conn, worker.thread, worker.outer)
     local may_complete = not (attempt.ended or attempt.failure or attempt.unconfirmed)
-    reason = reasons.of(outcome, may_complete and "job") or complete_with(worker, attempt, outcome[2])
+    reason = reasons.of(outcome, may_complete and "job") or complete_with(attempt, outcome[2])
     traceback = reason and reasons.traceback(outcome)
   end
   if not attempt.ended then
@@ -467,12 +465,13 @@ end
 ---@return holdfast.Worker
 local function worker_new(sources, options, stop)
   local conn = sources[1].queue.conn
-  local worker = { client = conn, sources = {}, queues = {}, n_streak = 0, streak_end_ms = 0, options = options, stop = stop,
+  local worker = { client = conn, sources = {}, queues = {}, options = options, stop = stop,
     thread = threads.task(), outer = attempts.current(conn), n_left = options.limit or INFINITY, left = mismatches.new(),
     counts = { done = 0, failed = 0, released = 0, lost = 0 } }
   for i, source in ipairs(sources) do
     worker.queues[i], worker.sources[source.queue.full] = source.queue, source
   end
+  worker.taker = taker_new(worker)
   if not worker.outer then
     running[worker] = true
     worker.seat = loop.yields(conn) and isolation.join(conn, worker.thread, stop) or nil

@@ -4,6 +4,7 @@
 -- reason is stored in `hold.exit`, and an error unwinds the user's function. The user may catch that error, so only
 -- `hold.exit` decides what happens next.
 local _ENV = require "state.runtime.standard"()
+local core = require "state.transport"
 local attempts = require "state.jobs.attempts"
 local compat = require "state.runtime.compat"
 local holds = require "state.session.holds"
@@ -27,6 +28,9 @@ local WAIT_MS_MAX = job_link.WAIT_MS_MAX
 ---@field is_level_4 boolean
 ---@field is_level_5 boolean
 ---@field is_strict boolean
+---@field allows_late_steps boolean a step may begin before the cluster has recorded it: see workflow_steps.lua
+---@field late_step? string[] WORKFLOW STEP after the token, for the running step that the cluster may not have recorded
+---@field confirmed_ms? number when the latest request succeeded
 ---@field is_check boolean? `workflow.check` replays the run, and does not hold it
 ---@field is_defined boolean every step is named
 ---@field is_ending boolean the run has failed or was canceled, so the function is replayed only to find its undo steps
@@ -125,9 +129,23 @@ function workflow_link.persist(hold, send)
     attempts.back_off(hold.conn, n_failures)
     ok, reply, code = send()
   end
+  hold.confirmed_ms = ok and core.now_ms() or nil
   return ok, reply, code
 end
 
+--- The heartbeat no longer records the running step.
+---@param hold holdfast.WorkflowHold
+---@return string[]? words `hold.late_step`
+function workflow_link.withdraw_late_step(hold)
+  local words = hold.late_step
+  hold.late_step = nil
+  if words and hold.owner.handle then
+    hold.owner.handle:send_later()
+  end
+  return words
+end
+
+--- Records the running step first, if the cluster may lack it.
 ---@param hold holdfast.WorkflowHold
 ---@param verb string
 ---@param words string[] those after the token
@@ -135,6 +153,12 @@ end
 ---@return any reply or message
 ---@return holdfast.Code? code
 function workflow_link.write(hold, verb, words)
+  if hold.late_step then
+    local ok, message, code = workflow_link.write(hold, "STEP", workflow_link.withdraw_late_step(hold))
+    if not ok then
+      return false, message, code
+    end
+  end
   return workflow_link.persist(hold, function()
     return job_link.write(hold.conn, "WORKFLOW", verb, hold.full, hold.token, words)
   end)
@@ -155,7 +179,7 @@ function workflow_link.read(hold, verb, words)
   return reply
 end
 
---- Sends WORKFLOW ONUNDO, PATCH or UNLOCK, and unwinds if it fails.
+--- Sends a command that records a step and does not block, and unwinds if it fails.
 ---@param hold holdfast.WorkflowHold
 ---@param verb string
 ---@param words string[] those after the token

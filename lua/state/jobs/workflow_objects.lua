@@ -142,6 +142,14 @@ local function add_steps(hold, object)
   --- Calls `fn` and records its first result, unless the step has finished in an earlier start. An attempt fails if `fn`
   --- raises an error. `fn` runs **at least once**: it runs again if the worker dies before the result is recorded.
   ---
+  --- In a strict run, a short step needs one commit instead of two, because it is recorded together with its result. It
+  --- appears as running only after about a second, or when `fn` reads `step.attempt` or calls a function of `step`. An
+  --- interruption before that is not counted. These steps are always recorded first:
+  ---
+  --- - A step with `timeout` or `if_interrupted = "stop"`.
+  --- - The steps of a run that has undo steps, locks or a parent, that is in an ordered group, or that has just lost a worker.
+  --- - All steps in gopher-lua and other hosts of the bridge, and in an event loop of Lua 5.1.
+  ---
   --- Returns the recorded result, which may be `nil`. If the step has failed, the run stops, and `pcall` cannot prevent that.
   --- With `on_failure = "undo"`, the run fails instead. With `on_failure = "return"`, the call returns `nil, message, "failed"`.
   ---
@@ -169,7 +177,8 @@ local function add_steps(hold, object)
     if position then
       hold.is_in_step, hold.step_stops = true, options and options.if_interrupted == "stop"
       local undoes = hold.is_strict and not (options and options.on_failure == "return")
-      result, failed = workflow_steps.run(hold, compat.move(words, 1, #words, 2, { position }), fn, undoes)
+      result, failed = workflow_steps.run(hold, compat.move(words, 1, #words, 2, { position }), fn, undoes,
+        not record and workflow_steps.begin_late(hold, words, key_of(options), options))
       hold.is_in_step, hold.step_stops = false, false
     elseif record then
       result, failed = workflow_steps.outcome(record)

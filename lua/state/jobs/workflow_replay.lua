@@ -59,10 +59,14 @@ end
 --- Sets `hold.replay`.
 ---@param hold holdfast.WorkflowHold
 ---@param n_steps integer
-function workflow_replay.load(hold, n_steps)
+---@param first? any[] the first records, from the reply that has started the run
+function workflow_replay.load(hold, n_steps, first)
   local replay = { n_steps = 0, records = {}, named = {}, is_used = {}, positional = {}, n_positional = 0, unreached = {},
     last_unreached = 0, patches = {}, undos = {} }
   hold.replay = replay
+  for _, reply in ipairs(first or {}) do
+    add(replay, job_link.fields(reply))
+  end
   while replay.n_steps < n_steps do
     local run = job_link.fields(workflow_link.read(hold, "GET", { "FROMSTEP", integers.text(replay.n_steps + 1) }) or {})
     if not (run.steps and run.steps[1]) or not hold.is_check and integers.text(run.token or 0) ~= hold.token then

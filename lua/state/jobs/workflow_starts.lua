@@ -141,7 +141,7 @@ end
 ---@return holdfast.WorkflowEnd
 local function execute(hold, run, fn)
   local outcome = errors.try(function()
-    workflow_replay.load(hold, run["step-count"] or 0)
+    workflow_replay.load(hold, run["step-count"] or 0, run.steps)
     if hold.is_ending then
       workflow_locks.regain(hold)
       workflow_undo.await_map(hold, run.step)
@@ -205,9 +205,11 @@ end
 function workflow_starts.execute(hold, run, fn)
   local conn = hold.conn
   hold.token = integers.text(run.token)
+  hold.allows_late_steps = run["late-steps"] == 1 and hold.job.fields.attempt == 1 and job_link.COMBINES_WRITES
   local ended = workflow_starts.with_hold(hold, run, function()
     return execute(hold, run, fn)
   end)
+  workflow_link.withdraw_late_step(hold)
   hold.exit = hold.exit or { message = workflow_starts.label(conn, hold.full) .. " has ended", code = "lost" }
   local was_rejected = ended.code and not ENDS_HOLD[ended.code] and not job_link.is_temporary(ended.code)
   if ended.code == "steps_changed" or hold.is_defined and was_rejected then -- The run then shows the reason.

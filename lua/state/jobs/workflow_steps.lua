@@ -1,7 +1,11 @@
 --- state/jobs/workflow_steps.lua - runs one attempt of a step, and creates the object that the step's function gets.
+--
+-- A step of a strict run may be *late*: it begins before the cluster has recorded it, and one commit records it together
+-- with its result. The step is recorded earlier if it lasts a second, reads `step.attempt` or sends any other command.
 local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local api = require "state.session.api"
+local attempts = require "state.jobs.attempts"
 local bugs = require "state.runtime.bugs"
 local check = require "state.session.check"
 local child = require "state.process.child"
@@ -15,6 +19,7 @@ local outages = require "state.jobs.outages"
 local raising = require "state.runtime.raising"
 local reasons = require "state.runtime.reasons"
 local shutdown = require "state.loops.shutdown"
+local threads = require "state.runtime.threads"
 local transaction = require "state.data.transaction"
 local workflow_link = require "state.jobs.workflow_link"
 local workflow_options = require "state.jobs.workflow_options"
@@ -24,6 +29,8 @@ local type = type
 local format, sub = string.format, string.sub
 
 local REASON_BYTES_MAX = 4100 -- The server truncates to 4,096 bytes, between two characters.
+local STEPS_MAX = 10000
+local CONFIRMED_MS_MAX = 10 -- After more time between two steps, the worker asks whether it still holds the run.
 
 ---@class holdfast.StepAttempt: holdfast.Evidence
 ---@field hold holdfast.WorkflowHold
@@ -40,7 +47,7 @@ local REASON_BYTES_MAX = 4100 -- The server truncates to 4,096 bytes, between tw
 ---@class holdfast.Step
 ---@field name string the step's name
 ---@field key? string the step's option `key`, as text
----@field attempt integer the number of this attempt, from 1; interrupted attempts count
+---@field attempt integer the number of this attempt, from 1; interrupted attempts count, [once they are recorded](#wstep)
 ---@field token integer the fencing token of this worker; later workers of the run have greater tokens
 
 local workflow_steps = {}
@@ -76,6 +83,13 @@ local function send(attempt, verb, words, effects)
     return job_link.write(hold.conn, "WORKFLOW", verb, hold.full, hold.token, words)
   end
   return transaction.run_with(hold.conn, compat.move(words, 1, #words, 5, { "WORKFLOW", verb, hold.full, hold.token }), effects)
+end
+
+---@param hold holdfast.WorkflowHold
+local function record_late_step(hold)
+  if hold.late_step then
+    workflow_link.record(hold, "STEP", workflow_link.withdraw_late_step(hold) --[[@as string[] ]])
+  end
 end
 
 ---@param attempt holdfast.StepAttempt
@@ -119,7 +133,11 @@ end
 ---@return string? message
 ---@return holdfast.Code? code
 local function complete(attempt, result, effects)
-  local words = { attempt.position }
+  if effects then -- A script cannot send WORKFLOW STEP.
+    record_late_step(attempt.hold)
+  end
+  local late = attempt.hold.late_step
+  local verb, words = late and "STEP" or "COMPLETE", late and compat.move(late, 1, #late, 1, { [#late + 1] = "DONE" }) or { attempt.position }
   local fault, stored = workflow_steps.add_result(words, result)
   attempt.fault = fault
   if fault then
@@ -129,12 +147,13 @@ local function complete(attempt, result, effects)
     if attempt.is_in_doubt then
       return complete_again(attempt, words, effects)
     end
-    local is_sent, why, cause = send(attempt, "COMPLETE", words, effects)
+    local is_sent, why, cause = send(attempt, verb, words, effects)
     attempt.is_in_doubt = effects and not is_sent and cause == "unknown"
     return is_sent, why, cause
   end)
   if ok or workflow_link.was_completed(message, code) then
     attempt.ended, attempt.result = "done", stored
+    workflow_link.withdraw_late_step(attempt.hold)
     return true, nil, nil
   elseif code == "lost" or job_link.is_temporary(code) then
     workflow_link.exit(attempt.hold, message, code --[[@as holdfast.Code]])
@@ -161,6 +180,7 @@ end
 ---@param kind string
 ---@param effects? fun(tx: holdfast.Transaction)
 local function save_checkpoint(attempt, bytes, kind, effects)
+  record_late_step(attempt.hold)
   local ok, message, code = workflow_link.persist(attempt.hold, function()
     local is_sent, why, cause = send(attempt, "CHECKPOINT", { attempt.position, bytes, "TYPE", kind }, effects)
     return is_sent, why, not is_sent and effects and (cause == "unknown" or cause == "session_expired") and "lost" or cause
@@ -181,6 +201,7 @@ end
 ---@param options any
 ---@return any ... the results of child.execute
 local function execute(attempt, command, options)
+  record_late_step(attempt.hold)
   local cover = child_covers.step(attempt)
   local results = compat.pack(child.execute(cover, command, options))
   attempt.command_code = results[3]
@@ -318,7 +339,13 @@ local function step_new(attempt)
     return execute(attempt, command, options)
   end
 
-  return api.expose(attempt.hold.conn, "step", step)
+  local public = api.expose(attempt.hold.conn, "step", step)
+  return fields.attempt and public or setmetatable(public, { __index = function(_, name)
+    if name == "attempt" and not attempt.ended then -- The function may rely on a later attempt having a greater number.
+      record_late_step(attempt.hold)
+    end
+    return name == "attempt" and 1 or nil
+  end })
 end
 
 --- A result that cannot be stored is a bug. Below level 5, every worker would then repeat the step's effects, so the
@@ -367,16 +394,37 @@ local function run_attempt(hold, fields, fn, undoes)
   return attempt.ended == "done", attempt.result
 end
 
+--- Begins a new step without a request, if nothing depends on its record.
+---@param hold holdfast.WorkflowHold
+---@param words string[] of WORKFLOW STEP, after the position
+---@param key? string
+---@param options? table of `w.step`
+---@return table? step the fields that the cluster would reply, without `attempt`
+function workflow_steps.begin_late(hold, words, key, options)
+  local replay, handle = hold.replay, hold.allows_late_steps and hold.owner.handle
+  if not (handle and handle.send_later and hold.confirmed_ms) or core.now_ms() - hold.confirmed_ms > CONFIRMED_MS_MAX
+    or hold.step_stops or options and options.timeout or next(hold.undo) or next(hold.locks)
+    or replay.last_unreached > 0 or replay.n_steps >= STEPS_MAX or attempts.is_stopping(hold.job)
+    or hold.conn.event_loop and not threads.PCALL_CAN_YIELD then -- Nor can such a host yield to read `step.attempt`.
+    return nil
+  end
+  replay.n_steps = replay.n_steps + 1
+  hold.late_step = compat.move(words, 1, #words, 2, { "*", [#words + 2] = "LATE" })
+  handle:send_later("WORKFLOW", "STEP", hold.full, hold.token, hold.late_step)
+  return { position = replay.n_steps, name = words[1], key = key, state = "running" }
+end
+
 --- Makes attempts until the step has finished.
 ---@param hold holdfast.WorkflowHold
 ---@param words string[] of WORKFLOW STEP, after the token
 ---@param fn fun(step: holdfast.Step): ...
 ---@param undoes? boolean a final `step.fail` undoes the run
+---@param step? table the result of `begin_late`
 ---@return any result
 ---@return table? failed the step, if it has failed
-function workflow_steps.run(hold, words, fn, undoes)
+function workflow_steps.run(hold, words, fn, undoes, step)
   while true do
-    local step = workflow_link.reach(hold, "STEP", words)
+    step = step or workflow_link.reach(hold, "STEP", words)
     if step.state ~= "running" then
       return workflow_steps.outcome(step)
     end
@@ -384,6 +432,7 @@ function workflow_steps.run(hold, words, fn, undoes)
     if is_done then
       return result, nil
     end
+    step = nil
   end
 end
 

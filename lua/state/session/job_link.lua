@@ -12,7 +12,8 @@ local WAIT_MS_MAX = 60000 -- Of one request. A longer wait takes several.
 local READ_WAIT_MS_MAX = 10000 -- A node that is cut off cannot wake its readers.
 local PAUSE_MS = 200 -- Upper bound of the random pause before a wait is repeated.
 
-local job_link = { WAIT_MS_MAX = WAIT_MS_MAX }
+-- `holdfast test` sets the variable, so that it can crash a worker between any two writes.
+local job_link = { WAIT_MS_MAX = WAIT_MS_MAX, COMBINES_WRITES = (os.getenv("HOLDFAST_SEPARATE_WRITES") or "") == "" }
 
 --- Can the same request succeed once the cluster has recovered?
 ---@param code holdfast.Code?

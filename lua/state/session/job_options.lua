@@ -300,6 +300,7 @@ job_options.RETRY_MANY = {
 ---@field dead? boolean make the job dead even if it has attempts left
 
 job_options.FAIL = { delay = duration("DELAY"), dead = flag("DEAD") }
+job_options.COMPLETE = { take_next = flag("NEXT") }
 job_options.RELEASE = { delay = duration("DELAY") }
 job_options.DELETE = { force = flag("FORCE") }
 

@@ -50,6 +50,7 @@ class Run:
         self.taken: set[str] = set()  # Somebody else has held these locks since they were broken.
         self.decisions: set[str] = set()  # The states in which the run may end, besides done.
         self.has_error = self.has_started = self.is_forced = self.has_kept = self.has_regained = False
+        self.was_cut_short = False
 
     def walk(self, ops: list[Op]) -> Iterator[Op]:
         for op in ops:
@@ -139,7 +140,11 @@ class Run:
     def begin_step(self, id: str, job_id: str) -> None:
         op = self.op
         self.expect(not self.has_gap, 3, f"begins {id} after a lock was broken")
-        self.expect(self.status.state in ("running", "idle") and not self.status.ending, 1, f"begins {id} too late")
+        # A run that nothing has to wait for ends at once. Its worker learns of that when it reports a late step.
+        is_cut_short = self.is_finished and not (self.undos or self.locks or self.parent or self.was_cut_short)
+        self.was_cut_short = self.is_finished
+        is_under_way = self.status.state in ("running", "idle") and not self.status.ending
+        self.expect(is_under_way or is_cut_short, 1, f"begins {id} too late")
         self.expect(id not in self.succeeded and id not in self.outcomes, 2, f"repeats {id}")
         self.expect(id in self.parts, 1, f"begins {id}, but cannot get beyond {op['id']}")
         self.expect(self.failures[id] < op["attempts"], 1, f"begins {id}, which has no attempt left")
