@@ -111,6 +111,7 @@ build.install = {
     ["state.runtime.raising"] = "lua/state/runtime/raising.lua",
     ["state.runtime.reasons"] = "lua/state/runtime/reasons.lua",
     ["state.runtime.sharing"] = "lua/state/runtime/sharing.lua",
+    ["state.runtime.sources"] = "lua/state/runtime/sources.lua",
     ["state.runtime.standard"] = "lua/state/runtime/standard.lua",
     ["state.runtime.task_states"] = "lua/state/runtime/task_states.lua",
     ["state.runtime.threads"] = "lua/state/runtime/threads.lua",

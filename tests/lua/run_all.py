@@ -30,8 +30,8 @@ JOBS = 4  # The runs on the real clock wait most of the time.
 LIVE_SAMPLES = {
     "gopher-lua/bridge": "calls event_loops failures integers locks named_locks queues results transaction workflows "
                          "workflow_safety strict_workflows",
-    "luajit/native": "event_loops failures globals integers requests transport",
-    "lua5.1/native": "failures integers limits transport",
+    "luajit/native": "event_loops failures globals integers loading requests transport",
+    "lua5.1/native": "failures integers limits loading transport",
     "lua5.3/native": "integers transport",
     "lua5.4/bridge": "integers sessions",
 }

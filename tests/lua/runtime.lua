@@ -22,6 +22,7 @@ runtime.has = {
   close = runtime.VERSION == "5.4", -- `<close>` and coroutine.close
   collector = not is_gopher, -- Finalizers and weak tables
   signals = not is_gopher, -- Ctrl-C raises an error.
+  sources = not is_gopher, -- `require` reads every file that the client will need.
   gopher = is_gopher,
   locale = has_comma_locale,
   native = runtime.TRANSPORT == "native",

@@ -11,7 +11,7 @@ LACKING = {
     **dict.fromkeys(("close", "reference"), "5.1|5.3|luajit|gopher"),
     "slow": "5.1|5.3|luajit|/bridge",
     "full": "",
-    **dict.fromkeys(("collector", "signals", "locale"), "gopher"),
+    **dict.fromkeys(("collector", "signals", "sources", "locale"), "gopher"),
     **dict.fromkeys(("native", "fork"), "/bridge"),
     "bridge": "/native",
 }

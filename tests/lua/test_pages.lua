@@ -1,4 +1,4 @@
---- test_pages.lua - the names by which gopher-lua loads a file on first use are those that the file defines.
+--- test_pages.lua - the names by which a file is loaded on first use are those that the file defines.
 local context = ...
 local pages = require "state.session.pages"
 

@@ -464,7 +464,6 @@ end
 local function bind_results(state, conn)
   ---@class holdfast.State
   local s = state
-  conn.unrecorded, conn.flights = {}, {}
 
   --- Returns a cached result, and computes it first if the key is missing. Only one client runs `fn`, under a lock with
   --- the key's name. Other clients wait for its result. Delete the key to invalidate the result.

@@ -20,8 +20,7 @@ local DEFERRED = compat.set_of [[state.process.child state.runtime.errors state.
 
 local modules = {}
 
---- False in every other Lua, and in a sandbox with a `require` of its own. All files are then loaded at once, so that the
---- program may change its directory, its root or its user afterwards.
+--- False in every other Lua, and in a sandbox with a `require` of its own. See sources.lua for those.
 modules.ARE_PER_STATE = compat.IS_GOPHER_LUA and getfenv ~= nil and rawget(_G, "require") == require
   and package ~= nil and getfenv(getfenv) == _G
 

@@ -1,7 +1,8 @@
---- state/session/pages.lua - the files that add functions to a client. In gopher-lua, a file is loaded when the program
---- first calls one of its functions. tests/lua/test_pages.lua checks the names.
+--- state/session/pages.lua - the files that add functions to a client. A file is compiled when the program first calls one
+--- of its functions. tests/lua/test_pages.lua checks the names.
 local _ENV = require "state.runtime.standard"()
 local modules = require "state.runtime.modules"
+local sources = not modules.ARE_PER_STATE and require "state.runtime.sources"
 
 local FUNCTIONS = {
   ["state.data.values"] = "delete exists flag get get_with_version has set set_with_ttl",
@@ -72,7 +73,7 @@ end
 local function bind_all(conn, functions)
   local state = {}
   for page, names in pairs(functions) do
-    if modules.ARE_PER_STATE then
+    if not sources or sources.defer(page) then
       bind_on_first_use(state, conn, page, names)
     else
       bind_page(state, conn, page)
@@ -87,6 +88,7 @@ end
 function pages.bind(conn)
   conn.running, conn.unreleased = {}, {} -- See link.lua and holds.lua.
   conn.named_leases, conn.named_watch = setmetatable({}, { __mode = "v" }), {} -- See named_locks.lua and holds.lua.
+  conn.unrecorded, conn.flights = {}, {} -- See results.lua and flights.lua.
   conn.functions = bind_all(conn, FUNCTIONS)
   return conn.functions
 end

@@ -79,6 +79,12 @@ def test_a_waiting_call_does_not_block_the_worker(node):
         get(server, "200 2", 'return (state.wait("n", 2, 60))')
 
 
+def test_a_function_is_first_used_in_a_phase_that_cannot_yield(node):
+    with site(node) as server:
+        get(server, "200 ", header='assert(state.queue("q").put("header"))', log='assert(state.set("phase", "log"))')
+        get(server, "200 header log", 'return state.queue("q").take(0).payload, (state.wait("phase", "log", 60))')
+
+
 def test_a_lock_ends_with_its_request(node):
     with site(node, allowed=["boom"]) as server:
         for status, phases in (
