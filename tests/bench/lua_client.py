@@ -1,24 +1,28 @@
 #!/usr/bin/python3
-"""lua_client.py [--rounds N] [--calls N] [--read-lease] - the time of one call of the Lua client, on three nodes.
+"""lua_client.py [--rounds N] [--calls N] [--read-lease] [--startup] - the time of one call of the Lua client, on three nodes.
 
 The first table compares get and set with Debian's lua-redis, which is connected to the same leader. gopher-lua cannot
 load lua-redis, so its row is compared with lua-redis in Lua 5.4. The second table compares a get of a client that holds
 300 locks with a get of a client that holds none. All cases take turns in short rounds. A time is the median of the
 rounds, and a ratio is the median of the ratios within each round. HOLDFAST_BUILD names another build.
-`deploy/install bench` installs the packages."""
+`deploy/install bench` installs the packages.
+
+--startup instead prints the CPU time of a whole process that makes one call, with this client and that of the last release."""
 import argparse
 import collections
 import contextlib
 import os
 import random
+import resource
 import statistics
 import subprocess
 import time
 from collections.abc import Iterator
 
 import sides
-from cluster import IMPATIENT, Cluster, die_with_parent, expect
+from cluster import BUILD, IMPATIENT, Cluster, die_with_parent, expect
 from lua_runtimes import GOPHER, REFERENCE, Runtime
+from releases import LAST, release_build
 
 RUNTIMES = (REFERENCE, Runtime("luajit", "native"), Runtime("lua5.4", "bridge"), Runtime("luajit", "bridge"), GOPHER)
 CALLS = ("set", "get")
@@ -85,15 +89,36 @@ def report(times: Times) -> None:
         print(f"| {r.language} | {r.transport} | {statistics.median(base):.0f} us | {held} |")
 
 
+def cpu_ms(runtime: Runtime, nodes: str, build: str, program: str) -> float:
+    """The user and system time of a process."""
+    before = resource.getrusage(resource.RUSAGE_CHILDREN)
+    subprocess.run([runtime.interpreter(), "-e", program], env=runtime.environment(nodes, build), check=True)
+    after = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return (after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime) * 1000
+
+
+def report_startup(nodes: str, rounds: int) -> None:
+    one_call = 'assert(require("state").increment("n"))'
+    cases = [(BUILD, "return"), (BUILD, 'require "state.core"'), (release_build(LAST), one_call), (BUILD, one_call)]
+    print(f"| Runtime | Empty program | C module only | One call, {LAST} | One call |\n" + "| --- " * 5 + "|")
+    for language in ("lua5.4", "lua5.3", "lua5.1", "luajit"):
+        times = [[cpu_ms(Runtime(language, "native"), nodes, *case) for case in cases] for _ in range(rounds)]
+        print(f"| {language} | " + " | ".join(f"{statistics.median(column):.1f} ms" for column in zip(*times)) + " |")
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(usage=__doc__)
     parser.add_argument("--rounds", type=sides.count, default=51)
     parser.add_argument("--calls", type=sides.count, default=100)
     parser.add_argument("--read-lease", action="store_true", help="reads are faster, so the client's share is larger")
+    parser.add_argument("--startup", action="store_true")
     given = parser.parse_args()
     with Cluster(**IMPATIENT, read_lease="yes" if given.read_lease else None) as c:
         nodes = ",".join(node.address() for node in [c.wait_leader(), *c.followers()])
-        report(measure(nodes, given.rounds, given.calls))
+        if given.startup:
+            report_startup(nodes, given.rounds)
+        else:
+            report(measure(nodes, given.rounds, given.calls))
 
 
 if __name__ == "__main__":
