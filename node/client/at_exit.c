@@ -77,8 +77,7 @@ static void close_sessions(void)
         if (entry->queue != NULL)
             client_queue_stop_pool(entry->queue);
         client_abandon_call(entry->client); /* A signal handler may be exiting in the middle of one. */
-        client_end_session(entry->client);
-        client_disconnect(entry->client);
+        client_leave_session(entry->client);
     }
 }
 

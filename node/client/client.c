@@ -147,6 +147,11 @@ unsigned client_cleanup_ms(const struct client *c)
     return CLIENT_CLEANUP_MS_MIN + (unsigned)(ms > 0 ? ms : 0);
 }
 
+int64_t client_commit_ms(const struct client *c)
+{
+    return client_group_latency_ms(c->group, LATENCY_COMMIT);
+}
+
 int64_t client_lookup_ms(const struct client *c)
 {
     return c->lookup_ms;
@@ -281,7 +286,7 @@ void client_close(struct client *c)
     if (c == NULL)
         return;
     client_act_for(c, c);
-    client_end_session(c);
+    client_leave_session(c);
     if (client_is_prepared(c))
         leader_conn_release(c->leader_conn);
     free(c->leader_conn);

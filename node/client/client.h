@@ -61,7 +61,8 @@ struct client_options {
 /* Parses the options and connects to nobody yet. Options are copied. On CLIENT_EINVAL too *ret is set, but good only
  * for client_message() and client_close(). */
 int client_open(const struct client_options *options, struct client **ret);
-void client_close(struct client *c); /* NULL is fine. */
+/* Includes client_leave_session(). NULL is fine. */
+void client_close(struct client *c);
 /* True if the client uses CLIENT_NODES_DEFAULT because nothing lists the nodes. */
 bool client_guesses_nodes(const struct client *c);
 bool client_has_password(const struct client *c);
@@ -87,6 +88,8 @@ void client_set_delay(struct client *c, unsigned delay_ms);
 /* The timeout for a request that only saves others from waiting for a TTL: a second, plus what the measured distance
  * and disks need. Thread-safe. NULL is fine. */
 unsigned client_cleanup_ms(const struct client *c);
+/* How long a write usually takes, or -1 before the first one. */
+int64_t client_commit_ms(const struct client *c);
 /* The total time by which name lookups have extended the client's timeouts. */
 int64_t client_lookup_ms(const struct client *c);
 /* Another connection to the same cluster, without a session of its own. NULL: out of memory. Thread-safe. */
@@ -142,6 +145,10 @@ bool client_session_alive(struct client *c, uint64_t session);
 int64_t client_session_left_ms(struct client *c, uint64_t session);
 /* Closes the session, if there is one, and so frees its locks. The next write opens a new session. */
 void client_end_session(struct client *c);
+/* The same, and disconnects. If the session cannot hold anything, the function does not wait for the reply. */
+void client_leave_session(struct client *c);
+/* The caller has released everything that the session held. */
+void client_note_released(struct client *c);
 /* From a signal handler or another thread: the call under way, and all that follow, end soon, as if their time were
  * over. */
 void client_interrupt(struct client *c);

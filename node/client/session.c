@@ -55,6 +55,7 @@ int session_adopt(struct client *c, const struct resp_value *reply, int64_t sent
     s->id = (uint64_t)reply->n;
     pthread_mutex_unlock(&s->mutex);
     s->serial = 0;
+    s->may_hold = false;
     return 0;
 }
 
@@ -176,15 +177,21 @@ void client_repeat_write(struct client *c)
 void session_encode_write(struct client *c, uint64_t serial, uint64_t acknowledged,
                           const struct client_request *request)
 {
+    char id[24];
+    snprintf(id, sizeof id, "%llu", (unsigned long long)c->session->id);
     call_note_request(c, request);
     resp_array(&c->out, (size_t)request->argc + ONCE_ARGS);
     encode_word(&c->out, "ONCE");
-    encode_number(&c->out, c->session->id);
+    encode_word(&c->out, id);
     encode_number(&c->out, serial);
     encode_word(&c->out, "ACK");
     encode_number(&c->out, acknowledged);
-    for (int i = 0; i < request->argc; i++)
-        resp_bulk(&c->out, request->argv[i], request->lens != NULL ? request->lens[i] : strlen(request->argv[i]));
+    for (int i = 0; i < request->argc; i++) {
+        struct bytes arg =
+            bytes_at(request->argv[i], request->lens != NULL ? request->lens[i] : strlen(request->argv[i]));
+        c->session->may_hold |= bytes_equal(arg, bytes_of_text("-")) || bytes_equal(arg, bytes_of_text(id));
+        resp_bulk(&c->out, arg.base, arg.len);
+    }
 }
 
 /* One write through the session there is. A signal handler of the Lua module may make nested calls meanwhile, which
@@ -310,4 +317,33 @@ void client_end_session(struct client *c)
 {
     client_check_process(c);
     session_close(c, session_drop(c));
+}
+
+void client_note_released(struct client *c)
+{
+    c->session->may_hold = false;
+}
+
+/* A node executes a request even if its sender has disconnected. The connection must have no unread input, or closing
+ * it would send a reset. Returns false if the request was not sent. */
+static bool send_close(struct client *c, uint64_t id)
+{
+    struct leader_conn *s = c->leader_conn;
+    struct node_conn *conn = client_is_prepared(c) ? leader_conn_find(s, s->at) : NULL;
+    if (conn == NULL || !node_conn_is_idle(conn) || !cluster_pin_allows(s, conn) || !channel_is_quiet(&conn->channel))
+        return false;
+    call_begin(c, 0, NULL);
+    session_encode_close(c, id);
+    return !c->out.failed && node_conn_send(conn, s, &(struct node_request){buf_bytes(&c->out), 1}) == 0 &&
+           node_conn_has_delivered(conn);
+}
+
+/* After a failure, the reply matters too: it proves that a write with an unknown outcome can no longer be applied. */
+void client_leave_session(struct client *c)
+{
+    client_check_process(c);
+    uint64_t id = session_drop(c);
+    if (id != 0 && (c->session->may_hold || c->session->n_failures > 0 || !send_close(c, id)))
+        session_close(c, id);
+    client_disconnect(c);
 }
