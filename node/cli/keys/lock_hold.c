@@ -14,7 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define LATE_MS 50           /* A grant whose reply took longer is checked before the command starts. */
+#define LATE_MS_MIN 50       /* See is_late(). */
 #define FIRST_LEASE_MS 10000 /* Of an owner that has waited: as long as the session in which it waits. */
 #define LAST_TRIES_MAX 6     /* Requests after --wait has passed, if each grant ends before it can be used. */
 
@@ -98,7 +98,10 @@ static enum hold_state extend(struct client *client, const struct hold *h)
 
 static enum hold_state release(const struct hold *h)
 {
-    return extend_or_release(h->client, h, false);
+    enum hold_state state = extend_or_release(h->client, h, false);
+    if (state == HOLD_HELD)
+        client_note_released(h->client);
+    return state;
 }
 
 static int64_t lease_end_ms(const struct hold *h)
@@ -225,13 +228,21 @@ static enum ctl_exit read_grant(const struct ctl *ctl, struct hold *h, const str
     return CTL_OK;
 }
 
+/* Has the grant taken much longer than a write usually does? */
+static bool is_late(const struct hold *h)
+{
+    const struct grant *g = h->ctx;
+    int64_t took_ms = channel_now_ms() - g->sent_ms;
+    return took_ms > LATE_MS_MIN && took_ms > 2 * client_commit_ms(h->client);
+}
+
 /* This process may have been paused since the grant, so the hold may be gone or close to its end. Only the latter needs
  * a write. Returns CTL_NO if the request is to be repeated, which enters an owner's hold that still stands. */
 static enum ctl_exit confirm(const struct hold *h)
 {
     const struct grant *g = h->ctx;
     enum hold_state state = HOLD_HELD;
-    if (!g->needs_extension && channel_now_ms() - g->sent_ms > LATE_MS && hold_left_ms(h) > h->ttl_ms / 2)
+    if (!g->needs_extension && is_late(h) && hold_left_ms(h) > h->ttl_ms / 2)
         state = ask(h->client, h);
     if (state != HOLD_GONE && (g->needs_extension || hold_left_ms(h) <= h->ttl_ms / 2))
         state = extend(h->client, h);

@@ -150,6 +150,8 @@ enum ctl_exit hold_run(struct ctl *ctl, struct hold *h, char **command)
     else if (status < CTL_LOCK_TAKEN && command != NULL) /* The lower statuses belong to the command. */
         status = CTL_LOCK_FAILED;
     stop_request_interrupts(NULL);
+    if (status != CTL_OK && h->client != NULL) /* After a failure, no session remains that would look like a leak. */
+        client_end_session(h->client);
     client_close(h->client);
     client_close(asker);
     stop_request_obey();
