@@ -45,6 +45,10 @@ def wait(events: Mapping[int, int], seconds: float) -> set[int]:
         return {key.fd for key, _ in selector.select(max(seconds, 0.001))}
 
 
+def timeout_command(seconds: float) -> Command:
+    return [b"CLIENT", b"DEADLINE", b"%d" % min(seconds * 1000, _NODE_TIMEOUT_MS_MAX), b"GT"]
+
+
 def _tls_context(ca: str, access: Access) -> ssl.SSLContext:
     """Trust only the cluster's CA, and not the system's."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
@@ -65,7 +69,8 @@ class Connection:
         self.is_checked = False  # The node has accepted the login, and belongs to the right cluster.
         self.check_at = 0.0  # When to ask this node for the leader again.
         self.has_declared_capa = False
-        self._timeout_ms = _NODE_TIMEOUT_MS_DEFAULT
+        self.early_replies: list[Any] = []  # These were read too early, and `receive` returns them again.
+        self._timeout = _NODE_TIMEOUT_MS_DEFAULT / 1000
         self._lock_grace_ms = 0
         self._n_extra_replies = 0  # Those of `raise_timeout` and `set_lock_grace`, which older nodes reject.
         self._socket: Any = None
@@ -148,12 +153,20 @@ class Connection:
             for word in command:
                 self._unsent += b"$%d\r\n%b\r\n" % (len(word), word)
 
+    def send_and_close(self, command: Command) -> bool:
+        """Return whether the command was sent. A node executes it even if its sender has disconnected."""
+        self.send([command])
+        with contextlib.suppress(OSError):
+            del self._unsent[:self._socket.send(self._unsent)]
+        self.close()
+        return not self._unsent
+
     def raise_timeout(self, seconds: float) -> None:
         """Ask the node to allow the next commands at least so long. It must owe no reply."""
-        if (timeout_ms := int(min(seconds * 1000, _NODE_TIMEOUT_MS_MAX))) > self._timeout_ms:
-            self._timeout_ms = timeout_ms
+        if seconds > self._timeout:
+            self._timeout = seconds
             self._n_extra_replies += 1
-            self.send([[b"CLIENT", b"DEADLINE", b"%d" % timeout_ms, b"GT"]])
+            self.send([timeout_command(seconds)])
 
     def set_lock_grace(self, round_trip: float) -> None:
         """Let this connection's lock waiters stay only as long as a new connection may take. It must owe no reply."""
@@ -164,6 +177,8 @@ class Connection:
 
     def receive(self) -> Io[Any]:
         """Return the next reply. An error reply is returned as an exception object."""
+        if self.early_replies:
+            return self.early_replies.pop(0)
         n_extra, self._n_extra_replies = self._n_extra_replies, 0
         for _ in range(n_extra):
             yield from self.receive()

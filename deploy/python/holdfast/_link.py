@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from . import _scope
-from ._connection import Command, Connection, Io, NodeFailed, wait
+from ._connection import Command, Connection, Io, NodeFailed, timeout_command, wait
 from ._errors import CommandError, Denied, Error, Unavailable, Unknown, from_reply
 from ._nodes import STALL_S, Kind, Nodes, now
 from ._profile import Address, Settings
@@ -28,6 +28,7 @@ _REDIAL_S = 0.4  # The further delay before a second connection to a silent node
 _ATTEMPTS_MAX = 16  # Of one request at a time. A further attempt replaces the one that has been silent the longest.
 _LARGE_BYTES = 256 * 1024
 _POLL_S = 0.2
+_NODE_SHARE = 2 / 3  # Of a commit's timeout, which may exceed the node's own. The rest is for an error to arrive.
 
 
 class Interrupted(Exception):
@@ -96,6 +97,11 @@ class Link:
              is_write: bool = False) -> Any:
         request = Request([encode(words)], timeout or self.settings.timeout, wait, is_write, stop=stop)
         return unwrap(self.send(request)[0])
+
+    def send_last(self, command: Command) -> bool:
+        """Send a command without waiting for its reply. Return False if that would need a new connection."""
+        connection = self.nodes.take(self.nodes.for_short_request())
+        return connection.is_checked and connection.send_and_close(command)
 
     def check_open(self) -> None:
         if self.is_closed:
@@ -175,8 +181,10 @@ class _Race:
         slow_at = max((attempt.progress_at for attempt in self._attempts), default=-math.inf)
         slow_at += _SLOW_S + 2 * self._nodes.latency.get("round trip", 0)
         choices = [address for address in usable if address not in busy]
-        if self._nodes.current in choices:
-            choices = [self._nodes.current]
+        is_short = not (self._n_tries or self._request.wait or self._request.is_heartbeat or self._name in _ABOUT_NODE)
+        first = self._nodes.for_short_request() if is_short else self._nodes.current
+        if first in choices:
+            choices = [first]
         elif not choices:  # More handshakes would slow down a busy node. But a heartbeat's connection may be dead.
             accepted = Counter(attempt.address for attempt in self._attempts if attempt.connection.is_accepted)
             choices = [address for address in usable if accepted[address] < (2 if self._request.is_heartbeat else 1)]
@@ -301,6 +309,14 @@ class _Race:
         usual = self._nodes.latency.get(kind, self._nodes.latency.get("commit", math.inf))
         return min((_SLOW_S + 2 * usual) * 2.0 ** len(self._copies), spare / 3, STALL_S)
 
+    def _joined_commands(self, connection: Connection) -> list[Command]:
+        """An unused session is harmless, so SESSION OPEN need not wait for the checks of the login and the cluster."""
+        commands, is_first = self._request.commands, list(self._n_tries.values()) == [1]
+        if connection.is_checked or not is_first or connection.address not in self._link.settings.access.nodes:
+            return []
+        is_opening = len(commands) == 1 and list(commands[0][:2]) == [b"SESSION", b"OPEN"]
+        return [timeout_command(self._request.timeout * _NODE_SHARE), *commands] if is_opening else []
+
     def _steps(self, attempt: _Attempt, turn: int) -> Io[list[Any] | None]:
         """Return None if another connection was ready first."""
         request, connection = self._request, attempt.connection
@@ -310,27 +326,32 @@ class _Race:
             if not knows_leader:
                 raise NodeFailed("the node knows no leader")
             return []
+        joined = self._joined_commands(connection)
         if not connection.is_checked or now() >= connection.check_at and not request.is_heartbeat:
-            yield from self._nodes.check(connection, turn)
-        if now() < self._copy_at:
+            yield from self._nodes.check(connection, turn, joined)
+        if now() < self._copy_at and not joined:
             attempt.is_reusable = True
             return None
-        kind, sent_at = self._kind(), now()
+        kind, sent_at = self._kind(), now() - (self._nodes.latency["round trip"] if joined else 0)
         self._copy_at, self._followed_at = sent_at + self._copy_delay(kind), sent_at
         self._copies.append(attempt)
-        replies = yield from self._exchange(attempt)
+        replies = yield from (self._receive_joined(attempt, len(joined)) if joined else self._exchange(attempt))
         if kind:
             self._nodes.measure(kind, now() - sent_at)
         return replies
+
+    def _receive_joined(self, attempt: _Attempt, n: int) -> Io[list[Any]]:
+        replies = yield from attempt.connection.receive_many(n)
+        attempt.is_reusable = True
+        return self._judge(replies[-1:])
 
     def _exchange(self, attempt: _Attempt) -> Io[list[Any]]:
         request, connection = self._request, attempt.connection
         if not connection.has_declared_capa and _may_be_script(request.commands[0]):
             yield from connection.call(b"CLIENT", b"CAPA", b"script-errors")  # A script can write and return any error.
             connection.has_declared_capa = True
-        # The node's own timeout may be shorter than a commit. A third of the time is left for its error to arrive.
         if request.is_write or request.is_batch or self._name == b"SESSION":
-            connection.raise_timeout(request.timeout * 2 / 3)
+            connection.raise_timeout(request.timeout * _NODE_SHARE)
         if request.wait and b"LOCK" in request.commands[0][:9]:
             connection.set_lock_grace(self._nodes.latency.get("round trip", 0))
         # If a pipelined MULTI failed, the commands after it would run on their own.

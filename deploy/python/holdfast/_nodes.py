@@ -8,6 +8,7 @@ import threading
 import time
 import weakref
 from collections import deque
+from collections.abc import Sequence
 from typing import Literal
 
 from ._connection import Command, Connection, Io, NodeFailed, has_green_sockets
@@ -20,6 +21,7 @@ Kind = Literal["round trip", "read", "commit"]
 STALL_S = 2.0  # A slower reply indicates an outage, and says nothing about the usual latency.
 _IDLE_MAX = 32  # Connections to one node.
 _CHECK_AT_LEADER_S, _CHECK_ELSEWHERE_S = 10, 1
+_STAY_S = 1  # A shorter program gains nothing from a second handshake with the leader.
 _SHUN_S = 10  # The client does not follow a leader that has failed it this recently.
 _CLOCK = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
 
@@ -52,11 +54,18 @@ class Nodes:
         self._members: list[Address] = []
         self._failed_at: dict[Address, float] = {}
         self._stalled_at = -math.inf
+        self._stays_until = math.inf
         self._cluster = ""  # Its ID, and then its identity if that is known.
         self._cluster_at = self.current
 
     def usable(self) -> list[Address]:
         return list(dict.fromkeys(self.settings.access.nodes + self._members))
+
+    def for_short_request(self) -> Address:
+        """Soon after its first handshake, the client prefers any open connection to a new one."""
+        if now() >= self._stays_until or self._idle.get(self.current):
+            return self.current
+        return next((address for address, idle in list(self._idle.items()) if idle), self.current)
 
     def measure(self, kind: Kind, seconds: float) -> None:
         if seconds > STALL_S:
@@ -75,12 +84,14 @@ class Nodes:
         self._open.add(weakref.ref(connection, self._open.discard))
         return connection
 
-    def check(self, connection: Connection, turn: int) -> Io[bool]:
-        """Open the connection if it is new, and learn the members. Return False if the node knows no leader."""
+    def check(self, connection: Connection, turn: int, joined: Sequence[Command] = ()) -> Io[bool]:
+        """Open the connection if it is new, and learn the members. Return False if the node knows no leader.
+
+        The `joined` commands are sent with the handshake. The caller receives their replies afterwards."""
         try:
             if not connection.is_checked:
                 yield from connection.open(self.settings.access, turn)
-            return self._learn(connection, (yield from self._discover(connection)))
+            return self._learn(connection, (yield from self._discover(connection, joined)))
         except Error as error:
             if isinstance(error, Denied) and connection.address in self.settings.access.nodes:
                 raise
@@ -144,10 +155,10 @@ class Nodes:
             commands.append([b"SELECT", b"%d" % database])
         return commands
 
-    def _discover(self, connection: Connection) -> Io[str]:
+    def _discover(self, connection: Connection, joined: Sequence[Command]) -> Io[str]:
         """The whole handshake is one write."""
         login, sent_at = [] if connection.is_checked else self._login(), now()
-        connection.send([*login, [b"MEMBER", b"DISCOVER"]])
+        connection.send([*login, [b"MEMBER", b"DISCOVER"], *joined])
         for _ in login:
             if isinstance(reply := (yield from connection.receive()), Error):
                 oddity = reply.reply_code == "WRONGPASS" and password_oddity(self.settings.access.password or "")
@@ -155,7 +166,8 @@ class Nodes:
         reply = yield from connection.receive()
         self.measure("round trip", now() - sent_at)
         if isinstance(reply, Error) and reply.reply_code in ("ERR", "NOPERM"):  # The node is older than version 0.4.
-            reply = yield from connection.call(b"INFO", b"holdfast")
+            connection.send([[b"INFO", b"holdfast"]])
+            *connection.early_replies, reply = yield from connection.receive_many(len(joined) + 1)
         if isinstance(reply, Error) and reply.reply_code != "NOPERM":
             raise reply
         return reply if isinstance(reply, str) else ""
@@ -173,6 +185,7 @@ class Nodes:
                 self.current = leader
         connection.check_at = now() + (_CHECK_AT_LEADER_S if info.get("role") == "leader" else _CHECK_ELSEWHERE_S)
         connection.is_checked = True
+        self._stays_until = min(self._stays_until, now() + _STAY_S)
         return info.get("leader_id") != "0"
 
     def _check_cluster(self, address: Address, cluster: str) -> None:

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any
 
 from . import _scope
 from ._commands import is_script
+from ._connection import Command
 from ._dispatcher import Dispatcher, run_here
 from ._errors import CommandError, Denied, Error, SessionExpired, Unavailable, Unknown, from_reply
 from ._link import Link, Request, Stop, encode, unwrap
@@ -107,6 +108,7 @@ class Lease:
                           timeout, wait, is_write=True, stop=stop, in_doubt=self.in_doubt,
                           script=(self.id, sequence) if is_script(words) else None)
         self.sequence, self.in_doubt = sequence, True
+        self.pool.has_held |= b"-" in request.commands[0]
         return request
 
     def _send(self, words: Sequence[Word], wait: float, stop: Stop | None) -> tuple[Request, Any]:
@@ -124,6 +126,9 @@ class Lease:
             return bool(self.link.call("SESSION", "KEEPALIVE", self.id))
         return False
 
+    def closing(self) -> Command:
+        return encode(("SESSION", "CLOSE", self.id))
+
     def close(self) -> None:
         """Free everything that the session holds: now if possible, and otherwise when the session expires."""
         self.pool.close([self])
@@ -137,6 +142,7 @@ class Sessions:
         self.dispatcher = Dispatcher(link)
         self.has_old_nodes_until = 0.0  # They do not know LOCK REQUEST.
         self.is_closed = False
+        self.has_held = False  # A write has named its session, as it does to get a lock or a job.
         self.claims: set[Claim] = set()  # The held locks that end with their sessions.
         self.owned: dict[tuple[bytes, bytes], Claim] = {}  # The latest locks of `hold` with an owner, for `unlock`.
         self._mutex = threading.RLock()  # The garbage collector can end a `with client.lock` at any point.
@@ -241,7 +247,7 @@ class Sessions:
             self.forget(lease)
         if leases:
             with contextlib.suppress(Error):
-                self.link.send(Request([encode(("SESSION", "CLOSE", lease.id)) for lease in leases],
+                self.link.send(Request([lease.closing() for lease in leases],
                                        min(self.link.cleanup_timeout(), self.link.settings.timeout)))
 
     def close_all(self, spare_other_threads: bool) -> None:
@@ -251,8 +257,10 @@ class Sessions:
                 run_here(self.link, claim.end_with_warning(deadline))
         with self._mutex:
             leases, self._idle = self._idle, []
+            needs_reply = self.has_held or self._in_use or len(leases) != 1
             leases += [lease for lease in list(self._in_use) if not (spare_other_threads and _is_busy(lease.thread))]
-        self.close(leases)
+        if needs_reply or not leases[0].is_usable() or not self.link.send_last(leases[0].closing()):
+            self.close(leases)
 
     def _start_renewing(self) -> None:
         if self._is_renewing:
