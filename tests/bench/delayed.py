@@ -45,13 +45,13 @@ class Relay:
         if self.process.stdout.readline() != "ok\n":
             raise RuntimeError("the relay exited with status %d" % self.process.wait())
 
-    def delay(self, port: int, one_way_ms: float) -> None:
-        print(port, round(one_way_ms * 1000), file=self.process.stdin)
+    def delay(self, port: int, one_way_ms: float, mbit_per_s: float = 0) -> None:
+        print(port, round(one_way_ms * 1000), round(mbit_per_s * 1e6 / 8), file=self.process.stdin)
         self.wait_for_reply()
 
-    def set_round_trip(self, ms: float) -> None:
+    def set_round_trip(self, ms: float, mbit_per_s: float = 0) -> None:
         for port in self.ports:
-            self.delay(port, ms / 2)
+            self.delay(port, ms / 2, mbit_per_s)
 
     def close(self) -> None:
         self.process.communicate()

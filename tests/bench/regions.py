@@ -71,11 +71,11 @@ def measure_snapshot(system: System, cluster: Cluster, given: argparse.Namespace
         for i in range(given.snapshot_mib * 16):
             wire.call("SET", "large:%d" % i, os.urandom(MIB // 16))
     wait_for(lambda: int(leader.info()["first_index"]) > 1, 60, "the leader to compact its log")
-    system.relay.set_round_trip(given.round_trip_ms)
+    system.relay.set_round_trip(given.round_trip_ms, given.mbit)
     follower.start()
     line = wait_for(lambda: [text for text in leader.log_text().splitlines() if " bytes in " in text], 300, "the snapshot")[-1]
     size, _, _, seconds, _ = line.split()[-5:]
-    return {"snapshot": "%.0f MiB in %s s" % (int(size) / MIB, seconds), "MiB per second": "%.1f" % (int(size) / MIB / float(seconds))}
+    return {"snapshot": "%.1f MiB in %s s" % (int(size) / MIB, seconds), "MiB per second": "%.1f" % (int(size) / MIB / float(seconds))}
 
 
 PARTS: dict[str, Callable[[System, Cluster, argparse.Namespace], Row]] = {
@@ -101,6 +101,7 @@ def main() -> None:
     parser.add_argument("--seconds", type=float, default=4, help="the length of each load (default: 4)")
     parser.add_argument("--failovers", type=sides.count, default=10, help="of each kind (default: 10)")
     parser.add_argument("--snapshot-mib", type=sides.count, default=64, help="(default: 64)")
+    parser.add_argument("--mbit", type=float, default=0, help="the bandwidth of a snapshot's link, in Mbit/s (default: no limit)")
     parser.add_argument("--set", type=delayed.setting, action="append", default=[], metavar="NAME=VALUE", help="a setting of Holdfast")
     parser.add_argument("--program", metavar="HOLDFASTD", help="measure this binary instead")
     given = parser.parse_args()

@@ -1,11 +1,12 @@
 /* relay LISTEN:TARGET... - a TCP relay on loopback that delays bytes, for kernels without netem.
  *
  * Each argument is a link: connections to the port LISTEN are relayed to the port TARGET. A line "LISTEN MICROSECONDS"
- * on standard input sets the delay of that link, in each direction. The relay prints "ok" when it listens and after
- * each line, and exits at the end of its input.
+ * on standard input sets the delay of that link, in each direction. A third number limits each direction of each of its
+ * connections to so many bytes per second. The relay prints "ok" when it listens and after each line, and exits at the
+ * end of its input.
  *
- * Bytes keep their order, and the end of a connection is delayed like its bytes. The relay does not model loss, limited
- * bandwidth or TCP's slow start, and it does not delay the TCP handshake. */
+ * Bytes keep their order, and the end of a connection is delayed like its bytes. The relay does not model loss or TCP's
+ * slow start, and it does not delay the TCP handshake. */
 #include <arpa/inet.h>
 #include <err.h>
 #include <errno.h>
@@ -26,6 +27,7 @@
 #define CONNECTIONS_MAX 1024
 #define EVENTS_MAX 64
 #define READ_BYTES (256u << 10)
+#define LIMITED_READ_BYTES (8u << 10) /* With a rate limit, bytes arrive in pieces of this size. */
 #define WINDOW_BYTES (4u << 20) /* In transit in one direction. This is Linux's default limit for a send buffer. */
 #define NS_PER_S 1000000000
 
@@ -36,6 +38,7 @@ struct link {
     int fd;
     unsigned port, target;
     uint64_t delay_ns;
+    uint64_t bytes_per_s; /* 0: no limit. */
 };
 
 struct piece {
@@ -52,6 +55,7 @@ struct end {
     bool is_readable, is_writable, has_hung_up, is_at_eof;
     STAILQ_HEAD(, piece) pieces; /* Read from this socket, and not yet written to the partner. */
     size_t bytes;
+    uint64_t busy_until_ns; /* When the last piece has passed the rate limit. */
 };
 
 static struct link links[LINKS_MAX];
@@ -116,17 +120,20 @@ static bool end_may_read(const struct end *e)
 static void end_read(struct end *e)
 {
     static char bytes[READ_BYTES];
-    uint64_t due_ns = now_ns() + e->link->delay_ns;
-    ssize_t got = recv(e->fd, bytes, sizeof bytes, 0);
+    uint64_t left_ns = now_ns(), rate = e->link->bytes_per_s;
+    size_t wanted = rate != 0 ? LIMITED_READ_BYTES : sizeof bytes;
+    ssize_t got = recv(e->fd, bytes, wanted, 0);
     /* A short read has emptied the socket, but no further event reports an end that has already arrived. */
-    e->is_readable = got == (ssize_t)sizeof bytes || e->has_hung_up;
+    e->is_readable = got == (ssize_t)wanted || e->has_hung_up;
     if (got < 0 && errno == EAGAIN)
         return;
     size_t len = got > 0 ? (size_t)got : 0;
     struct piece *p = malloc(sizeof *p + len);
     if (p == NULL)
         err(1, "cannot queue %zu bytes", len);
-    *p = (struct piece){.due_ns = due_ns, .len = len};
+    if (rate != 0)
+        left_ns = e->busy_until_ns = (e->busy_until_ns > left_ns ? e->busy_until_ns : left_ns) + len * NS_PER_S / rate;
+    *p = (struct piece){.due_ns = left_ns + e->link->delay_ns, .len = len};
     memcpy(p->bytes, bytes, len);
     STAILQ_INSERT_TAIL(&e->pieces, p, next);
     e->bytes += len;
@@ -200,17 +207,18 @@ static void link_accept(const struct link *l)
 static void read_command(void)
 {
     char line[64];
-    unsigned port, delay_us;
+    unsigned port, delay_us, bytes_per_s = 0;
     size_t i = 0;
     if (fgets(line, sizeof line, stdin) == NULL)
         exit(0);
-    if (sscanf(line, "%u %u", &port, &delay_us) != 2)
+    if (sscanf(line, "%u %u %u", &port, &delay_us, &bytes_per_s) < 2)
         errx(2, "invalid command: expected a port and a delay in microseconds");
     while (i < n_links && links[i].port != port)
         i++;
     if (i == n_links)
         errx(2, "no link listens on port %u", port);
     links[i].delay_ns = (uint64_t)delay_us * 1000;
+    links[i].bytes_per_s = bytes_per_s;
     puts("ok");
 }
 
