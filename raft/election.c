@@ -336,7 +336,7 @@ void replica_hears_bytes(struct replica *r, uint64_t peer, uint8_t kind)
 {
     if (r->failed || !has_leader(r) || r->raft.follower_state.current_leader.id != peer)
         return;
-    if (kind != FRAME_APPEND && kind != FRAME_INSTALL)
+    if (kind != FRAME_APPEND && kind != FRAME_INSTALL && kind != FRAME_SNAPSHOT_CHUNK)
         return;
     core_set_election_timer(&r->raft, replica_now(r));
     election_heard(r);

@@ -14,9 +14,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define RECEIVE_KEEP_MS 60000 /* A part whose sender is away. */
-#define RECEIVE_TELL_MS 1000  /* While the file is checked, which may take long. */
-#define RECEIVE_SAY_MS 10000  /* Progress, for the operator. */
+#define RECEIVE_KEEP_MS 60000          /* A part whose sender is away. */
+#define RECEIVE_TELL_MS 1000           /* While the file is checked, which may take long. */
+#define RECEIVE_SAY_MS 10000           /* Progress, for the operator. */
+#define RECEIVE_QUEUE_BYTES (1u << 20) /* While more bytes wait for the disk, acknowledgments are withheld. */
 
 static struct replica *replica_of(struct io_job *job)
 {
@@ -48,6 +49,18 @@ static void ack(struct replica *r, uint64_t to, uint64_t index, uint64_t written
     uint8_t buf[FRAME_CHUNK_ACK_BYTES];
     size_t len = frame_chunk_ack_encode(&a, buf);
     r->io->ops->send(r->io, to, FRAME_SNAPSHOT_ACK, buf, len, NULL, 0);
+}
+
+/* Chunks are acknowledged before they are written, so that the sender's window measures the link and not this disk.
+ * Only the end of the file waits for the fsync. */
+static void ack_received(struct replica *r, bool repeats)
+{
+    struct snapshot_receive *in = &r->receiving;
+    bool must_wait = in->queue_len > RECEIVE_QUEUE_BYTES || (in->writing && in->received == in->head.file_bytes);
+    if (in->state != RECEIVE_FILLING || must_wait || (in->acked == in->received && !repeats))
+        return;
+    in->acked = in->received;
+    ack(r, in->from, in->head.last_index, in->acked);
 }
 
 /* Said once, until one gets further: the leader goes on asking. */
@@ -84,7 +97,7 @@ static bool is_same_file(const struct snapshot_receive *in, uint64_t from, const
            h->file_bytes == m->file_bytes;
 }
 
-/* On from where it stood. The chunk being written is acknowledged when it is. */
+/* On from where it stood. */
 static void resume(struct replica *r)
 {
     struct snapshot_receive *in = &r->receiving;
@@ -92,11 +105,10 @@ static void resume(struct replica *r)
     assert(in->file != NULL);
     if (in->state == RECEIVE_BROKEN)
         replica_say(r, 2, "resuming the snapshot from node %llu at byte %llu", (unsigned long long)in->from,
-                    (unsigned long long)in->written);
+                    (unsigned long long)in->received);
     in->state = RECEIVE_FILLING;
     in->heard_ms = replica_now(r);
-    if (!in->writing)
-        ack(r, in->from, in->head.last_index, in->written);
+    ack_received(r, true);
 }
 
 static void begin(struct replica *r, uint64_t from, const struct frame_install *m)
@@ -117,13 +129,13 @@ static void begin(struct replica *r, uint64_t from, const struct frame_install *
     in->head = *m;
     memcpy(in->conf, m->conf, m->conf_len);
     in->head.conf = in->conf;
-    in->written = 0;
+    in->written = in->received = in->queue_len = 0;
     in->failed = in->writing = false;
     in->told_ms = in->heard_ms = replica_now(r);
     in->file_close = r->io->ops->close;
     replica_say(r, 2, "receiving a snapshot at index %llu, %llu bytes, from node %llu",
                 (unsigned long long)m->last_index, (unsigned long long)m->file_bytes, (unsigned long long)from);
-    ack(r, in->from, in->head.last_index, in->written);
+    ack_received(r, true);
 }
 
 /* What it holds is committed and applied, so our log, or what stands for it, has it: the leader's core must hear of
@@ -210,6 +222,23 @@ static void say_progress(struct replica *r)
                 (unsigned long long)in->written, (unsigned long long)in->head.file_bytes);
 }
 
+static void chunk_written(struct io_job *job);
+
+/* Writes all queued bytes, unless a write is running. */
+static void write_queue(struct replica *r)
+{
+    struct snapshot_receive *in = &r->receiving;
+    if (in->writing || in->queue_len == 0)
+        return;
+    in->chunk = in->queue;
+    in->chunk_len = in->queue_len;
+    in->queue = NULL;
+    in->queue_len = in->queue_cap = 0;
+    in->writing = true;
+    in->job = (struct io_job){.run = write_chunk, .done = chunk_written};
+    r->io->ops->submit(r->io, IO_LANE_SPARE, &in->job);
+}
+
 static void chunk_written(struct io_job *job)
 {
     struct replica *r = replica_of(job);
@@ -218,6 +247,8 @@ static void chunk_written(struct io_job *job)
     assert(in->state == RECEIVE_FILLING || in->state == RECEIVE_BROKEN);
     assert(in->chunk_len <= in->head.file_bytes - in->written);
     in->writing = false;
+    free(in->chunk);
+    in->chunk = NULL;
     if (in->failed || r->failed) {
         drop(r, "a new snapshot transfer has started");
         return;
@@ -228,8 +259,8 @@ static void chunk_written(struct io_job *job)
     }
     in->written += in->chunk_len;
     in->refusing = false;
-    if (in->state == RECEIVE_FILLING)
-        ack(r, in->from, in->head.last_index, in->written);
+    write_queue(r);
+    ack_received(r, false);
     say_progress(r);
     if (in->written < in->head.file_bytes)
         return;
@@ -242,25 +273,26 @@ static void chunk_written(struct io_job *job)
 static void take_chunk(struct replica *r, uint64_t from, const struct frame_chunk *c)
 {
     struct snapshot_receive *in = &r->receiving;
-    if (in->state != RECEIVE_FILLING || in->from != from || c->snapshot_index != in->head.last_index || in->writing)
+    if (in->state != RECEIVE_FILLING || in->from != from || c->snapshot_index != in->head.last_index || in->failed)
         return;
-    if (c->offset < in->written)
-        return; /* Sent twice. */
-    if (c->offset != in->written || c->total != in->head.file_bytes || c->len == 0 ||
-        c->len > in->head.file_bytes - in->written) {
-        drop(r, "a chunk has an unexpected offset or size");
+    if (c->offset > in->received || c->offset + c->len <= in->received)
+        return; /* An earlier chunk was lost, and the sender will go back; or this one was sent twice. */
+    size_t len = c->offset + c->len - in->received;
+    if (c->total != in->head.file_bytes || in->queue_len + len > RECEIVE_QUEUE_BYTES + FRAME_SNAPSHOT_WINDOW_BYTES) {
+        drop(r, "a chunk has an unexpected size");
         return;
     }
-    if (!array_reserve(&in->chunk, &in->chunk_cap, c->len)) {
+    if (!array_reserve(&in->queue, &in->queue_cap, in->queue_len + len)) {
         drop(r, "out of memory");
         return;
     }
     in->heard_ms = replica_now(r);
-    memcpy(in->chunk, c->bytes, c->len);
-    in->chunk_len = c->len;
-    in->writing = true;
-    in->job = (struct io_job){.run = write_chunk, .done = chunk_written};
-    r->io->ops->submit(r->io, IO_LANE_SPARE, &in->job);
+    replica_hears_bytes(r, from, FRAME_SNAPSHOT_CHUNK); /* Heartbeats may be queued behind the chunks. */
+    memcpy(in->queue + in->queue_len, c->bytes + c->len - len, len);
+    in->queue_len += len;
+    in->received += len;
+    write_queue(r);
+    ack_received(r, false);
 }
 
 void snapshot_receive_frame(struct replica *r, uint64_t from, uint8_t kind, const uint8_t *payload, size_t len)
@@ -463,5 +495,6 @@ void snapshot_receive_release(struct replica *r)
     if (in->file != NULL)
         in->file_close(in->file);
     free(in->chunk);
+    free(in->queue);
     raft_configuration_close(&in->metadata.configuration);
 }

@@ -4,7 +4,8 @@
  *     any         a head of what is applied already                acknowledged as whole; no change
  *     IDLE        a head, and there is space                       FILLING
  *                 a head, no space or no file                      refused
- *     FILLING     the next chunk                                   written off the loop, then acknowledged
+ *     FILLING     the next chunk                                   acknowledged, and written off the loop
+ *                 a chunk after a gap, or a duplicate              ignored
  *                 a chunk that does not fit; no memory             IDLE
  *                 the link breaks                                  BROKEN
  *     BROKEN      the link is back                                 FILLING, from where it stood
@@ -38,7 +39,7 @@ struct snapshot_receive {
     uint64_t from;
     struct frame_install head;
     uint8_t conf[FRAME_CONF_BYTES_MAX];
-    uint64_t written;                       /* Bytes on its way to disk and acknowledged. */
+    uint64_t received, acked, written;      /* Bytes of the file. */
     uint64_t told_ms;                       /* When the sender was last told that we are still at it, */
     uint64_t heard_ms;                      /* and when it last sent something. */
     bool failed;                            /* A write failed or the attempt was given up while one was under way. */
@@ -48,8 +49,8 @@ struct snapshot_receive {
     struct io_file *file;
     void (*file_close)(struct io_file *);
     struct io_job job;
-    uint8_t *chunk;
-    size_t chunk_len, chunk_cap;
+    uint8_t *chunk, *queue; /* The bytes that are being written, and those that have arrived since. */
+    size_t chunk_len, queue_len, queue_cap;
     char why[IO_ERROR_MAX]; /* A write failed; the worker's until it is done. */
 };
 

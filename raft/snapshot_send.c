@@ -1,10 +1,12 @@
 /* snapshot_send.c - sending a snapshot to a follower whose next entry is no longer in the log.
  *
- * One chunk under way bounds memory at both ends and leaves the link to entries and heartbeats. One follower at a
- * time; the core asks again for others, and for one whose attempt ended. When a link breaks, a follower falls silent or
- * its disk is full, the file is kept for a while: the attempt goes on where it stood, or begins again, without another
- * copy of the state. The log is held at the file's index meanwhile, and then until the follower has caught up - unless
- * the disk runs out of space, for then the others come first. */
+ * A window (io/window.h) limits the unacknowledged bytes, so that the link stays busy and heartbeats wait only briefly
+ * behind the chunks.
+ *
+ * One follower at a time; the core asks again for others, and for one whose attempt ended. When a link breaks, a
+ * follower falls silent or its disk is full, the file is kept for a while: the attempt goes on where it stood, or
+ * begins again, without another copy of the state. The log is held at the file's index meanwhile, and then until the
+ * follower has caught up - unless the disk runs out of space, for then the others come first. */
 #include "raft/replica_internal.h"
 #include "raft/core_writes.h"
 #include <assert.h>
@@ -12,8 +14,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define SEND_CHUNK_BYTES_MIN (256u << 10)
-#define SEND_CHUNK_BYTES_MAX (4u << 20)
+#define SEND_CHUNKS_PER_WINDOW 4
+#define SEND_LONE_CHUNK_BYTES_MIN (256u << 10) /* For a peer that accepts only one chunk at a time. */
+#define SEND_PACE_SLACK_US 10000
 #define SEND_SILENCE_MS 4000 /* To write a chunk; */
 #define SEND_CHECK_MS 30000  /* to check the file and put it in place, or to say that it is still at it. */
 #define SEND_KEEP_MS 60000   /* A file that nobody asks for. */
@@ -156,7 +159,7 @@ static void check_sending(struct replica *r)
 {
     struct snapshot_send *out = &r->sending;
     bool sent = out->acked == out->head.file_bytes;
-    if (sent && (out->asked || replica_match(r, out->to) >= out->head.last_index))
+    if (sent && !out->working && (out->asked || replica_match(r, out->to) >= out->head.last_index))
         arrived(r);
     else if (out->waiting || out->working)
         say_progress(r); /* It is our turn. */
@@ -208,9 +211,8 @@ static void begin(struct replica *r, uint64_t to)
     assert(!out->working);
     out->state = SEND_SENDING;
     out->to = to;
-    out->acked = 0;
-    out->chunk_bytes = SEND_CHUNK_BYTES_MIN;
-    out->round_trip_ms = UINT64_MAX;
+    out->acked = out->sent = out->sent_most = out->timed.bytes = 0;
+    out->window = (struct window){0};
     out->waiting = false;
     out->heard_ms = out->begun_ms = out->said_ms = replica_now(r);
     out->pace_us = r->io->ops->now_us(r->io);
@@ -334,7 +336,7 @@ void replica_snapshot_made(struct replica *r, const struct replica_snapshot *s)
                                        .last_term = s->term,
                                        .conf_index = s->conf_index,
                                        .file_bytes = s->bytes,
-                                       .chunk_bytes = SEND_CHUNK_BYTES_MAX,
+                                       .chunk_bytes = FRAME_SNAPSHOT_WINDOW_BYTES,
                                        .conf_len = (uint32_t)s->conf_len,
                                        .highest_id = membership_highest_gone(r),
                                        .conf = out->conf};
@@ -349,20 +351,33 @@ static void read_chunk(struct io_job *job)
 {
     struct replica *r = replica_of(job);
     struct snapshot_send *out = &r->sending;
-    out->chunk_len = r->io->ops->pread(out->file, out->chunk, out->chunk_bytes, out->acked);
+    out->chunk_len = r->io->ops->pread(out->file, out->chunk, out->chunk_bytes, out->chunk_offset);
     if (out->chunk_len < 0)
         snprintf(out->why, sizeof out->why, "%s", io_error());
 }
 
-/* The time of the next: a pace that was not kept is not made up for. */
+/* The time of the next: a pace that was not kept is made up for only as far as a late timer explains. */
 static void keep_pace(struct replica *r, size_t bytes)
 {
     uint64_t now_us = r->io->ops->now_us(r->io);
     struct snapshot_send *out = &r->sending;
-    if (out->pace_us < now_us)
-        out->pace_us = now_us;
+    if (out->pace_us + SEND_PACE_SLACK_US < now_us)
+        out->pace_us = now_us - SEND_PACE_SLACK_US;
     if (r->snapshot_bytes_per_s > 0)
         out->pace_us += bytes * 1000000 / r->snapshot_bytes_per_s;
+}
+
+/* Times the chunk that has the most bytes in flight with it. A repeated chunk is never timed, because the
+ * acknowledgment may be that of its first copy. */
+static void note_sent(struct replica *r, size_t bytes)
+{
+    struct snapshot_send *out = &r->sending;
+    out->sent += bytes;
+    if (out->sent <= out->sent_most)
+        return;
+    out->sent_most = out->sent;
+    if (out->sent - out->acked > out->timed.bytes)
+        out->timed = (struct timed_chunk){out->sent, out->sent - out->acked, r->io->ops->now_us(r->io)};
 }
 
 static void send_chunk(struct replica *r, struct blob *blob)
@@ -370,14 +385,43 @@ static void send_chunk(struct replica *r, struct blob *blob)
     struct snapshot_send *out = &r->sending;
     uint8_t head[FRAME_CHUNK_HEAD_BYTES];
     struct frame_chunk c = {.snapshot_index = out->head.last_index,
-                            .offset = out->acked,
+                            .offset = out->sent,
                             .total = out->head.file_bytes,
                             .len = (uint32_t)blob->len};
     size_t head_len = frame_chunk_encode(&c, head);
     struct io_slice slice = {blob, 0, blob->len};
     keep_pace(r, blob->len);
+    note_sent(r, blob->len);
     out->heard_ms = replica_now(r);
     r->io->ops->send(r->io, out->to, FRAME_SNAPSHOT_CHUNK, head, head_len, &slice, 1);
+}
+
+/* The size of the next chunk; 0: the window is full, or all is sent. */
+static size_t next_chunk_bytes(struct replica *r)
+{
+    struct snapshot_send *out = &r->sending;
+    uint64_t window = window_bytes(&out->window, r->io->ops->now_us(r->io)), in_flight = out->sent - out->acked;
+    if (window > FRAME_SNAPSHOT_WINDOW_BYTES)
+        window = FRAME_SNAPSHOT_WINDOW_BYTES;
+    if (out->sent == out->head.file_bytes)
+        return 0;
+    if (r->io->ops->version(r->io, out->to) < FRAME_VERSION_PIPELINE)
+        return in_flight > 0 ? 0 : window > SEND_LONE_CHUNK_BYTES_MIN ? window : SEND_LONE_CHUNK_BYTES_MIN;
+    size_t bytes = window / SEND_CHUNKS_PER_WINDOW;
+    return in_flight + bytes <= window ? bytes : 0;
+}
+
+static void send_more(struct replica *r)
+{
+    struct snapshot_send *out = &r->sending;
+    if (out->working)
+        return;
+    out->chunk_bytes = next_chunk_bytes(r);
+    out->waiting = out->chunk_bytes > 0;
+    if (out->waiting && r->io->ops->now_us(r->io) >= out->pace_us)
+        read_next(r);
+    else if (out->waiting)
+        replica_arm(r); /* In a cluster at rest nothing else happens before the next heartbeat. */
 }
 
 static void chunk_read(struct io_job *job)
@@ -397,8 +441,10 @@ static void chunk_read(struct io_job *job)
         leave(r, true);
         return;
     }
-    send_chunk(r, blob);
+    if (out->chunk_offset == out->sent) /* An acknowledgment may have moved `sent` during the read. */
+        send_chunk(r, blob);
     blob_unref(blob);
+    send_more(r);
 }
 
 static void read_next(struct replica *r)
@@ -406,7 +452,8 @@ static void read_next(struct replica *r)
     struct snapshot_send *out = &r->sending;
     assert(out->state == SEND_SENDING);
     out->waiting = false;
-    if (out->chunk == NULL && (out->chunk = malloc(SEND_CHUNK_BYTES_MAX)) == NULL) {
+    out->chunk_offset = out->sent;
+    if (out->chunk == NULL && (out->chunk = malloc(FRAME_SNAPSHOT_WINDOW_BYTES)) == NULL) {
         leave(r, true);
         return;
     }
@@ -425,26 +472,24 @@ static void refused(struct replica *r)
     leave(r, true);
 }
 
-/* Only one chunk travels per round trip, because a receiver drops chunks that arrive while it writes. Chunks therefore
- * grow while the round trip limits the transfer, rather than the bandwidth, the receiver's disk or the rate limit. A
- * chunk then occupies the link for about one round trip at most. */
-static void resize_chunks(struct replica *r)
+/* A repeated offset replies to a head or follows a broken link: the chunks after that offset may be lost. */
+static void note_acked(struct replica *r, uint64_t offset)
 {
     struct snapshot_send *out = &r->sending;
-    uint64_t took_ms = replica_now(r) - out->heard_ms;
-    bool was_head = out->round_trip_ms == UINT64_MAX, is_paced = r->io->ops->now_us(r->io) < out->pace_us;
-    if (took_ms < out->round_trip_ms)
-        out->round_trip_ms = took_ms;
-    if (took_ms > 3 * out->round_trip_ms && out->chunk_bytes > SEND_CHUNK_BYTES_MIN)
-        out->chunk_bytes /= 2;
-    else if (2 * took_ms < 3 * out->round_trip_ms && !was_head && !is_paced && out->chunk_bytes < SEND_CHUNK_BYTES_MAX)
-        out->chunk_bytes *= 2;
+    uint64_t now_us = r->io->ops->now_us(r->io);
+    if (offset == out->acked || offset > out->sent)
+        out->sent = offset;
+    out->acked = offset;
+    if (out->timed.bytes == 0 || offset < out->timed.end)
+        return;
+    window_note(&out->window, (struct window_sample){out->timed.bytes, now_us - out->timed.sent_us}, now_us);
+    out->timed.bytes = 0;
 }
 
 void snapshot_send_ack(struct replica *r, uint64_t from, const struct frame_chunk_ack *a)
 {
     struct snapshot_send *out = &r->sending;
-    if (out->state != SEND_SENDING || out->to != from || a->snapshot_index != out->head.last_index || out->working)
+    if (out->state != SEND_SENDING || out->to != from || a->snapshot_index != out->head.last_index)
         return;
     if (a->offset == FRAME_SNAPSHOT_REFUSED) {
         refused(r);
@@ -454,18 +499,12 @@ void snapshot_send_ack(struct replica *r, uint64_t from, const struct frame_chun
         leave(r, false);
         return;
     }
-    resize_chunks(r);
-    out->acked = a->offset;
+    note_acked(r, a->offset);
     out->heard_ms = replica_now(r);
     out->pause_ms = 0;
-    if (out->acked == out->head.file_bytes) {
+    send_more(r);
+    if (out->acked == out->head.file_bytes)
         snapshot_send_check(r);
-    } else if (r->io->ops->now_us(r->io) >= out->pace_us) {
-        read_next(r);
-    } else {
-        out->waiting = true;
-        replica_arm(r); /* In a cluster at rest nothing else happens before the next heartbeat. */
-    }
 }
 
 /* The core wants to know the term of the last entry that the follower has: that one stays, too. Without space to spare

@@ -6,7 +6,8 @@
  *     MAKING    made, and the link is up                                           SENDING: the head leaves
  *               made, and the link is down                                         KEPT
  *               not made, or of no use any more                                    REMOVING
- *     SENDING   a part is acknowledged                                             the next chunk, at the pace
+ *     SENDING   a part is acknowledged                                             more chunks, at the pace
+ *               the same part is acknowledged again                                the chunks after it again
  *               silence for SEND_ASK_MS                                            the head again
  *               silence for SEND_SILENCE_MS; the link breaks; refused; no memory   KEPT
  *               the peer goes back; the file cannot be read                        REMOVING
@@ -20,6 +21,7 @@
  *
  * While the file is made or read, an end of the attempt is only noted as a `wish`, and follows afterwards. */
 #pragma once
+#include "raft/io/window.h"
 #include "raft/link/frames.h"
 #include "raft/replica.h"
 
@@ -32,12 +34,22 @@ enum snapshot_send_state {
 };
 enum snapshot_send_wish { SEND_GO_ON, SEND_PAUSE, SEND_END }; /* What is to become of it when the worker is done. */
 
+/* The chunk whose acknowledgment will adjust the window. */
+struct timed_chunk {
+    uint64_t end;   /* The offset after it. */
+    uint64_t bytes; /* In flight when it was sent; 0: no chunk is timed. */
+    uint64_t sent_us;
+};
+
 struct snapshot_send {
     enum snapshot_send_state state;
     uint64_t to;
     struct frame_install head;
     uint8_t conf[FRAME_CONF_BYTES_MAX];
-    uint64_t acked;    /* Bytes the follower has written. */
+    uint64_t acked;           /* Bytes that the follower has accepted. */
+    uint64_t sent, sent_most; /* The offset of the next chunk, and its highest value in this attempt. */
+    struct window window;
+    struct timed_chunk timed;
     uint64_t heard_ms; /* Since when its word is waited for. */
     uint64_t begun_ms, said_ms, asked_ms;
     bool asked;                  /* By a node without its state, and not by the core. */
@@ -50,8 +62,8 @@ struct snapshot_send {
     enum snapshot_send_wish wish;
     struct io_file *file;
     struct io_job job;
-    uint64_t round_trip_ms; /* The shortest wait for an acknowledgment in this attempt; UINT64_MAX: none yet. */
-    size_t chunk_bytes;     /* The size of the next chunk. */
+    uint64_t chunk_offset; /* Of the chunk that is being read. */
+    size_t chunk_bytes;    /* The size of the next chunk. */
     uint8_t *chunk;
     long chunk_len;
     char why[IO_ERROR_MAX]; /* Why chunk_len is negative. */

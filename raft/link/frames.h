@@ -74,6 +74,7 @@ bool frame_kind_known(uint8_t kind);
 #define FRAME_VERSION_LEVELS 3      /* From this one on a peer knows of feature levels. */
 #define FRAME_VERSION_LEVEL_THIRD 4 /* From this version on a peer knows feature level 3. */
 #define FRAME_VERSION_LISTENER 6    /* From this version on a peer knows FRAME_LISTENER. */
+#define FRAME_VERSION_PIPELINE 7    /* From this version on a peer accepts snapshot chunks while it writes others. */
 #define FRAME_GREETING_HEAD_BYTES 88
 #define FRAME_GREETING_TEXT_MAX 255
 #define FRAME_GREETING_TAIL_BYTES 24
@@ -181,6 +182,7 @@ int frame_install_decode(const uint8_t *payload, size_t len, struct frame_instal
 
 /* ---- FRAME_SNAPSHOT_CHUNK {head}{bytes} and FRAME_SNAPSHOT_ACK ---- */
 #define FRAME_CHUNK_HEAD_BYTES 32
+#define FRAME_SNAPSHOT_WINDOW_BYTES (4u << 20) /* A sender has at most so many bytes unacknowledged. */
 struct frame_chunk {
     uint64_t snapshot_index;
     uint64_t offset, total;

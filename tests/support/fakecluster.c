@@ -46,8 +46,9 @@ struct event {
 /* The connection on which one node sends to another. */
 struct link {
     bool wanted, up, broken, connecting, cut;
-    uint64_t last_at_us; /* Frames do not overtake each other. */
-    size_t flying;       /* Bytes under way. */
+    uint64_t last_at_us;    /* Frames do not overtake each other. */
+    uint64_t busy_until_us; /* When the last frame has passed the limit on the rate. */
+    size_t flying;          /* Bytes under way. */
 };
 
 struct machine {
@@ -294,6 +295,11 @@ static void fly(struct fakecluster *c, uint64_t from, uint64_t to, uint8_t kind,
 {
     struct link *l = &c->links[from][to];
     uint64_t after = c->weather.delay_us + fakecluster_random(c, c->weather.delay_spread_us);
+    if (c->weather.bytes_per_s != 0) {
+        l->busy_until_us =
+            (l->busy_until_us > c->now_us ? l->busy_until_us : c->now_us) + len * 1000000 / c->weather.bytes_per_s;
+        after += l->busy_until_us - c->now_us;
+    }
     if (!in_order)
         after += fakecluster_random(c, 20 * (uint64_t)(c->weather.delay_us + c->weather.delay_spread_us));
     else if (c->now_us + after <= l->last_at_us)
@@ -342,6 +348,13 @@ static size_t io_backlog(struct io *io, uint64_t peer)
 {
     const struct node *n = node_of(io);
     return n->c->links[n->id][peer].up ? n->c->links[n->id][peer].flying : SIZE_MAX;
+}
+
+static unsigned io_version(struct io *io, uint64_t peer)
+{
+    (void)peer;
+    unsigned version = node_of(io)->c->options.wire_version;
+    return version != 0 ? version : FRAME_VERSION_MAX;
 }
 
 /* ---- The machine and its file ---- */
@@ -1200,6 +1213,7 @@ static void node_init(struct fakecluster *c, uint64_t id)
     n->ops.send = io_send;
     n->ops.peer = io_peer;
     n->ops.backlog = io_backlog;
+    n->ops.version = io_version;
     io->ops = &n->ops;
 }
 

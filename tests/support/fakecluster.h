@@ -25,6 +25,7 @@ struct fakecluster_options {
     size_t state_bytes;            /* Size of the machine's file, hence of a snapshot. */
     uint64_t snapshot_bytes_per_s; /* 0: as fast as it goes. */
     unsigned checkpoint_ms;        /* How often "state" is written; 0: only when told. */
+    unsigned wire_version;         /* Of all links; 0: the newest. */
 };
 
 /* May be changed at any time. */
@@ -32,6 +33,7 @@ struct fakecluster_weather {
     unsigned delay_us, delay_spread_us; /* Of a frame, one way. */
     unsigned loss_ppm, twice_ppm;       /* Of a million frames; those sent twice come late the second time. */
     unsigned disk_us, disk_spread_us;   /* Of a worker's job. */
+    uint64_t bytes_per_s;               /* Of each link; 0: no limit. */
 };
 
 struct fakecluster_counts {

@@ -1,6 +1,7 @@
 /* fakedisk.c - two images of every file and of the directory: as written, and as the disk would have it.
  * A write changes the first and marks sectors dirty; a sync copies them; a crash copies a random part of them. */
 #include "tests/support/fakedisk.h"
+#include "raft/link/frames.h"
 #include "tests/support/chance.h"
 #include <assert.h>
 #include <stddef.h>
@@ -575,6 +576,12 @@ static size_t no_backlog(struct io *io, uint64_t peer)
     return 0; /* What is sent is gone. */
 }
 
+static unsigned newest_version(struct io *io, uint64_t peer)
+{
+    (void)io, (void)peer;
+    return FRAME_VERSION_MAX;
+}
+
 static const struct io_ops fakedisk_ops = {
     .open = disk_open,
     .close = disk_close,
@@ -595,6 +602,7 @@ static const struct io_ops fakedisk_ops = {
     .send = no_send,
     .peer = no_peer,
     .backlog = no_backlog,
+    .version = newest_version,
 };
 
 /* ---- For the test ---- */

@@ -414,39 +414,109 @@ static uint64_t left_behind(uint64_t with_seed)
     return away;
 }
 
-static bool note_largest_chunk(void *ctx, const struct fakecluster_frame *f)
+/* What a transfer looks like to its receiver. */
+struct transfer {
+    uint64_t to, began_ms, took_ms;
+    uint64_t bytes;                        /* Of all chunks. */
+    uint64_t heartbeat_ms, longest_gap_ms; /* When the last heartbeat arrived, and the longest wait for one. */
+    uint64_t acked, most_unacked, most_unwritten;
+    bool lost_leader;
+};
+
+static void raise_to(uint64_t *most, uint64_t value)
 {
-    uint32_t *largest = ctx;
+    *most = value > *most ? value : *most;
+}
+
+static bool transfer_tap(void *ctx, const struct fakecluster_frame *f)
+{
+    struct transfer *t = ctx;
     struct frame_chunk chunk;
-    if (f->kind == FRAME_SNAPSHOT_CHUNK && frame_chunk_decode(f->bytes, f->len, &chunk) == 0 && chunk.len > *largest)
-        *largest = chunk.len;
+    struct frame_chunk_ack ack;
+    uint64_t now_ms = fakecluster_now_ms(c);
+    if (f->kind == FRAME_INSTALL && t->began_ms == 0)
+        t->began_ms = t->heartbeat_ms = now_ms;
+    if (f->kind == FRAME_APPEND && f->to == t->to && t->began_ms != 0) {
+        raise_to(&t->longest_gap_ms, now_ms - t->heartbeat_ms);
+        t->heartbeat_ms = now_ms;
+    }
+    if (f->kind == FRAME_SNAPSHOT_ACK && frame_chunk_ack_decode(f->bytes, f->len, &ack) == 0)
+        t->acked = ack.offset;
+    if (f->kind == FRAME_SNAPSHOT_CHUNK && frame_chunk_decode(f->bytes, f->len, &chunk) == 0) {
+        t->bytes += chunk.len;
+        t->lost_leader |= status(t->to).leader == 0;
+        t->took_ms = now_ms - t->began_ms;
+        raise_to(&t->most_unacked, chunk.offset - t->acked);
+        raise_to(&t->most_unwritten, chunk.offset + chunk.len - status(t->to).receiving.bytes);
+    }
     return true;
 }
 
-/* Transfers a snapshot, and returns the size of its largest chunk. */
-static uint32_t largest_chunk(unsigned delay_us, unsigned disk_us, uint64_t bytes_per_s)
+struct path {
+    size_t state_bytes;
+    unsigned delay_ms, receiver_disk_ms, wire_version;
+    uint64_t bytes_per_s, paced_bytes_per_s;
+};
+
+static struct transfer transfer_over(struct path path)
 {
-    uint32_t largest = 0;
-    begin(.n = 3, .seed = 1, .state_bytes = 8 * CHUNK_BYTES, .keep_entries = 10, .snapshot_bytes_per_s = bytes_per_s);
+    begin(.n = 3, .seed = 1, .state_bytes = path.state_bytes, .keep_entries = 10, .wire_version = path.wire_version,
+          .snapshot_bytes_per_s = path.paced_bytes_per_s);
     uint64_t leader = fakecluster_leader(c);
-    fakecluster_crash(c, other_than(leader, 0));
+    struct transfer t = {.to = other_than(leader, 0)};
+    fakecluster_crash(c, t.to);
     propose(300, 1000);
     fakecluster_checkpoint(c, leader);
-    *fakecluster_weather(c) = (struct fakecluster_weather){.delay_us = delay_us, .disk_us = disk_us};
-    fakecluster_set_tap(c, note_largest_chunk, &largest);
+    *fakecluster_weather(c) =
+        (struct fakecluster_weather){.delay_us = path.delay_ms * 1000, .bytes_per_s = path.bytes_per_s};
+    fakecluster_set_tap(c, transfer_tap, &t);
     fakecluster_start_all(c);
+    fakecluster_slow(c, t.to, path.receiver_disk_ms * 1000);
     agree(INSTALLED_MS);
     check(counts()->snapshots_installed == 1);
     clean(NULL);
-    return largest;
+    assert_in_range(t.bytes, path.state_bytes, path.state_bytes + 1000); /* No chunk was sent twice. */
+    return t;
 }
 
-TEST(snapshot_chunks_grow_only_on_long_links)
+/* The link needs 2 s. */
+TEST(a_snapshot_fills_a_long_link)
 {
-    assert_int_equal(largest_chunk(10000, 1000, 0), 4 * CHUNK_BYTES);
-    assert_int_equal(largest_chunk(100, 1000, 0), CHUNK_BYTES);
-    assert_int_equal(largest_chunk(10000, 15000, 0), CHUNK_BYTES);
-    assert_int_equal(largest_chunk(10000, 1000, 1u << 20), CHUNK_BYTES);
+    struct transfer t = transfer_over((struct path){10000000, .delay_ms = 50, .bytes_per_s = 5000000});
+    assert_in_range(t.took_ms, 2000, 2600);
+    assert_in_range(t.longest_gap_ms, 0, 400);
+}
+
+TEST(heartbeats_pass_between_the_chunks_on_a_slow_link)
+{
+    struct transfer t = transfer_over((struct path){2000000, .delay_ms = 1, .bytes_per_s = 500000});
+    assert_in_range(t.took_ms, 4000, 4200);
+    assert_in_range(t.longest_gap_ms, 0, 400);
+}
+
+/* The smallest window takes longer than the election timeout. */
+TEST(chunks_count_as_contact_with_the_leader)
+{
+    assert_false(transfer_over((struct path){500000, .delay_ms = 1, .bytes_per_s = 150000}).lost_leader);
+}
+
+/* A chunk takes less time at this pace than the timer can measure. */
+TEST(a_snapshot_reaches_a_fast_pace)
+{
+    assert_in_range(transfer_over((struct path){8u << 20, .paced_bytes_per_s = 64u << 20}).took_ms, 120, 140);
+}
+
+TEST(a_slow_disk_limits_the_snapshot_in_memory)
+{
+    struct transfer t = transfer_over((struct path){24u << 20, .delay_ms = 1, .receiver_disk_ms = 400});
+    assert_in_range(t.most_unwritten, 1u << 20, 10u << 20);
+}
+
+TEST(an_old_peer_gets_one_chunk_at_a_time)
+{
+    struct transfer t =
+        transfer_over((struct path){4000000, .delay_ms = 50, .wire_version = FRAME_VERSION_PIPELINE - 1});
+    assert_int_equal(t.most_unacked, 0);
 }
 
 static bool lag_tap(void *ctx, const struct fakecluster_frame *f)
