@@ -653,6 +653,21 @@ static void judge_level(struct report *r)
                     report_name(r, holder).text);
 }
 
+static void judge_priorities(struct report *r)
+{
+    int64_t of_leader = r->leader >= 0 ? report_number(&r->nodes[r->leader], "leader_priority") : INT64_MAX;
+    for (const struct report_node *node = r->nodes; node < r->nodes + r->n_nodes; node++) {
+        int64_t priority = report_number(node, "leader_priority");
+        if (node->up && node->voter && priority > of_leader)
+            report_find(r, FINDING_NOTE,
+                        "%s has a higher leader_priority (%" PRId64 ") than the leader (%" PRId64 "), %s", node->name,
+                        priority, of_leader,
+                        report_number(node, "leader_priority_suspended") != 0
+                            ? "but leadership was transferred manually; move it back with 'holdfast leader transfer'"
+                            : "and takes over when it has been healthy for long enough");
+    }
+}
+
 static void judge_protection(struct report *r)
 {
     char names[800] = "";
@@ -750,6 +765,7 @@ void report_judge(struct report *r)
     judge_nodes(r);
     judge_versions(r);
     judge_level(r);
+    judge_priorities(r);
     judge_protection(r);
     judge_clocks(r);
     expiry_judge(r);

@@ -27,6 +27,9 @@ static const struct config_setting settings[] = {
     {"feature_level_max", GROUP_NODE, SETTING_COUNT, true, FIELD(feature_level_max), 0, 255, "0",
      "The highest feature level that this node lets the cluster reach. Set it on any one member before an upgrade, so "
      "that you can still roll back. With 0, the level rises as soon as all members support the next level."},
+    {"leader_priority", GROUP_NODE, SETTING_COUNT, true, FIELD(leader_priority), 0, 100, "0",
+     "A voter with a higher priority than the leader takes over after it has been healthy for 16 election timeouts. "
+     "That time doubles whenever the node loses leadership again soon."},
 
     {"listen", GROUP_NETWORK, SETTING_ADDRESS, false, FIELD(listen), 0, 0, "127.0.0.1:7401",
      "The address on which the node accepts clients. Set a password before you listen on an address that other "

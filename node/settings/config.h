@@ -49,6 +49,7 @@ struct config {
     bool manual_clock;          /* Time moves only with CLOCK ADVANCE. */
     bool manual_clock_runs;     /* And at the real pace. */
     unsigned feature_level_max; /* 0: none */
+    unsigned leader_priority;   /* 0 */
     unsigned election_timeout_ms, heartbeat_ms; /* 600, 60 */
     unsigned request_timeout_ms;                /* 1500: a request's deadline */
     size_t max_key_bytes, max_value_bytes, max_request_bytes, max_args, max_inline_bytes; /* 64K 8M 16M 65536 64K */

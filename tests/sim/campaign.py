@@ -23,7 +23,7 @@ TELL_S = 60
 MIXTURE = ["--operators", "", "--lose-pages", "", "--operators", "", "--strangers", "", "--operators", "",
            "", "--anything", "--operators", "", "--lose-pages", "", "--operators", "", "--strangers", "",
            "--jobs", "--jobs --operators", "--jobs", "--jobs --lose-pages",
-           "--lose-logs", "--lose-logs --operators", "--lose-logs --jobs",
+           "--lose-logs", "--lose-logs --operators", "--lose-logs --jobs", "--priorities", "--priorities --operators",
            "--whole", "--whole", "--whole", "--program workflows", "--workload versions"]
 
 

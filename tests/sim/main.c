@@ -138,6 +138,7 @@ static const struct choice {
     {"skip", "omit the faults with these numbers, as in 0,3,7", NULL, "LIST", take_skip},
     {"operators", "change the membership in every run", &options.operators},
     {"scenarios", "use directed scenarios instead of random faults in every run", &options.scenarios},
+    {"priorities", "give the nodes random values of leader_priority", &options.priorities},
     {"lose-pages", "zero pages of state files", &options.lose_pages},
     {"lose-logs", "corrupt fsynced log entries; overrides --lose-pages", &options.lose_logs},
     {"strangers", "let non-members past the handshake, to test the guards", &options.strangers},

@@ -10,6 +10,7 @@
 #include "tests/sim/net.h"
 #include "tests/sim/oldfile.h"
 #include "tests/sim/peek.h"
+#include "tests/sim/priorities.h"
 #include "tests/sim/profile.h"
 #include "tests/sim/wall.h"
 #include "tests/sim/workloads/schedule_probes.h"
@@ -533,7 +534,7 @@ static int open_cluster(struct sim_node *n, char error[256])
                     .joins = n->join != NULL,
                     .address = n->address,
                     .joined_at = n->join != NULL ? n->join->since : 0,
-                    .election_timeout_ms = 300,
+                    .election_timeout_ms = NODE_ELECTION_MS,
                     .heartbeat_ms = 30,
                     .lease_ms = profile.lease_ms,
                     .apply_us = profile.applies_singly ? 0 : UINT_MAX,
@@ -557,6 +558,7 @@ static int open_cluster(struct sim_node *n, char error[256])
         .history_value_bytes = 1, /* One chunk. */
         .reads_by_lease = profile.lease_ms > 0,
         .script_timeout_ms = 1000,
+        .leader_priority = priorities_of(n->index),
         .level_max = n->level_max,
         .conns = &clients_conns,
         .owner = {n, owner_now, owner_log, owner_die, owner_damaged, owner_make, owner_check, owner_find_zone,

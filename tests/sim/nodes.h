@@ -8,6 +8,7 @@
 
 #define NODES_MAX 24
 #define NODE_ADDRESS_BYTES 16
+#define NODE_ELECTION_MS 300
 
 /* What a node that has joined keeps in its file "join". */
 struct sim_join {

@@ -551,8 +551,8 @@ void operators_watch(void)
 
 void operators_look_back(void)
 {
-    if (profile.backlog_bytes != 0)
-        return; /* A leader whose merges cannot keep up transfers leadership, even without a fault. */
+    if (profile.backlog_bytes != 0 || profile.priorities)
+        return; /* A leader that is outranked, or whose merges cannot keep up, transfers leadership without a fault. */
     if (profile.operators && newest_term() > watched_term && members_n() == watched_lists && are_idle())
         fail("there was an election in term %llu though all was well", (unsigned long long)newest_term());
 }

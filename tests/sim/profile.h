@@ -42,6 +42,8 @@ struct profile {
     bool anything;                     /* Clients ask for all there is. Set by the run. */
     bool pages_lost;                   /* Pages of state files turn into zeros. Set by the run. */
     bool logs_lost;                    /* Logs lose fsynced entries. Set by the run. */
+    bool priorities;                   /* See priorities.h. Set by the run, */
+    uint64_t priority_bits;            /* with two bits for each node. */
     bool whole;                        /* The nodes are whole processes (daemons.h). Set by profile_make_whole(). */
     unsigned split_percent;            /* With whole nodes: the share of writes that arrive in two pieces, */
     size_t client_window_bytes;        /* and how much a client's connection buffers; 0: the default. */

@@ -8,6 +8,7 @@
 #include "tests/sim/net.h"
 #include "tests/sim/nodes.h"
 #include "tests/sim/operators.h"
+#include "tests/sim/priorities.h"
 #include "tests/sim/profile.h"
 #include "tests/sim/rollbacks.h"
 #include "tests/sim/scenarios/scenarios.h"
@@ -161,6 +162,8 @@ uint64_t run_seed(uint64_t seed, const struct run_options *o)
         profile.minority_stays_down = profile.disks_lost = profile.pages_lost = false;
         profile.voters_min = profile.voters_min > 3 ? profile.voters_min : 3;
     }
+    profile.priorities = o->priorities;
+    profile.priority_bits = chance(CHANCE_PRIORITIES);
     lost_logs_begin();
     wall_begin(o->fault_ms);
     checks_begin();
@@ -178,7 +181,10 @@ uint64_t run_seed(uint64_t seed, const struct run_options *o)
         run_for(o->fault_ms);
     faults_cease();
     judge();
-    rollbacks_run(&hooks);
+    if (!profile.priorities)
+        rollbacks_run(&hooks);
+    else if (!profile.operators) /* They leave learners, and their transfers suspend the priorities. */
+        priorities_finish(&hooks);
     tell(seed);
     uint64_t digest = world.digest;
     clients_end();

@@ -14,6 +14,7 @@ struct run_options {
     bool types;                      /* In every run. */
     bool jobs;                       /* In every run. */
     bool scenarios;                  /* In every run. */
+    bool priorities;                 /* See priorities.h. */
     bool whole;                      /* See whole/whole.h. */
     bool neighbors;                  /* See neighbors.h. */
     const char *program;             /* With whole: of all clients; NULL: each run draws its programs. */

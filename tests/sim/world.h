@@ -31,6 +31,7 @@ enum stream {
     CHANCE_LOGS,
     CHANCE_MEMORY,
     CHANCE_ROLLBACKS,
+    CHANCE_PRIORITIES,
     CHANCE_STREAMS
 };
 uint64_t chance(enum stream s);

@@ -369,7 +369,8 @@ static const struct ctl_verb transfer_verb = {
     .help = {
         .summary = "Make another voter the leader",
         .details = "Transfers leadership to NODE (default: the voter with the most up-to-date log), and prints the "
-                   "member list before and after the transfer.\n" CTL_HELP_NODE,
+                   "member list before and after the transfer. The transfer overrides leader_priority until the next "
+                   "election, or until a preferred node restarts or gets another priority.\n" CTL_HELP_NODE,
         .examples = "holdfast leader transfer 2"}};
 
 const struct ctl_command leader_command = {

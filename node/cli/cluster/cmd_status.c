@@ -157,8 +157,10 @@ static json_t *json_node(const struct report_node *n)
                          : json_pack("{s:o, s:b}", "why", report_json_text(n->why), "unknown", n->obstacle != NULL);
     json_object_update_missing(json, more);
     json_decref(more);
-    if (n->up)
+    if (n->up) {
         json_object_set_new(json, "cluster_identity", ctl_json_identity(n->cluster_identity));
+        json_object_set_new(json, "leader_priority", json_integer(report_number(n, "leader_priority")));
+    }
     more = n->up ? json_pack("{s:o, s:I, s:b, s:b, s:I, s:I, s:b}", "disk_free_bytes", json_known(n->disk_free),
                              "disk_reserve_bytes", (json_int_t)n->disk_reserve, "draining", (int)n->draining,
                              "installing", (int)n->installing, "leaderless_ms", (json_int_t)n->leaderless_ms,

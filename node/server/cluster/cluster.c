@@ -133,6 +133,7 @@ static void on_changed(void *ctx)
         compare_soon(&c->compare);
     }
     c->was_ready = ready;
+    priority_restart_probation(c);
     replica_status(c->replica, &s);
     log_role(c, &s);
     requests_route_changed(c->requests);
@@ -208,6 +209,8 @@ static void on_message(void *ctx, uint64_t from, uint8_t kind, const uint8_t *pa
         hear_listens(c, from, payload, len);
     else if (kind == PEER_LEVEL)
         levels_hear(&c->levels, from, payload, len, cluster_now_ms(c));
+    else if (kind == PEER_PRIORITY)
+        priority_receive(c, from, payload, len);
     else if (kind == PEER_SCRIPT)
         script_guard_receive(c, from, payload, len);
     else if (kind == PEER_USERS)
@@ -235,6 +238,8 @@ static void on_link(void *ctx, uint64_t peer, bool up)
         audience_forget(&c->listeners.audience, peer);
         script_guard_link_down(c, peer);
     }
+    if (peer == replica_leader(c->replica))
+        priority_restart_probation(c);
     requests_route_changed(c->requests);
 }
 
@@ -433,6 +438,7 @@ void cluster_housekeep(struct cluster *c)
     compare_tick(&c->compare);
     disk_room_tick(c);
     slow_disk_tick(c);
+    priority_tick(c);
     lock_waiters_expire(&c->listeners.lock_waiters, cluster_now_ms(c));
     uint64_t leader = replica_leader(c->replica);
     absences_expire(&c->listeners.absences, cluster_now_ms(c), leader != 0 ? replica_term(c->replica) : 0,
@@ -486,6 +492,7 @@ static bool open_requests(struct cluster *c, const struct cluster_options *o)
 static void open_member_changes(struct cluster *c, const struct cluster_options *o)
 {
     c->member_changes.now_ms = requests_now;
+    c->member_changes.on_transferred = priority_note_manual_transfer;
     c->member_changes.ctx = c;
     member_changes_init(&c->member_changes, c->replica, c->id, c->start);
     c->promotion = (struct promotion){.wanted = o->wants_vote || o->replaces != 0,
@@ -646,6 +653,7 @@ int cluster_open(struct cluster *c, const struct cluster_options *o, char error[
     c->levels.replica = c->replica;
     c->levels.change_bytes = c->levels.own_change_bytes = o->change_bytes_max;
     levels_limit(&c->levels, o->level_max);
+    c->priority = (struct priority){.own = o->leader_priority, .election_timeout_ms = r.election_timeout_ms};
     c->reads_by_lease = o->reads_by_lease;
     script_guard_open(c, o->script_timeout_ms);
     store_on_event(c->store, apply_event, c);

@@ -8,6 +8,7 @@
 #include "node/server/cluster/levels.h"
 #include "node/server/cluster/manual_clock.h"
 #include "node/server/cluster/member_changes.h"
+#include "node/server/cluster/priority.h"
 #include "node/server/cluster/promotion.h"
 #include "node/server/events/listeners.h"
 #include "node/server/requests/frames.h"
@@ -53,7 +54,7 @@ struct cluster_options {
     size_t history_bytes, history_value_bytes; /* listeners_keep() */
     uint64_t quota_bytes;                      /* 0: none */
     bool reads_by_lease;
-    unsigned script_timeout_ms;
+    unsigned script_timeout_ms, leader_priority;
     unsigned level_max;       /* levels_limit() */
     bool reuses_state;        /* An intact quarantined file may become the state again (reuse_state.h), */
     const char *never_reused; /* except the one of this name. */
@@ -88,6 +89,7 @@ struct cluster {
     struct member_changes member_changes;
     struct promotion promotion;
     struct levels levels;
+    struct priority priority;
     bool reads_by_lease;
     uint64_t users_heard; /* The highest PEER_USERS. */
     struct script_guard script_guard;

@@ -177,6 +177,8 @@ static void served_end(struct member_changes *x, struct served *s, enum change_c
     uint64_t from = s->from, ticket = s->ticket;
     s->ticket = 0;
     x->n_served--;
+    if (s->request.kind == REQUEST_TRANSFER && code == ANSWER_DONE && !s->request.dry_run && x->on_transferred != NULL)
+        x->on_transferred(x->ctx);
     struct asked *a = from == x->self ? asked_find(x, ticket) : NULL;
     if (a != NULL)
         asked_answered(x, a, &answer);

@@ -98,6 +98,7 @@ struct member_changes {
     struct replica *replica;
     uint64_t self, next_ticket;
     uint64_t (*now_ms)(void *ctx);
+    void (*on_transferred)(void *ctx); /* A request for a transfer of leadership has succeeded. May be NULL. */
     void *ctx;
     /* Does that node answer at this address? NULL: nobody knows. */
     bool (*is_at)(void *ctx, uint64_t id, const char *address);

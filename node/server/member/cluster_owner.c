@@ -132,6 +132,7 @@ int node_open_cluster(struct node *n, const struct node_clients *clients, char e
         .quota_bytes = n->config.data_quota_bytes,
         .reads_by_lease = n->config.read_lease,
         .script_timeout_ms = n->config.script_timeout_ms,
+        .leader_priority = n->config.leader_priority,
         .level_max = n->config.feature_level_max,
         .history_bytes = n->config.history_bytes,
         .history_value_bytes = n->config.history_value_bytes,

@@ -80,6 +80,7 @@ void node_set_isolated(struct node *n, bool is_isolated)
 void node_take_settings(struct node *n, const struct config *changed)
 {
     levels_limit(&n->cluster.levels, changed->feature_level_max);
+    priority_set(&n->cluster.priority, changed->leader_priority);
     n->cluster.for_requests.value_bytes_max = changed->max_value_bytes;
     requests_set_quota(n->cluster.requests, changed->data_quota_bytes);
 }

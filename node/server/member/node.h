@@ -99,8 +99,9 @@ struct node_status {
     uint64_t data_bytes, data_quota_bytes; /* store_data_bytes(), and its limit or 0 */
     bool wants_vote;                       /* It joined, and asks for its vote once it has caught up. */
     bool draining;
-    bool isolated; /* node_set_isolated() */
-    bool diverged; /* compare_is_in_doubt() */
+    bool is_priority_suspended; /* By a manual transfer of leadership. */
+    bool isolated;              /* node_set_isolated() */
+    bool diverged;              /* compare_is_in_doubt() */
     struct apply_failure apply_failure;
     bool log_incomplete;                             /* replica_lacks_entries() */
     const char *log_damage;                          /* replica_log_damage() */
@@ -125,7 +126,7 @@ unsigned node_level(const struct node *n);
 uint64_t node_level_holder(const struct node *n);
 /* store_keeps_versions(), as far as this node has applied the log. */
 bool node_keeps_versions(const struct node *n, unsigned database, const struct bytes *key);
-/* Applies feature_level_max, max_value_bytes and data_quota_bytes. */
+/* Applies feature_level_max, leader_priority, max_value_bytes and data_quota_bytes. */
 void node_take_settings(struct node *n, const struct config *changed);
 /* The users as far as this node has applied the log: store_user(), store_each_user(). */
 bool node_user(const struct node *n, struct bytes name, struct user *ret);

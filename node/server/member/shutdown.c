@@ -10,7 +10,7 @@ void node_drain(struct node *n, void (*on_drained)(void *ctx), void *ctx)
 {
     if (n->draining)
         return;
-    n->draining = true;
+    n->draining = n->cluster.priority.is_draining = true;
     if (!n->cluster.damaged && !kept_files_has_truncated_log(n->kept_files))
         kept_files_note_shutdown(n->kept_files);
     n->on_drained = on_drained;

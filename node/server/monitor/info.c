@@ -577,6 +577,10 @@ static void put_leadership(struct facts *f)
     say(f, "leader_id:%" PRIu64, n->leader);
     /** The client address of the leader; empty if it is not known. */
     say(f, "leader_client_address:%s", leader != NULL ? leader->client_address : "");
+    /** The setting `leader_priority` of this node. */
+    say(f, "leader_priority:%u", f->config->leader_priority);
+    /** 1 while this node leaves leadership where a manual transfer has put it, whatever its own priority. */
+    say(f, "leader_priority_suspended:%d", n->is_priority_suspended);
     /** 1 on a leader that has applied an entry of its own term. Always 0 on a follower; see `readyz`. */
     say(f, "ready:%d", n->raft.ready);
     /** The first line of the reply of `/readyz`. Available without `metrics_listen`. */

@@ -34,6 +34,7 @@ enum peer_kind {
     PEER_INDEX_WANTED = 61,   /* u64 id, u64 the sender's term or 0: a request for a read index. */
     PEER_INDEX = 62,          /* u64 id, u64 read index (0: rejected), u64 replicated clock. */
     PEER_SCRIPT = 63,         /* u64 1 while a script runs, u64 the leader's term or 0, SHA-1 (script_guard.h). */
+    PEER_PRIORITY = 64,       /* u64 leader_priority, u64 ms of health, u64 term of a manual transfer (priority.h). */
 };
 
 /* From feature level 4, PEER_NO_SPACE is followed by u64 admits_scripts, data_bytes and quota_bytes (admission.h). */

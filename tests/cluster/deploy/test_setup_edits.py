@@ -219,3 +219,13 @@ def test_a_changed_password_of_a_user_is_reported():
         d.setup("renew", says="shop.password has changed")
         expect('"first"' in d.text("users/shop.bundle.old") and '"mine"' in d.text("users/shop.bundle"), "the bundles")
         expect("warning" not in d.setup("renew"), "a second warning")
+
+
+def test_a_leader_priority_survives_a_new_bundle() -> None:
+    with Machines("n1") as m:
+        m.run("holdfast setup create cluster n1")
+        m.run("ssh n1 sudo holdfast setup install - <cluster/n1.bundle")
+        m.on("n1", "echo 'leader_priority = 10' >>%s; holdfast setup restart" % SETTINGS)
+        m.run("holdfast setup renew cluster")
+        m.run("ssh n1 sudo holdfast setup install - <cluster/n1.bundle")
+        m.on("n1", "holdfast status --output json", says='"leader_priority": 10')

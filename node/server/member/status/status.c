@@ -84,6 +84,7 @@ void node_status(const struct node *n, struct node_status *ret)
     ret->missing_setting = node_missing_setting(n);
     ret->isolated = n->is_isolated;
     ret->draining = n->draining;
+    ret->is_priority_suspended = ret->raft.term != 0 && n->cluster.priority.manual_term == ret->raft.term;
     ret->wants_vote = n->cluster.promotion.wanted && n->cluster.promotion.votes;
     ret->data_bytes = store_data_bytes(n->cluster.store);
     ret->change_limit_bytes = n->cluster.levels.change_bytes;
