@@ -13,9 +13,14 @@ from releases import program_prefix
 RELAY = os.path.join(BUILD, "bench_relay")
 
 
+def build_relay(path: str) -> str:
+    subprocess.run(["cc", "-O2", "-Wall", "-D_GNU_SOURCE", "-o", path, sides.HERE + "/relay.c"], check=True)
+    return path
+
+
 def prepare() -> None:
     sides.prepare()
-    subprocess.run(["cc", "-O2", "-Wall", "-D_GNU_SOURCE", "-o", RELAY, sides.HERE + "/relay.c"], check=True)
+    build_relay(RELAY)
 
 
 def setting(text: str) -> tuple[str, str]:
@@ -34,9 +39,9 @@ def print_table(head: list[str], rows: list[list[str]]) -> None:
 class Relay:
     """The relay process. `links` maps each port that it listens on to the port behind it."""
 
-    def __init__(self, links: dict[int, int]) -> None:
+    def __init__(self, links: dict[int, int], program: str = RELAY) -> None:
         self.ports = list(links)
-        self.process = subprocess.Popen([RELAY, *("%d:%d" % link for link in links.items())], stdin=subprocess.PIPE,
+        self.process = subprocess.Popen([program, *("%d:%d" % link for link in links.items())], stdin=subprocess.PIPE,
                                         stdout=subprocess.PIPE, text=True, bufsize=1, preexec_fn=die_with_parent)
         self.wait_for_reply()
 

@@ -19,7 +19,7 @@ class Disk:
     """The file system under one node's data directory."""
 
     def __init__(self, folder, mountpoint):
-        self.mountpoint = mountpoint
+        self.folder, self.mountpoint = folder, mountpoint
         self.control = os.path.join(mountpoint, CONTROL)
         os.makedirs(mountpoint, exist_ok=True)
         self.process = subprocess.Popen([FAULTDISK, folder, mountpoint], stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL,

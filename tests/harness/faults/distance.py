@@ -5,13 +5,14 @@ Each node has its own network namespace. The test itself reaches the nodes witho
 HOLDFAST_CLIENT selects the clients: a release such as 0.5, or a build directory (default: HOLDFAST_BUILD)."""
 import contextlib
 import os
+import re
 import subprocess
 import sys
 from pathlib import Path
 from typing import Any
 
 import certs
-from cluster import BUILD, HOLDFAST, IMPATIENT, TOP, Node, wait_for
+from cluster import BUILD, HOLDFAST, IMPATIENT, Node, wait_for
 from faults.disks import Disk, need_fuse
 from faults.long_link import long_link
 from faults.network import PEER_PORT, PORT, SplitCluster, run
@@ -30,9 +31,12 @@ def client_build() -> str:
 
 
 def python_package() -> str:
-    """The build of a release contains its source. Any other build uses the package of this tree."""
-    released = client_build() + "/source/deploy/python"
-    return released if os.path.isdir(released) else TOP + "/deploy/python"
+    """The build of a release contains its source. Any other build uses the tree that CMake has configured it from."""
+    source = client_build() + "/source"
+    if not os.path.isdir(source):
+        cache = Path(client_build(), "CMakeCache.txt").read_text(encoding="utf-8")
+        source, = re.findall(r"^CMAKE_HOME_DIRECTORY:INTERNAL=(.*)", cache, re.M)
+    return source + "/deploy/python"
 
 
 def shell(*words: object) -> list[str]:

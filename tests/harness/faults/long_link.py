@@ -30,13 +30,23 @@ def open_device(name: str) -> int:
     return device
 
 
+class FarEnd(Namespaces):
+    relay: subprocess.Popen[str]
+
+    def set_round_trip(self, ms: float) -> None:
+        """Packets that are in flight keep their delay."""
+        print(ms / 2000, file=self.relay.stdin, flush=True)
+        assert self.relay.stdout
+        expect(self.relay.stdout.readline() == "ok\n", "the relay of the link is not running")
+
+
 @contextlib.contextmanager
-def long_link(round_trip_ms: float, loss: float) -> Iterator[Namespaces]:
+def long_link(round_trip_ms: float, loss: float) -> Iterator[FarEnd]:
     """Yields a new network namespace, whose only route leads over the link to the caller's namespace.
 
     The caller must be in a private namespace. `loss` is the share of packets that is lost in each direction."""
     with contextlib.ExitStack() as stack:
-        far = stack.enter_context(contextlib.closing(Namespaces()))
+        far = stack.enter_context(contextlib.closing(FarEnd()))
         devices = []
         for name in ("near", "far"):
             devices.append(open_device(name))
@@ -46,24 +56,28 @@ def long_link(round_trip_ms: float, loss: float) -> Iterator[Namespaces]:
         run("ip", "address", "add", NEAR_ADDRESS + "/24", "dev", "near")
         far.ip("link set lo up", f"link set far up txqueuelen {QUEUE_PACKETS}", f"address add {FAR_ADDRESS}/24 dev far",
                "route add default dev far")
-        arguments = map(str, (*devices, round_trip_ms / 2000, loss, SEED))
-        process = stack.enter_context(subprocess.Popen([sys.executable, "-m", __name__, *arguments], cwd=HARNESS,
-                                                       pass_fds=devices, stdout=subprocess.PIPE,
-                                                       preexec_fn=die_with_parent))
-        stack.callback(process.kill)
-        assert process.stdout
-        expect(process.stdout.readline() == b"ready\n", "the relay of the link has not started")
+        arguments = map(str, (*devices, loss, SEED))
+        far.relay = stack.enter_context(subprocess.Popen([sys.executable, "-m", __name__, *arguments], cwd=HARNESS,
+                                                         pass_fds=devices, stdin=subprocess.PIPE, text=True,
+                                                         stdout=subprocess.PIPE, preexec_fn=die_with_parent))
+        stack.callback(far.relay.kill)
+        far.set_round_trip(round_trip_ms)
         yield far
 
 
-def relay(near: int, far: int, delay_s: float, loss: float, seed: int) -> None:
+def relay(near: int, far: int, loss: float, seed: int) -> None:
+    """A line on standard input sets the delay of each direction, in seconds."""
     other_end = {near: far, far: near}
     rng = {near: random.Random(f"near {seed}"), far: random.Random(f"far {seed}")}
     in_flight: collections.deque[tuple[float, int, bytes]] = collections.deque()  # Arrival time, device and packet.
-    print("ready", flush=True)
+    delay_s = 0.0
     while True:
         wait_s = max(0, in_flight[0][0] - time.monotonic()) if in_flight else None
-        for device in select.select([near, far], [], [], wait_s)[0]:
+        for device in select.select([sys.stdin.fileno(), near, far], [], [], wait_s)[0]:
+            if device not in other_end:
+                delay_s = float(input())
+                print("ok", flush=True)
+                continue
             packet = os.read(device, PACKET_BYTES_MAX)
             if rng[device].random() >= loss:
                 in_flight.append((time.monotonic() + delay_s, other_end[device], packet))
@@ -72,4 +86,4 @@ def relay(near: int, far: int, delay_s: float, loss: float, seed: int) -> None:
 
 
 if __name__ == "__main__":
-    relay(int(sys.argv[1]), int(sys.argv[2]), float(sys.argv[3]), float(sys.argv[4]), int(sys.argv[5]))
+    relay(int(sys.argv[1]), int(sys.argv[2]), float(sys.argv[3]), int(sys.argv[4]))
