@@ -28,6 +28,7 @@
 #include "node/cli/full/startup.h"
 #include "node/cli/full/rollback.h"
 #include "node/cli/setup/credentials.h"
+#include "node/cli/setup/settings_edit.h"
 #include "node/cli/setup/setup_recover.h"
 #include <inttypes.h>
 #include <signal.h>
@@ -257,6 +258,14 @@ static enum ctl_exit write_settings(const struct install *in)
     return node_settings_write(&in->layout, in->bundle, in->listen_host, extent);
 }
 
+/* A running node loads this setting at the signal that follows. */
+static enum ctl_exit write_priority(const struct install *in)
+{
+    struct path value = path_format("%" PRId64, option_number(in->ctl->options, "leader-priority", 0));
+    const struct settings_edit edit = {"leader_priority", value.text};
+    return settings_apply(in->layout.settings.text, &edit, 1, layout_for_group(&in->layout));
+}
+
 static enum ctl_exit write_certificate(const struct install *in)
 {
     const struct layout *l = &in->layout;
@@ -279,6 +288,8 @@ static enum ctl_exit write_node(struct install *in, bool restarts)
         status = data_dir_permit_bootstrap(&in->layout);
     if (status == CTL_OK && restarts)
         status = write_settings(in);
+    if (status == CTL_OK && option_given(in->ctl->options, "leader-priority"))
+        status = write_priority(in);
     if (status == CTL_OK)
         status = write_certificate(in);
     if (status == CTL_OK)

@@ -293,6 +293,8 @@ static enum ctl_exit run_renew(struct ctl *ctl)
 
 static enum ctl_exit install(const struct ctl *ctl, const struct bundle *b)
 {
+    if (b->node == NULL && option_given(ctl->options, "leader-priority"))
+        return ctl_say(CTL_USAGE, "--leader-priority needs the bundle of a node, but this bundle is for clients");
     if (b->node == NULL)
         return client_install(ctl, b);
     if (ctl->server != NULL)
@@ -361,7 +363,10 @@ static const struct ctl_verb install_verb = {
         {"into", "DIR",
          .help = "Put all files and the data into DIR, and run the node as the current user, without systemd."},
         {"force",
-         .help = "Move other data and conflicting files aside, and accept an address that is not on this machine."}),
+         .help = "Move other data and conflicting files aside, and accept an address that is not on this machine."},
+        {"leader-priority", "N", OPTION_INTEGER, 0, 100,
+         .help = "Set leader_priority, so that this node leads rather than one with a lower number. Later "
+                 "installations keep the value."}),
     .help = {
         .summary = "Install a bundle on this machine, and start its node",
         .details = "If BUNDLE is '-', it is read from standard input. A node's bundle needs root. Without root, "

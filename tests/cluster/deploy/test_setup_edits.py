@@ -221,11 +221,11 @@ def test_a_changed_password_of_a_user_is_reported():
         expect("warning" not in d.setup("renew"), "a second warning")
 
 
-def test_a_leader_priority_survives_a_new_bundle() -> None:
+def test_install_sets_a_leader_priority_and_a_new_bundle_keeps_it() -> None:
     with Machines("n1") as m:
         m.run("holdfast setup create cluster n1")
-        m.run("ssh n1 sudo holdfast setup install - <cluster/n1.bundle")
-        m.on("n1", "echo 'leader_priority = 10' >>%s; holdfast setup restart" % SETTINGS)
-        m.run("holdfast setup renew cluster")
-        m.run("ssh n1 sudo holdfast setup install - <cluster/n1.bundle")
-        m.on("n1", "holdfast status --output json", says='"leader_priority": 10')
+        m.run("holdfast setup install cluster/client.bundle --leader-priority 1", status=2, says="the bundle of a node")
+        for option, priority in ("--leader-priority 10", 10), ("--leader-priority 20", 20), ("", 20):
+            m.run("ssh n1 sudo holdfast setup install - %s <cluster/n1.bundle" % option)
+            m.on("n1", "holdfast status --output json", says='"leader_priority": %d' % priority)
+            m.run("holdfast setup renew cluster")
