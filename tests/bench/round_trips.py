@@ -223,15 +223,22 @@ ETCD_COUNTER = etcd_api("""while True:
     pause(); old = int(base64.b64decode(call('kv/range', key=key)['kvs'][0]['value'])); swap(old, old + 1)""")
 
 LUA_QUEUE = "function full(queue) for i = 1, n do queue.put(i) end return queue end a = full(state.queue(name))\n"
+LUA_COMPLETER = LUA_QUEUE + """
+a.work(function(job) pause() job.complete(1, function(tx) tx.increment(name .. ':done') end, %s) end)"""
+PYTHON_QUEUE = "queue = client.queue(name)\nfor i in range(n): queue.put(i)\n"
+LUA_STEPPER = """function body(w) for i = 1, n do w.step('s' .. i, pause) end end
+flow = state.define_workflow(name, body, { strict = %s }) flow.start(1) state.work({ flow })"""
 WORKERS = {
     "Lua": lua(LUA_QUEUE + "a.work(pause)"),
-    "Lua, `job.complete` with writes": lua(LUA_QUEUE + """
-        a.work(function(job) pause() job.complete(1, function(tx) tx.increment(name .. ':done') end) end)"""),
+    "Lua, `job.complete` with writes": lua(LUA_COMPLETER % "nil"),
+    "Lua, `job.complete` with writes and `take_next`": lua(LUA_COMPLETER % "{ take_next = true }"),
     "Lua, two queues": lua(LUA_QUEUE + "state.work({ { a, pause }, { full(state.queue(name .. 'b')), pause } })"),
-    "Python": python("queue = client.queue(name)\nfor i in range(n): queue.put(i)\nqueue.work(pause)")}
+    "Python": python(PYTHON_QUEUE + "queue.work(pause)"),
+    "Python, `job.complete` with writes and `take_next`": python(PYTHON_QUEUE + """
+queue.work(lambda job: (pause(), job.complete(1, lambda tx: tx.increment(name + ':done'), take_next=True)))""")}
 STEPPERS = {
-    "Lua": lua("""function body(w) for i = 1, n do w.step('s' .. i, pause) end end
-        flow = state.define_workflow(name, body, { strict = true }) flow.start(1) state.work({ flow })"""),
+    "Lua": lua(LUA_STEPPER % "true"),
+    "Lua, older rules": lua(LUA_STEPPER % "false"),
     "Python": python("""def body(w, _): [w.step(f's{i}', pause) for i in range(n)]
 flow = client.define_workflow(name, body, strict=True); flow.start('1'); client.work(flow)""")}
 LUA_FLOW = """function body(w) w.step('first', pause) w.wait('go', 600) w.step('last', pause) end
