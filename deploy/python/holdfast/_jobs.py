@@ -144,10 +144,10 @@ class Attempt:
             raise TypeError(f"effects: the function returned a {type(returned).__name__}, whose writes would be lost")
         return transaction._commands
 
-    def complete_and_take(self, *words: Word, effects: Effects | None = None) -> None:
+    def complete(self, *words: Word, effects: Effects | None = None, takes_next: bool = True) -> None:
         """After any error, an ordinary completion decides. If the session is then in doubt, the worker's next take
         repeats its sequence number, and so receives the job."""
-        next_words = [] if self.ended else self.next_words()
+        next_words = self.next_words() if takes_next and not self.ended else []
         if not (next_words and self._lease):
             return self.end("done", "COMPLETE", *words, effects=effects)
         command: list[Word] = ["QUEUE", "COMPLETE", *self.held, *words, *next_words]
@@ -293,9 +293,8 @@ class Job:
 
         With `take_next`, the same commit takes the worker's next job. That job's attempt and its timeout begin at once,
         so pass it only in the last call of your function."""
-        end = self._attempt.complete_and_take if take_next else partial(self._attempt.end, "done", "COMPLETE")
         try:
-            end(*optional("RESULT", result), effects=effects)
+            self._attempt.complete(*optional("RESULT", result), effects=effects, takes_next=take_next)
         except Exception as error:
             self._attempt.failure = error  # The job must not complete without its effects.
             raise

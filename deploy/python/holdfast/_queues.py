@@ -100,6 +100,6 @@ class Queue:
                 job.fail("BADRESULT " + describe(error)[0].decode())
             else:
                 _warnings.if_failure("job", handler, result)
-                attempt.complete_and_take(*words)
+                attempt.complete(*words)
 
         return Source(self._full_name, self._configure, run, is_plain=True)

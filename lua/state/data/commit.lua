@@ -53,7 +53,11 @@ return taken or 1]]
 ---@class holdfast.Run one run of a transaction's function
 ---@field seen table<string, { version: integer, value: any }> by the key with its namespace
 ---@field queued table<string, { full: string, value: any, bytes: string, kind: string?, options: string[], revision: integer? }> the writes
----@field commands string[][] the first one gets the field `taken` if it has taken a job
+---@field commands holdfast.Command[]
+
+---@class holdfast.Command
+---@field [integer] string its words
+---@field taken? any[] after the commit: the job that QUEUE COMPLETE has taken
 
 ---@generic T
 ---@param to T[]

@@ -229,6 +229,7 @@ end
 ---@return any reply or message
 ---@return holdfast.Code? code
 local function send_completion(attempt, result, effects, next_words)
+  ---@type holdfast.Command
   local command = compat.move(result, 1, #result, 6, { "QUEUE", "COMPLETE", attempt.queue, attempt.id, attempt.token })
   local ok, reply, code
   if next_words then
@@ -236,17 +237,20 @@ local function send_completion(attempt, result, effects, next_words)
   end
   if effects then
     ok, reply, code = transaction.run_with(attempt.conn, command, effects)
-    reply = ok and command.taken or not ok and reply
+    if ok then
+      reply = command.taken
+    end
   elseif next_words then
     ok, reply, code = job_link.translate(owners.send(attempt.owner, "wait", WAIT_MS_MAX, command))
   else
     ok, reply, code = job_link.write(attempt.conn, command)
   end
-  code = not ok and code or nil
-  if next_words then
+  if ok then
+    return true, reply, nil
+  elseif next_words then
     note_take(attempt.owner, code)
   end
-  return ok, reply, code
+  return false, reply, code
 end
 
 ---@param attempt holdfast.Attempt
@@ -278,7 +282,9 @@ function attempts.complete(attempt, bytes, kind, effects, takes_next)
     return send_completion(attempt, result, effects, next_words)
   end
   local ok, reply, code = finish(attempt, "done", send)
-  if next_words and next_words[2] and link.is_err_reply(reply, code) then -- QUEUES needs feature level 6.
+  if not (taker and next_words) then
+    return ok, reply, code
+  elseif next_words[2] and link.is_err_reply(reply, code) then -- QUEUES needs feature level 6.
     next_words = nil
     ok, reply, code = finish(attempt, "done", send)
     taker.lacks_level_6 = ok

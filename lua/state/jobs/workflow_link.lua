@@ -153,8 +153,9 @@ end
 ---@return any reply or message
 ---@return holdfast.Code? code
 function workflow_link.write(hold, verb, words)
-  if hold.late_step then
-    local ok, message, code = workflow_link.write(hold, "STEP", workflow_link.withdraw_late_step(hold))
+  local late = workflow_link.withdraw_late_step(hold)
+  if late then
+    local ok, message, code = workflow_link.write(hold, "STEP", late)
     if not ok then
       return false, message, code
     end

@@ -177,8 +177,8 @@ local function add_steps(hold, object)
     if position then
       hold.is_in_step, hold.step_stops = true, options and options.if_interrupted == "stop"
       local undoes = hold.is_strict and not (options and options.on_failure == "return")
-      result, failed = workflow_steps.run(hold, compat.move(words, 1, #words, 2, { position }), fn, undoes,
-        not record and workflow_steps.begin_late(hold, words, key_of(options), options))
+      local late = not record and workflow_steps.begin_late(hold, words, key_of(options), options) or nil
+      result, failed = workflow_steps.run(hold, compat.move(words, 1, #words, 2, { position }), fn, undoes, late)
       hold.is_in_step, hold.step_stops = false, false
     elseif record then
       result, failed = workflow_steps.outcome(record)

@@ -87,8 +87,9 @@ end
 
 ---@param hold holdfast.WorkflowHold
 local function record_late_step(hold)
-  if hold.late_step then
-    workflow_link.record(hold, "STEP", workflow_link.withdraw_late_step(hold) --[[@as string[] ]])
+  local words = workflow_link.withdraw_late_step(hold)
+  if words then
+    workflow_link.record(hold, "STEP", words)
   end
 end
 
@@ -419,10 +420,11 @@ end
 ---@param words string[] of WORKFLOW STEP, after the token
 ---@param fn fun(step: holdfast.Step): ...
 ---@param undoes? boolean a final `step.fail` undoes the run
----@param step? table the result of `begin_late`
+---@param late? table the result of `begin_late`
 ---@return any result
 ---@return table? failed the step, if it has failed
-function workflow_steps.run(hold, words, fn, undoes, step)
+function workflow_steps.run(hold, words, fn, undoes, late)
+  local step = late
   while true do
     step = step or workflow_link.reach(hold, "STEP", words)
     if step.state ~= "running" then

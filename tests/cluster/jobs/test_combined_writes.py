@@ -53,8 +53,8 @@ def current_step(node, name):
 
 
 TWO_QUEUES = dict(lua="""
-    local function show(job) io.write(job.payload) end
-    assert(state.work({ { state.queue("a"), show }, { state.queue("b"), show } }, { until_empty = true }))""", python="""
+    local a, b, show = state.queue("a"), state.queue("b"), function(job) io.write(job.payload) end
+    assert(state.work({ { a, show }, { b, show } }, { until_empty = true }))""", python="""
 def show(job): print(job.payload, end="")
 client.work((client.queue("a"), show), (client.queue("b"), show), until_empty=True)""")
 
@@ -73,7 +73,8 @@ def test_a_job_costs_one_commit(node):
         same(output, "ab" * N)
         expect(n < 2 * N * 1.3, "%s: %d entries for %d jobs of two queues", language, n, 2 * N)
         put_jobs(node, "a", "b")
-        expect(run(node, language, TWO_QUEUES, HOLDFAST_SEPARATE_WRITES="1")[1] >= 4 * N, "%s combines writes", language)
+        _, n = run(node, language, TWO_QUEUES, HOLDFAST_SEPARATE_WRITES="1")
+        expect(n >= 4 * N, "%s combines writes", language)
         put_jobs(node, "a")
         _, n = run(node, language, WITH_WRITES)
         expect(n < N * 1.5, "%s: %d entries for %d jobs with writes", language, n, N)
@@ -189,7 +190,8 @@ def kill(node, worker):
 def test_a_step_that_reads_its_attempt_or_follows_a_crash_is_recorded_first(node):
     reads = workflow("w.step('a', function(step) print(step.attempt) os.execute('kill -9 $PPID') end)",
                      "w.step('a', lambda step: (print(step.attempt, flush=True), os.kill(os.getpid(), 9)))")
-    dies = workflow("w.step('a', function() os.execute('kill -9 $PPID') end)", "w.step('a', lambda _: os.kill(os.getpid(), 9))")
+    dies = workflow("w.step('a', function() os.execute('kill -9 $PPID') end)",
+                    "w.step('a', lambda _: os.kill(os.getpid(), 9))")
     for language in RUNNERS:
         for program, outputs in ((reads, ["1\n", "2\n"]), (dies, ["", ""])):
             with new_run(node) as name:
@@ -203,12 +205,13 @@ def test_a_step_that_reads_its_attempt_or_follows_a_crash_is_recorded_first(node
 def test_a_late_step_that_fails_or_saves_has_a_record(node):
     cases = [(("error('no')", "1 / 0"), "failed"), (("w.fail('no')", "w.fail('no')"), "failed"),
              (("return print", "print"), "interrupted"), (("step.checkpoint(1)", "step.save(1)"), "done"),
-             (("step.complete(1, function(tx) tx.increment('n') end)", "step.complete(1, lambda tx: tx.increment('n'))"),
-              "done")]
+             (("step.complete(1, function(tx) tx.increment('n') end)",
+               "step.complete(1, lambda tx: tx.increment('n'))"), "done")]
     for language in RUNNERS:
         for (lua, python), state in cases:
             with new_run(node) as name:
-                run(node, language, workflow("w.step('a', function(step) %s end)" % lua, "w.step('a', lambda step: %s)" % python))
+                run(node, language, workflow("w.step('a', function(step) %s end)" % lua,
+                                             "w.step('a', lambda step: %s)" % python))
                 same((language, lua, current_step(node, name)), (language, lua, ("a", state, 1)))
         same(node.call("GETDEL", "n"), b"1")
 
@@ -227,7 +230,8 @@ def test_no_step_begins_long_after_a_cancel(node):
 def test_a_resumed_run_needs_no_read_unless_it_is_large(node):
     for language in RUNNERS:
         for size, n_reads in ((10, 0), (50000, 1)):
-            lua = "for i = 1, 3 do w.step('a', function() print(i) return ('x'):rep(%d) end, { key = i }) end w.wait('go')"
+            lua = """for i = 1, 3 do w.step('a', function() print(i) return ('x'):rep(%d) end, { key = i }) end
+                     w.wait('go')"""
             python = "[w.step('a', lambda _: print(i) or 'x' * %d, key=i) for i in (1, 2, 3)]; w.wait('go')"
             with new_run(node) as name:
                 worker = start(node, language, workflow(lua % size, python % size))
