@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #define CANCELED_REASON "the workflow was canceled"
+#define LATE_STEP_REASON "the run ended while its worker may have been in a step that was not recorded yet"
 #define DEADLINE_REASON "the run exceeded its deadline"
 
 bool workflow_may_cut_short(struct workflow *w)
@@ -119,11 +120,21 @@ void workflow_fail(struct workflow *w, struct bytes reason)
     begin_ending(w, WORKFLOW_FAILED);
 }
 
+/* Without the note, a person would conclude that the next step of a strict run has not begun. */
+static void cut_short(struct workflow *w, struct bytes reason)
+{
+    struct workflow_step step;
+    if (w->run.is_strict && w->run.state == WORKFLOW_RUNNING &&
+        (!workflow_current_step(w, &step) || workflow_step_is_finished(&step)))
+        workflow_record_attempt(w, NULL, (struct past_attempt){ATTEMPT_LOST, .error = bytes_of_text(LATE_STEP_REASON)});
+    workflow_interrupt(w, reason);
+}
+
 static void cancel(struct workflow *w, bool is_forced)
 {
     struct workflow_step step;
     if (workflow_may_cut_short(w) && !is_mapping(w, &step) && !workflow_is_ending(w)) {
-        workflow_interrupt(w, bytes_of_text(CANCELED_REASON));
+        cut_short(w, bytes_of_text(CANCELED_REASON));
         workflow_clear_text(w, 0, WORKFLOW_ERROR);
         workflow_leave(w, WORKFLOW_CANCELED);
         return;
@@ -155,7 +166,7 @@ void workflow_exceed_deadline(struct workflow *w)
     struct workflow_step step;
     workflow_events_add(w, RUN_EXPIRED, VIA_DEADLINE);
     if (workflow_may_cut_short(w) && !is_mapping(w, &step)) {
-        workflow_interrupt(w, reason);
+        cut_short(w, reason);
         workflow_fail(w, reason);
     } else {
         workflow_set_text(w, 0, WORKFLOW_CAUSE, reason);

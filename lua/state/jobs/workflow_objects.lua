@@ -144,7 +144,7 @@ local function add_steps(hold, object)
   ---
   --- In a strict run, a short step needs one commit instead of two, because it is recorded together with its result. It
   --- appears as running only after about a second, or when `fn` reads `step.attempt` or calls a function of `step`. An
-  --- interruption before that is not counted. These steps are always recorded first:
+  --- interruption before that is not counted, and a cancel leaves only a note in the run's history. These steps are always recorded first:
   ---
   --- - A step with `timeout` or `if_interrupted = "stop"`.
   --- - The steps of a run that has undo steps, locks or a parent, that is in an ordered group, or that has just lost a worker.

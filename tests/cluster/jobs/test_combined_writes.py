@@ -225,6 +225,8 @@ def test_no_step_begins_long_after_a_cancel(node):
             lua_programs.expect_line(worker, "in")
             node.call("WORKFLOW", "CANCEL", name)
             expect("ran" not in lua_programs.finish(worker), "%s has begun a step of a canceled run", language)
+            history = fields(node.call("WORKFLOW", "GET", name, "HISTORY"))["history"]
+            expect("not recorded yet" in str(history), "the history does not mention a late step: %s", history)
 
 
 def test_a_resumed_run_needs_no_read_unless_it_is_large(node):
