@@ -48,7 +48,10 @@ for i = 1, #KEYS do
   end
   at = at + 2 + words
 end
-return taken or 1]]
+if taken then
+  return taken
+end
+return 1]]
 
 ---@class holdfast.Run one run of a transaction's function
 ---@field seen table<string, { version: integer, value: any }> by the key with its namespace
