@@ -658,13 +658,16 @@ static void judge_priorities(struct report *r)
     int64_t of_leader = r->leader >= 0 ? report_number(&r->nodes[r->leader], "leader_priority") : INT64_MAX;
     for (const struct report_node *node = r->nodes; node < r->nodes + r->n_nodes; node++) {
         int64_t priority = report_number(node, "leader_priority");
+        char advice[128] = "and takes over when it has been healthy for long enough";
+        if (report_number(node, "leader_priority_suspended") != 0)
+            snprintf(advice, sizeof advice,
+                     "but leadership was transferred manually; move it back with 'holdfast leader transfer %" PRId64
+                     "'",
+                     node->id);
         if (node->up && node->voter && priority > of_leader)
             report_find(r, FINDING_NOTE,
                         "%s has a higher leader_priority (%" PRId64 ") than the leader (%" PRId64 "), %s", node->name,
-                        priority, of_leader,
-                        report_number(node, "leader_priority_suspended") != 0
-                            ? "but leadership was transferred manually; move it back with 'holdfast leader transfer'"
-                            : "and takes over when it has been healthy for long enough");
+                        priority, of_leader, advice);
     }
 }
 

@@ -263,6 +263,7 @@ static enum ctl_exit write_priority(const struct install *in)
 {
     struct path value = path_format("%" PRId64, option_number(in->ctl->options, "leader-priority", 0));
     const struct settings_edit edit = {"leader_priority", value.text};
+    printf("Setting leader_priority to %s.\n", value.text);
     return settings_apply(in->layout.settings.text, &edit, 1, layout_for_group(&in->layout));
 }
 
