@@ -145,10 +145,10 @@ bool client_session_alive(struct client *c, uint64_t session);
 int64_t client_session_left_ms(struct client *c, uint64_t session);
 /* Closes the session, if there is one, and so frees its locks. The next write opens a new session. */
 void client_end_session(struct client *c);
-/* The same, and disconnects. If the session cannot hold anything, the function does not wait for the reply. */
+/* The same, and disconnects. If the process cannot hold anything, the function does not wait for the reply. */
 void client_leave_session(struct client *c);
-/* The caller has released everything that the session held. */
-void client_note_released(struct client *c);
+/* The caller has released everything that the process held. */
+void client_note_released(void);
 /* From a signal handler or another thread: the call under way, and all that follow, end soon, as if their time were
  * over. */
 void client_interrupt(struct client *c);

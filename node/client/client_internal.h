@@ -8,7 +8,6 @@
 struct session {
     unsigned ttl_ms;       /* 0: there are no sessions. */
     bool is_optional;      /* See client_make_session_optional(). */
-    bool may_hold;         /* A write has named the session, so it may hold a lock, a key or a job. */
     char *name;            /* NULL: the host and the process. */
     uint64_t serial;       /* Of the last write. */
     uint64_t outer_serial; /* Of the write in progress, which a nested write must not acknowledge; 0: none. */

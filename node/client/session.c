@@ -55,7 +55,6 @@ int session_adopt(struct client *c, const struct resp_value *reply, int64_t sent
     s->id = (uint64_t)reply->n;
     pthread_mutex_unlock(&s->mutex);
     s->serial = 0;
-    s->may_hold = false;
     return 0;
 }
 
@@ -174,6 +173,10 @@ void client_repeat_write(struct client *c)
         c->session->serial--;
 }
 
+/* A write has named its session, so this process may hold a lock, a key or a job. A supervisor expects that such a process
+ * leaves no session at all when it exits. */
+static _Atomic bool may_hold;
+
 void session_encode_write(struct client *c, uint64_t serial, uint64_t acknowledged,
                           const struct client_request *request)
 {
@@ -189,7 +192,8 @@ void session_encode_write(struct client *c, uint64_t serial, uint64_t acknowledg
     for (int i = 0; i < request->argc; i++) {
         struct bytes arg =
             bytes_at(request->argv[i], request->lens != NULL ? request->lens[i] : strlen(request->argv[i]));
-        c->session->may_hold |= bytes_equal(arg, bytes_of_text("-")) || bytes_equal(arg, bytes_of_text(id));
+        if (bytes_equal(arg, bytes_of_text("-")) || bytes_equal(arg, bytes_of_text(id)))
+            may_hold = true;
         resp_bulk(&c->out, arg.base, arg.len);
     }
 }
@@ -319,9 +323,9 @@ void client_end_session(struct client *c)
     session_close(c, session_drop(c));
 }
 
-void client_note_released(struct client *c)
+void client_note_released(void)
 {
-    c->session->may_hold = false;
+    may_hold = false;
 }
 
 /* A node executes a request even if its sender has disconnected. The connection must have no unread input, or closing
@@ -343,7 +347,7 @@ void client_leave_session(struct client *c)
 {
     client_check_process(c);
     uint64_t id = session_drop(c);
-    if (id != 0 && (c->session->may_hold || c->session->n_failures > 0 || !send_close(c, id)))
+    if (id != 0 && (may_hold || c->session->n_failures > 0 || !send_close(c, id)))
         session_close(c, id);
     client_disconnect(c);
 }

@@ -100,7 +100,7 @@ static enum hold_state release(const struct hold *h)
 {
     enum hold_state state = extend_or_release(h->client, h, false);
     if (state == HOLD_HELD)
-        client_note_released(h->client);
+        client_note_released();
     return state;
 }
 

@@ -24,7 +24,7 @@ INCREMENTS = {"Lua": lua("state.increment('n')"), "Lua with the bridge": lua("st
 
 
 class Recorder(socketserver.BaseRequestHandler):
-    """Rejects the first SESSION CLOSE if the server's `rejects_close` is set. A client that waits then retries."""
+    """Rejects the first SESSION CLOSE of each session. A client that waits then retries."""
 
     def handle(self) -> None:
         server, is_first = self.server, next(self.server.n_connections) == 0
@@ -34,8 +34,8 @@ class Recorder(socketserver.BaseRequestHandler):
                 if source is self.request and is_first:
                     server.writes.append(names)
                     time.sleep(server.delays.pop(0) if server.delays else 0)
-                if CLOSE in names and server.rejects_close:
-                    server.rejects_close = False
+                if closed := set(re.findall(rb"CLOSE\r\n\$\d+\r\n(\d+)", data)) - server.closed:
+                    server.closed |= closed
                     self.request.sendall(b"-TRYAGAIN not now\r\n" * len(names))
                 else:
                     (node if source is self.request else self.request).sendall(data)
@@ -48,7 +48,7 @@ def recording(node: Node, delays: tuple[float, ...] = ()) -> Iterator[tuple[str,
     The second node is silent. With only one node, a client would not retry a close."""
     with socketserver.ThreadingTCPServer(("127.0.0.1", 0), Recorder) as server, \
             socket.create_server(("127.0.0.1", 0)) as silent:
-        server.target, server.delays, server.rejects_close = (node.host, node.port), list(delays), True
+        server.target, server.delays, server.closed = (node.host, node.port), list(delays), set()
         server.writes, server.n_connections = [], itertools.count()
         threading.Thread(target=server.serve_forever, args=[0.01], daemon=True).start()
         try:
@@ -96,6 +96,13 @@ def test_a_process_that_holds_something_waits_for_the_close(node):
                     shell("ephemeral", "k", 1, "--", "true")):
         writes_of(node, command)
         same((command, node.call("LOCK", "LIST"), node.call("EXISTS", "k")), (command, [], 0))
+
+
+def test_a_worker_leaves_no_session(node):
+    for command in (lua("state.queue('q').put(1) state.queue('q').work(print, { until_empty = true })"),
+                    python("client.queue('q').put(1); client.queue('q').work(print, until_empty=True)")):
+        writes_of(node, command)
+        same((command, node.call("SESSION", "LIST")), (command, []))
 
 
 def test_a_lock_whose_command_fails_leaves_no_session(node):
