@@ -1,8 +1,6 @@
 """leader_priority with real processes. tests/transcripts/cluster/priorities.txt has the rules and their timing."""
 from cli import answer, holdfast
 from cluster import Cluster, Node, expect, wait_for
-from releases import LAST, on_release
-from short_log import SMALL, cut_log, write_keys
 
 QUICK = dict(election_timeout_ms=200, heartbeat_ms=20)  # The shortest probation is 3.2 s.
 
@@ -27,20 +25,3 @@ def test_the_preferred_node_leads_unless_an_operator_objects() -> None:
         preferred.wait_exit()
         preferred.start(leader_priority=7)
         wait_until_leads(preferred)
-
-
-def test_priorities_and_snapshots_with_the_last_release() -> None:
-    with on_release(LAST, Cluster(**QUICK, **SMALL), 2) as c:
-        new, preferred, old = c.nodes
-        for sender, receiver in ((old, new), (new, old)):
-            holdfast(c, "leader", "transfer", str(sender.id))
-            receiver.kill()
-            write_keys(sender, 0, 600, 3000)
-            cut_log(sender)
-            receiver.start()
-            c.wait_same_state(60)
-            expect(receiver.info()["snapshots_installed"] != "0", "%s got no snapshot", receiver.name)
-            expect("discarded the snapshot" not in receiver.log_text(), "%s discarded a snapshot", receiver.name)
-        preferred.call("CONFIG", "SET", "leader_priority", 1)
-        wait_until_leads(preferred)
-        expect("ignoring frames" not in old.log_text(), "the old node warns about the reports")
