@@ -84,8 +84,10 @@ def test_the_last_good_address_is_used_until_it_changes(dns: NameServer) -> None
             expect_held(locker)
         lua.finish(locker)
 
+        questions, dns.answered = dns.answered, set()
         locker = lua.start(c, LOCKER)
         lua.expect_line(locker, "locked")
+        wait_for(lambda: dns.answered >= questions, 20, "the client to look up every node in the background")
         dns.is_silent = True
         c.wait_leader().kill()
         c.wait_ready()

@@ -29,6 +29,7 @@ class NameServer:
         self.records: dict[str, list[str]] = {}
         self.is_silent = False
         self.n_queries = 0
+        self.answered: set[bytes] = set()  # The questions: a name and a record type.
         self.directory = directory
         self.live, self.dead = bind_dns(LIVE), bind_dns(DEAD)
         self.write("nsswitch.conf", "hosts: files dns\n")
@@ -67,6 +68,7 @@ class NameServer:
             self.n_queries += 1
             if not self.is_silent:
                 self.live.sendto(self.reply_to(query), sender)
+                self.answered.add(query[12:])
 
     def close(self) -> None:
         self.dead.sendto(b"", (LIVE, 53))
