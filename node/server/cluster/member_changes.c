@@ -297,7 +297,8 @@ static void step_done(struct member_changes *x, struct served *s, const char *no
 static void step_needless(struct member_changes *x, struct served *s, int rc, const char *why)
 {
     char note[MEMBER_CHANGES_TEXT_MAX] = "";
-    if (rc == CHANGE_EALREADY && s->n_steps == 1 && !s->request.again)
+    bool changed_nothing = s->n_steps == 1 ? rc == CHANGE_EALREADY : s->index == 0 && !s->request.dry_run;
+    if (changed_nothing && !s->request.again)
         snprintf(note, sizeof note, "%s; nothing was changed", why);
     step_done(x, s, note);
 }
@@ -355,20 +356,23 @@ static void step_refused(struct member_changes *x, struct served *s, int rc, con
         end_refused(x, s, rc, why);
 }
 
-/* An even number of voters bears no more losses than one voter less. */
-static bool has_voter_to_spare(const struct member_changes *x)
+/* The node is gone already, or the number of voters is even, which tolerates no more failures than one voter less. */
+static bool can_spare(const struct member_changes *x, uint64_t id)
 {
     struct replica_status s;
     size_t voters = 0;
+    bool is_member = false;
     replica_status(x->replica, &s);
-    for (size_t i = 0; i < s.n_members; i++)
+    for (size_t i = 0; i < s.n_members; i++) {
         voters += s.members[i].member.voter;
-    return voters % 2 == 0;
+        is_member |= s.members[i].member.id == id;
+    }
+    return !is_member || voters % 2 == 0;
 }
 
 /* A node is not removed for one that may not take its place yet, nor for a voter, which has one: that would only be one
  * voter less. But the vote may be from an earlier sending, or from an operator's request whose second half was lost
- * with the node that he had asked: then there is a voter too many. */
+ * with the node that he had asked: then there is a voter too many. If only the reply was lost, the old node is gone. */
 static int check_successor(struct member_changes *x, const struct served *s, char why[CHANGE_WHY_MAX])
 {
     struct replica_change promote = {
@@ -377,7 +381,7 @@ static int check_successor(struct member_changes *x, const struct served *s, cha
     int rc = replica_change(x->replica, &promote, &id, &index, why);
     if (rc != CHANGE_EALREADY)
         return rc;
-    if (s->request.again || s->request.force || has_voter_to_spare(x))
+    if (s->request.again || s->request.force || can_spare(x, s->request.other))
         return 0;
     snprintf(why, CHANGE_WHY_MAX,
              "node %llu is already a voter and cannot replace another node; to remove node %llu, use 'holdfast member "
