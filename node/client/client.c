@@ -338,18 +338,24 @@ int client_call(struct client *c, bool is_write, int argc, const char *const *ar
     return client_call_wait(c, is_write, 0, argc, argv, lens, ret);
 }
 
-int client_read_many(struct client *c, size_t n, const struct client_request *requests, struct resp_value **ret)
+int client_call_many(struct client *c, bool is_write, size_t n, const struct client_request *requests,
+                     struct resp_value **ret)
 {
     if (n == 0)
         return 0;
     struct resp_value **replies = calloc(n, sizeof *replies);
-    struct call call = {.deadline_ms = deadline_from_now(c), .n = n, .replies = replies};
+    struct call call = {.is_write = is_write, .deadline_ms = deadline_from_now(c), .n = n, .replies = replies};
     client_check_process(c);
     int rc = replies == NULL ? client_no_memory(c) : call_many(c, &call, requests);
     if (rc == 0)
         memcpy(ret, replies, n * sizeof *ret);
     free(replies);
     return rc;
+}
+
+int client_read_many(struct client *c, size_t n, const struct client_request *requests, struct resp_value **ret)
+{
+    return client_call_many(c, false, n, requests, ret);
 }
 
 static int call_channel(struct client *c, int node, struct channel *ch, int64_t deadline_ms, struct resp_value **ret)

@@ -167,6 +167,9 @@ struct client_request {
  * further call replaces it, or withdraws it if argc is 0. Does nothing without a session. */
 void client_send_later(struct client *c, const struct client_request *request);
 int client_read_many(struct client *c, size_t n, const struct client_request *requests, struct resp_value **ret);
+/* The same, also for writes. These use no session, and must be one transaction, because a retry repeats them all. */
+int client_call_many(struct client *c, bool is_write, size_t n, const struct client_request *requests,
+                     struct resp_value **ret);
 /* What earlier attempts at a write have done. All zero for a new request. */
 struct client_progress {
     uint64_t session, serial;

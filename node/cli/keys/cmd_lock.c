@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define BREAK_BATCH_MAX 500
 #define OWNER_BYTES_MAX 255
 #define WRITE_SESSION_TTL_MS 60000
 
@@ -20,8 +21,9 @@ static bool is_owner(const char *text)
 /* argv has the name, and then the command. */
 static enum ctl_exit run_under_lock(struct ctl *ctl)
 {
-    if (option_given(ctl->options, "reason"))
-        return ctl_say(CTL_USAGE, "--reason applies only to 'holdfast lock break'");
+    for (const char *const *name = (const char *const[]){"reason", "prefix", "yes", NULL}; *name != NULL; name++)
+        if (option_given(ctl->options, *name))
+            return ctl_say(CTL_USAGE, "--%s applies only to 'holdfast lock break'", *name);
     setenv("HOLDFAST_LOCK_PREFIX", namespace_prefix(), 1);
     return lock_hold(ctl, namespace_name(ctl->argv[0]), ctl->argv + 1, &(int64_t){0});
 }
@@ -96,9 +98,90 @@ static enum ctl_exit lock_info(struct ctl *ctl)
     return status;
 }
 
+/* Counts the locks that had holders in a reply to a transaction, and reports its first error. */
+static enum ctl_exit count_broken(const struct resp_value *reply, int64_t *n)
+{
+    enum ctl_exit status = CTL_OK;
+    for (int64_t i = 0; status == CTL_OK && reply->type == RESP_ARRAY && i < reply->n; i++)
+        status = count_broken(&reply->parts[i], n);
+    *n += reply->type == RESP_INT && reply->n > 0;
+    return reply->type == RESP_ERROR ? ctl_say(ctl_error_status(reply), "%s", reply->bytes) : status;
+}
+
+/* Breaks n locks of a listing. A transaction needs one commit, whereas a node runs audited commands one at a time. */
+static enum ctl_exit break_batch(const struct ctl *ctl, const struct resp_value *locks, size_t n, int64_t *n_broken)
+{
+    const char *reason = option_given(ctl->options, "reason") ? option_text(ctl->options, "reason") : "";
+    struct words {
+        const char *argv[5];
+        size_t lens[5];
+    } words[BREAK_BATCH_MAX];
+    struct client_request requests[BREAK_BATCH_MAX + 2] = {{1, (const char *const[]){"MULTI"}}};
+    struct resp_value *replies[BREAK_BATCH_MAX + 2] = {NULL};
+    for (size_t i = 0; i < n; i++) {
+        const struct resp_value *name = show_field(&locks[i], "name");
+        if (name == NULL || name->type != RESP_BULK)
+            return ctl_surprised();
+        words[i] =
+            (struct words){{"LOCK", "BREAK", name->bytes, "REASON", reason}, {4, 5, name->len, 6, strlen(reason)}};
+        requests[i + 1] = (struct client_request){reason[0] != '\0' ? 5 : 3, words[i].argv, words[i].lens};
+    }
+    requests[n + 1] = (struct client_request){1, (const char *const[]){"EXEC"}};
+    int rc = client_call_many(ctl->client, true, n + 2, requests, replies);
+    enum ctl_exit status = rc == 0 ? CTL_OK : ctl_failed(ctl, rc);
+    for (size_t i = 0; i < n + 2; i++) {
+        if (status == CTL_OK)
+            status = count_broken(replies[i], n_broken);
+        resp_value_free(replies[i]);
+    }
+    return status;
+}
+
+static enum ctl_exit break_listed(const struct ctl *ctl, const struct resp_value *list, const char *prefix)
+{
+    int64_t n_broken = 0;
+    ctl_say(CTL_OK, "locks that start with '%s': %" PRId64, prefix, list->n);
+    enum ctl_exit status = list->n > 0 ? operator_confirm(ctl->options, "Break these locks?", false, "broken") : CTL_OK;
+    if (status != CTL_OK)
+        return status;
+    operator_audit(ctl->client, "lock break --prefix", prefix);
+    for (size_t at = 0, n = (size_t)list->n; status == CTL_OK && at < n; at += BREAK_BATCH_MAX)
+        status = break_batch(ctl, list->parts + at, n - at < BREAK_BATCH_MAX ? n - at : BREAK_BATCH_MAX, &n_broken);
+    if (status != CTL_OK)
+        return ctl_say(status, "at least %" PRId64 " locks were broken; repeat the command for the rest", n_broken);
+    return show_integer(ctl, "locks_broken", n_broken);
+}
+
+/* Each lock is broken once. A waiter that gets it is a running program, which further rounds would chase without end. */
+static enum ctl_exit break_prefix(const struct ctl *ctl, const char *prefix)
+{
+    const char *const argv[] = {"LOCK", "LIST", "MATCH", namespace_pattern(prefix, "*")};
+    struct resp_value *before = NULL, *after = NULL;
+    if (prefix[0] == '\0' && !option_given(ctl->options, "yes"))
+        return ctl_say(CTL_USAGE, "--prefix is empty, which would break every lock; use --yes to confirm");
+    enum ctl_exit status = ctl_ask(ctl, false, 4, argv, NULL, &before);
+    if (status == CTL_OK)
+        status = before->type == RESP_ARRAY ? break_listed(ctl, before, namespace_key(prefix)) : ctl_surprised();
+    if (status == CTL_OK)
+        status = ctl_ask(ctl, false, 4, argv, NULL, &after);
+    if (status == CTL_OK && after->n > 0)
+        status = ctl_say(CTL_NO,
+                         "locks that waiters or new requests hold now: %" PRId64 "; stop their programs or "
+                         "cancel their runs, and repeat the command",
+                         after->n);
+    resp_value_free(before);
+    resp_value_free(after);
+    return status;
+}
+
 static enum ctl_exit lock_break(struct ctl *ctl)
 {
+    const char *prefix = option_text(ctl->options, "prefix");
+    if ((prefix != NULL) == (ctl->argc > 1))
+        return ctl_say(CTL_USAGE, "give either a name or --prefix; see 'holdfast help lock break'");
     operator_sign(ctl->client);
+    if (prefix != NULL)
+        return break_prefix(ctl, prefix);
     const char *reason = option_text(ctl->options, "reason");
     const char *const argv[] = {"LOCK", "BREAK", namespace_name(ctl->argv[1]), "REASON", reason};
     int64_t n = 0;
@@ -226,17 +309,24 @@ static const struct ctl_verb info_verb = {
                  "1\tThe lock is free."}};
 
 static const struct ctl_verb break_verb = {
-    .name = "break", .usage = "NAME [--reason TEXT]", .args_min = 1, .args_max = 1, .run = lock_break,
-    .options = OPTIONS({"reason", "TEXT", .help = "Record TEXT in the nodes' logs."}, OPTION_NAMESPACE),
+    .name = "break", .usage = "NAME [--reason TEXT]\n--prefix TEXT [--reason TEXT]", .args_max = 1, .run = lock_break,
+    .options = OPTIONS({"reason", "TEXT", .help = "Record TEXT in the nodes' logs."},
+                       {"prefix", "TEXT", .only_one = "--prefix",
+                        .help = "Break every lock and semaphore that starts with TEXT. An empty TEXT needs --yes."},
+                       OPTION_YES, OPTION_NAMESPACE),
     .help = {
         .summary = "Release a lock by force",
         .details = "Removes all holders of the lock, and prints how many there were. A holder may keep working "
                    "until it notices the loss, so protect shared resources with the fencing token. The run of a "
                    "workflow stops when its lock is broken; cancel the run instead to let it undo its work under the "
-                   "lock.",
-        .examples = "holdfast lock break deploy --reason 'the build host is down'",
-        .exits = "0\tAt least one holder was removed.\n"
-                 "1\tThe lock was free."}};
+                   "lock.\n"
+                   "With --prefix, the command asks for confirmation on a terminal, and prints the number of locks "
+                   "that it broke. It breaks each lock once, in batches of 500, and the next waiter gets the lock. "
+                   "If the list of locks exceeds the 48 MiB of one reply, use several longer prefixes.",
+        .examples = "holdfast lock break deploy --reason 'the build host is down'\n"
+                    "holdfast lock break --prefix billing: --yes",
+        .exits = "0\tAt least one holder was removed. With --prefix, no such lock is held now.\n"
+                 "1\tThe lock was free. With --prefix, some locks are held again, or you declined."}};
 
 const struct ctl_command lock_command = {
     .name = "lock", .usage = "NAME [OPTION...] -- COMMAND [ARGUMENT...]", .group = GROUP_COORDINATION, .run = cmd_lock,
