@@ -150,3 +150,22 @@ enum ctl_exit usage_await_no_sessions(const struct ctl *ctl, const char *user)
                        user, n, n == 1 ? "" : "s", user);
     return CTL_OK;
 }
+
+void usage_note_locks(const struct ctl *ctl, const char *rules)
+{
+    char rule[1024];
+    for (int len; sscanf(rules, "%1023s%n", rule, &len) == 1; rules += len) {
+        char *prefix = rule + 1, *glob = prefix + strcspn(prefix, "*?[\\");
+        struct resp_value *list = NULL;
+        if (rule[0] == '~' && glob > prefix && strcmp(glob, "*") == 0)
+            client_call(ctl->client, false, 4, (const char *const[]){"LOCK", "LIST", "MATCH", prefix}, NULL, &list);
+        if (list != NULL && list->type == RESP_ARRAY && list->n > 0) {
+            *glob = '\0';
+            ctl_say(CTL_OK, "locks that start with '%s' and are still held: %" PRId64, prefix, list->n);
+            fputs("If no other user needs them, run: holdfast lock break --prefix ", stderr);
+            escape_print_shell_word(stderr, prefix);
+            fputc('\n', stderr);
+        }
+        resp_value_free(list);
+    }
+}

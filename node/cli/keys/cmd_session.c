@@ -2,6 +2,7 @@
 #include "node/cli/base/json.h"
 #include "node/cli/base/operator.h"
 #include "node/cli/base/show.h"
+#include "node/cli/base/view.h"
 #include "node/cli/cluster/usage.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -13,11 +14,25 @@ static enum ctl_exit demand_level(const struct ctl *ctl)
     return ctl_say(CTL_REFUSED, "'session %s USER' needs feature level 5; upgrade all nodes first", ctl->argv[0]);
 }
 
+/* A missing user is no failure, because a removed user can have sessions. A caller who may not ask gets no note. */
+static void add_notes(const struct ctl *ctl, const char *user, bool notes_locks)
+{
+    struct resp_value *reply = NULL;
+    int rc = client_call(ctl->client, false, 3, (const char *const[]){"ACL", "GETUSER", user}, NULL, &reply);
+    if (rc == 0 && reply->type == RESP_NIL)
+        ctl_say(CTL_OK, "warning: there is no user '%s'; see 'holdfast user list'", user);
+    else if (rc == 0 && notes_locks)
+        usage_note_locks(ctl, view_text(reply, "keys"));
+    resp_value_free(reply);
+}
+
 static enum ctl_exit session_list(struct ctl *ctl)
 {
     const char *user = ctl->argc > 1 ? ctl->argv[1] : NULL;
     const char *const argv[] = {"SESSION", "LIST", "USER", user};
     enum ctl_exit status = user != NULL ? demand_level(ctl) : CTL_OK;
+    if (status == CTL_OK && user != NULL)
+        add_notes(ctl, user, false);
     return status == CTL_OK ? show_listing(ctl, user != NULL ? 4 : 2, argv, "no sessions") : status;
 }
 
@@ -64,6 +79,7 @@ static enum ctl_exit session_kill(struct ctl *ctl)
     status = n > 0 ? usage_await_no_sessions(ctl, user) : CTL_OK;
     if (status != CTL_OK)
         return status;
+    add_notes(ctl, user, true);
     if (ctl->options->json)
         return ctl_print_json(json_pack("{s:I}", "ended", (json_int_t)n));
     printf("Ended %" PRId64 " session%s of the user %s.\n", n, n == 1 ? "" : "s", user);
@@ -102,7 +118,7 @@ static const struct ctl_verb kill_verb = {
         .details = "This frees their locks, jobs and ephemeral keys, and needs feature level 5. Stop the user's programs "
                    "or disable the user first, or they open new sessions. " USAGE_LOCKS_WARNING,
         .examples = "holdfast session kill default",
-        .exits = "0\tThe user has no sessions now.\n"
+        .exits = "0\tThe user has no sessions now. If there is no such user, the command prints a warning.\n"
                  "1\tThe user still has sessions, for example new ones.\n"
                  "4\tThe outcome is unknown. Repeat the command.\n"
                  "5\tThe cluster rejected the request."}};

@@ -292,6 +292,7 @@ static enum ctl_exit remove_user(struct user_call *call)
     status = user_files_hand_over(&call->files, call->name, caller.text);
     if (status == CTL_OK && n > 0 && (status = usage_await_no_sessions(call->ctl, call->name)) == CTL_OK)
         printf("Ended its %" PRId64 " session%s.\n" USAGE_LOCKS_WARNING "\n", n, n == 1 ? "" : "s");
+    usage_note_locks(call->ctl, (const char *)a.rules.base);
     return status;
 }
 
@@ -414,7 +415,7 @@ static const struct ctl_verb remove_verb = {
     .help = {
         .summary = "Remove a user, and its files in the cluster's directory",
         .details = "The user's keys and jobs remain. From feature level 5, its sessions end, which frees their locks. "
-                   USAGE_LOCKS_WARNING,
+                   "Locks with an owner remain; see 'holdfast help lock break'. " USAGE_LOCKS_WARNING,
         .omits_output = true,
         .examples = "holdfast user remove ann"}};
 

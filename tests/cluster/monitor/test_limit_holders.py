@@ -61,6 +61,9 @@ def test_a_leak_is_named_and_ended() -> None:
         run(c, "session", "list", "tidy", says="tidy")
         run(c, "user", "remove", "tidy", says="Ended its 1 session.")
         run(c, "session", "list", says="no sessions")
+        for verb in ("list", "kill"):
+            run(c, "session", verb, "tidy", says="there is no user 'tidy'")
+            expect("no user" not in run(c, "session", verb, "leaky"), "a disabled user is reported as missing")
 
 
 def test_removing_the_last_team_waits_for_its_sessions() -> None:
