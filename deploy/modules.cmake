@@ -157,7 +157,7 @@ module(node/cli/transfer store/files node/resp node/client lib_sockets)
 
 # offline recovery: choosing the best source, building a new data directory
 module(node/cli/recover store/text store/codec store/rows store/files store/salvage store raft/io raft/log raft
-  node/server/joining node/server/guards node/server/member node/server/commands node/cli/transfer lib_uv)
+  node/settings node/server/joining node/server/guards node/server/member node/server/commands node/cli/transfer lib_uv)
 
 # import and export of keys and jobs: backups, JSON, Redis, etcd, Consul and Sloth Runner
 module(node/cli/import store/text store/codec store/dump node/resp node/values node/settings node/client

@@ -43,7 +43,8 @@ static void sort_edits(struct draft *d)
 {
     const struct config_setting *setting;
     for (size_t i = 0; (setting = config_setting_at(i)) != NULL; i++) {
-        if (config_same(&d->read, &d->said, setting))
+        unsigned is_newly_set = d->read.sources.policy & ~d->running.sources.policy & policy_bit(setting);
+        if (config_same(&d->read, &d->said, setting) && !is_newly_set) /* Even a default overrides what is inherited. */
             continue;
         if (!config_setting_is_live(setting) || drops_password(d, setting)) {
             add_name(d->left, setting);
@@ -52,6 +53,7 @@ static void sort_edits(struct draft *d)
         add_name(d->taken, setting);
         config_copy(&d->said, &d->read, setting);
         config_copy(&d->running, &d->read, setting);
+        d->running.sources.policy |= is_newly_set;
     }
 }
 

@@ -110,6 +110,7 @@ struct config {
         bool has_env_file;             /* --check has read the environment file of the systemd unit. */
         unsigned ignored_env_line;     /* The first line of that file that systemd would ignore, or 0. */
         unsigned n_variables, n_flags; /* Those that set a setting. */
+        unsigned policy;               /* The policy_bit() of each setting that some source has set. */
     } sources;
 };
 

@@ -3,6 +3,7 @@
 #include "node/settings/config_internal.h"
 #include "node/settings/env_file.h"
 #include "node/settings/installed.h"
+#include "node/settings/policy.h"
 #include "node/settings/secrets.h"
 #include "node/settings/settings_file.h"
 #include "node/settings/spelling.h"
@@ -25,6 +26,7 @@ static int set_from(struct config *config, const struct config_setting *setting,
     if (secrets_must_have_value(setting) && value[strspn(value, " \t\r\n")] == '\0')
         return config_fail(error, "%s: %s is empty: give it a value, or remove the setting", where, setting->name);
     config->sources.has_data_dir |= strcmp(setting->name, "data_dir") == 0;
+    config->sources.policy |= policy_bit(setting);
     if (config_set(config, setting, value, why) == 0)
         return 0;
     return config_fail(error, "%s: %s: %.380s", where, setting->name, why);

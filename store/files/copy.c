@@ -197,18 +197,40 @@ int copy_checkpoint(const char *path, char error[256])
     return STORE_EIO;
 }
 
-int copy_stamp(const char *path, int64_t made_s, char error[256])
+int copy_stamp(const char *path, int64_t made_s, const char *policy, char error[256])
 {
-    char sql[96];
-    snprintf(sql, sizeof sql, "INSERT OR REPLACE INTO meta VALUES ('backup_time', %" PRId64 ")", made_s);
-    return change(path, sql, error);
+    char *sql = sqlite3_mprintf("INSERT OR REPLACE INTO meta VALUES ('backup_time', %lld), ('backup_policy', %Q)",
+                                (long long)made_s, policy);
+    if (sql == NULL)
+        snprintf(error, 256, "out of memory");
+    int rc = sql != NULL ? change(path, sql, error) : STORE_ENOMEM;
+    sqlite3_free(sql);
+    return rc;
+}
+
+int copy_policy(const char *path, char error[256], char *ret, size_t cap)
+{
+    sqlite3 *db;
+    sqlite3_stmt *stmt = NULL;
+    int rc = copy_open(path, error, &db);
+    if (rc != 0)
+        return rc;
+    rc = schema_prepare(db, "SELECT ifnull(max(value), '') FROM meta WHERE name = 'backup_policy'", &stmt);
+    int step = rc == 0 ? sqlite3_step(stmt) : SQLITE_ERROR;
+    if (step == SQLITE_ROW)
+        sqlite3_snprintf((int)cap, ret, "%s", sqlite3_column_text(stmt, 0));
+    else
+        schema_explain(db, rc = schema_err(step), "reading the meta table", error);
+    sqlite3_finalize(stmt);
+    sqlite3_close(db);
+    return rc;
 }
 
 int copy_hand_over(const char *path, const uint8_t *cluster_id, char error[256])
 {
     char sql[256], hex[STORE_CLUSTER_HEX_BYTES];
     snprintf(sql, sizeof sql,
-             "DELETE FROM origins; DELETE FROM meta WHERE name = 'backup_time';"
+             "DELETE FROM origins; DELETE FROM meta WHERE name IN ('backup_time', 'backup_policy');"
              "UPDATE meta SET value = '%s' WHERE name = 'cluster_id'",
              store_cluster_hex(cluster_id, hex));
     return change(path, sql, error);

@@ -26,6 +26,8 @@ int copy_open(const char *path, char error[256], struct sqlite3 **ret);
 /* What it says of itself. verifies: every page and row is checked; else `state` has only its
  * index, term and revision. */
 int copy_look(const char *path, bool verifies, char error[256], struct copy_info *ret);
+/* The policy text of a backup, cut to cap - 1 bytes. Empty if it has none. */
+int copy_policy(const char *path, char error[256], char *ret, size_t cap);
 /* The Unix time of the backup, or else of the last change of the file. 0: unknown. */
 int64_t copy_made_ms(const char *path, const struct copy_info *info);
 /* Could `later` have developed from `earlier`, in one cluster? Without a cluster identity in both, true only means that
@@ -41,7 +43,7 @@ void copy_follow_runs(const char *dir, const struct copy_info *info, uint64_t *r
 /* Moves its WAL, if it has one, into the file, and syncs the file. */
 int copy_checkpoint(const char *path, char error[256]);
 
-/* Both leave one synced file, without a journal. It is a backup made at that time; */
-int copy_stamp(const char *path, int64_t made_s, char error[256]);
+/* Both leave one synced file, without a journal. It is a backup made at that time, by a node with that policy; */
+int copy_stamp(const char *path, int64_t made_s, const char *policy, char error[256]);
 /* or the state of another cluster, none of whose nodes has written yet. */
 int copy_hand_over(const char *path, const uint8_t *cluster_id, char error[256]);

@@ -202,6 +202,8 @@ static void print_rebuilt(const struct rebuild *b)
            ".\n",
            is_run_by_install(b) ? "This" : b->into, j->node_id, j->cluster_id,
            show_contents(b->keys, &b->jobs, contents), b->sessions);
+    if (b->policy[0] != '\0')
+        printf("The new cluster inherits these settings, unless its nodes set them:\n%s", b->policy);
     if (is_run_by_install(b))
         return;
     if (b->successor != SUCCESSOR_CLONE)
@@ -554,6 +556,9 @@ static enum ctl_exit apply(struct recovery *v)
         return ctl_say(v->rebuild.skips.is_rejected ? CTL_USAGE : CTL_OUTPUT, "%s; no cluster was created",
                        v->rebuild.error);
     print_skips(&v->rebuild.skips);
+    if (v->rebuild.policy_trouble[0] != '\0')
+        ctl_say(CTL_OK, "warning: cannot read the old policy (%s); set the quota, audit, web and TLS settings by hand",
+                v->rebuild.policy_trouble);
     if (!v->options->json && option_given(v->options, "until") && members == NULL)
         printf("\nWhat to do next: holdfast restore %s/" STORE_FILE " --database N --prefix TEXT\n",
                path_quote(v->rebuild.into).text);

@@ -8,6 +8,7 @@
 #include "raft/member_list.h"
 #include "store/base/clock.h"
 #include "store/base/entropy.h"
+#include "store/base/file.h"
 #include "store/codec/revision.h"
 #include "store/store_refound.h"
 #include <dirent.h>
@@ -24,6 +25,9 @@
 #define LOCK_TTL_MS_MIN 10000 /* The default of the clients. The copies may lack the last holders. */
 #define SERVICE_USER "holdfast"
 #define PATH_BYTES (PATH_MAX + 300)
+
+/* What a rebuild writes. Each may have a draft, whose name ends with ".new". */
+static const char *const made_files[] = {STORE_FILE, JOIN_FILE, PREDECESSORS_FILE, HANDOFF_FILE, INHERITED_FILE, NULL};
 
 static bool failed(struct rebuild *b, const char *what, const char *path)
 {
@@ -59,13 +63,18 @@ static const char *work_path(const struct rebuild *b, const char *name, char pat
     return path_in(path_in(b->into, JOIN_RECOVERING, work), name, path);
 }
 
+static const char *draft_of(const char *name, char ret[PATH_BYTES])
+{
+    snprintf(ret, PATH_BYTES, "%s.new", name);
+    return ret;
+}
+
 static bool is_no_obstacle(struct rebuild *b, const char *dir, const char *name)
 {
     char path[PATH_BYTES];
-    bool is_ours = strcmp(name, JOIN_RECOVERING) == 0 || strcmp(name, STORE_FILE) == 0 ||
-                   strncmp(name, JOIN_FILE, strlen(JOIN_FILE)) == 0 ||
-                   strncmp(name, HANDOFF_FILE, strlen(HANDOFF_FILE)) == 0 ||
-                   strncmp(name, PREDECESSORS_FILE, strlen(PREDECESSORS_FILE)) == 0;
+    bool is_ours = strcmp(name, JOIN_RECOVERING) == 0;
+    for (const char *const *made = made_files; *made != NULL; made++)
+        is_ours |= strcmp(name, *made) == 0 || strcmp(name, draft_of(*made, path)) == 0;
     if (strcmp(name, "lock") == 0 || strcmp(name, "lost+found") == 0 ||
         (is_ours && access(work_path(b, "", path), F_OK) == 0))
         return true;
@@ -238,6 +247,20 @@ static bool make_state(struct rebuild *b, const char *work)
     return ok;
 }
 
+/* A clone has no policy, so that a rehearsal does not write to the audit file of the real cluster. */
+static void read_policy(struct rebuild *b)
+{
+    char path[PATH_BYTES];
+    const struct remains *source = plan_source(b->plan);
+    if (b->successor == SUCCESSOR_CLONE)
+        return;
+    if (!source->is_directory)
+        copy_policy(source->path, b->policy_trouble, b->policy, sizeof b->policy);
+    else if (file_read_text(path_in(source->path, POLICY_FILE, path), b->policy, sizeof b->policy) < 0 &&
+             errno != ENOENT)
+        snprintf(b->policy_trouble, sizeof b->policy_trouble, "%.160s: %s", path, strerror(errno));
+}
+
 static bool put_in_place(struct rebuild *b)
 {
     char made[PATH_BYTES], path[PATH_BYTES];
@@ -255,6 +278,9 @@ static bool put_in_place(struct rebuild *b)
         return failed(b, "cannot write", path);
     if (!handoff_write(b->into, b->handoff))
         return failed(b, "cannot write", path_in(b->into, HANDOFF_FILE, path));
+    read_policy(b);
+    if (!file_replace(path_in(b->into, INHERITED_FILE, path), bytes_of_text(b->policy), 0600))
+        return failed(b, "cannot write", path);
     return join_store(b->into, &b->join, b->error) == 0 && each_name(b, b->into, give_to_owner);
 }
 
@@ -276,16 +302,14 @@ static bool sync_directory(struct rebuild *b, struct io *io)
 
 static bool build(struct rebuild *b, struct io *io)
 {
-    char work[PATH_BYTES];
+    char work[PATH_BYTES], draft[PATH_BYTES];
     if (mkdir(path_in(b->into, JOIN_RECOVERING, work), 0700) != 0 && errno != EEXIST)
         return failed(b, "cannot create", work);
     bool ok = sync_directory(b, io) && each_name(b, work, remove_file) && make_state(b, work) && put_in_place(b) &&
               b->disk_failure[0] == '\0';
-    if (!ok && !(remove_file(b, b->into, STORE_FILE) && remove_file(b, b->into, JOIN_FILE) &&
-                 remove_file(b, b->into, JOIN_FILE ".new") && remove_file(b, b->into, PREDECESSORS_FILE) &&
-                 remove_file(b, b->into, PREDECESSORS_FILE ".new") && remove_file(b, b->into, HANDOFF_FILE) &&
-                 remove_file(b, b->into, HANDOFF_FILE ".new")))
-        return false;
+    for (const char *const *made = made_files; !ok && *made != NULL; made++)
+        if (!remove_file(b, b->into, *made) || !remove_file(b, b->into, draft_of(*made, draft)))
+            return false;
     return each_name(b, work, remove_file) && (rmdir(work) == 0 || failed(b, "cannot remove", work)) &&
            sync_directory(b, io) && ok;
 }

@@ -5,6 +5,7 @@
 #include "node/cli/recover/plan.h"
 #include "node/cli/recover/skips.h"
 #include "node/cli/recover/successor.h"
+#include "node/settings/policy.h"
 
 struct rebuild {
     const struct plan *plan;
@@ -23,6 +24,8 @@ struct rebuild {
 
     uint64_t keys, sessions; /* That it has; that were ended. */
     struct copy_jobs jobs;
+    char policy[POLICY_TEXT_MAX]; /* What the node inherits, */
+    char policy_trouble[256];     /* or why that could not be read. */
     char error[256];
     char disk_failure[256]; /* The first sync or read that failed, or "". */
 };

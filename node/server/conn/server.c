@@ -63,6 +63,7 @@ void server_close(struct server *s, void (*on_closed)(void *ctx), void *ctx)
     barrier_cancel(&s->isolation.probe);
     barrier_cancel(&s->tracking_probe);
     peer_clients_release(&s->peer_clients);
+    node_follow_settings(s->node, NULL);
     server_stop_loop(s);
 }
 
@@ -115,7 +116,7 @@ void server_apply_limits(struct server *s)
     s->password_hash[0] = '\0';
     if (config->requirepass[0] != '\0' && !password_hash(bytes_of_text(config->requirepass), s->password_hash))
         s->password_hash[0] = '?'; /* No password has this hash. */
-    node_set_password(s->node, s->password_hash);
+    node_set_access(s->node, &s->config, s->password_hash);
 }
 
 const char *server_password_hash(const struct server *s)

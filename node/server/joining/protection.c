@@ -64,12 +64,16 @@ void protection_forget(struct protection *p, uint64_t peer)
 
 void protection_relax(struct protection *p, const uint64_t *voters, size_t n)
 {
-    unsigned wanted = p->self.own;
-    for (size_t i = 0; i < n; i++)
+    unsigned wanted = p->self.own, common = p->self.required;
+    for (size_t i = 0; i < n; i++) {
         if (find_peer(p, voters[i]) == NULL)
             return;
+        common &= find_peer(p, voters[i])->level.required;
+    }
     for (size_t i = 0; i < REPLICA_MEMBERS_MAX; i++)
         wanted |= p->peers[i].level.own;
+    if ((common & PROTECT_HEIR) != 0 || (wanted & PROTECT_CLIENT_CERTS) != 0)
+        wanted |= PROTECT_CLIENT_CERTS | PROTECT_HEIR;
     p->self.required &= wanted;
     if ((p->self.required & PROTECT_PASSWORD) == 0)
         memset(p->self.hash, 0, sizeof p->self.hash);
@@ -86,7 +90,7 @@ static bool parse(const char *text, struct protection_level *ret)
     size_t len = strspn(end + 1, HEX_DIGITS);
     if ((len != 0 && len != USER_HASH_CHARS) || end[1 + len] != '\n')
         return false;
-    *ret = (struct protection_level){.required = flags & PROTECT_ALL};
+    *ret = (struct protection_level){.required = flags & (PROTECT_ALL | PROTECT_HEIR)};
     memcpy(ret->hash, end + 1, len);
     return true;
 }

@@ -10,7 +10,10 @@
  *       lacks, so a cluster that adopts them one node at a time must not impose them on a restarting member.
  *
  * An inherited requirement ends when all other voters are connected and no member has it in its settings. Operators
- * thus remove a requirement with a rolling restart. This file has the rules; node_protection.c applies them. */
+ * thus remove a requirement with a rolling restart. tls_client_certs also stays while all voters are *heirs*, which
+ * have inherited it as new nodes and have never set it: otherwise it would end with the last of the old machines.
+ *
+ * This file has the rules; node_protection.c applies them. */
 #pragma once
 #include "raft/replica.h"
 #include "store/codec/user.h"
@@ -23,6 +26,7 @@ enum protection_flag {
     PROTECT_METRICS_TLS = 1 << 3,  /* metrics_tls */
     PROTECT_PEER_PROOF = 1 << 4,   /* peer_tls or peer_secret_use is "require" */
     PROTECT_ALL = (1 << 5) - 1,
+    PROTECT_HEIR = 1 << 5, /* Only in `required`. Version 0.5 ignores it. */
 };
 
 struct protection_level {

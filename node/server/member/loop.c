@@ -154,6 +154,8 @@ static void on_housekeeping(uv_timer_t *h)
     node_watch_disk_space(n);
     node_keep_users_mark(n);
     node_keep_protection(n);
+    if (n->policy.store_failed)
+        node_keep_policy(n);
     round_trips_ask(n);
     node_ask_backup_time(n);
     if (n->cluster.promotion.done)

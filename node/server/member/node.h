@@ -5,7 +5,7 @@
 #include "node/server/joining/protection.h"
 #include "node/server/requests/requests.h"
 #include "node/server/guards/damage.h"
-#include "node/settings/config.h"
+#include "node/settings/policy.h"
 #include "raft/replica.h"
 #include "store/codec/key_index_status.h"
 #include "store/codec/user.h"
@@ -135,8 +135,15 @@ bool node_has_several_users(const struct node *n);
 /* False while it has lost them, lacks changes that a peer had when their link came up, or has yet to learn the
  * cluster's password. */
 bool node_knows_users(const struct node *n);
-/* The hash of this node's requirepass, or "". Call before the loop runs, and after each change. */
-void node_set_password(struct node *n, const char *hash);
+/* The running settings, and the hash of their requirepass or "". Call before the loop runs, and after each change. */
+void node_set_access(struct node *n, struct config *running, const char *hash);
+/* The node writes the policy that it inherits into `running`, which is borrowed until a call with NULL. */
+void node_follow_settings(struct node *n, struct config *running);
+/* The value of a setting of the policy that this node enforces. Returns true if the setting is inherited. */
+bool node_policy_value(const struct node *n, const struct config *running, const struct config_setting *setting,
+                       char ret[POLICY_VALUE_MAX]);
+/* An inherited setting that this node cannot enforce, or NULL. */
+const char *node_unenforced_policy(struct node *n, const struct config *running);
 /* The requirements (enum protection_flag) that this node enforces although its settings lack them. */
 unsigned node_inherited(const struct node *n);
 /* The hash of an inherited password; "" while it is not known; NULL if none is inherited. */

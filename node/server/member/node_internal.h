@@ -44,6 +44,14 @@ struct node_access {
     const char *logged_missing; /* The last result of node_missing_setting(). */
 };
 
+/* node_policy.c */
+struct node_policy {
+    struct config *running; /* NULL while the node has no client side. */
+    char enforced[POLICY_TEXT_MAX], inherited[POLICY_TEXT_MAX];
+    char stored_enforced[POLICY_TEXT_MAX], stored_inherited[POLICY_TEXT_MAX];
+    bool store_failed, lacks_audit_file;
+};
+
 /* backup_time.c */
 struct backup_time {
     uint64_t checked_ms, asked_ms;
@@ -109,6 +117,7 @@ struct node {
     struct backup_time backup_time;
     struct damage damage;
     struct node_access access;
+    struct node_policy policy;
     bool has_users_mark, awaits_users;
     bool caught_up;
     uint64_t caught_up_index; /* The cluster's commit index at that moment. */
@@ -189,6 +198,12 @@ int node_load_protection(struct node *n, char error[256]);
 void node_keep_protection(struct node *n);
 void node_report_protection(struct node *n, uint64_t peer);
 void node_hear_protection(struct node *n, uint64_t peer, struct bytes report);
+
+/* node_policy.c */
+int node_load_policy(struct node *n, char error[256]);
+/* Call node_keep_protection() and node_keep_policy() afterward, which store the result in that order. */
+void node_inherit_policy(struct node *n, struct bytes offer);
+void node_keep_policy(struct node *n);
 /* False while the node cannot tell which password to require. */
 bool node_knows_protection(const struct node *n);
 

@@ -87,6 +87,8 @@ int node_open(uv_loop_t *loop, const struct config *config, const struct node_cl
     if (rc == 0)
         rc = node_load_protection(n, error);
     if (rc == 0)
+        rc = node_load_policy(n, error);
+    if (rc == 0)
         rc = open_apply_watch(n, clients, error);
     if (rc == 0) {
         bootstrap_remove_permit(&n->config);

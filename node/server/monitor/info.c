@@ -510,6 +510,24 @@ static const char *client_tls(const struct facts *f)
     return trust_for_clients() != NULL ? "optional" : "off";
 }
 
+/** Policy */
+static void put_policy(struct facts *f)
+{
+    const struct config_setting *setting;
+    const char *unenforced = node_unenforced_policy(server_node(f->server), f->config);
+    char value[POLICY_VALUE_MAX];
+    /** An inherited setting that this node cannot enforce: `audit_file` or `tls_client_certs`; otherwise empty. */
+    say(f, "unenforced_policy:%s", unenforced != NULL ? unenforced : "");
+    for (size_t i = 0; (setting = policy_setting_at(i)) != NULL; i++) {
+        bool is_inherited = node_policy_value(server_node(f->server), f->config, setting, value);
+        if (strcmp(config_setting_name(setting), "audit_file") == 0) /* Each machine may have its own path. */
+            strcpy(value, value[0] != '\0' ? "set" : "unset");
+        /** policy_<name>: A setting that new nodes inherit, with `,inherited` if this node did. `audit_file` is `set`
+         * or `unset`. */
+        say(f, "policy_%s:%s%s", config_setting_name(setting), value, is_inherited ? ",inherited" : "");
+    }
+}
+
 /** Identity and security */
 static void put_identity(struct facts *f)
 {
@@ -758,6 +776,7 @@ static void put_holdfast(struct facts *f)
     put_log(f);
     put_data(f);
     put_limits(f);
+    put_policy(f);
     put_storage(f);
     put_times(f);
     put_slow(f);

@@ -137,10 +137,11 @@ static void confirm(struct node *n, struct saver *s, uint64_t now_ms)
     }
 }
 
-static void flush_for_backup(struct store *store, struct saver *s)
+static void flush_for_backup(struct node *n, struct saver *s)
 {
+    struct store *store = n->cluster.store;
     if (store_durable(store) >= s->awaited)
-        saver_copy(s);
+        saver_copy(s, n->policy.enforced);
     else if (store_lacks_space(store))
         saver_fail(s, "the disk is full");
     else
@@ -159,7 +160,7 @@ static void tick_saver(struct node *n, struct saver *s)
         confirm(n, s, node_now_ms(n));
     bool has_turn = s == &n->exporter || n->exporter.state == SAVER_IDLE;
     if (s->state == SAVER_FLUSHING && has_turn && !replica_replaces_state(n->cluster.replica))
-        flush_for_backup(n->cluster.store, s);
+        flush_for_backup(n, s);
 }
 
 void node_tick_saver(struct node *n)

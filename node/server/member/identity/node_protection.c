@@ -2,7 +2,8 @@
  * file current, and switches on what is inherited.
  *
  * A node sends its report first on each new link, so a peer has the report before any log entry. The report repeats
- * the version of the users, because a node that waits for a snapshot drops PEER_USERS. */
+ * the version of the users, because a node that waits for a snapshot drops PEER_USERS. It ends with the node's
+ * policy (node_policy.c). */
 #include "node/server/member/node_internal.h"
 #include "node/server/logging/log.h"
 #include "node/server/tls/trust.h"
@@ -73,12 +74,14 @@ const char *node_missing_setting(const struct node *n)
 void node_report_protection(struct node *n, uint64_t peer)
 {
     const struct protection_level *self = &n->access.protection.self;
-    uint8_t report[REPORT_BYTES] = {0};
+    uint8_t report[REPORT_BYTES + POLICY_TEXT_MAX] = {0};
+    size_t policy_len = strlen(n->policy.enforced);
     little_put_u32(report + AT_OWN, self->own);
     little_put_u32(report + AT_REQUIRED, self->required);
     little_put_u64(report + AT_USERS, store_users_version(n->cluster.store));
     memcpy(report + AT_HASH, self->hash, strnlen(self->hash, USER_HASH_CHARS));
-    links_send(n->links, peer, PEER_PROTECTION, report, sizeof report, NULL, 0);
+    memcpy(report + REPORT_BYTES, n->policy.enforced, policy_len);
+    links_send(n->links, peer, PEER_PROTECTION, report, REPORT_BYTES + policy_len, NULL, 0);
 }
 
 static bool decode_report(struct bytes report, struct protection_level *ret)
@@ -86,7 +89,7 @@ static bool decode_report(struct bytes report, struct protection_level *ret)
     if (report.len < REPORT_BYTES)
         return false;
     *ret = (struct protection_level){.own = little_u32(report.base + AT_OWN) & PROTECT_ALL,
-                                     .required = little_u32(report.base + AT_REQUIRED) & PROTECT_ALL};
+                                     .required = little_u32(report.base + AT_REQUIRED) & (PROTECT_ALL | PROTECT_HEIR)};
     memcpy(ret->hash, report.base + AT_HASH, USER_HASH_CHARS);
     return ret->hash[0] == '\0' || strspn(ret->hash, HEX_DIGITS) == USER_HASH_CHARS;
 }
@@ -106,8 +109,11 @@ void node_hear_protection(struct node *n, uint64_t peer, struct bytes report)
     if (little_u64(report.base + AT_USERS) > n->cluster.users_heard)
         n->cluster.users_heard = little_u64(report.base + AT_USERS);
     protection_hear(&n->access.protection, peer, &level, may_inherit(n));
+    if (n->joined && may_inherit(n) == PROTECT_ALL)
+        node_inherit_policy(n, bytes_at(report.base + REPORT_BYTES, report.len - REPORT_BYTES));
     n->access.awaits_cluster = false;
     node_keep_protection(n);
+    node_keep_policy(n);
 }
 
 /* ---- Changes ---- */
@@ -204,20 +210,23 @@ void node_keep_protection(struct node *n)
     log_changes(surely_inherited_by(&a->applied), surely_inherited_by(self));
     enforce(n, inherited_by(&a->applied), inherited_by(self));
     a->applied = *self;
+    node_keep_policy(n);
     for (size_t i = 0; i < s.n_members; i++)
         if (s.members[i].member.id != s.id)
             node_report_protection(n, s.members[i].member.id);
 }
 
-void node_set_password(struct node *n, const char *hash)
+void node_set_access(struct node *n, struct config *running, const char *hash)
 {
     const struct config *c = &n->config;
     bool requires_proof = trust_peer_tls() == STEP_REQUIRE || trust_peer_secret() == STEP_REQUIRE;
     unsigned own = (*hash != '\0' ? PROTECT_PASSWORD : 0u) | (c->tls_only ? PROTECT_TLS_ONLY : 0u) |
                    (c->tls_client_certs ? PROTECT_CLIENT_CERTS : 0u) | (c->metrics_tls ? PROTECT_METRICS_TLS : 0u) |
                    (requires_proof ? PROTECT_PEER_PROOF : 0u);
+    node_follow_settings(n, running);
     protection_set_own(&n->access.protection, own, strlen(hash) == USER_HASH_CHARS ? hash : "");
     node_keep_protection(n);
+    node_keep_policy(n);
 }
 
 int node_load_protection(struct node *n, char error[256])
