@@ -69,6 +69,7 @@ struct report {
     bool is_denied;                       /* A node runs, and will not tell this user. */
     bool is_undetermined;                 /* It may serve through the nodes that have an obstacle. */
     bool has_near_limit;                  /* Some limit of near_limits.h is nearly reached. */
+    bool policies_differ;                 /* A note of policies.h says how. */
     struct finding findings[REPORT_FINDINGS_MAX];
     int n_findings;
 };

@@ -7,6 +7,7 @@
 #include "node/health/health.h"
 #include "node/health/moved.h"
 #include "node/health/near_limits.h"
+#include "node/health/policies.h"
 #include "node/health/readiness.h"
 #include "node/health/two_clusters.h"
 #include <inttypes.h>
@@ -770,6 +771,7 @@ void report_judge(struct report *r)
     judge_level(r);
     judge_priorities(r);
     judge_protection(r);
+    policies_judge(r);
     judge_clocks(r);
     expiry_judge(r);
     near_limits_judge(r);

@@ -189,6 +189,7 @@ enum ctl_exit admission_join(const struct ctl *ctl, const struct bundle *b, stru
     client_close(asking.client);
     if (status == CTL_UNAVAILABLE)
         fputs("The node was not started: this bundle joins a running cluster, which needs a quorum.\n"
+              "If it requires client certificates, set HOLDFAST_CERT and HOLDFAST_KEY; see 'holdfast help cert user'.\n"
               "Run 'holdfast status', fix the cause, and install the bundle again. If the cluster has never run, use "
               "'holdfast setup create' with a new directory.\n",
               stderr);

@@ -8,6 +8,7 @@
 #include "node/cli/full/loaded.h"
 #include "node/cli/full/login_advice.h"
 #include "node/cli/setup/client_files.h"
+#include "node/health/policies.h"
 #include "store/base/clock.h"
 #include <inttypes.h>
 #include <poll.h>
@@ -28,8 +29,10 @@ struct startup {
     struct startup_wish wish;
 
     bool has_replied, is_ready;
+    enum cause cause;
     unsigned n_denials, n_tls_failures; /* In a row. */
     char reason[REASON_BYTES];          /* Why the goal has not been reached. */
+    char unenforced[40];                /* The node's INFO field unenforced_policy. */
     struct members members;
     struct machines silent;    /* The other machines that did not reply. */
     struct machines untrusted; /* Those of them whose certificates come from another CA. */
@@ -58,11 +61,13 @@ static void probe_readiness(struct startup *s)
     s->has_replied = reply != NULL && (reply->type == RESP_BULK || reply->type == RESP_VERBATIM);
     s->n_denials = cause_is_denial(ask.cause) ? s->n_denials + 1 : 0;
     s->n_tls_failures = cause_is_tls_failure(ask.cause) ? s->n_tls_failures + 1 : 0;
+    s->cause = ask.cause;
     if (s->has_replied)
         fields_copy(reply->bytes, "readyz", s->reason, sizeof s->reason);
     else
         snprintf(s->reason, sizeof s->reason, "%s",
                  reply != NULL && reply->type == RESP_ERROR ? reply->bytes : ask.why);
+    fields_copy(s->has_replied ? reply->bytes : "", "unenforced_policy", s->unenforced, sizeof s->unenforced);
     s->is_ready = s->has_replied && strncmp(s->reason, "ready", strlen("ready")) == 0;
     ask_release(&ask, 1);
 }
@@ -165,6 +170,9 @@ static enum ctl_exit report_done(struct startup *s)
         return CTL_OK;
     }
     print_node(s, s->wish.goal == STARTUP_VOTER ? "has joined the cluster as a voter" : "is serving clients");
+    if (s->unenforced[0] != '\0')
+        ctl_say(CTL_OK, "warning: the node has inherited %s from the cluster, but cannot enforce it; %s", s->unenforced,
+                policies_advice(s->unenforced));
     printf("Web UI: https://%s\n", machine_address(s->bundle->node, PORT_WEB).text);
     probe_other_machines(s);
     if (s->silent.n > 0)
@@ -183,8 +191,8 @@ static enum ctl_exit report_no_quorum(const struct startup *s)
 
 static enum ctl_exit report_tls_failure(const struct startup *s)
 {
-    return ctl_say(CTL_REFUSED, "node %" PRId64 " is running, but the client profile cannot connect to it: %s",
-                   s->bundle->node->id, s->reason);
+    return ctl_say(CTL_REFUSED, "node %" PRId64 " is running, but the client profile cannot connect to it: %s; %s",
+                   s->bundle->node->id, s->reason, obstacle_from_cause(s->cause, true)->advice);
 }
 
 /* Renewing a node needs no login, so it succeeds without the user default. A recovery must show that the node serves. */

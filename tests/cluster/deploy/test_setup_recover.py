@@ -6,7 +6,7 @@ from pathlib import Path
 from cluster import expect, wait_for
 from hosts.machines import Machines
 
-REFUSED, INPUT, TIMED_OUT = 5, 8, 9
+UNAVAILABLE, REFUSED, INPUT, TIMED_OUT = 3, 5, 8, 9
 INTO = "--into /root/node"
 ADMIN = "HOLDFAST_PROFILE=cluster/client.conf holdfast "
 
@@ -244,3 +244,39 @@ def test_the_wait_covers_the_longest_lock_and_an_order_expires() -> None:
         install(m, "n1", status=INPUT, says="older than 24 hours")
         bundle.write_text(intact, encoding="utf-8")
         install(m, "n1", status=TIMED_OUT, says="locks for another 3")
+
+
+def test_new_machines_enforce_the_policy() -> None:
+    def expect_policy(host: str) -> None:
+        said = m.run(ADMIN + f"--nodes {host}:7401 call INFO holdfast")
+        for line in "data_quota_bytes:1g", "audit_file:set", "web_actions:no", "tls_client_certs:yes":
+            expect(f"policy_{line},inherited" in said, "%s lacks %s: %s", host, line, said)
+
+    with Machines("n1", "n2", "n3") as m:
+        start_cluster(m, "n1")
+        m.run("holdfast cert user cluster ops")
+        certificate = {"HOLDFAST_CERT": "cluster/user-ops.crt", "HOLDFAST_KEY": "cluster/user-ops.key"}
+        m.variables.update(certificate)
+        m.on("n1", f"""mkdir /root/audit; printf '%s\\n' 'data_quota_bytes = 1g' 'web_actions = no' \\
+            'audit_file = /root/audit/events' 'tls_client_certs = yes' >>/root/node/holdfast.conf
+            holdfast setup restart {INTO}""")
+        m.run("holdfast setup add cluster n2")
+        install(m, "n2", says="has inherited audit_file from the cluster, but cannot enforce it")
+        m.on("n2", "mkdir /root/audit")
+        m.on("n3", "mkdir /root/audit")
+        m.run("holdfast setup replace cluster n1 n3")
+        m.on("n3", f"unset HOLDFAST_CERT HOLDFAST_KEY; holdfast setup install cluster/n3.bundle {INTO} --timeout 2s",
+             UNAVAILABLE, "HOLDFAST_CERT")
+        install(m, "n3", says="as a voter")
+        expect_policy("n3")
+        m.run(ADMIN + "status --wait 1m", says=": healthy")
+        m.run(ADMIN + "backup backup.db")
+
+        lose(m, "n1", "n2", "n3")
+        m.variables.clear()
+        m.run("holdfast setup recover cluster n2 $PWD/backup.db")
+        install(m, "n2", "--force --timeout 1s", TIMED_OUT, "tls_client_certs = yes")
+        install(m, "n2", "--force", REFUSED, "HOLDFAST_CERT")
+        m.variables.update(certificate)
+        install(m, "n2", says="is serving clients")
+        expect_policy("n2")
