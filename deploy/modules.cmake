@@ -35,6 +35,9 @@ module(store/jobs store/text store/codec store/rows store/context store/coordina
 # the versions of keys: retention, reading the past, reverts
 module(store/versions store/text store/codec store/rows store/context store/coordination store/jobs)
 
+# the bytes under each prefix, and the users' quotas
+module(store/usage store/codec store/rows store/context store/coordination store/jobs)
+
 # the ops on keys, and the table of all ops
 module(store/ops store/text store/codec store/rows store/context store/types store/coordination store/jobs
   store/versions lib_xxhash)
@@ -53,7 +56,7 @@ module(store/script store/text store/codec store/rows store/context store/coordi
 
 # the public interface of the state machine: open, apply, read
 module(store store/text store/codec store/rows store/files store/context store/types store/coordination store/jobs
-  store/versions store/ops store/script lib_xxhash)
+  store/versions store/usage store/ops store/script lib_xxhash)
 
 # the interface to disk, network, clock and randomness; checksums, histograms
 module(raft/io)
@@ -135,7 +138,7 @@ module(node/server/monitor store store/codec store/jobs raft/io raft/net raft/tl
 module(node/server/commands store/text store/codec store/types store/coordination store/ops store/script raft/io
   node/resp node/values node/settings node/server/logging node/server/events node/server/requests node/server/cluster
   node/server/joining node/server/guards node/server/member node/server/dispatch node/server/conn node/server/monitor
-  store/dump lib_jansson)
+  store/dump store lib_jansson)
 
 # the web UI: JSON panels and logins; HTML and scripts in `site/`
 module(node/server/web store/codec store/jobs raft/io node/resp node/client node/health node/server/requests

@@ -184,15 +184,6 @@ int store_wait_standing(struct store *s, uint64_t token, uint64_t session, enum 
 /* *ret_version is another one each time the session is renewed, 0 when there is none. Errors as store_apply(). */
 int store_session_version(struct store *s, uint64_t session, uint64_t *ret_version, uint64_t *ret_ttl_ms);
 
-/* The bytes of all keys and values, plus a fixed overhead for each row. The result is 0 until store_want_size() has been
- * called, and a scan in the background has finished. Installing a snapshot repeats the scan. */
-uint64_t store_data_bytes(const struct store *s);
-/* This node's estimate of how much of that is from this user. 0 if the cluster has one user, and below level 5. */
-uint64_t store_written_by(struct store *s, struct bytes user);
-/* How many sessions are recorded under this user (store/coordination/holdings.h). */
-uint64_t store_sessions_of(struct store *s, struct bytes user);
-void store_want_size(struct store *s);
-
 /* The latest times in which the cluster failed its clients, on the replicated clock. They are this node's observation,
  * and affect only what store_due() proposes. */
 struct outage {

@@ -121,7 +121,7 @@ static void set_feed_position(struct family *f, uint32_t position)
 /* Runs s->command, which was decoded from len bytes. Returns its work, and adds its footprint and reply to *bytes. */
 static uint64_t run_command(struct store *s, struct family *f, uint32_t position, size_t len, size_t *bytes)
 {
-    uint64_t before = f->work.done;
+    uint64_t before = f->work.done, unprefixed_bytes = store_unprefixed_bytes(s);
     size_t at = f->out->len;
     footprint_begin(f, len);
     f->rereads = f->level >= LEVEL_FOURTH ? rereads_begin(&s->rereads, f->footprint_max) : NULL;
@@ -133,16 +133,16 @@ static uint64_t run_command(struct store *s, struct family *f, uint32_t position
     if (f->node == 0 || users_admit(f, &s->command))
         family_run(f, &s->command);
     set_feed_position(f, 0);
-    store_note_writer(s, &f->caller);
+    const struct caller caller = f->caller;
     if (op_is(s->command.op, TRAIT_USERS))
         store_checkpoint_calmly(s); /* A node that starts goes by its file until it has heard from a leader. */
     *bytes += rows_footprint(f->rows) + f->out->len - at;
     if (wait_has_ready(&s->ready)) {
         footprint_begin(f, len);
         wait_serve(f);
-        store_note_writer(s, &(struct caller){0});
         *bytes += rows_footprint(f->rows);
     }
+    store_note_writer(s, &caller, unprefixed_bytes);
     work_add(&f->work, (f->out->len - at) / WORK_BYTES_A_UNIT);
     return f->work.done - before;
 }
@@ -291,7 +291,6 @@ static int run_commands(struct store *s, struct batch_run *b, struct bytes batch
     struct family *f = &b->family;
     b->has_budget = h->work_budget != 0 && h->node != 0 && f->level >= LEVEL_THIRD;
     b->is_paused = b->has_budget && s->clock_ms < heavy_pause_end_ms(s);
-    s->noted_bytes = s->wants_size ? store_data_bytes(s) : 0;
     size_t at = BATCH_HEADER_BYTES, original_at = BATCH_HEADER_BYTES, used;
     for (uint32_t i = 0; i < h->n; i++, at += used) {
         s->effects.original = next_original(s, &original_at);

@@ -163,7 +163,6 @@ static void start_merge(struct store *s, bool checkpoint)
                               .n_runs = s->n_runs,
                               .applied = s->n_runs == 0 ? s->merged : s->runs[s->n_runs - 1].meta.applied,
                               .index_bytes = index_bytes(s),
-                              .measures = store_must_measure(s),
                               .checkpoint = checkpoint};
     rows_merge(s->rows);
     s->merging = true;
@@ -174,7 +173,6 @@ static void finish_merge(struct store *s, const struct merge *m)
 {
     assert(m->n_runs <= s->n_runs);
     rows_merged(s->rows);
-    store_note_merged_size(s, m);
     if (m->n_runs > 0) {
         s->merged = m->runs[m->n_runs - 1].meta.applied;
         s->merged_term = m->runs[m->n_runs - 1].meta.applied_term;
@@ -373,7 +371,7 @@ static int write_if_time(struct store *s, uint64_t now_ms)
             return rc;
     }
     bool flushed = s->merge_to != 0 && s->run_base.applied >= s->merge_to;
-    if (!s->merging && (flushed || s->n_runs == MERGE_RUNS_MAX || needs_care(s, now_ms) || store_must_measure(s)))
+    if (!s->merging && (flushed || s->n_runs == MERGE_RUNS_MAX || needs_care(s, now_ms)))
         merge_now(s, now_ms);
     if (s->merging)
         merger_set_pace(s->merger, store_is_busy(s), merge_due(s, now_ms));
@@ -402,7 +400,8 @@ int store_poll(struct store *s, uint64_t now_ms)
     store_reread_dropped_keys(s);
     store_read_ahead(s, now_ms);
     store_build_key_index(s);
-    rc = write_if_time(s, now_ms);
+    store_count_usage(s, now_ms);
+    rc = s->fatal != 0 ? s->fatal : write_if_time(s, now_ms);
     if (rc == 0)
         rc = store_note_window(s, s->flush_interval_ms == 0);
     return rc != 0 ? rc : s->fatal;

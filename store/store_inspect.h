@@ -14,5 +14,5 @@ void store_each_limit(struct family *f, void (*each)(void *ctx, const char *name
 typedef void store_holder_fn(void *ctx, const char *limit, struct bytes user, uint64_t held);
 /* Calls `each` for every user who holds some of a limit of store_each_limit(). `user` is valid during the call. */
 void store_each_holder(struct family *f, store_holder_fn *each, void *ctx);
-/* The same for the limit "data_bytes", by this node's estimate. Only while there is a quota. */
-void store_each_writer(struct store *s, store_holder_fn *each, void *ctx);
+/* The same for the limit "data_bytes". For a user without prefixes, that is this node's estimate. */
+void store_each_writer(const struct store *s, store_holder_fn *each, void *ctx);

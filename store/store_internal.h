@@ -18,6 +18,7 @@
 #include "store/script/effects.h"
 #include "store/script/script_cache.h"
 #include "store/store.h"
+#include "store/usage/teams.h"
 
 #define STORE_DUE_WINDOW_MS 60000 /* How far ahead the due keys are in memory. */
 
@@ -29,6 +30,17 @@ struct named {
     enum space space;
     size_t len;
     void *key; /* malloc'ed. */
+};
+
+/* The counts of store_usage.c. */
+struct usage {
+    struct teams teams;
+    struct ledger *ledger; /* Complete, or NULL. */
+    struct ledger *next;   /* Is still counting, or NULL. */
+    bool has_users;        /* The teams were loaded */
+    uint64_t users_hash;   /* from these users, */
+    uint64_t load_at_ms;   /* and are not loaded again before this time. */
+    struct buf writers;    /* store_writers.c */
 };
 
 struct store {
@@ -110,9 +122,7 @@ struct store {
     bool polled;
     uint64_t file_bytes;
     bool wants_size;
-    struct buf writers;             /* store_writers.c */
-    uint64_t noted_bytes;           /* store_data_bytes() after the last command; 0 without a quota. */
-    uint64_t merged_bytes[SPACE_N]; /* rows_total.bytes as it was at `merged`. */
+    struct usage usage;
     struct store_outages outages;
 
     uint64_t ahead_ms;     /* The furthest guess of the clock a leader made. */
@@ -140,9 +150,9 @@ struct store {
     char error[SCHEMA_ERROR_BYTES];
 };
 
-/* store_size.c. Is the next merge to measure the data? */
-bool store_must_measure(const struct store *s);
-void store_note_merged_size(struct store *s, const struct merge *m);
+/* store_usage.c. Follows changes of the users, and does one short step if rows are still to be counted. */
+void store_count_usage(struct store *s, uint64_t now_ms);
+void store_release_usage(struct store *s);
 
 /* Take in what was read ahead, and read on. */
 void store_read_ahead(struct store *s, uint64_t now_ms);
@@ -198,5 +208,9 @@ void store_retry_named(struct store *s, uint64_t clock_ms);
 /* Forget the named row that is first. */
 void store_named_pop(struct store *s);
 
-/* store_writers.c: after each command. */
-void store_note_writer(struct store *s, const struct caller *caller);
+/* store_writers.c. The bytes of the names outside every prefix, or 0 if the cluster has no quota. */
+uint64_t store_unprefixed_bytes(const struct store *s);
+/* Their part that a user without prefixes is charged with. */
+uint64_t store_unprefixed_bytes_of(const struct store *s, struct bytes user);
+/* After each command. `before` is store_unprefixed_bytes() before it. */
+void store_note_writer(struct store *s, const struct caller *caller, uint64_t before);

@@ -51,13 +51,35 @@ static bool check_owned(void *ctx, const struct row *row)
                                                : "store: every part has an owner");
 }
 
+static bool has_same_bytes(const struct account *a, const struct account *b)
+{
+    return memcmp(a->bytes, b->bytes, sizeof a->bytes) == 0;
+}
+
+static void check_ledger(struct invariants *c, const struct store *s)
+{
+    const struct ledger *kept = s->usage.ledger;
+    const struct teams *t = &s->usage.teams;
+    if (!ledger_has_prefixes(kept, t->prefixes, t->n_prefixes))
+        return;
+    struct ledger *found = ledger_open(c->f->rows, t->prefixes, t->n_prefixes);
+    if (!invariant(c, found != NULL, "store: the check has enough memory"))
+        return;
+    ledger_advance(found, SIZE_MAX);
+    bool is_same = memcmp(kept->space_bytes, found->space_bytes, sizeof kept->space_bytes) == 0 &&
+                   has_same_bytes(&kept->all, &found->all) && has_same_bytes(&kept->rest, &found->rest);
+    for (size_t i = 0; i < kept->n_accounts; i++)
+        is_same &= has_same_bytes(&kept->accounts[i], &found->accounts[i]);
+    invariant(c, is_same, "store: the data size matches the rows");
+    ledger_close(found);
+}
+
 static void check_copy(struct invariants *c, const struct store *s)
 {
     struct rows *copy = c->f->rows;
     for (enum space space = 0; space < SPACE_N; space++) {
         struct rows_total kept = rows_total(s->rows, space), found = rows_total(copy, space);
         bool is_same = kept.count == found.count && kept.expiring == found.expiring && kept.hash == found.hash;
-        invariant(c, !kept.is_sized || kept.bytes == found.bytes, "store: the data size matches the rows");
         if (invariant(c, is_same, "store: the counts and the hash match the rows"))
             rows_walk_in(copy, space, 0, check_row, c);
     }
@@ -82,6 +104,7 @@ const char *store_check_invariants(struct store *s)
     if (rows_copy(s->rows, s->db, &f.rows) != 0)
         return "store: all rows can be read";
     check_copy(&c, s);
+    check_ledger(&c, s);
     rows_close(f.rows);
     return out.failed ? "store: the check has enough memory" : c.violated;
 }

@@ -191,7 +191,6 @@ static int load_file(struct store *s, char error[SCHEMA_ERROR_BYTES])
         return schema_explain(s->db, rc, "reading the meta table of the state file", error);
     s->merged = m.applied;
     s->merged_term = m.applied_term;
-    memset(s->merged_bytes, 0, sizeof s->merged_bytes);
     if (merger_is_settled(s->merger)) {
         s->durable = s->merged;
         s->durable_term = s->merged_term;
@@ -210,9 +209,9 @@ static int load_file(struct store *s, char error[SCHEMA_ERROR_BYTES])
 static void unload(struct store *s)
 {
     forget_runs(s);
+    store_release_usage(s);
     rows_close(s->rows);
     versions_release(&s->versions);
-    buf_release(&s->writers);
     free(s->origins);
     free(s->conf);
     s->rows = NULL;

@@ -386,6 +386,7 @@ enum command_op {
     OP_LOCK_ABSENT = 292,  /* nums: token, grace ms (0: the default), the session's version */
     OP_LOCK_PRESENT = 293, /* nums: token */
     OP_LOCK_EVICT = 294,   /* nums: token, grace ms, the session's end when the grace period began */
+    OP_REJECT = 295,       /* Level 6. The leader puts it in the place of a command that it rejects. args: the error */
     OP_END,
 };
 

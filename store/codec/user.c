@@ -1,6 +1,7 @@
 /* user.c - a rule drops the words that it makes pointless, and is appended. Logs are replayed: what a rule does is for
  * ever. */
 #include "store/codec/user.h"
+#include "store/text/number.h"
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -47,6 +48,8 @@ enum user_word user_word_kind(struct bytes word)
     default:
         if (is(word, USER_HIDE_NAMES))
             return WORD_HIDE;
+        if (bytes_begin(word, USER_QUOTA))
+            return WORD_QUOTA;
         return is(word, "on") || is(word, "off") ? WORD_SWITCH : is(word, "nopass") ? WORD_NOPASS : WORD_OTHER;
     }
 }
@@ -55,10 +58,12 @@ struct user user_parse(struct bytes text)
 {
     const uint8_t *end = memchr(text.base, '\n', text.len);
     size_t first = end != NULL ? (size_t)(end - text.base) : 0;
+    bool on = first >= 2 && text.base[1] == 'n';
+    size_t second_word = strlen(on ? "on " : "off ");
     return (struct user){.text = text,
                          .rights = rest_of(text, end != NULL ? first + 1 : text.len),
-                         .on = first >= 2 && text.base[1] == 'n',
-                         .nopass = first > 0 && end[-1] == 's'};
+                         .on = on,
+                         .nopass = first > second_word && text.base[second_word] == 'n'};
 }
 
 /* Removes a marked number from the front of a row's value. Returns 0 if the value has none. */
@@ -165,6 +170,34 @@ bool user_hides_names(struct bytes rights)
     return rights.len >= len && is(rest_of(rights, rights.len - len), " " USER_HIDE_NAMES);
 }
 
+uint64_t user_quota(struct bytes text)
+{
+    int64_t bytes = 0;
+    for (struct bytes word; user_next_word(&text, &word);)
+        if (user_word_kind(word) == WORD_QUOTA)
+            number_read_int(word.base + strlen(USER_QUOTA), word.len - strlen(USER_QUOTA), &bytes);
+    return (uint64_t)bytes;
+}
+
+size_t user_prefixes(struct bytes rights, struct bytes *ret)
+{
+    size_t n = 0;
+    bool is_reader = user_is_reader(rights);
+    for (struct bytes word; user_next_word(&rights, &word) && user_word_kind(word) == WORD_KEYS;) {
+        if (!is_reader && word.base[0] == '%' && word.base[1] == 'R')
+            continue;
+        struct bytes pattern = rest_of(word, word.base[0] == '~' ? 1 : 3), prefix = bytes_at(pattern.base, 0);
+        while (prefix.len < pattern.len && strchr("*?[\\", pattern.base[prefix.len]) == NULL)
+            prefix.len++;
+        if (prefix.len == 0)
+            return 0;
+        if (ret != NULL)
+            ret[n] = prefix;
+        n++;
+    }
+    return n;
+}
+
 /* ---- Changing: in a draft a blank follows each word ---- */
 
 static bool append(struct user_draft *d, struct bytes words)
@@ -238,7 +271,9 @@ static const char *apply(struct user_draft *d, struct bytes rule)
         return "the user already has access to all channels; put 'resetchannels' before the pattern to restrict it";
     if (kind == WORD_NOPASS || kind == WORD_HASH)
         drop(d, kind == WORD_HASH ? WORD_NOPASS : WORD_HASH, NULL);
-    drop(d, kind, is_all ? NULL : &rule);
+    drop(d, kind, is_all || kind == WORD_QUOTA ? NULL : &rule);
+    if (is(rule, USER_QUOTA "0"))
+        return NULL;
     d->narrows |= rule.base[0] == '-';
     return append(d, rule) ? NULL : USER_TOO_LONG;
 }
@@ -250,7 +285,7 @@ static void put_in_order(const struct user_draft *d, struct user_draft *ret)
         for (struct bytes text = bytes_at(d->text, d->len), word; user_next_word(&text, &word);)
             if (user_word_kind(word) == kind)
                 append(ret, word);
-        if (kind == WORD_HASH)
+        if (kind == WORD_QUOTA)
             ret->text[ret->len - 1] = '\n';
     }
     ret->len--;
@@ -273,7 +308,11 @@ const char *user_change_metered(struct bytes text, struct bytes rules, const str
     if (why != NULL)
         return why;
     put_in_order(&d, ret);
-    ret->narrows = d.narrows && !bytes_equal(user_parse(text).rights, user_parse(bytes_at(ret->text, ret->len)).rights);
+    const struct user changed = user_parse(bytes_at(ret->text, ret->len));
+    if (user_quota(changed.text) != 0 && user_prefixes(changed.rights, NULL) == 0)
+        return "a user with a quota needs a prefix in each of its key patterns; limit it to a prefix, or set its quota "
+               "to 0";
+    ret->narrows = d.narrows && !bytes_equal(user_parse(text).rights, changed.rights);
     return NULL;
 }
 

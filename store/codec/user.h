@@ -22,6 +22,9 @@
 /* From feature level 4: listings omit the names that the user may not read, and the rule that undoes this. */
 #define USER_HIDE_NAMES "hide-names"
 #define USER_SHOW_NAMES "show-names"
+/* From feature level 6: followed by a number of bytes, it is the last word of the first line. 0 removes it. */
+#define USER_QUOTA "quota:"
+#define USER_QUOTA_MAX INT64_MAX
 
 struct user {
     struct bytes text, rights; /* Both lines; the second. */
@@ -33,7 +36,17 @@ struct user {
 };
 
 /* In the order in which they stand. */
-enum user_word { WORD_SWITCH, WORD_NOPASS, WORD_HASH, WORD_KEYS, WORD_CHANNELS, WORD_COMMANDS, WORD_HIDE, WORD_OTHER };
+enum user_word {
+    WORD_SWITCH,
+    WORD_NOPASS,
+    WORD_HASH,
+    WORD_QUOTA,
+    WORD_KEYS,
+    WORD_CHANNELS,
+    WORD_COMMANDS,
+    WORD_HIDE,
+    WORD_OTHER
+};
 
 struct user user_parse(struct bytes text);
 /* A row's value is the text, after "@CREATED " unless that is 0, and after "=LENGTH ROTATION" unless that is empty. */
@@ -55,6 +68,11 @@ bool user_may_access(struct bytes rights, char access, const struct bytes *name,
 /* Do these rights allow writing no key at all? */
 bool user_is_reader(struct bytes rights);
 bool user_hides_names(struct bytes rights);
+/* The quota among these words, or 0. */
+uint64_t user_quota(struct bytes text);
+/* The literal beginnings of the key patterns that the user may write, or for a reader, read. Returns their number, which
+ * is 0 if a pattern begins with a wildcard. They point into `rights`. ret may be NULL. */
+size_t user_prefixes(struct bytes rights, struct bytes *ret);
 
 struct user_draft {
     size_t len;

@@ -239,22 +239,6 @@ static int transact_when_there_is_space(struct merger *f, const struct merge *m)
     return rc;
 }
 
-static int measure_space(struct merger *f, enum space space, uint64_t *ret_bytes)
-{
-    sqlite3_stmt *stmt = NULL;
-    bool has_table = false;
-    int rc = schema_has(f->db, space, &has_table);
-    if (rc == 0 && has_table)
-        rc = schema_prepare_in(f->db, "SELECT sum(length(key) + length(value)) FROM", space, NULL, &stmt);
-    int step = stmt != NULL ? sqlite3_step(stmt) : SQLITE_DONE;
-    if (step == SQLITE_ROW)
-        *ret_bytes = (uint64_t)sqlite3_column_int64(stmt, 0);
-    else if (step != SQLITE_DONE)
-        rc = schema_err(step);
-    sqlite3_finalize(stmt);
-    return rc == 0 ? 0 : merger_explain(f, rc, "measuring the data in the state file");
-}
-
 /* The rows are SQLite's once the transaction is in: what fails after it is told, but does not undo it. */
 static void run(void *ctx, void *job)
 {
@@ -267,8 +251,6 @@ static void run(void *ctx, void *job)
         worker_note_space(f->worker, false);
         merger_finish(f, m);
     }
-    for (size_t i = 0; m->measures && m->rc == 0 && i < SPACE_N; i++)
-        m->rc = measure_space(f, (enum space)i, &m->space_bytes[i]);
     if (m->rc != 0)
         memcpy(m->error, f->error, sizeof m->error);
     sqlite3_db_release_memory(f->db);

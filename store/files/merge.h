@@ -13,15 +13,13 @@ struct merge {
     uint64_t applied;       /* Where the state file stands afterwards. */
     size_t index_bytes;     /* Memory for pages of the indexes by expiry. */
     bool checkpoint;        /* Checkpoint afterwards even if SQLite's WAL is short. */
-    bool measures;          /* Fill in space_bytes, which takes a scan of the file. */
 
     /* The result. */
     int rc; /* Not 0: the store must stop. SQLite has all of these runs or nothing. */
     char error[SCHEMA_ERROR_BYTES];
-    bool synced;                   /* Everything up to the last run survives a power loss. */
-    uint64_t file_bytes;           /* state.db and its WAL afterwards. */
-    bool space_left;               /* Space has yet to go back to the file system, or to come from it: merge again. */
-    uint64_t space_bytes[SPACE_N]; /* Of the keys and values in the file afterwards. */
+    bool synced;         /* Everything up to the last run survives a power loss. */
+    uint64_t file_bytes; /* state.db and its WAL afterwards. */
+    bool space_left;     /* Space has yet to go back to the file system, or to come from it: merge again. */
 };
 
 /* dir has the state file, with its schema, and the runs. notify is called on the thread after each merge; it may be

@@ -37,9 +37,8 @@
 #include <assert.h>
 
 #define DAY_MS (24ll * 3600 * 1000)
-#define AT_TREES ((size_t)QUEUE_FIELDS_AT_LEVEL_3 * 8)
 #define REFS_BYTES ((size_t)QUEUE_TREES * JOB_TREE_REF_BYTES)
-#define RECORD_BYTES_MIN (AT_TREES + REFS_BYTES)
+#define RECORD_BYTES_MIN (QUEUE_RECORD_TREES_AT + REFS_BYTES)
 #define RECORD_BYTES_AT_LEVEL_4 ((size_t)QUEUE_TURNS * 8 + REFS_BYTES)
 #define RECORD_BYTES_MAX ((size_t)QUEUE_FIELDS * 8 + REFS_BYTES)
 #define WORK_NEW_ROW (50 * WORK_A_US) /* A long entry gets a new row, which may first be looked up on disk. */
@@ -83,7 +82,8 @@ bool job_queue_open(struct family *f, struct bytes name, struct job_queue *ret)
         ret->fields[i] = is_stored ? (int64_t)little_u64(row->value + offset_of_field(i)) : defaults[i];
     }
     for (size_t i = 0; i < QUEUE_TREES; i++)
-        job_tree_open(f, row == NULL ? NULL : row->value + AT_TREES + i * JOB_TREE_REF_BYTES, &ret->trees[i]);
+        job_tree_open(f, row == NULL ? NULL : row->value + QUEUE_RECORD_TREES_AT + i * JOB_TREE_REF_BYTES,
+                      &ret->trees[i]);
     return ret->exists;
 }
 
@@ -119,7 +119,7 @@ void job_queue_close(struct job_queue *q)
             len = offset_of_field(i) < RECORD_BYTES_AT_LEVEL_4 ? RECORD_BYTES_AT_LEVEL_4 : RECORD_BYTES_MAX;
     }
     for (size_t i = 0; i < QUEUE_TREES; i++)
-        job_tree_close(&q->trees[i], value + AT_TREES + i * JOB_TREE_REF_BYTES);
+        job_tree_close(&q->trees[i], value + QUEUE_RECORD_TREES_AT + i * JOB_TREE_REF_BYTES);
     jobs_put_record(q->f, JOB_KIND_QUEUE, q->name, bytes_at(value, len), q->due_ms);
     bool has_jobs = job_queue_available(q) > 0;
     if (has_jobs)

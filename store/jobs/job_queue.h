@@ -149,6 +149,7 @@ enum queue_field {
     QUEUE_FIELDS
 };
 
+#define QUEUE_RECORD_TREES_AT ((size_t)QUEUE_FIELDS_AT_LEVEL_3 * 8)
 enum queue_tree { TREE_JOBS, TREE_WAITING, TREE_LIVE, TREE_REST, QUEUE_TREES };
 
 struct job_queue {

@@ -16,6 +16,11 @@ static void nop(struct family *f, const struct command *c)
     outcome_nil(f->out);
 }
 
+static void reject(struct family *f, const struct command *c)
+{
+    outcome_refusal(f->out, REFUSAL_TEXT, c->args[0].base, c->args[0].len);
+}
+
 static void script_run(struct family *f, const struct command *c)
 {
     f->scripts->run(f, c);
@@ -34,6 +39,7 @@ static void script_exists(struct family *f, const struct command *c)
 static const struct op_row own_ops[] = {
     {OP_NOP, nop, 0, ARGS_ANY, 0, ANY_KIND,
      TRAIT_FREES_SPACE | TRAIT_ALONE | TRAIT_NO_USER}, /* A cancelled command keeps its args. */
+    {OP_REJECT, reject, 1, 1, 0, ANY_KIND, TRAIT_FREES_SPACE | TRAIT_ALONE | TRAIT_NO_USER},
     {OP_EVAL, script_run, 2, ARGS_ANY, 2, ANY_KIND,
      TRAIT_ANSWERS_VALUES | TRAIT_NO_SCRIPT | TRAIT_PROGRAM | TRAIT_AUTHOR},
     {OP_EVAL_RO, script_run, 2, ARGS_ANY, 2, ANY_KIND, TRAIT_READS | TRAIT_NO_SCRIPT},
@@ -95,40 +101,40 @@ bool op_may_be_heavy(enum command_op op)
     return op_is(op, TRAIT_READS) && op_table[op].kind != KIND_STRING;
 }
 
-static bool encoded_adds_data(struct bytes encoded, unsigned depth);
+static bool encoded_adds_data(struct bytes encoded, unsigned depth, const struct op_filter *also);
 
-static bool adds_data(const struct command *c, unsigned depth)
+static bool adds_data(const struct command *c, unsigned depth, const struct op_filter *also)
 {
     if (op_is(c->op, TRAIT_FRAME))
-        return c->n_args == 0 || encoded_adds_data(c->args[0], depth + 1);
+        return c->n_args == 0 || encoded_adds_data(c->args[0], depth + 1, also);
     if (c->op == OP_CAS && c->n_nums >= 2)
         return c->nums[1] != VALUE_NIL;
     if (c->op == OP_BREAKER && c->n_nums >= 1)
         return c->nums[0] != BREAKER_RESET;
     if (c->op != OP_EXEC || c->n_nums == 0)
-        return !op_is(c->op, TRAIT_READS | TRAIT_FREES_SPACE);
+        return !op_is(c->op, TRAIT_READS | TRAIT_FREES_SPACE) || (also != NULL && also->matches(also->ctx, c));
     for (uint32_t i = 0; i < c->n_args && i < c->nums[0]; i++)
-        if (encoded_adds_data(c->args[i], depth + 1))
+        if (encoded_adds_data(c->args[i], depth + 1, also))
             return true;
     return false;
 }
 
-static bool encoded_adds_data(struct bytes encoded, unsigned depth)
+static bool encoded_adds_data(struct bytes encoded, unsigned depth, const struct op_filter *also)
 {
     struct command c = {0};
     size_t used;
     bool adds =
-        depth > NESTING_MAX || command_decode(encoded.base, encoded.len, &c, &used) != 0 || adds_data(&c, depth);
+        depth > NESTING_MAX || command_decode(encoded.base, encoded.len, &c, &used) != 0 || adds_data(&c, depth, also);
     command_release(&c);
     return adds;
 }
 
 bool op_adds_data(const struct command *c)
 {
-    return adds_data(c, 0);
+    return adds_data(c, 0, NULL);
 }
 
-bool op_encoded_adds_data(struct bytes command)
+bool op_encoded_adds_data(struct bytes command, const struct op_filter *also)
 {
-    return encoded_adds_data(command, 0);
+    return encoded_adds_data(command, 0, also);
 }

@@ -35,4 +35,9 @@ struct script_ops {
 };
 /* Is the command rejected on a full disk and over the quota? A frame or a transaction is judged by its contents. */
 bool op_adds_data(const struct command *c);
-bool op_encoded_adds_data(struct bytes command);
+/* `also`, which may be NULL, selects further commands that count as adding data. */
+struct op_filter {
+    bool (*matches)(void *ctx, const struct command *c);
+    void *ctx;
+};
+bool op_encoded_adds_data(struct bytes command, const struct op_filter *also);

@@ -88,7 +88,7 @@ bool area_clear(struct area *a, struct trash *trash)
     a->older = NULL;
     a->items = 0;
     a->resident = 0;
-    a->total = (struct rows_total){.is_sized = true};
+    a->total = (struct rows_total){0};
     a->bytes = 0;
     memset(a->held, 0, sizeof a->held);
     a->dirty = (struct changes){.wipe = true};

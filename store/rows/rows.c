@@ -154,8 +154,9 @@ static void total_out(struct rows *r, const struct item *it)
     a->resident--;
     a->total.count--;
     a->total.expiring -= it->change.row.expire_ms != ROW_NO_EXPIRY;
-    a->total.bytes -= (uint64_t)it->change.row.key_len + it->change.row.value_len;
     a->total.hash -= it->change.digest;
+    for (const struct rows_meter *m = r->meters; m != NULL; m = m->next)
+        m->row_changed(m->ctx, &it->change.row, false);
 }
 
 static void total_in(struct rows *r, const struct item *it)
@@ -165,7 +166,8 @@ static void total_in(struct rows *r, const struct item *it)
     a->total.count++;
     a->total.expiring += it->change.row.expire_ms != ROW_NO_EXPIRY;
     a->total.hash += it->change.digest;
-    a->total.bytes += (uint64_t)it->change.row.key_len + it->change.row.value_len;
+    for (const struct rows_meter *m = r->meters; m != NULL; m = m->next)
+        m->row_changed(m->ctx, &it->change.row, true);
 }
 
 static void fail(struct rows *r, int rc)
@@ -528,6 +530,20 @@ void rows_unobserve(struct rows_observer *o)
     o->rows = NULL;
 }
 
+void rows_add_meter(struct rows *r, struct rows_meter *m)
+{
+    m->next = r->meters;
+    r->meters = m;
+}
+
+void rows_remove_meter(struct rows *r, struct rows_meter *m)
+{
+    struct rows_meter **at = &r->meters;
+    while (*at != m)
+        at = &(*at)->next;
+    *at = m->next;
+}
+
 /* patch: NULL unless the change is one. */
 static void note_change(struct rows *r, const struct place *at, const struct item *old, size_t value_len,
                         const struct row_patch *patch)
@@ -678,6 +694,8 @@ void rows_clear_in(struct rows *r, enum space space)
     for (struct rows_observer *o = r->observers; o != NULL; o = o->next)
         if (o->space == space)
             rows_unobserve(o);
+    for (const struct rows_meter *m = r->meters; m != NULL; m = m->next)
+        m->space_cleared(m->ctx, space);
     r->view++;
     r->bytes -= bytes;
     for (size_t i = 0; i < HELD_N; i++) {
@@ -724,13 +742,6 @@ int rows_error(struct rows *r)
 struct rows_total rows_total(const struct rows *r, enum space space)
 {
     return r->areas[space].total;
-}
-
-void rows_set_initial_bytes(struct rows *r, enum space space, uint64_t bytes)
-{
-    struct rows_total *total = &r->areas[space].total;
-    total->bytes += total->is_sized ? 0 : bytes;
-    total->is_sized = true;
 }
 
 uint64_t rows_state_hash(const struct rows *r)

@@ -169,6 +169,17 @@ void rows_observe(struct rows *r, struct rows_observer *o);
 /* Does nothing if the observer is not registered. */
 void rows_unobserve(struct rows_observer *o);
 
+/* Sees every change of every row, including rollbacks, but no dry run. A row that is replaced is first removed and then
+ * added. The calls must not use the rows. */
+struct rows_meter {
+    void (*row_changed)(void *ctx, const struct row *row, bool is_added);
+    void (*space_cleared)(void *ctx, enum space space);
+    void *ctx;
+    struct rows_meter *next;
+};
+void rows_add_meter(struct rows *r, struct rows_meter *m);
+void rows_remove_meter(struct rows *r, struct rows_meter *m);
+
 /* Watches the lookups that read SQLite. If `before` returns false, the lookup fails with ROWS_ESTOPPED. `after` gets
  * the memory that the row takes. */
 #define ROWS_ESTOPPED 1
@@ -216,13 +227,8 @@ struct rows_total {
     uint64_t count;
     uint64_t expiring; /* of them with an expiry */
     uint64_t hash;     /* sum of row_digest() */
-    /* The bytes of keys and values. No file stores them, so until is_sized they count from 0 at startup, and wrap. */
-    uint64_t bytes;
-    bool is_sized;
 };
 struct rows_total rows_total(const struct rows *r, enum space space);
-/* Supplies the bytes that the space had at startup. Does nothing if the space is sized. */
-void rows_set_initial_bytes(struct rows *r, enum space space, uint64_t bytes);
 uint64_t rows_state_hash(const struct rows *r);   /* of all spaces */
 uint64_t rows_all_keys(const struct rows *r);     /* of all databases */
 uint64_t rows_all_expiring(const struct rows *r); /* in all spaces */

@@ -11,8 +11,9 @@
 void rows_begin_dry_run(struct rows *r, struct undo *u)
 {
     assert(r->dry_run.undo == NULL);
-    r->dry_run = (struct rows_dry_run){.undo = u, .observers = r->observers};
+    r->dry_run = (struct rows_dry_run){.undo = u, .observers = r->observers, .meters = r->meters};
     r->observers = NULL;
+    r->meters = NULL;
 }
 
 static void drop_area(struct rows *r, struct area *a)
@@ -28,7 +29,7 @@ static void drop_area(struct rows *r, struct area *a)
 int rows_hide_area(struct rows *r, enum space space)
 {
     struct area *a = &r->areas[space], **hidden = &r->dry_run.hidden[space], empty = {0};
-    if (area_open(&empty, a->db, space, &(struct rows_total){.is_sized = true}) != 0)
+    if (area_open(&empty, a->db, space, &(struct rows_total){0}) != 0)
         return STORE_ENOMEM;
     if (*hidden != NULL) {
         drop_area(r, a);
@@ -57,5 +58,6 @@ int rows_end_dry_run(struct rows *r)
     }
     int rc = d.undo->failed ? STORE_ENOMEM : undo_apply(d.undo, r, NULL);
     r->observers = d.observers;
+    r->meters = d.meters;
     return rc;
 }

@@ -7,7 +7,8 @@
 struct rows_dry_run {
     struct undo *undo;               /* NULL: there is no dry run. */
     struct area *hidden[SPACE_N];    /* The areas of the spaces that the dry run has cleared. */
-    struct rows_observer *observers; /* Suspended. */
+    struct rows_observer *observers; /* Suspended, */
+    struct rows_meter *meters;       /* as are these. */
 };
 
 struct rows {
@@ -31,6 +32,7 @@ struct rows {
     uint64_t footprint_since, entry_since;
     size_t footprint;
     struct rows_observer *observers;
+    struct rows_meter *meters;
     struct key_indexes key_indexes;
     struct rows_dry_run dry_run;
     int error;

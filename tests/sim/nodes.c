@@ -552,7 +552,7 @@ static int open_cluster(struct sim_node *n, char error[256])
                                                              : workload_script_may_run() ? 19
                                                                                          : 26),
         .queue_bytes_max = 1 << 20,
-        .quota_bytes = profile.quota_bytes,
+        .quota_bytes = profile.quota_bytes == 0 && workload_runs(&work_any) ? UINT64_MAX : profile.quota_bytes,
         .dirty_bytes_max = 1 << 24,
         .history_bytes = workload_runs(&work_watch) || workload_runs(&work_any) ? HISTORY_BYTES : 0,
         .history_value_bytes = 1, /* One chunk. */

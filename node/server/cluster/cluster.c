@@ -7,6 +7,7 @@
 #include "node/server/cluster/cluster_internal.h"
 #include "node/server/cluster/reuse_state.h"
 #include "store/base/little.h"
+#include "store/store_usage.h"
 #include "node/server/logging/log.h"
 #include <assert.h>
 #include <inttypes.h>
@@ -351,6 +352,8 @@ void cluster_apply(struct cluster *c)
     if (store_is_backlogged(c->store))
         cluster_poll_store(c);
     replica_apply(c->replica);
+    if (store_usage_is_outdated(c->store, cluster_now_ms(c)))
+        cluster_poll_store(c);
     manual_clock_run(c);
 }
 

@@ -4,9 +4,11 @@
 #include "node/server/conn/login.h"
 #include "node/server/dispatch/rules.h"
 #include "node/server/member/node.h"
+#include "node/server/member/status/onlooker.h"
 #include "node/server/monitor/cluster_limits.h"
 #include "store/base/clock.h"
 #include "store/base/hex.h"
+#include "store/store_usage.h"
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -132,6 +134,12 @@ static void put_field(struct call *call, const char *name, struct bytes value)
     resp_bulk(call->out, value.base, value.len);
 }
 
+static void put_number(struct call *call, const char *name, int64_t n)
+{
+    resp_text(call->out, name);
+    resp_int(call->out, n);
+}
+
 static void run_acl_getuser(struct call *call)
 {
     char room[USER_HASH_CHARS + 2];
@@ -142,7 +150,8 @@ static void run_acl_getuser(struct call *call)
     }
     struct bytes hashes = hashes_of(call->server, call->args[2], &u, room);
     bool nopass = u.nopass && hashes.len == 0;
-    resp_map(call->out, call->proto, 6);
+    uint64_t quota = user_quota(u.text);
+    resp_map(call->out, call->proto, 6 + (quota != 0));
     resp_text(call->out, "flags");
     resp_set(call->out, call->proto, 1 + (size_t)nopass + user_hides_names(u.rights));
     resp_text(call->out, u.on ? "on" : "off");
@@ -159,6 +168,8 @@ static void run_acl_getuser(struct call *call)
     put_field(call, "channels", words_of(&u, WORD_CHANNELS));
     resp_text(call->out, "selectors");
     resp_array(call->out, 0);
+    if (quota != 0)
+        put_number(call, "quota", (int64_t)quota);
 }
 
 struct listing {
@@ -185,6 +196,7 @@ static void list_rules(void *ctx, struct bytes name, const struct user *u)
                                   name,
                                   words_of(u, WORD_SWITCH),
                                   hashes.len > 0 ? hashes : words_of(u, WORD_NOPASS),
+                                  words_of(u, WORD_QUOTA),
                                   words_of(u, WORD_HIDE),
                                   words_of(u, WORD_KEYS),
                                   bytes_of_text(arg_is(&channels, "&*") ? "" : "resetchannels"),
@@ -302,12 +314,6 @@ static void run_acl_dryrun(struct call *call)
 
 /* ---- USAGE, LOG, GENPASS ---- */
 
-static void put_number(struct call *call, const char *name, int64_t n)
-{
-    resp_text(call->out, name);
-    resp_int(call->out, n);
-}
-
 static void put_limit(struct call *call, const struct cluster_limit *l)
 {
     resp_map(call->out, call->proto, 4);
@@ -323,24 +329,79 @@ static void put_limit(struct call *call, const struct cluster_limit *l)
     }
 }
 
+/* Sets *ret to the one user to report, or to an empty name for all users. False: the error has been replied. */
+static bool choose_user(struct call *call, struct bytes *ret)
+{
+    const struct bytes caller = bytes_of_text(login_user(call->conn));
+    bool sees_others = rights_allow_any(login_rights(call->conn), "acl|users acl|list");
+    if (!has_one_at_most(call))
+        return false;
+    *ret = call->n == 3 ? call->args[2] : sees_others ? bytes_of_text("") : caller;
+    if (sees_others || bytes_equal(*ret, caller))
+        return true;
+    resp_error(call->out, "NOPERM the usage of another user needs the permission to run ACL USERS");
+    return false;
+}
+
 static void run_acl_usage(struct call *call)
 {
     struct node_status status;
     struct cluster_limits limits;
-    const struct bytes caller = bytes_of_text(login_user(call->conn));
-    bool sees_others = rights_allow_any(login_rights(call->conn), "acl|users acl|list");
-    if (!has_one_at_most(call))
+    struct bytes user;
+    if (!choose_user(call, &user))
         return;
-    if (call->n == 3 && !sees_others && !bytes_equal(call->args[2], caller)) {
-        resp_error(call->out, "NOPERM the usage of another user needs the permission to run ACL USERS");
-        return;
-    }
     node_status(call->node, &status);
     cluster_limits_read(call->server, &status, &limits);
-    cluster_limits_add_holders(call->server, call->n == 3 ? &call->args[2] : sees_others ? NULL : &caller, &limits);
+    cluster_limits_add_holders(call->server, call->n == 3 || user.len > 0 ? &user : NULL, &limits);
     resp_array(call->out, limits.n);
     for (size_t i = 0; i < limits.n; i++)
         put_limit(call, &limits.all[i]);
+}
+
+static void put_name(struct call *call, const char *field, struct bytes name)
+{
+    resp_text(call->out, field);
+    if (name.len > 0)
+        resp_bulk(call->out, name.base, name.len);
+    else
+        resp_nil(call->out, call->proto);
+}
+
+static void put_bytes(void *ctx, const struct store_usage *u)
+{
+    struct call *call = ctx;
+    resp_map(call->out, call->proto, 7 + USAGE_KINDS);
+    put_name(call, "user", u->user);
+    put_number(call, "has-prefixes", u->has_prefixes);
+    put_number(call, "counted", u->is_counted);
+    put_number(call, "bytes", (int64_t)usage_sum(u->bytes));
+    for (int kind = 0; kind < USAGE_KINDS; kind++)
+        put_number(call, usage_kind_name((enum usage_kind)kind), (int64_t)u->bytes[kind]);
+    put_number(call, "quota", (int64_t)u->quota);
+    put_number(call, "quota-used", (int64_t)u->quota_used);
+    put_name(call, "quota-user", u->quota_user);
+}
+
+static void run_acl_bytes(struct call *call)
+{
+    struct bytes user;
+    struct user found;
+    struct store_usage u;
+    if (!choose_user(call, &user))
+        return;
+    if (call->n == 3 && !node_user(call->node, user, &found)) {
+        resp_errorf(call->out, "ERR User '%.*s' not found", SHOWN(user));
+        return;
+    }
+    const struct store *store = node_store_to_inspect(call->node);
+    if (store == NULL || !store_usage(store, user, &u)) {
+        resp_array(call->out, 0);
+        return;
+    }
+    resp_array(call->out, 1 + (user.len == 0 ? store_count_teams(store) : 0));
+    put_bytes(call, &u);
+    if (user.len == 0)
+        store_each_team(store, put_bytes, call);
 }
 
 static void put_entry(struct call *call, const struct denials_entry *e)
@@ -409,6 +470,7 @@ static void run_acl_help(struct call *call)
         "    Channels:  &pattern",
         "    Commands:  +command, -command, +@category, -@category",
         "    Listings:  hide-names, show-names",
+        "    Data:      quota:size",
         "    Reset:     resetpass, resetkeys, resetchannels, reset",
         NULL,
     };
@@ -421,6 +483,9 @@ static void run_acl_help(struct call *call)
 const struct command_row acl_commands[] = {
     {"acl", -2, ROW_CONTAINER, NO_KEYS, CONTAINER, "server", "6.0.0", "depends on the subcommand",
      "Manage users and their permissions", .level = LEVEL_DATABASES},
+    {"acl|bytes", -2, ANYBODY, NO_KEYS, LOCAL(run_acl_bytes), "server", "7.2.0", "O(N) in the number of users",
+     "Show the bytes under each user's prefixes, by kind, and its quota", "[username]", .level = LEVEL_SIXTH,
+     .view = VIEW_USERS, .permitted_as = "info"},
     {"acl|cat", -2, ANYBODY, NO_KEYS, LOCAL(run_acl_cat), "server", "6.0.0", "O(1)",
      "List the command categories, or the commands in one category", "[category]", .level = LEVEL_DATABASES},
     {"acl|defaultenabled", 2, ANYBODY | ROW_NO_AUTH, NO_KEYS, LOCAL(run_acl_defaultenabled), "server", "7.2.0", "O(1)",

@@ -110,6 +110,7 @@ void conn_submit(struct conn *c, const struct encoding *e, bool may_be_stale)
     c->pipeline.timeout_ms = conn_timeout_ms(c);
     c->pipeline.lock_grace_ms = c->facts.lock_grace_ms;
     pipeline_submit(&c->pipeline, r);
-    if (op_answers_values(e->op, e->flags) && c->pipeline.n * c->reply_guess >= REPLY_BYTES_MAX)
+    if ((op_answers_values(e->op, e->flags) && c->pipeline.n * c->reply_guess >= REPLY_BYTES_MAX) ||
+        pipeline_is_near_quota(&c->pipeline))
         c->input.hold = HOLD_REPLIES;
 }

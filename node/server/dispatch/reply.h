@@ -177,11 +177,6 @@
     "MISCONF no space: free disk space is below the reserve; writes are rejected until space is freed, but reads and " \
     "deletes still work"
 #define REPLY_DIVERGED "CLUSTERDOWN the states of the nodes differ; run 'holdfast status'; nothing was done"
-#define REPLY_OVER_QUOTA                                                                                               \
-    "MISCONF quota exceeded: the data takes %llu bytes, and data_quota_bytes is %llu; delete data or raise the quota"
-#define REPLY_OVER_SHARE                                                                                               \
-    "MISCONF quota nearly reached: the data takes %llu bytes, data_quota_bytes is %llu, and the rest is kept for "     \
-    "users who have written less; delete data or raise the quota"
 #define REPLY_HEALING "CLUSTERDOWN this node is fetching its state from another node; nothing was done"
 #define REPLY_NO_MEMBERS "CLUSTERDOWN this node has not received the member list yet; use another node"
 #define REPLY_ISOLATED "CLUSTERDOWN this node cannot catch up with the cluster; nothing was done, use another node"

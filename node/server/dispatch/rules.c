@@ -2,9 +2,12 @@
 #include "node/server/dispatch/rules.h"
 #include "node/server/dispatch/reply.h"
 #include "node/server/dispatch/rights.h"
+#include "node/settings/config.h"
 #include "store/base/hex.h"
 #include <ctype.h>
+#include <inttypes.h>
 #include <openssl/sha.h>
+#include <stdio.h>
 
 #define RULE_SHOWN_MAX 128
 #define WHY_SYNTAX "Syntax error"
@@ -82,6 +85,23 @@ static const char *put_commands(struct user_draft *d, const char *sign, struct b
     return "Unknown command or category name in ACL";
 }
 
+static bool is_quota(struct bytes rule)
+{
+    return rule.len >= strlen(USER_QUOTA) && arg_is(&(struct bytes){rule.base, strlen(USER_QUOTA)}, USER_QUOTA);
+}
+
+static const char *put_quota(struct user_draft *d, struct bytes rule)
+{
+    char text[32];
+    uint64_t bytes;
+    int len = (int)(rule.len - strlen(USER_QUOTA));
+    if (snprintf(text, sizeof text, "%.*s", len, rule.base + strlen(USER_QUOTA)) != len || len >= (int)sizeof text ||
+        !config_bytes_from_text(text, &bytes) || bytes > USER_QUOTA_MAX)
+        return "expected a size below 2^63, such as quota:500mb, or quota:0 for none";
+    snprintf(text, sizeof text, "%" PRIu64, bytes);
+    return put(d, USER_QUOTA, bytes_of_text(text));
+}
+
 static const char *put_word(struct user_draft *d, struct bytes word)
 {
     static const struct {
@@ -132,7 +152,7 @@ static const char *put_rule(struct user_draft *d, struct bytes rule)
     case '(':
         return "selectors are not supported; use %R~ and %W~, or two users";
     default:
-        return put_word(d, rule);
+        return is_quota(rule) ? put_quota(d, rule) : put_word(d, rule);
     }
 }
 
@@ -189,6 +209,8 @@ int encode_user(struct encoding *e, struct bytes name, const struct bytes *rules
     for (size_t i = 0; i < n; i++) {
         if ((arg_is(&rules[i], USER_HIDE_NAMES) || arg_is(&rules[i], USER_SHOW_NAMES)) &&
             !encoding_has_level(e, LEVEL_FOURTH))
+            return encode_refuse(e, REPLY_SYNTAX);
+        if (is_quota(rules[i]) && !encoding_has_level(e, LEVEL_SIXTH))
             return encode_refuse(e, REPLY_SYNTAX);
         const char *why = rules[i].len > 0 ? put_rule(&words, rules[i]) : NULL;
         int shown = (int)(rules[i].len < RULE_SHOWN_MAX ? rules[i].len : RULE_SHOWN_MAX);

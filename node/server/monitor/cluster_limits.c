@@ -71,7 +71,7 @@ void cluster_limits_add_holders(struct server *server, const struct bytes *user,
 {
     struct search search = {limits, user};
     if (node_inspect(server_node(server), add_holders_from_state, &search))
-        node_each_writer(server_node(server), add_holder, &search);
+        store_each_writer(node_store_to_inspect(server_node(server)), add_holder, &search);
     else
         limits->n = 0;
     add(limits, "connections", server_n_clients(server), server_config(server)->max_clients);

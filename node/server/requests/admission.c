@@ -1,13 +1,12 @@
 /* admission.c - see admission.h */
 #include "node/server/requests/requests_internal.h"
 #include "store/base/share.h"
-#include "store/codec/user.h"
 #include "store/ops/op_table.h"
+#include "store/store_usage.h"
 
 #define SCRIPT_BYTES_MAX (64u << 10) /* With its arguments. A script takes space in the log even if it is undone. */
 #define DIRTY_BYTES_MAX (1u << 20)
 #define SMALL_MERGE_BYTES (4u << 20) /* Deleting spare log segments frees at least this much. */
-#define SESSIONS_PAST_SHARE 1000     /* A user needs sessions to free space, but a leak must not fill the quota. */
 #define STUCK_MS 2000
 #define RENEWAL_BYTES (1u << 20) /* Renewals may exceed the limit of the queue, so that an overload ends no session. */
 #define COMMAND_BYTES_MAX (LOG_ENTRY_BYTES_MAX - BATCH_BYTES_MAX) /* It must fit into an entry with a whole batch. */
@@ -28,7 +27,7 @@ enum request_failure admission_judge_node(const struct requests *q)
     return q->owner->is_diverged ? REQUEST_DIVERGED : REQUEST_OK;
 }
 
-static void restrict_command(uint8_t *command, size_t len)
+void admission_restrict_command(uint8_t *command, size_t len)
 {
     if (op_inside(command, len) != OP_EVAL)
         return;
@@ -36,23 +35,6 @@ static void restrict_command(uint8_t *command, size_t len)
         command += command_first_arg(command, len, &len) - command;
     if (command_span(command, len) > 0)
         command_set_flag(command, CMD_NO_SPACE);
-}
-
-static struct bytes user_of(const struct request *r)
-{
-    return user_stamp_author(command_stamp_at(r->bytes.base)).user;
-}
-
-/* Pending writes count too, because one pipeline can hold more than the part of the quota that is kept. */
-static bool exceeds_share(struct requests *q, const struct request *r, struct shortage *ret)
-{
-    uint64_t quota = q->owner->quota_bytes, data_bytes = store_data_bytes(q->store);
-    uint64_t used = data_bytes + q->admission.pending_bytes;
-    if (data_bytes > quota || share_allows(used, used, quota))
-        return false;
-    uint64_t written = store_written_by(q->store, user_of(r));
-    *ret = (struct shortage){.admits_scripts = true, .quota = {data_bytes, quota}};
-    return written > 0 && !share_allows(written + q->admission.user_bytes[r->user_slot], used, quota);
 }
 
 enum request_failure admission_judge(struct requests *q, struct request *r)
@@ -66,14 +48,8 @@ enum request_failure admission_judge(struct requests *q, struct request *r)
         q->admission.shortage = shortage;
         return REQUEST_NO_SPACE;
     }
-    if (r->path == PATH_LOG && q->owner->quota_bytes != 0 && exceeds_share(q, r, &shortage)) {
-        if (!admission_allows(&shortage, request_command(r)) ||
-            (r->op == OP_SESSION_OPEN && store_sessions_of(q->store, user_of(r)) >= SESSIONS_PAST_SHARE)) {
-            q->admission.shortage = shortage;
-            return REQUEST_NO_SPACE;
-        }
-        restrict_command(r->bytes.base, r->command_len);
-    }
+    if (r->path == PATH_LOG && !quota_admits(q, r))
+        return REQUEST_NO_SPACE;
     if (q->is_stopping)
         return REQUEST_STOPPING;
     if (r->command_len > COMMAND_BYTES_MAX)
@@ -112,14 +88,14 @@ bool admission_allows(const struct shortage *s, struct bytes command)
     enum command_op op = op_inside(command.base, command.len);
     if (op == OP_EVAL || op == OP_SCRIPT_LOAD)
         return s->admits_scripts && command.len <= SCRIPT_BYTES_MAX;
-    return !op_encoded_adds_data(command);
+    return !op_encoded_adds_data(command, NULL);
 }
 
 void admission_restrict(uint8_t *batch, size_t len)
 {
     for (size_t at = BATCH_HEADER_BYTES, span; at < len; at += span) {
         span = command_span(batch + at, len - at);
-        restrict_command(batch + at, span);
+        admission_restrict_command(batch + at, span);
     }
 }
 

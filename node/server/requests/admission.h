@@ -2,9 +2,8 @@
  *
  * While the leader's disk is full or the data exceeds the quota, only commands that add no data are accepted
  * (op_adds_data()). The effect of a script is unknown until it runs, so a short script is accepted with CMD_NO_SPACE,
- * and the state machine undoes it if it would add data. The client's node applies the same restrictions earlier to a user
- * who has used up its share of the quota (share.h). The leader also pauses while its log is full, and on a full disk so
- * that each merge fits into the remaining space. Loop thread. */
+ * and the state machine undoes it if it would add data. quota.h applies such restrictions to single users. The leader
+ * also pauses while its log is full, and on a full disk so that each merge fits into the remaining space. Loop thread. */
 #pragma once
 #include "node/server/requests/request.h"
 #include "node/server/requests/requests.h"
@@ -35,4 +34,5 @@ bool admission_is_short(const struct requests *q, struct shortage *ret);
 bool admission_allows(const struct shortage *s, struct bytes command);
 /* Must be called for each batch that is accepted during a shortage. */
 void admission_restrict(uint8_t *batch, size_t len);
+void admission_restrict_command(uint8_t *command, size_t len);
 void admission_tick(struct requests *q);

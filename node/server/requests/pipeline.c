@@ -26,6 +26,7 @@ void pipeline_submit(struct pipeline *p, struct request *r)
     if (r->failure == REQUEST_OK) {
         r->leaderless_us = trace_leaderless_us(q, r->begun_us);
         deadlines_set(q, r, p == &q->own ? UINT64_MAX : now_ms(q) + p->timeout_ms);
+        r->growth_bytes = quota_estimate_growth(q, r);
         trials_mark(q, r);
         p->is_deferred = (p->is_deferred || p->first_queued == NULL) && deferral_add(q, r);
         p->is_slow = p->is_slow && q->scheduler.is_careful;
@@ -125,8 +126,9 @@ void pipeline_answer(struct request *r, const struct request_result *result)
     } else if (result->write_seq == 0 && outcome_is_refusal(outcome.base, outcome.len, REFUSAL_NEEDS_LOG)) {
         trials_move(q, r, outcome);
     } else if (outcome_is_refusal(outcome.base, outcome.len, REFUSAL_SCRIPT_NO_SPACE)) {
-        admission_is_short(q, &q->admission.shortage); /* For the message. All nodes have the same data size. */
-        pipeline_fail(r, REQUEST_NO_SPACE);
+        /* For the message. All nodes have the same data size. */
+        if (admission_is_short(q, &q->admission.shortage) || !quota_reject_script(q, r, result))
+            pipeline_fail(r, REQUEST_NO_SPACE);
     } else {
         pipeline_finish(r, result);
     }

@@ -37,6 +37,7 @@ struct pipeline {
     bool is_slow;                /* A command of this pipeline has recently used up the budget of a batch. */
     bool is_replying;
     struct long_read long_read;
+    uint64_t headroom_bytes, headroom_index; /* Its user's distance from a quota, as of this applied index. */
 
     enum ready_queue queue; /* Its place in the scheduler. */
     TAILQ_ENTRY(pipeline) queue_link;
@@ -49,6 +50,8 @@ TAILQ_HEAD(pipeline_list, pipeline);
 void pipeline_submit(struct pipeline *p, struct request *r);
 /* May the pipeline take a command of about this size? If not, its client is to wait for the replies so far. */
 bool pipeline_has_room(const struct pipeline *p, size_t len);
+/* After pipeline_submit(): is its client to wait for the replies so far, so that it stays near its quota (quota.h)? */
+bool pipeline_is_near_quota(struct pipeline *p);
 /* Must the command take PATH_LOG? Some scripts are tried as reads first, and some read-only ones are not (trials.h). */
 bool pipeline_needs_log(const struct pipeline *p, const struct command *c);
 /* The client has gone, or must go: fails its blocked requests. */

@@ -37,11 +37,11 @@ static struct bytes bytes_of_blob(const struct blob *b)
 bool proposer_add(struct requests *q, struct blob *batch, bool is_short)
 {
     struct proposer *p = &q->proposer;
-    if (p->n == PROPOSER_BATCHES_MAX)
+    if (p->n == PROPOSER_BATCHES_MAX || (batch = quota_enforce(q, batch)) == NULL)
         return false;
     if (is_short)
         admission_restrict(batch->bytes, batch->len);
-    p->queue[p->n++] = (struct proposal){blob_ref(batch), store_needs_dry_run(q->store, bytes_of_blob(batch))};
+    p->queue[p->n++] = (struct proposal){batch, store_needs_dry_run(q->store, bytes_of_blob(batch))};
     return true;
 }
 

@@ -40,6 +40,7 @@ static inline void count(const struct request *r, int64_t n)
     r->pipeline->n_sent += r->state == REQUEST_SENT ? (size_t)n : 0;
     q->admission.pending_bytes += (size_t)n * (r->bytes.len + OVERHEAD_BYTES);
     q->admission.user_bytes[r->user_slot] += (size_t)n * (r->bytes.len + OVERHEAD_BYTES);
+    q->quota.growth_bytes[r->user_slot] += (uint64_t)n * r->growth_bytes;
     bool is_logged = (r->state == REQUEST_SENT ? r->pipeline->sent_path : r->path) == PATH_LOG;
     if (r->pipeline != &q->own)
         *(is_logged ? &q->stats.pending_writes : &q->stats.pending_reads) += (uint64_t)n;

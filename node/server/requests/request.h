@@ -57,8 +57,9 @@ struct request {
     const struct command_row *row; /* Only the connection uses the row and the note. */
 
     enum request_state state;
-    enum command_op op; /* The op inside any ONCE or GUARD. */
-    unsigned user_slot; /* That of its pipeline on its arrival. */
+    enum command_op op;  /* The op inside any ONCE or GUARD. */
+    unsigned user_slot;  /* That of its pipeline on its arrival. */
+    size_t growth_bytes; /* quota_estimate_growth() */
     struct pipeline *pipeline;
     struct request *next; /* In the pipeline. */
     uint64_t serial;      /* Its position among all requests of the pipeline, from 1. */

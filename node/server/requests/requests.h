@@ -134,6 +134,11 @@ struct exceeded_quota {
     uint64_t data_bytes, quota_bytes;
 };
 struct exceeded_quota requests_exceeded_quota(const struct requests *q);
+#define REPLY_OVER_QUOTA                                                                                               \
+    "MISCONF quota exceeded: the data takes %llu bytes, and data_quota_bytes is %llu; delete data or raise the quota"
+#define REPLY_OVER_SHARE                                                                                               \
+    "MISCONF quota nearly reached: the data takes %llu bytes, data_quota_bytes is %llu, and the rest is kept for "     \
+    "users who have written less; delete data or raise the quota"
 
 /* Asserts the invariants of all pending requests and all batches. It is slow, and meant for tests. */
 void requests_check(const struct requests *q);

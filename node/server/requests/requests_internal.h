@@ -9,6 +9,7 @@
 #include "node/server/requests/frames.h"
 #include "node/server/requests/leader.h"
 #include "node/server/requests/proposer.h"
+#include "node/server/requests/quota.h"
 #include "node/server/requests/reads.h"
 #include "node/server/requests/route.h"
 #include "node/server/requests/scheduler.h"
@@ -26,6 +27,7 @@ struct requests {
     struct pipeline own; /* The writes of the node itself. */
     struct request *spares;
     struct admission admission;
+    struct quota quota;
     struct deferral deferral;
     struct trials trials;
     struct scheduler scheduler;

@@ -109,9 +109,8 @@ def wait_for_size(c: Cluster) -> None:
 
 
 def test_the_data_quota_is_shared() -> None:
-    """The pipeline goes to the leader. A follower may reply to writes before it has applied and counted them."""
     with LockedCluster(3, data_quota_bytes=20000000) as c:
-        a, b = new_user(c, c.wait_leader(), "a", "~a:* +@all -@admin"), team(c, "b")
+        a, b = new_user(c, c.followers()[0], "a", "~a:* +@all -@admin"), team(c, "b")
         wait_for_size(c)
         n, error = leak(a, "a", fill, 300)
         expect(1400 < n < 1850 and error.startswith("MISCONF quota nearly reached"), "%d values: %s", n, error)

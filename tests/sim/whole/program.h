@@ -17,7 +17,7 @@ struct program {
     bool needs_password; /* For the user `default`. */
 };
 extern const struct program program_sessions, program_pipelines, program_logins, program_transactions, program_blocking,
-    program_subscriptions, program_tracking, program_locks, program_workflows;
+    program_subscriptions, program_tracking, program_locks, program_workflows, program_quotas;
 
 /* Pauses for a random time. False: the run is ending. */
 bool program_goes_on(void);

@@ -27,9 +27,9 @@
 #define STALE_NAMES_EVERY_SEEDS 4
 #define RUN_SECONDS_MAX 600
 
-static const struct program *const programs[] = {&program_sessions,     &program_pipelines, &program_logins,
-                                                 &program_transactions, &program_blocking,  &program_subscriptions,
-                                                 &program_tracking,     &program_locks,     &program_workflows};
+static const struct program *const programs[] = {
+    &program_sessions,      &program_pipelines, &program_logins, &program_transactions, &program_blocking,
+    &program_subscriptions, &program_tracking,  &program_locks,  &program_workflows,    &program_quotas};
 #define N_PROGRAMS (sizeof programs / sizeof programs[0])
 #define N_MIXED_PROGRAMS 8 /* The others run only by name, so that the seeds of seeds.txt keep their runs. */
 

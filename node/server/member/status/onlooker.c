@@ -36,8 +36,7 @@ bool node_inspect(struct node *n, void (*inspect)(struct family *f, void *ctx), 
     return has_state(n) && went_well(n, store_inspect(n->cluster.store, node_clock_ms(n), inspect, ctx));
 }
 
-void node_each_writer(struct node *n, store_holder_fn *each, void *ctx)
+const struct store *node_store_to_inspect(const struct node *n)
 {
-    if (has_state(n))
-        store_each_writer(n->cluster.store, each, ctx);
+    return has_state(n) ? n->cluster.store : NULL;
 }

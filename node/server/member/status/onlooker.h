@@ -12,5 +12,5 @@ bool node_locks_step(struct node *n, struct store_locks_walk *walk, size_t n_loc
 struct bytes node_session_name(struct node *n, uint64_t session, char room[STORE_SESSION_NAME_MAX]);
 /* As store_inspect(). False: the node has no usable state. */
 bool node_inspect(struct node *n, void (*inspect)(struct family *f, void *ctx), void *ctx);
-/* As store_each_writer(). */
-void node_each_writer(struct node *n, store_holder_fn *each, void *ctx);
+/* For questions that read no rows. NULL: the node has no usable state. */
+const struct store *node_store_to_inspect(const struct node *n);

@@ -1,5 +1,6 @@
 /* status.c - collects what a node knows about itself and the other members, for INFO, the metrics and the web UI. */
 #include "node/server/member/node_internal.h"
+#include "store/store_usage.h"
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
