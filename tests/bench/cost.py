@@ -66,6 +66,14 @@ def measure(side: sides.Side, work: Work, given: argparse.Namespace) -> float:
     return (calls_per_operation if work.counts_calls else cpu_per_operation)(side.leader_pid(), line)
 
 
+def add_teams(side: sides.Side, n: int) -> None:
+    """The driver's user becomes one of n teams. A build without quotas rejects that rule, and gets only the prefixes."""
+    with side.cluster.wait_leader().wire() as w:
+        for name, prefix in [*((f"team{i}", f"team{i}:") for i in range(1, n)), ("default", "key:")]:
+            w.call("ACL", "SETUSER", name, "resetkeys", f"~{prefix}*")
+            w.pipeline([("ACL", "SETUSER", name, "quota:10gb")])
+
+
 def start(stack: contextlib.ExitStack, given: argparse.Namespace) -> dict[str, sides.Side]:
     started = {compare.OURS: stack.enter_context(sides.holdfast()), compare.REDIS: stack.enter_context(sides.redis())}
     if given.other:
@@ -75,6 +83,8 @@ def start(stack: contextlib.ExitStack, given: argparse.Namespace) -> dict[str, s
         data_types.fill(side, compare.OURS if side.cluster else name, given.size)
         if side.cluster and not given.quick:
             sides.wear_in(side, given.size)
+        if side.cluster and given.teams:
+            add_teams(side, given.teams)
     return started
 
 
@@ -93,6 +103,7 @@ def main() -> None:
     parser.add_argument("--size", type=sides.count, default=100000, help="keys, and members of each large value")
     parser.add_argument("--work", type=compare.pattern, default="", help="only the rows that match this expression")
     parser.add_argument("--other", metavar="DIRECTORY", help="also measure the holdfastd of this build")
+    parser.add_argument("--teams", type=sides.count, help="users with a prefix and a quota; only for the rows of SET")
     parser.add_argument("--quick", action="store_true", help="wait neither for log compaction nor for a quiet disk")
     given = parser.parse_args()
     works = {title: work for title, work in WORKS.items() if given.work.search(title)}
