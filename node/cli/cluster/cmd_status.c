@@ -2,6 +2,7 @@
 #include "node/cli/cluster/cmd_status.h"
 #include "node/cli/base/ctl.h"
 #include "node/cli/base/json.h"
+#include "node/cli/cluster/data_kinds.h"
 #include "node/cli/cluster/job_notes.h"
 #include "node/cli/cluster/members.h"
 #include "node/cli/cluster/usage.h"
@@ -254,6 +255,7 @@ static enum ctl_exit look(struct ctl *ctl)
                       report_name(&report, learner).text);
     }
     if (rc == 0) {
+        data_kinds_add_notes(ctl, &report);
         status_note_users(ctl, &report);
         job_notes_add(ctl, &report);
     }

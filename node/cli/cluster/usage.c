@@ -57,6 +57,8 @@ static void add_note(struct report *r, const struct report_node *node, const str
                 view_text(limit, "limit"), is_local ? " on " : "", is_local ? node->name : "");
     if (is_limit(limit, "sessions"))
         report_advise(r, "if they have leaked, stop its programs, and run 'holdfast session kill %s'", name);
+    else if (is_limit(limit, "data_bytes"))
+        report_advise(r, "see 'holdfast user show %s' for what its data consists of", name);
     else if (is_local)
         report_advise(
             r, "if they have leaked, restart its programs, or run 'holdfast call --nodes %s CLIENT KILL USER %s'",

@@ -1,14 +1,14 @@
-/* account.c - a line of ACL LIST is "user NAME on|off", then "nopass" or the hashes, then the permissions. */
+/* account.c - a line of ACL LIST is "user NAME on|off", then "nopass" or the hashes, then any quota,
+ * and then the permissions. */
 #include "node/cli/users/account.h"
 #include "node/cli/setup/user_record.h"
 #include "node/cli/users/role.h"
 #include "node/client/fields.h"
 #include "node/client/leader_conn.h"
 #include "node/settings/secret_forms.h"
+#include "store/codec/user.h"
 #include <inttypes.h>
 #include <stdlib.h>
-
-#define LEVEL_NEEDED 4
 
 enum ctl_exit account_list(const struct ctl *ctl, struct resp_value **ret)
 {
@@ -33,6 +33,8 @@ struct account account_parse(struct bytes line)
         a.n_passwords += word.base[0] == '#';
         a.takes_any_password |= word.base[0] != '#';
     }
+    if ((a.quota = user_quota(word)) != 0)
+        role_next(&rest, ' ', &word);
     a.rules = bytes_at(word.base, (size_t)(a.line.base + a.line.len - word.base));
     return a;
 }
@@ -128,7 +130,7 @@ enum ctl_exit account_change(const struct ctl *ctl, const char *const *head, con
     return status;
 }
 
-enum ctl_exit account_demand_level(const struct ctl *ctl, const char *feature)
+enum ctl_exit account_demand_level(const struct ctl *ctl, enum feature_level needed, const char *feature)
 {
     struct resp_value *info = NULL;
     int64_t level = 1;
@@ -136,10 +138,10 @@ enum ctl_exit account_demand_level(const struct ctl *ctl, const char *feature)
     if (status == CTL_OK && (info->type == RESP_BULK || info->type == RESP_VERBATIM))
         fields_number(info->bytes, "feature_level", &level);
     resp_value_free(info);
-    if (status != CTL_OK || level >= LEVEL_NEEDED)
+    if (status != CTL_OK || level >= (int)needed)
         return status;
     return ctl_say(CTL_REFUSED,
                    "%s needs feature level %d, but the cluster is at level %" PRId64 "; nothing was "
                    "changed; upgrade all nodes first",
-                   feature, LEVEL_NEEDED, level);
+                   feature, (int)needed, level);
 }

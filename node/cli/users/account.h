@@ -2,6 +2,7 @@
 #pragma once
 #include "node/cli/base/ctl.h"
 #include "store/base/buf.h"
+#include "store/codec/level.h"
 
 #define ACCOUNT_HASH_BYTES 66 /* "#", a SHA-256 in hexadecimal, and a terminator. */
 
@@ -10,6 +11,7 @@ struct account {
     char name[129];
     bool is_enabled, takes_any_password;
     size_t n_passwords;
+    uint64_t quota; /* 0: none. */
     struct bytes line, rules;
 };
 
@@ -31,5 +33,5 @@ enum ctl_exit account_hosts(const struct ctl *ctl, const char *name, struct resp
 /* Sends a write that consists of `head` and of the blank-separated words of `words`. */
 enum ctl_exit account_change(const struct ctl *ctl, const char *const *head, const struct buf *words,
                              struct resp_value **ret);
-/* Fails below feature level 4. */
-enum ctl_exit account_demand_level(const struct ctl *ctl, const char *feature);
+/* Fails below that feature level. */
+enum ctl_exit account_demand_level(const struct ctl *ctl, enum feature_level needed, const char *feature);

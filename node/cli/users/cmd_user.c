@@ -4,6 +4,8 @@
 #include "node/cli/setup/repeat.h"
 #include "node/cli/users/role.h"
 #include "node/cli/users/user_compare.h"
+#include "node/settings/config.h"
+#include "store/codec/user.h"
 #include <inttypes.h>
 
 static enum ctl_exit add(struct user_call *call);
@@ -127,7 +129,28 @@ static enum ctl_exit read_permissions(const struct ctl *ctl, enum role role, con
         role_rules(role, prefixes, ret);
     if (custom != NULL)
         add_rules(ret, custom);
-    return given != NULL ? account_demand_level(ctl, "a user with a prefix") : CTL_OK;
+    return given != NULL ? account_demand_level(ctl, LEVEL_FOURTH, "a user with a prefix") : CTL_OK;
+}
+
+static bool is_size(const char *text)
+{
+    uint64_t bytes;
+    return config_bytes_from_text(text, &bytes) && bytes <= USER_QUOTA_MAX;
+}
+
+static enum ctl_exit read_quota(const struct ctl *ctl, struct buf *ret)
+{
+    uint64_t bytes;
+    if (!option_given(ctl->options, "quota") || !config_bytes_from_text(option_text(ctl->options, "quota"), &bytes))
+        return CTL_OK;
+    add_rules(ret, path_format(USER_QUOTA "%" PRIu64, bytes).text);
+    return account_demand_level(ctl, LEVEL_SIXTH, "a quota");
+}
+
+static bool has_permissions(const struct command_line *o)
+{
+    return option_given(o, "role") || option_given(o, "rules") || option_given(o, "prefix") ||
+           option_given(o, "all-keys");
 }
 
 /* Describes what the cluster has stored. */
@@ -139,21 +162,66 @@ static void print_permissions(const struct user_call *call, const char *action)
     if (account_list(call->ctl, &users) == CTL_OK && account_find(users, call->name, &a)) {
         printf("%s the user %s (role: %s; access: ", action, call->name, role_name(role_of(a.rules, &prefixes)));
         user_print_access(stdout, &a);
+        if (a.quota != 0)
+            printf("; quota: %" PRIu64 " bytes", a.quota);
         puts(").");
     }
     buf_release(&prefixes);
     resp_value_free(users);
 }
 
-static enum ctl_exit create(struct user_call *call, struct buf *rules, bool *ret_is_unchanged)
+static enum ctl_exit change_permissions(const struct user_call *call, const struct account *a, struct buf *rules)
+{
+    struct buf prefixes = {0};
+    struct path caller;
+    add_rules(rules, "resetkeys resetchannels -@all");
+    if (bytes_begin(a->rules, "hide-names "))
+        add_rules(rules, "show-names");
+    enum role role = role_of(a->rules, &prefixes);
+    enum ctl_exit status = read_permissions(call->ctl, role, role != ROLE_CUSTOM ? prefixes.text : NULL, rules);
+    buf_release(&prefixes);
+    return status == CTL_OK ? demand_other_caller(call, &caller) : status;
+}
+
+/* With keeps_permissions, only the quota changes. */
+static enum ctl_exit change_user(struct user_call *call, const struct account *a, bool keeps_permissions)
+{
+    struct buf rules = {0};
+    enum ctl_exit status = keeps_permissions ? CTL_OK : change_permissions(call, a, &rules);
+    if (status == CTL_OK)
+        status = read_quota(call->ctl, &rules);
+    if (status == CTL_OK)
+        status = set_user(call, &rules);
+    buf_release(&rules);
+    if (status == CTL_OK)
+        print_permissions(call, "Changed");
+    return status;
+}
+
+static enum ctl_exit change(struct user_call *call)
+{
+    const struct command_line *o = call->ctl->options;
+    struct account a;
+    enum ctl_exit status = account_demand(call->users, call->name, &a);
+    if (status != CTL_OK)
+        return status;
+    if (!has_permissions(o) && !option_given(o, "quota"))
+        return ctl_say(CTL_USAGE, "'user change' needs --role, --prefix, --all-keys or --rules, or else --quota");
+    return change_user(call, &a, !has_permissions(o));
+}
+
+static enum ctl_exit create(struct user_call *call, struct buf *rules, bool *ret_existed)
 {
     struct account a;
     char hash[ACCOUNT_HASH_BYTES];
     bool exists = account_find(call->users, call->name, &a);
-    bool compares = exists && option_given(call->ctl->options, "if-not-exists");
+    bool has_new_quota = exists && option_given(call->ctl->options, "quota") && user_quota(buf_bytes(rules)) != a.quota;
+    bool compares = has_new_quota || (exists && option_given(call->ctl->options, "if-not-exists"));
     const char *difference = compares ? user_find_difference(call, &a, buf_bytes(rules)) : "";
-    *ret_is_unchanged = difference == NULL;
-    if (*ret_is_unchanged)
+    *ret_existed = difference == NULL;
+    if (*ret_existed && has_new_quota)
+        return change_user(call, &a, true);
+    if (*ret_existed)
         return repeat_report(path_format("the user %s", call->name).text);
     if (exists && (!user_files_resume(&call->files, call->name) || !account_has_password(&a, call->files.password)))
         return ctl_say(CTL_REFUSED,
@@ -174,17 +242,23 @@ static enum ctl_exit create(struct user_call *call, struct buf *rules, bool *ret
 
 static enum ctl_exit add(struct user_call *call)
 {
+    const struct command_line *o = call->ctl->options;
     struct buf rules = {0};
     struct account anyone;
-    bool is_unchanged = false;
+    bool existed = false;
+    if (!has_permissions(o) && option_given(o, "quota") && !option_given(o, "password-file") &&
+        account_find(call->users, call->name, &anyone))
+        return change(call);
     add_rules(&rules, "reset on");
     enum ctl_exit status = read_permissions(call->ctl, ROLE_WORKER, NULL, &rules);
     if (status == CTL_OK)
+        status = read_quota(call->ctl, &rules);
+    if (status == CTL_OK)
         status = user_files_open(&call->files, call->ctl, call->name, true);
     if (status == CTL_OK)
-        status = create(call, &rules, &is_unchanged);
+        status = create(call, &rules, &existed);
     buf_release(&rules);
-    if (status != CTL_OK || is_unchanged)
+    if (status != CTL_OK || existed)
         return status;
     print_permissions(call, "Created");
     user_files_print(&call->files, call->name);
@@ -195,34 +269,6 @@ static enum ctl_exit add(struct user_call *call)
             CTL_OK,
             "warning: clients still get in without a password, as the user default; see 'holdfast help user disable'");
     return CTL_OK;
-}
-
-static enum ctl_exit change(struct user_call *call)
-{
-    const struct command_line *o = call->ctl->options;
-    struct buf rules = {0}, prefixes = {0};
-    struct account a;
-    struct path caller;
-    enum ctl_exit status = account_demand(call->users, call->name, &a);
-    if (status != CTL_OK)
-        return status;
-    if (!option_given(o, "role") && !option_given(o, "rules") && !option_given(o, "prefix") &&
-        !option_given(o, "all-keys"))
-        return ctl_say(CTL_USAGE, "'user change' needs --role, --prefix, --all-keys or --rules");
-    add_rules(&rules, "resetkeys resetchannels -@all");
-    if (bytes_begin(a.rules, "hide-names "))
-        add_rules(&rules, "show-names");
-    enum role role = role_of(a.rules, &prefixes);
-    status = read_permissions(call->ctl, role, role != ROLE_CUSTOM ? prefixes.text : NULL, &rules);
-    buf_release(&prefixes);
-    if (status == CTL_OK)
-        status = demand_other_caller(call, &caller);
-    if (status == CTL_OK)
-        status = set_user(call, &rules);
-    buf_release(&rules);
-    if (status == CTL_OK)
-        print_permissions(call, "Changed");
-    return status;
 }
 
 /* ---- Switching off and removing ---- */
@@ -331,7 +377,9 @@ static bool is_role(const char *text)
      .help = "Allow the keys, locks, queues, workflows, schedules and channels that start with TEXT. Separate several " \
              "prefixes with commas."}, \
     {"all-keys", .only_one = ONE_SCOPE, .help = "Allow all names."}, \
-    {"rules", "RULES", .help = "Apply these ACL rules after those of the role, or instead of a role."}
+    {"rules", "RULES", .help = "Apply these ACL rules after those of the role, or instead of a role."}, \
+    {"quota", "SIZE", .is_valid = is_size, .expected = "a size such as 500mb or 2gb, or 0", \
+     .help = "Reject the user's writes once the data under its prefixes takes SIZE. 0 removes the quota."}
 #define OPTIONS_PASSWORD \
     {"password-file", "FILE", .help = "Use the password in FILE (default: a random one)."}, \
     {"into", "DIR", .help = "Without a cluster's directory, write NAME.bundle and NAME.password into DIR (default: the " \
@@ -342,11 +390,12 @@ static const struct ctl_verb add_verb = {
     .options = OPTIONS(OPTIONS_PERMISSIONS(" (default: worker)"), OPTIONS_PASSWORD, OPTION_DIR, OPTIONS_REPEAT),
     .help = {
         .summary = "Create a user with a password and a client bundle",
-        .details = "Install the bundle with 'holdfast setup install'. The roles are:\n"
+        .details = "Install the bundle with 'holdfast setup install'. If the user exists as requested, --quota only "
+                   "sets its quota. The roles are:\n"
                    "reader\tReads, watches and subscribes.\n"
                    "worker\tAlso writes, locks, and runs and manages jobs.\n"
                    "admin\tWith --prefix, also breaks locks. With --all-keys, administers the cluster and its users.",
-        .examples = "holdfast user add billing --prefix billing: --into users\n"
+        .examples = "holdfast user add billing --prefix billing: --quota 500mb --into users\n"
                     "holdfast user add ann --role reader --prefix billing:,mail: --into users"}};
 
 static const struct ctl_verb list_verb = {
@@ -363,14 +412,15 @@ static const struct ctl_verb show_verb = {
         .summary = "Show a user, its usage, its password file and its hosts",
         .details = "It marks files that have an outdated password. During a rotation, it shows which hosts still have "
                    "the old password. From feature level 5, 'holds' is the user's part of the shared limits, with its "
-                   "connections to all nodes that respond.",
+                   "connections to all nodes that respond. From level 6, 'data' is the size of the names under its "
+                   "prefixes, by kind. For a user without prefixes, it covers the names outside all other users' prefixes.",
         .examples = "holdfast user show billing"}};
 
 static const struct ctl_verb change_verb = {
     .name = "change", .usage = "NAME", .args_min = 1, .args_max = 1, .run = run,
     .options = OPTIONS(OPTIONS_PERMISSIONS(""), OPTION_DIR),
     .help = {
-        .summary = "Change the role or the prefixes of a user",
+        .summary = "Change the role, the prefixes or the quota of a user",
         .details = "The user keeps its role or its prefixes if you give only the other. --rules on its own replaces "
                    "both. The password and the bundle stay valid.",
         .omits_output = true,

@@ -260,7 +260,7 @@ enum ctl_exit user_rotate(struct user_call *call)
     struct resp_value *recorded = NULL;
     enum ctl_exit status = account_demand(call->users, call->name, &a);
     if (status == CTL_OK)
-        status = account_demand_level(call->ctl, "rotating a password");
+        status = account_demand_level(call->ctl, LEVEL_FOURTH, "rotating a password");
     if (status == CTL_OK && option_given(call->ctl->options, "finish"))
         return finish(call, &a);
     if (status == CTL_OK)

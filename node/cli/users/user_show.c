@@ -2,10 +2,12 @@
 #include "node/cli/base/json.h"
 #include "node/cli/base/text.h"
 #include "node/cli/base/view.h"
+#include "node/cli/cluster/data_kinds.h"
 #include "node/cli/cluster/usage.h"
 #include "node/cli/users/role.h"
 #include "node/cli/users/user.h"
 #include "node/settings/settings_file.h"
+#include <inttypes.h>
 
 static bool wants_json(const struct ctl *ctl)
 {
@@ -102,7 +104,7 @@ static json_t *path_json(bool exists, struct path path)
 }
 
 static enum ctl_exit print_json(const struct user_files *u, const struct account *a, const struct resp_value *hosts,
-                                json_t *holdings)
+                                json_t *holdings, const struct resp_value *data)
 {
     struct buf prefixes = {0};
     enum role role = role_of(a->rules, &prefixes);
@@ -128,6 +130,10 @@ static enum ctl_exit print_json(const struct user_files *u, const struct account
     buf_release(&prefixes);
     if (holdings != NULL)
         json_object_set(json, "holds", holdings);
+    if (a->quota != 0)
+        json_object_set_new(json, "quota", json_integer((json_int_t)a->quota));
+    if (data != NULL)
+        json_object_set_new(json, "data", view_json(data));
     return ctl_print_json(json);
 }
 
@@ -203,8 +209,25 @@ static void print_holdings(json_t *holdings)
     puts(n > 0 ? "" : "nothing");
 }
 
+static void print_data(const struct resp_value *data)
+{
+    char kinds[DATA_KINDS_TEXT_BYTES];
+    int64_t quota = view_int(data, "quota"), used = view_int(data, "quota-used");
+    printf("data      %s%s\n",
+           view_int(data, "counted") != 0 ? data_kinds_describe(data, kinds) : "still being counted",
+           view_int(data, "has-prefixes") != 0 ? "" : ", outside the prefixes of other users");
+    if (quota == 0)
+        return;
+    printf("quota     %" PRId64 " bytes", quota);
+    if (strcmp(view_text(data, "user"), view_text(data, "quota-user")) != 0) {
+        fputs(", shared with the user ", stdout);
+        view_print(stdout, data, "quota-user");
+    }
+    printf("; %" PRId64 "%% in use%s\n", 100 * used / quota, used >= quota ? ", so writes are rejected" : "");
+}
+
 static enum ctl_exit print_text(const struct user_files *u, const struct account *a, const struct resp_value *hosts,
-                                json_t *holdings)
+                                json_t *holdings, const struct resp_value *data)
 {
     char left[TEXT_DURATION_BYTES];
     fputs("name      ", stdout);
@@ -221,6 +244,8 @@ static enum ctl_exit print_text(const struct user_files *u, const struct account
     putchar('\n');
     if (holdings != NULL)
         print_holdings(holdings);
+    if (data != NULL)
+        print_data(data);
     print_files(u, a, hosts);
     if (host_list(hosts)->n > 0)
         putchar('\n');
@@ -237,8 +262,11 @@ enum ctl_exit user_show(struct user_call *call)
     if (status == CTL_OK)
         status = account_hosts(call->ctl, a.name, &hosts);
     json_t *holdings = status == CTL_OK ? usage_of_user(call->ctl, a.name) : NULL;
+    struct resp_value *data = status == CTL_OK ? data_kinds_of_user(call->ctl, a.name) : NULL;
     if (status == CTL_OK)
-        status = (wants_json(call->ctl) ? print_json : print_text)(&call->files, &a, hosts, holdings);
+        status = (wants_json(call->ctl) ? print_json : print_text)(&call->files, &a, hosts, holdings,
+                                                                   data != NULL ? data->parts : NULL);
+    resp_value_free(data);
     json_decref(holdings);
     resp_value_free(hosts);
     return status;
@@ -267,7 +295,7 @@ enum ctl_exit user_list(struct user_call *call)
         if (is_json || a.n_passwords > 1)
             status = account_hosts(call->ctl, a.name, &hosts);
         if (status == CTL_OK && is_json)
-            status = print_json(&call->files, &a, hosts, NULL);
+            status = print_json(&call->files, &a, hosts, NULL, NULL);
         else if (status == CTL_OK)
             add_row(&t, &a, hosts);
         resp_value_free(hosts);
