@@ -78,6 +78,8 @@ int log_open(struct io *io, const struct log_options *options, char error[256], 
  * as it is whole, error says what ends it, and log_lost() how far it had reached; else error is "". ret_whose: its
  * cluster_id and node_id. Errors: LOG_ENOENT (there is none); others with a sentence. */
 int log_look(struct io *io, char error[256], struct log_options *ret_whose, struct log **ret);
+/* For a log that log_look() cannot open: an index up to which it had been fsynced, or 0 if none is known. */
+uint64_t log_look_end(struct io *io);
 /* Close. Does not write what is still queued. Memory is freed at once if nothing is under way, else when io calls
  * done() of the last job, which it may do without having called run(); no callback is made from now on. NULL is
  * fine. */
@@ -86,7 +88,7 @@ void log_close(struct log *l);
 /* Another program has shortened a segment. log_close() will write the entries that are not applied into a new one. */
 void log_note_truncated_file(struct log *l);
 
-/* The last corruption that log_open() or log_read() has met, or "". */
+/* The last corruption that log_open(), log_look() or log_read() has met, or "". */
 const char *log_damage(const struct log *l);
 /* After log_look(): the error of a sector that could not be read, or "". */
 const char *log_read_error(const struct log *l);

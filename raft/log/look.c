@@ -59,6 +59,8 @@ static int read_what_is_whole(struct log *l, struct recovery_names names, char e
 {
     char later[256];
     int rc = read_files(l, &names, log_expected_end(l), error);
+    if (is_damage(rc))
+        memcpy(l->damage, error, sizeof l->damage);
     if (rc == 0 && log_lost(l).term != 0)
         snprintf(error, 256, "fsynced entries were lost, and the node has not received them again");
     for (; is_damage(rc) && l->segments.n == 0 && names.n_logs > 0; names.n_logs--)
@@ -125,4 +127,15 @@ int log_look(struct io *io, char error[256], struct log_options *ret_whose, stru
     *ret_whose = l->options;
     *ret = l;
     return 0;
+}
+
+uint64_t log_look_end(struct io *io)
+{
+    char ignored[256];
+    struct log *l = log_new_read_only(io);
+    if (l == NULL)
+        return 0;
+    uint64_t index = read_expected_end(l, ignored) == 0 ? l->found.last.index : 0;
+    log_destroy(l);
+    return index;
 }

@@ -51,8 +51,9 @@ struct install {
     const struct bundle *previous; /* The receipt, if it is of the same cluster. Otherwise NULL. */
     struct data_dir data;
     bool is_running;
-    bool keeps_data; /* The data directory holds the bundle's node. */
-    bool must_join;  /* The bundle is of an initial member, but the cluster was recovered since. */
+    bool keeps_data;   /* The data directory holds the bundle's node. */
+    bool must_join;    /* The bundle is of an initial member, but the cluster was recovered since. */
+    int64_t committed; /* The highest commit index of the nodes that ran before the recovery. */
     struct join join;
     struct rollback rollback;
     bool reloads; /* The node keeps running, and gets a signal. */
@@ -205,7 +206,8 @@ static enum ctl_exit admit(struct install *in)
     if (status == CTL_OK && in->bundle->login != NULL && loaded_cluster_has_disabled_default(in->bundle))
         status = client_files_install_login(&in->layout, in->bundle);
     if (status == CTL_OK && has_open_order(in))
-        return setup_recover_check(in->ctl, &in->bundle->roster, in->bundle->node, in->bundle->recovery, true);
+        return setup_recover_check(in->ctl, &in->bundle->roster, in->bundle->node, in->bundle->recovery, true,
+                                   &in->committed);
     if (status != CTL_OK || in->keeps_data)
         return status;
     if (in->bundle->bootstraps)
@@ -219,7 +221,7 @@ static enum ctl_exit admit(struct install *in)
 
 static enum ctl_exit recover(struct install *in)
 {
-    enum ctl_exit status = install_recovery_run(&in->service, in->bundle);
+    enum ctl_exit status = install_recovery_run(in->ctl, &in->service, in->bundle, in->committed);
     in->keeps_data = true;
     return status == CTL_OK ? data_dir_inspect(&in->layout, &in->data) : status;
 }

@@ -6,7 +6,9 @@
 
 #define INSTALL_RECOVERY_DRAFT ".recovery-" /* Begins the name of the subdirectory in which the new data is made. */
 
-/* Stops the node, and gives it the recovered data. The old data is moved aside only when the new is complete. */
-enum ctl_exit install_recovery_run(const struct service *s, const struct bundle *b);
+/* Stops the node, and gives it the recovered data. The old data is moved aside only when the new is complete. Data
+ * that ends before the index `committed` counts as a loss. */
+enum ctl_exit install_recovery_run(const struct ctl *ctl, const struct service *s, const struct bundle *b,
+                                   int64_t committed);
 /* Waits until the sessions and leases of the old holders have expired. Fails at once if that exceeds the timeout. */
 enum ctl_exit install_recovery_await_locks(const struct ctl *ctl, const struct layout *l);

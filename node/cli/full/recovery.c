@@ -280,12 +280,12 @@ static enum ctl_exit print_json(const struct recovery *v)
                                                "locks_free_ms", (json_int_t)b->handoff.locks_free_ms);
     json_object_set(made, "users", v->users);
     json_t *time = planned_time_ms(v) != 0 ? json_integer(planned_time_ms(v)) : json_null();
-    return ctl_print_json(json_pack("{s:o, s:o, s:o, s:o, s:b, s:I, s:I, s:b, s:o, s:o, s:o, s:o}", "copies", copies,
-                                    "salvaged", salvage_report_json(&v->salvaged), "state_from", json_path(p->state),
-                                    "log_from", json_path(p->log), "logs_joined", p->log != NULL && p->log->is_joined,
-                                    "index", (json_int_t)p->index, "term", (json_int_t)p->term, "complete",
-                                    p->is_complete, "missing", report_json_text(p->words), "made", made, "time_ms",
-                                    time, "reachable_times", json_spans(&v->timeline)));
+    return ctl_print_json(json_pack(
+        "{s:o, s:o, s:o, s:o, s:b, s:I, s:I, s:b, s:b, s:o, s:o, s:o, s:o}", "copies", copies, "salvaged",
+        salvage_report_json(&v->salvaged), "state_from", json_path(p->state), "log_from", json_path(p->log),
+        "logs_joined", p->log != NULL && p->log->is_joined, "index", (json_int_t)p->index, "term", (json_int_t)p->term,
+        "complete", p->is_complete, "known_loss", p->has_loss, "missing", report_json_text(p->words), "made", made,
+        "time_ms", time, "reachable_times", json_spans(&v->timeline)));
 }
 
 /* ---- Doing it ---- */
@@ -305,9 +305,11 @@ static bool suffices(const struct plan *p, uint64_t until)
     return p->mixes_clusters || p->has_fork || p->is_complete || (p->index != 0 && until != UINT64_MAX);
 }
 
-static void note_lost_rows(struct plan *p, const struct losses *losses)
+static void note_lost_rows(struct plan *p, const struct losses *losses, bool forgets_users)
 {
     char rest[PLAN_WORDS_BYTES] = "";
+    for (const struct loss *loss = losses->all; loss < losses->all + losses->n; loss++)
+        p->has_loss |= loss->space != SPACE_USERS || !forgets_users;
     if (!p->is_complete)
         snprintf(rest, sizeof rest, "; and %.400s", p->words);
     p->is_complete = false;
@@ -357,8 +359,11 @@ static enum ctl_exit choose_plan(struct recovery *v, uint64_t until)
         if (r->log != NULL && log_read_error(r->log)[0] != '\0') /* That sector may have the missing entries. */
             return ctl_say(CTL_INPUT, "%s: %s. Retry, or copy the readable files to another disk and use the copy",
                            r->path, log_read_error(r->log));
+    if (until == UINT64_MAX)
+        plan_expect(&v->plan, v->salvaged.latest_index, v->salvaged.latest);
+    plan_expect(&v->plan, (uint64_t)option_number(v->options, "expect-index", 0), "another node");
     if (v->salvaged.losses.n > 0)
-        note_lost_rows(&v->plan, &v->salvaged.losses);
+        note_lost_rows(&v->plan, &v->salvaged.losses, v->rebuild.forgets_users);
     return CTL_OK;
 }
 
@@ -537,6 +542,17 @@ static enum successor_kind choose_successor(const struct recovery *v)
     return plan_source(&v->plan)->is_directory ? SUCCESSOR_CONFIRMED : SUCCESSOR_DEFAULT;
 }
 
+static enum ctl_exit reject_loss(struct recovery *v)
+{
+    v->rebuild.into = NULL;
+    if (v->options->json)
+        print_json(v);
+    return ctl_say(CTL_REFUSED,
+                   "no cluster was created, because this recovery would lose %s. Add copies that have this data, or "
+                   "give it up with --accept-loss",
+                   v->plan.words);
+}
+
 static enum ctl_exit apply(struct recovery *v)
 {
     const char *members = option_text(v->options, "members");
@@ -548,6 +564,8 @@ static enum ctl_exit apply(struct recovery *v)
     if (losses_include_default_user(&v->salvaged.losses) && !v->rebuild.forgets_users)
         return ctl_say(CTL_INPUT, "the user 'default' may be lost, which could leave the cluster without a password: "
                                   "add a backup to the copies, or use --forget-users and create the users again");
+    if (v->plan.has_loss && !option_given(v->options, "accept-loss"))
+        return reject_loss(v);
     v->rebuild.successor = choose_successor(v);
     v->rebuild.handoff.has_old_users = !plan_source(&v->plan)->is_directory || option_given(v->options, "until");
     bool ok = rebuild_run(&v->rebuild);
@@ -599,6 +617,8 @@ static enum ctl_exit recover(struct ctl *ctl, struct apply_mark *mark)
     enum ctl_exit status = v.all != NULL ? make_plan(&v, ctl->argc - 1, ctl->argv + 1) : ctl_failed(ctl, CLIENT_ENOMEM);
     if (status == CTL_OK && option_given(o, "into"))
         status = apply(&v);
+    else if (status == CTL_OK && v.plan.has_loss && !o->json)
+        puts("These copies are known to lack data, so a recovery from them needs --accept-loss.");
     if (status == CTL_OK && o->json)
         status = print_json(&v);
     else if (status == CTL_OK && !option_given(o, "into"))

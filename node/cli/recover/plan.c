@@ -285,10 +285,31 @@ static uint64_t known_committed(const struct remains *all, size_t n, const struc
     return known < p->index ? known : p->index;
 }
 
+/* A log that has lost only the record of its end may be complete. */
+static bool has_lost_entries(const struct remains *r, const struct plan *p)
+{
+    struct log_id end = remains_log_end(r);
+    if (end.index != LOG_INDEX_UNKNOWN)
+        return is_past(end.term, end.index, p);
+    return log_damage(r->log)[0] != '\0' && log_last(r->log) >= p->index;
+}
+
+void plan_expect(struct plan *p, uint64_t index, const char *witness)
+{
+    if (p->has_loss || index <= p->index)
+        return;
+    p->has_loss = true;
+    p->is_complete = false;
+    snprintf(p->words, sizeof p->words,
+             "all writes after index %" PRIu64 ": according to %.400s, the log had reached index %" PRIu64, p->index,
+             witness, index);
+}
+
 static void say_missing(const struct remains *all, size_t n, struct plan *p)
 {
     const struct remains *ahead = out_of_reach(all, n, p);
     if (ahead != NULL) {
+        p->has_loss = true;
         snprintf(p->words, sizeof p->words,
                  "all writes after index %" PRIu64
                  ": the log of %.250s has later entries, but requires a state at index %" PRIu64 " or later",
@@ -299,6 +320,8 @@ static void say_missing(const struct remains *all, size_t n, struct plan *p)
     const struct remains *damaged = p->is_complete ? NULL : cut_short(all, n, p);
     if (damaged == NULL)
         return;
+    for (const struct remains *r = all; r < all + n; r++)
+        p->has_loss |= r->log != NULL && has_lost_entries(r, p);
     if (remains_log_end(damaged).index == LOG_INDEX_UNKNOWN)
         snprintf(p->words, sizeof p->words,
                  "all writes after index %" PRIu64
@@ -317,7 +340,7 @@ static void say_if_forked(const struct remains *all, size_t n, struct plan *p)
     for (const struct remains *r = all; r < all + n && !p->has_fork && !chosen->is_joined; r++) {
         if (r == chosen || r->is_joined || !remains_hold_anything(r) || !lineage_has_forked(chosen, r))
             continue;
-        p->has_fork = true;
+        p->has_fork = p->has_loss = true;
         p->is_complete = false;
         snprintf(p->words, sizeof p->words,
                  "the acknowledged writes that only %.250s has. Its history conflicts with this one, so use the "
@@ -341,6 +364,9 @@ bool plan_make(const struct remains *all, size_t n, uint64_t until, struct plan 
     } else if (ret->index != 0) {
         say_missing(all, n, ret);
         say_if_forked(all, n, ret);
+        for (const struct remains *r = all; r < all + n && !ret->is_complete; r++)
+            if (r->log == NULL && r->is_directory)
+                plan_expect(ret, log_look_end(r->io), r->path);
     } else if (until != UINT64_MAX)
         say_unreachable(all, n, until, ret->words);
     else

@@ -12,6 +12,7 @@ struct plan {
     uint64_t index, term;         /* Where they lead. */
     uint64_t committed;           /* With `until`: the entries up to this index are known to be committed. */
     bool is_complete;             /* Every write that was acknowledged is in it. */
+    bool has_loss;                /* It is known to lack data, beyond that which `until` gives up. */
     bool mixes_clusters;          /* There is no plan, because the copies belong to different clusters. */
     bool has_fork;                /* Another copy has committed different entries. */
     char words[PLAN_WORDS_BYTES]; /* What might be missing; or why there is no plan. */
@@ -20,6 +21,8 @@ struct plan {
 /* Plans the state at exactly the index `until`, or the latest state if `until` is UINT64_MAX. Returns false if the
  * copies cannot provide that state; `words` then says why. */
 bool plan_make(const struct remains *all, size_t n, uint64_t until, struct plan *ret);
+/* Records a loss if the plan ends before `index`, which `witness` shows that the cluster had reached. */
+void plan_expect(struct plan *p, uint64_t index, const char *witness);
 /* The first consecutive indexes at or after `index` for which a plan exists. Zeros: there are none. */
 struct index_range {
     uint64_t first, last;

@@ -249,6 +249,10 @@ bool salvaged_make(struct salvaged *s, struct remains *all, size_t n, uint64_t a
 {
     struct work w = {.result = s, .all = all, .n = n, .error = error};
     bool ok = list_files(&w) && salvage_files(&w, after, until) && (w.at == NULL || use_result(&w));
+    if (ok && w.n_files > 0) {
+        memcpy(s->latest, w.files[0].path, sizeof s->latest);
+        s->latest_index = w.files[0].applied.index;
+    }
     free(w.files);
     return ok;
 }

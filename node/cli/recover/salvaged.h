@@ -8,7 +8,9 @@ struct salvaged {
     const struct remains *owner; /* Its state is now the salvaged one. NULL: nothing was salvaged. */
     char source[PATH_MAX];       /* The corrupt file whose index that state has. */
     struct losses corrected, losses;
-    char trouble[400];  /* The last file that was too corrupt to be salvaged, and why; or "". */
+    char trouble[400];     /* The last file that was too corrupt to be salvaged, and why; or "". */
+    char latest[PATH_MAX]; /* The state file with the highest index, whether corrupt or not, and that index. */
+    uint64_t latest_index;
     char dir[PATH_MAX]; /* The temporary directory, or "". */
 };
 

@@ -96,12 +96,17 @@ static enum ctl_exit check_latest(const struct ask *asks, size_t n, const struct
         return CTL_OK;
     return ctl_say(CTL_REFUSED,
                    "the node at %s has later writes than that at %s, and nothing was recovered; name it in 'holdfast "
-                   "setup recover' instead, or stop it to give up those writes",
+                   "setup recover' instead, or give up those writes with --accept-loss",
                    latest->address, own->address);
 }
 
+bool setup_recover_accepts_loss(const struct ctl *ctl, const json_t *order)
+{
+    return option_given(ctl->options, "accept-loss") || json_is_true(json_object_get(order, "accept_loss"));
+}
+
 enum ctl_exit setup_recover_check(const struct ctl *ctl, const struct roster *r, const struct machine *source,
-                                  const json_t *order, bool is_installing)
+                                  const json_t *order, bool is_installing, int64_t *ret_committed)
 {
     const struct machines *list = &r->machines;
     struct machine_text addresses[MACHINES_MAX];
@@ -116,8 +121,13 @@ enum ctl_exit setup_recover_check(const struct ctl *ctl, const struct roster *r,
         }
         ask_all(&briefly, asks, list->n, 2, (const char *const[]){"INFO", "holdfast"});
         enum ctl_exit status = check_lost(list, asks, is_installing, &retry);
-        if (status == CTL_OK && !retry && json_array_size(json_object_get(order, "copies")) == 0)
+        if (status == CTL_OK && !retry && json_array_size(json_object_get(order, "copies")) == 0 &&
+            !setup_recover_accepts_loss(ctl, order))
             status = check_latest(asks, list->n, &asks[source - list->all]);
+        *ret_committed = 0;
+        for (size_t i = 0; i < list->n; i++)
+            if (number_of(&asks[i], "commit_index") > *ret_committed)
+                *ret_committed = number_of(&asks[i], "commit_index");
         ask_release(asks, list->n);
         if (status != CTL_OK || !retry)
             return status;
@@ -130,9 +140,10 @@ static enum ctl_exit read_order(const struct ctl *ctl, json_t **ret)
 {
     const struct command_line *o = ctl->options;
     json_t *copies = json_array();
-    *ret = json_pack("{s:I, s:o, s:b, s:b, s:s*}", "expires", (json_int_t)time(NULL) + ORDER_VALID_S, "copies", copies,
-                     "only_copies", option_given(o, "only-copies"), "forget_users", option_given(o, "forget-users"),
-                     "omit_command", option_text(o, "omit-command"));
+    *ret = json_pack("{s:I, s:o, s:b, s:b, s:b, s:s*}", "expires", (json_int_t)time(NULL) + ORDER_VALID_S, "copies",
+                     copies, "only_copies", option_given(o, "only-copies"), "forget_users",
+                     option_given(o, "forget-users"), "accept_loss", option_given(o, "accept-loss"), "omit_command",
+                     option_text(o, "omit-command"));
     if (*ret == NULL)
         return ctl_say(CTL_USAGE, "--omit-command: expected a list of INDEX:N, such as 4711:2");
     for (int i = 3; i < ctl->argc; i++)
@@ -203,7 +214,7 @@ static enum ctl_exit run_recover(struct ctl *ctl)
         status = inventory_find(&v, ctl->argv[2], &source);
     if (status == CTL_OK && !live_is_off(ctl)) {
         client_profile_use(v.dir);
-        status = setup_recover_check(ctl, &v.roster, source, order, false);
+        status = setup_recover_check(ctl, &v.roster, source, order, false, &(int64_t){0});
     }
     if (status == CTL_OK && (status = replace_all(ctl, &v)) == CTL_OK)
         status = write_order(&v, source, order);
@@ -218,6 +229,7 @@ const struct ctl_verb setup_recover_verb = {
     .name = "recover", .usage = "DIR HOST [COPY...]", .args_min = 2, .args_max = INT_MAX, .run = run_recover,
     .options = OPTIONS(
         {"only-copies", .help = "Recover from the copies alone, without the data of HOST's node."},
+        {"accept-loss", .help = "Accept any loss in advance. To see it first, give this option to 'setup install'."},
         {"omit-command", "LIST", .help = "Leave out commands that no node can apply, as in 'holdfast recover apply'."},
         {"forget-users", .help = "Discard the users of the recovered data, and keep only those that DIR has recorded."},
         OPTION_DAYS, OPTION_NAMES("Add further host names or IP addresses to all certificates."), OPTION_DROP_NAMES,
@@ -234,8 +246,11 @@ const struct ctl_verb setup_recover_verb = {
                    "Before the node starts, it gets each user that is newer in DIR than in the data. If the data is a "
                    "backup, users that DIR does not have are disabled, and a password rotation ends.\n"
                    "Both commands fail with status 5 if a node serves clients or most nodes are running, or if there "
-                   "is no COPY and another running node has later writes than HOST. Installing a bundle again does "
-                   "not recover again, unless HOST has been wiped and no other node runs.",
+                   "is no COPY and another running node has later writes than HOST. 'setup install' also fails "
+                   "with status 5 if the recovery is known to lose data. It then lists the loss, and leaves the node "
+                   "stopped and its data unchanged. --accept-loss gives up these writes and this data.\n"
+                   "Installing a bundle again does not recover again, unless HOST has been wiped and no other node "
+                   "runs.",
         .timeout = LIVE_TIMEOUT_NOTE,
         .omits_output = true,
         .examples = "holdfast setup recover cluster m1\n"

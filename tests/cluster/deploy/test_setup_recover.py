@@ -177,6 +177,32 @@ def test_recover_apply_and_a_directory_of_version_0_4() -> None:
         expect(sorted(recorded) == ["default", "demoted", "idle", "shop"], "the record has %s", recorded)
 
 
+def test_a_known_loss_stops_the_installation() -> None:
+    with Machines("n1") as m:
+        start_cluster(m, "n1")
+        m.run(ADMIN + "set shop:precious intact-value")
+        stop(m, "n1")
+        m.on("n1", "cd /root/node/data; rm log-*; sed -i s/intact-value/broken-value/g state.db*; cksum * >~/before")
+        m.run("holdfast setup recover cluster n1")
+        install(m, "n1", "--force", REFUSED, "key 'shop:precious'")
+        m.on("n1", "cd /root/node/data; cksum * | cmp - ~/before")
+        install(m, "n1", "--accept-loss --timeout 1s", TIMED_OUT, "key 'shop:precious'")
+        install(m, "n1", "--force", says="is serving clients")
+        expect_voters(m, 1)
+
+
+def test_later_writes_of_a_running_node_are_a_loss() -> None:
+    with Machines("n1", "n2", "n3") as m:
+        start_cluster(m, "n1", "n2", "n3")
+        stop(m, "n1")
+        m.run(f"{ADMIN} set a 1; {ADMIN} set b 1")  # With the second write, n2 learns that the first is committed.
+        stop(m, "n3")
+        m.run("holdfast setup recover cluster n1")
+        install(m, "n1", status=REFUSED, says="according to another node")
+        m.run("holdfast setup recover cluster n1 --accept-loss")
+        recover(m, "n1", says="according to another node")
+
+
 def forget_record(m: Machines) -> None:
     """Makes the directory look like one of version 0.4."""
     Path(m.shared, "cluster/users.json").unlink()

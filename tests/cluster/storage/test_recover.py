@@ -15,7 +15,7 @@ from recovery import kill_all, recovered, restart
 from released import HERE, ROWS, alike
 from stock import holdings, read, small_disk, stock, write
 
-EXIT_DATA_DIR = 2
+EXIT_DATA_DIR, EXIT_REFUSED = 2, 5
 SMALL = dict(segment_bytes="64k")
 FORGETFUL = dict(SMALL, log_keep_entries=0)
 
@@ -105,6 +105,27 @@ def count(node, n):
             w.call("EVAL", "redis.call('INCR', 'counter') return ARGV[1]", 0, "x" * 4000)  # The reply fills the log.
 
 
+def expect_loss(c, *copies, says):
+    holdfast(c, "recover", "plan", *copies, says="needs --accept-loss")
+    holdfast(c, "recover", "apply", *copies, "--into", "never", "--members", "1=127.0.0.1:1", status=EXIT_REFUSED, says=says)
+    expect(not os.path.exists(c.dir + "/never"), "a stopped recovery created its directory")
+
+
+def test_any_sign_of_later_writes_stops_a_recovery():
+    with Cluster(1, **SMALL) as c:
+        node = c.nodes[0]
+        holdfast(c, "backup", "old.db")
+        count(node, 5)
+        node.call("SET", "later", "intact")
+        holdfast(c, "backup", "new.db")
+        node.kill()
+        write(c.dir + "/new.db", read(c.dir + "/new.db").replace(b"intact", b"broken"))
+        expect_loss(c, "old.db", "new.db", says="according to new.db")
+        for path in glob.glob(node.dir + "/state.db*") + glob.glob(node.dir + "/log-*"):
+            os.unlink(path)
+        expect_loss(c, "old.db", node.dir, says="according to " + node.dir)
+
+
 def test_a_backup_and_a_log_without_its_state():
     with Cluster(1, **FORGETFUL) as c:
         node = c.nodes[0]
@@ -119,7 +140,7 @@ def test_a_backup_and_a_log_without_its_state():
         write(node.dir + "/state.db", b"lost" * 2000)
         os.unlink(node.dir + "/meta")
         holdfast(c, "recover", "plan", node.dir, status=8, says="add a backup to the copies")
-        holdfast(c, "recover", "plan", node.dir, "old.db", says="has later entries, but requires a state")
+        expect_loss(c, node.dir, "old.db", says="has later entries, but requires a state")
         (first,), _ = recovered(c, "old.db", node.dir, "b.db")
         expect(first.call("GET", "counter") == b"120", "counted %s", first.call("GET", "counter"))
 
@@ -134,9 +155,12 @@ def test_a_damaged_log_as_far_as_it_is_whole():
         logs, counts = sorted(glob.glob(node.dir + "/log-*")), [100]
         for spoil in (lambda: write(logs[4], read(logs[4]).replace(b"xx", b"xy", 1)), lambda: os.unlink(logs[2])):
             spoil()
-            (first,), said = recovered(c, node.dir, ids=(len(counts) + 1,))
+            expect_loss(c, node.dir, says="is corrupt after")
+            (first,), said = recovered(c, node.dir, "--accept-loss", ids=(len(counts) + 1,))
             counts.append(int(first.call("GET", "counter")))
             expect(not said["complete"] and "is corrupt after" in said["missing"] and counts[-1] < counts[-2], "%s: %s", counts, said)
+        os.unlink(node.dir + "/watermark")
+        expect_loss(c, node.dir, says="is corrupt after")
 
 
 def last_index(node):

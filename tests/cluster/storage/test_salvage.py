@@ -1,8 +1,10 @@
 """holdfast recover, when the state file of every node is corrupt."""
+import json
 import shutil
 import sqlite3
 from contextlib import closing
 from pathlib import Path
+from subprocess import DEVNULL
 from typing import Any
 
 from cli import answer, holdfast
@@ -12,7 +14,7 @@ from state_file import ROWS, SETTINGS, VALUE, fill, stop
 from stock import holdings, stock
 
 PAGE_BYTES = 4096
-EXIT_INPUT = 8
+EXIT_REFUSED, EXIT_INPUT = 5, 8
 
 
 def query(directory: str, sql: str, *args: object) -> list[Any]:
@@ -112,7 +114,11 @@ def test_rows_that_are_intact_nowhere_are_named() -> None:
         corrupt_key(copies[2], b"text")
         corrupt_row(copies[2], "session_rows", "1")
         corrupt_row(copies[2], "job_rows", "instr(value, ?) > 0", b"lost-payload")
-        (first,), plan = recovered(c, copies[2])
+        apply = "recover", "apply", copies[2], "--into", "never"
+        holdfast(c, *apply, "--forget-users", status=EXIT_REFUSED, says="lost        job 'mail:large'")
+        stopped = json.loads(holdfast(c, *apply, "-o", "json", status=EXIT_REFUSED, stderr=DEVNULL))
+        expect(stopped["known_loss"] and not stopped["made"] and not Path(c.dir, "never").exists(), "%s", stopped)
+        (first,), plan = recovered(c, copies[2], "--accept-loss")
         named = {("lost", "key", "text"), ("discarded", "key", "wide"), ("lost", "job", "mail:large")}
         expect(not plan["complete"] and named < losses_of(plan), "%s", plan["salvaged"])
         expect(holdings(first) == {k: v for k, v in data.items() if k not in ((0, b"text"), (0, b"wide"))}, "the rest")
@@ -128,6 +134,14 @@ def test_rows_that_are_intact_nowhere_are_named() -> None:
         expect({name for _, kind, name in losses_of(plan) if kind == "key"} == {"hot0"}, "%s", plan["salvaged"])
         holdfast(c, "recover", "apply", copies[2], "--into", "open", "--members", "1=127.0.0.1:1", status=EXIT_INPUT,
                  says="--forget-users")
+
+
+def test_forget_users_accepts_the_loss_of_a_user() -> None:
+    with Cluster(1, segment_bytes="64k") as c:
+        only = copies_of_three_times(c)[0][2]
+        corrupt_row(only, "more_keys", "key = ?", b"app")
+        holdfast(c, "recover", "apply", only, "--into", "new", status=EXIT_REFUSED, says="user 'app'")
+        holdfast(c, "recover", "apply", only, "--into", "new", "--forget-users")
 
 
 def test_a_single_copy_survives_wrong_bits_and_lost_roots() -> None:
