@@ -70,6 +70,18 @@ static bool make_directory(const char *path)
     return true;
 }
 
+static void print_rotation(const char *dir)
+{
+    printf("To rotate the CA of the directory 'cluster' of 'holdfast setup' to this one, run\n"
+           "these three lines. After each, install ALL bundles that it names.\n"
+           "  cat %1$s/ca.crt >>cluster/ca.crt && holdfast setup renew cluster\n"
+           "  cp %1$s/ca.key cluster/ && holdfast setup renew cluster\n"
+           "  cp %1$s/ca.crt cluster/ && holdfast setup renew cluster\n"
+           "Between the last two, give each client that has a certificate a new one from\n"
+           "'holdfast cert user cluster NAME'.\n",
+           dir);
+}
+
 static enum ctl_exit run_authority(struct ctl *ctl)
 {
     const char *folder = ctl->argv[1];
@@ -79,7 +91,10 @@ static enum ctl_exit run_authority(struct ctl *ctl)
     if (file_exists(path_format("%s/ca.key", folder).text) || file_exists(path_format("%s/ca.crt", folder).text))
         return ctl_say(CTL_INPUT, "%s already contains a CA; use another directory for a new CA", folder);
     snprintf(name, sizeof name, "Holdfast authority %08x", entropy_u32()); /* The next one is told apart by it. */
-    return make(ctl, "ca", (struct certificate_wish){.name = name}, NULL);
+    enum ctl_exit status = make(ctl, "ca", (struct certificate_wish){.name = name}, NULL);
+    if (status == CTL_OK)
+        print_rotation(path_quote(folder).text);
+    return status;
 }
 
 /* As a subjectAltName; NULL: it is none. */

@@ -47,6 +47,25 @@ static void print_installs(const struct inventory *v, const struct machine *mach
         print_install(v, machines[i].host, machine_bundle_name(&machines[i]).text);
 }
 
+static enum ctl_exit print_user_install(const struct inventory *v, const char *user)
+{
+    print_install(v, "HOST", path_format(INVENTORY_USERS "/%s.bundle", user).text);
+    return CTL_OK;
+}
+
+/* The directory cannot know which CA a host has installed, so this always names all bundles. */
+static void print_client_installs(const struct inventory *v)
+{
+    puts("Then install the clients' bundles, which have the CA and the passwords, on every host that has\n"
+         "an earlier one. 'holdfast user show USER' lists the known hosts.");
+    inventory_each_user(v, print_user_install);
+    print_install(v, "HOST", MACHINE_CLIENT_BUNDLE);
+    puts(ADMINISTRATOR_NOTE);
+    printf("Give %s to the clients without a bundle, such as Prometheus.\n"
+           "In a rotation of the CA, do all this before the next step, or clients are locked out.\n",
+           inventory_path(v, CLIENT_CA_FILE).text);
+}
+
 static void print_profile_update(const struct inventory *v)
 {
     puts("Then update the client profile on the other nodes:");
@@ -286,6 +305,7 @@ static enum ctl_exit run_renew(struct ctl *ctl)
     puts("Made bundles with new certificates. A node that keeps its ID and address loads them without a restart.");
     forecast_run(ctl, &v, NULL, NULL);
     print_installs(&v, list->all, list->n);
+    print_client_installs(&v);
     return CTL_OK;
 }
 
@@ -364,6 +384,7 @@ static const struct ctl_verb install_verb = {
          .help = "Put all files and the data into DIR, and run the node as the current user, without systemd."},
         {"force",
          .help = "Move other data and conflicting files aside, and accept an address that is not on this machine."},
+        {"accept-loss", .help = "Carry out the order of 'setup recover' even if it is known to lose data."},
         {"leader-priority", "N", OPTION_INTEGER, 0, 100,
          .help = "Set leader_priority, so that this node leads rather than one with a lower number. Later "
                  "installations keep the value."}),
@@ -478,7 +499,7 @@ const struct ctl_command setup_command = {
         .exits = "0\tThe command succeeded. A node may still be waiting for a quorum.\n"
                  "1\tThe node exited after it was started.\n"
                  "3\tThe node could not join, because the cluster is unavailable.\n"
-                 "5\tThe cluster rejected the node, its certificate or the login.\n"
+                 "5\tThe cluster rejected the node, its certificate or the login, or a recovery would lose data.\n"
                  "7\tA file could not be written, or the node could not be started.\n"
                  "8\tThe directory or the bundle is unusable, or does not fit this machine.\n"
                  "9\tThe node was not ready within --timeout. It keeps running."}};

@@ -96,7 +96,8 @@ enum ctl_exit inventory_refresh_node_bundles(const struct inventory *v)
     return status;
 }
 
-static enum ctl_exit write_user_bundles(const struct inventory *v)
+enum ctl_exit inventory_each_user(const struct inventory *v,
+                                  enum ctl_exit (*each)(const struct inventory *v, const char *user))
 {
     struct path users = inventory_path(v, INVENTORY_USERS);
     DIR *dir = opendir(users.text);
@@ -108,14 +109,17 @@ static enum ctl_exit write_user_bundles(const struct inventory *v)
         if (suffix == NULL || strcmp(suffix, PASSWORD_SUFFIX) != 0)
             continue;
         struct path user = path_format("%.*s", (int)(suffix - e->d_name), e->d_name);
-        if (!bundle_allows_user(user.text) || strcmp(user.text, BUNDLE_USER_DEFAULT) == 0)
-            continue;
-        status = hand_edits_save_user_bundle(v, user.text);
-        if (status == CTL_OK)
-            status = write_bundle(v, (struct bundle){.user = user.text}, inventory_bundle_path(v, user.text));
+        if (bundle_allows_user(user.text) && strcmp(user.text, BUNDLE_USER_DEFAULT) != 0)
+            status = each(v, user.text);
     }
     closedir(dir);
     return status;
+}
+
+static enum ctl_exit write_user_bundle(const struct inventory *v, const char *user)
+{
+    enum ctl_exit status = hand_edits_save_user_bundle(v, user);
+    return status == CTL_OK ? write_bundle(v, (struct bundle){.user = user}, inventory_bundle_path(v, user)) : status;
 }
 
 static void note_own_lines(const struct inventory *v, const struct bundle *b)
@@ -143,5 +147,5 @@ enum ctl_exit inventory_write_client_bundles(const struct inventory *v)
         status = write_bundle(v, (struct bundle){0}, path);
     if (status == CTL_OK)
         note_own_lines(v, &b);
-    return status == CTL_OK ? write_user_bundles(v) : status;
+    return status == CTL_OK ? inventory_each_user(v, write_user_bundle) : status;
 }

@@ -8,6 +8,10 @@
 struct path inventory_password_path(const struct inventory *v, const char *user);
 struct path inventory_bundle_path(const struct inventory *v, const char *user);
 
+/* Calls `each` for the users that have a password file in INVENTORY_USERS, until it fails. */
+enum ctl_exit inventory_each_user(const struct inventory *v,
+                                  enum ctl_exit (*each)(const struct inventory *v, const char *user));
+
 /* True if the machine's current bundle is that of an initial member. */
 bool inventory_bootstraps(const struct inventory *v, const struct machine *m);
 /* Writes the bundle of one machine, with the certificate that the directory holds for its ID. */

@@ -51,3 +51,20 @@ def test_workers_outlive_all_machines_in_their_profile_slow() -> None:
         wait_for(lambda: count_polls(m) >= enough, 20, "three polls per worker")
         m.reinstall("n3")
         expect_work(m, "n5")
+
+
+def test_the_printed_steps_rotate_the_ca_under_running_workers() -> None:
+    with Machines("n1", "w1", "w2") as m:
+        m.run("holdfast setup create cluster n1; ssh n1 holdfast setup install - <cluster/n1.bundle")
+        wait_for(lambda: "Created" in m.run("holdfast user add shop --all-keys || true"), 20, "feature level 4")
+        hosts = {"cluster/users/shop.bundle": "w1", "cluster/client.bundle": "w2"}
+        for bundle, host in hosts.items():
+            m.on(host, f"holdfast setup install {bundle}; holdfast queue work {host} -- touch done-{host} &>log &")
+        steps = re.findall(r"^  (.*)", m.run("holdfast cert authority next"), re.MULTILINE)
+        for step in steps:
+            for host, bundle in re.findall(r"ssh (\S+) sudo holdfast setup install - <(.*)", m.run(step)):
+                m.run(f"ssh {hosts.get(bundle, host)} holdfast setup install - <{bundle}")
+            m.on("n1", "rm -f done-*; holdfast setup restart; holdfast queue put w1 x; holdfast queue put w2 x")
+            wait_for(lambda: len(list(Path(m.shared).glob("done-*"))) == 2, 60, "a job of each worker")
+        for host in "n1", "w1", "w2":
+            m.on(host, "cmp next/ca.crt /etc/holdfast/ca.crt")
