@@ -95,6 +95,8 @@ enum ctl_exit loaded_report_password(const struct service *s, const struct machi
               stderr);
     fputs("A password that is stored in the cluster overrides that file: see "
           "docs/operating/authentication.md#change-the-password\n"
+          "If it was changed there, write the new one to DIR/password, run 'holdfast setup renew DIR', and install the "
+          "new bundles.\n"
           "If the cluster was recovered with the passwords of its backup, stop it and use 'holdfast setup recover'.\n",
           stderr);
     return CTL_REFUSED;

@@ -38,7 +38,7 @@ static struct verdict judge_unknown(const struct merge *m, const struct user *u)
 {
     if (m->is_old && u->on)
         return (struct verdict){"off", .text = "DISABLED, because the directory does not have it; if it is still "
-                                               "wanted, run 'holdfast user enable'"};
+                                               "wanted, run 'holdfast user rotate --now', then 'enable'"};
     return (struct verdict){
         .text = "kept, although the directory does not have it; if it was removed, run 'holdfast user remove' again"};
 }
@@ -57,8 +57,8 @@ static struct verdict judge_unrecorded(const struct merge *m, const char *name, 
         return (struct verdict){"on " USER_ALL_RIGHTS, password,
                                 .text = "administrator, as in the directory's profile"};
     if (u == NULL)
-        return (struct verdict){.text = "NOT CREATED, because the directory has only its password; run 'holdfast user "
-                                        "add' with --password-file"};
+        return (struct verdict){.text = "NOT CREATED, because the directory has only its password; if it is still "
+                                        "wanted, run 'holdfast user add'"};
     if (!m->is_old && accepts(u, password))
         return (struct verdict){.text = "kept"};
     return (struct verdict){NULL, password,
@@ -76,13 +76,15 @@ static struct verdict judge(const struct merge *m, const char *name, const struc
         return (struct verdict){rules, password, .text = u != NULL ? "as in the directory" : "created"};
     if (is_newer && u != NULL && strcmp(name, USER_DEFAULT) != 0)
         return (struct verdict){.removes = true, .text = "removed, as in the directory"};
-    if (revision == NULL && password != NULL)
+    bool file_wins = m->is_old && json_is_true(json_object_get(entry, "edited"));
+    bool was_replaced = text_of(entry, "file") != NULL && u != NULL && !accepts(u, password) && !file_wins;
+    if (revision == NULL && password != NULL && !was_replaced)
         return judge_unrecorded(m, name, u, password);
     if (u == NULL)
         return (struct verdict){.text = rules != NULL ? "not created, because the cluster has removed it" : NULL};
     if (rules == NULL && password == NULL)
         return judge_unknown(m, u);
-    if (m->is_old && password != NULL && (accepts(u, password) || json_is_true(json_object_get(entry, "edited"))))
+    if (m->is_old && password != NULL && (accepts(u, password) || file_wins))
         return (struct verdict){NULL, password, .text = "kept, with the directory's password"};
     return (struct verdict){
         .text = accepts(u, password) ? "kept" : "kept, but REJECTS the directory's password; see 'holdfast user show'"};

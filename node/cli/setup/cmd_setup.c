@@ -11,6 +11,7 @@
 #include "node/cli/setup/repeat.h"
 #include "node/cli/setup/setup_recover.h"
 #include "node/cli/setup/undo.h"
+#include "node/cli/setup/user_record.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -141,6 +142,8 @@ static enum ctl_exit create(struct ctl *ctl)
     enum ctl_exit status = inventory_create(&v, &exists);
     if (status == CTL_OK && exists)
         return create_again(ctl, &v, &wanted);
+    if (status == CTL_OK)
+        status = user_record_begin(&v);
     if (status == CTL_OK)
         status = make_authority(&v);
     if (status == CTL_OK)

@@ -54,6 +54,15 @@ enum ctl_exit user_record_write(const struct inventory *v, json_t *users)
                              inventory_path(v, RECORD_FILE).text);
 }
 
+enum ctl_exit user_record_begin(const struct inventory *v)
+{
+    json_t *users = json_pack("{s:{s:s, s:b}}", BUNDLE_USER_DEFAULT, "file",
+                              user_record_file_hash(v, BUNDLE_USER_DEFAULT).text, "accepted", true);
+    enum ctl_exit status = user_record_write(v, users);
+    json_decref(users);
+    return status;
+}
+
 /* A file that the cluster already rejected when the entry was recorded is left out. */
 static void add_password(const struct inventory *v, const char *user, json_t *users)
 {

@@ -12,6 +12,8 @@ struct path user_record_file_hash(const struct inventory *v, const char *user);
 /* Sets *ret to an object with an entry for each recorded user, for the caller to release. */
 enum ctl_exit user_record_read(const struct inventory *v, json_t **ret);
 enum ctl_exit user_record_write(const struct inventory *v, json_t *users);
+/* Records the first password file of a new directory. Any other password that the cluster stores is then newer. */
+enum ctl_exit user_record_begin(const struct inventory *v);
 /* As user_record_read(), with the current password files. This is the field `users` of a bundle. */
 enum ctl_exit user_record_with_passwords(const struct inventory *v, json_t **ret);
 /* The administrator that stands in for the user default, if that user may be disabled. Otherwise NULL. `users` is a

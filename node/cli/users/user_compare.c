@@ -60,7 +60,8 @@ static enum ctl_exit record_change(struct user_call *call, int64_t revision)
     bool changes = status == CTL_OK && record_user(v, call->users, now, call->name, revision, record);
     for (int64_t i = 0; status == CTL_OK && i < now->n; i++) {
         const struct account a = account_at(now, i);
-        if (json_object_get(record, a.name) == NULL && a.n_passwords == 1 && accepts_file(v, &a))
+        if (json_object_get(json_object_get(record, a.name), "revision") == NULL && a.n_passwords == 1 &&
+            accepts_file(v, &a))
             changes |= record_user(v, now, now, a.name, revision, record);
     }
     changes |= status == CTL_OK && strcmp(call->name, BUNDLE_USER_DEFAULT) == 0; /* The profile's login may be new. */
@@ -119,24 +120,33 @@ static bool has_recorded_rules(const struct account *a, const char *recorded)
     return is_same;
 }
 
-/* Returns "" if the cluster and the directory agree. */
+/* Returns "" if the cluster and the directory agree. Either may have the later change, so the advice never brings back
+ * a password, a user or a permission of the directory. */
 static struct path difference_of(const struct inventory *v, const struct resp_value *users, const char *name,
                                  const json_t *entry)
 {
     struct account a;
     const char *rules = json_string_value(json_object_get(entry, "rules"));
     bool has_file = user_record_file_hash(v, name).text[0] != '\0';
+    struct path target = path_format("%s --dir %s", path_quote(name).text, path_quote(v->dir).text);
     if (!account_find(users, name, &a))
-        return path_format("%s", rules != NULL || has_file ? "is in the directory, but not in the cluster; run "
-                                                             "'holdfast user add' or 'holdfast user remove'"
-                                                           : "");
+        return rules != NULL || has_file ? path_format("is in the directory, but not in the cluster; unless you add it "
+                                                       "anew, run: holdfast user remove %s",
+                                                       target.text)
+                                         : (struct path){""};
     if (has_file && !a.takes_any_password && !accepts_file(v, &a))
-        return path_format("has another password than the directory; if the cluster was recovered, that password may "
-                           "have leaked, so run: holdfast user rotate %s --now --password-file %s",
-                           name, path_quote(inventory_password_path(v, name).text).text);
+        return path_format("has another password than the directory, and either one may have leaked; to replace both, "
+                           "run: holdfast user rotate %s --now --dir %s",
+                           name, path_quote(v->dir).text);
+    if (rules != NULL && (!a.is_enabled || strncmp(rules, "off ", strlen("off ")) == 0) &&
+        !has_recorded_rules(&a, rules))
+        return path_format("has other permissions or another state than the directory has recorded; to disable it in "
+                           "both, run: holdfast user disable %s",
+                           target.text);
     if (rules != NULL && !has_recorded_rules(&a, rules))
-        return path_format("has other permissions or another state than the directory has recorded; set them with "
-                           "'holdfast user change', 'enable' or 'disable'");
+        return path_format("has other permissions than the directory has recorded; set the right ones with 'holdfast "
+                           "user change', or keep those of 'holdfast user show' with: holdfast user enable %s",
+                           target.text);
     if (rules == NULL && has_file && strcmp(name, BUNDLE_USER_DEFAULT) != 0)
         return path_format("has only its password in the directory, so a recovery may lose its permissions; record "
                            "them with: holdfast user %s %s",

@@ -55,7 +55,7 @@ const char *user_find_difference(const struct user_call *call, const struct acco
     if (!bytes_equal(stored_form(rules, &wanted), stored_form(a->rules, &present)))
         return " with other permissions";
     if (!a->is_enabled)
-        return " but is disabled (see 'holdfast user enable')";
+        return " but is disabled";
     if (given != NULL && !is_password_file_of(a, given))
         return " with another password than that of --password-file";
     if (!is_password_file_of(a, user_files_password(&call->files, call->name).text) ||

@@ -1,6 +1,7 @@
 """`holdfast setup recover`, and the users after any recovery. The nodes are installed with --into."""
 import hashlib
 import json
+import re
 from pathlib import Path
 
 from cluster import expect, wait_for
@@ -201,6 +202,30 @@ def test_later_writes_of_a_running_node_are_a_loss() -> None:
         install(m, "n1", status=REFUSED, says="according to another node")
         m.run("holdfast setup recover cluster n1 --accept-loss")
         recover(m, "n1", says="according to another node")
+
+
+def test_neither_advice_nor_a_recovery_brings_a_credential_back() -> None:
+    with Machines("n1") as m:
+        start_cluster(m, "n1")
+        m.run("""for user in off gone narrow; do holdfast user add $user --prefix shop:; done
+            cp -r cluster/users leaked; cp cluster/password leaked/default; echo by-hand >hand""")
+        for change in "SETUSER shop resetpass '>by-hand'", "SETUSER off off", "DELUSER gone", "SETUSER narrow -set":
+            acl(m, change)
+        commands = re.findall(r": (holdfast user .*)", m.run(ADMIN + "status"))
+        expect(len(commands) == 4, "the advice is %s", commands)
+        m.run("\n".join(command + " || true" for command in commands))
+        expect("the user" not in m.run(ADMIN + "status"), "the cluster still differs from the directory")
+        expect_logins(m, "shop narrow", " ".join(f"{user}:leaked/{user}.password" for user in ("shop", "off", "gone")))
+        m.run("holdfast user show narrow", says="-set")
+
+        m.run(ADMIN + f"call CONFIG SET requirepass by-hand; HOLDFAST_PASSWORD_FILE=hand {ADMIN} backup backup.db")
+        lose(m, "n1")
+        m.run("holdfast setup recover cluster n1 $PWD/backup.db")
+        install(m, "n1", "--timeout 1s", TIMED_OUT, "default: kept, but REJECTS")
+        install(m, "n1", "--force", REFUSED, "write the new one to DIR/password")
+        m.run("cp hand cluster/password; holdfast setup renew cluster")
+        install(m, "n1", says="is serving clients")
+        expect_logins(m, "default:hand", "default:leaked/default")
 
 
 def forget_record(m: Machines) -> None:
