@@ -115,7 +115,7 @@ static bool has_recorded_rules(const struct account *a, const char *recorded)
     buf_append(&line, "user - ", strlen("user - "));
     buf_append(&line, recorded, strlen(recorded));
     const struct account then = account_parse(buf_bytes(&line));
-    bool is_same = then.is_enabled == a->is_enabled && bytes_equal(then.rules, a->rules);
+    bool is_same = then.is_enabled == a->is_enabled && then.quota == a->quota && bytes_equal(then.rules, a->rules);
     buf_release(&line);
     return is_same;
 }
