@@ -31,7 +31,7 @@ static size_t position_of(enum space space)
 }
 
 /* Negative amounts wrap. */
-static void add(struct charge to, uint64_t bytes)
+static inline void add(struct charge to, uint64_t bytes)
 {
     for (struct account *a = to.account; a != NULL; a = a->parent) {
         a->bytes[to.kind] += bytes;
@@ -131,12 +131,10 @@ static void clear_part_sets(struct hashtable *table, enum space space)
 
 /* ---- Rows ---- */
 
-static void count_row(struct ledger *l, const struct row *row, bool is_added)
+static void charge_owner(struct ledger *l, const struct row *row, uint64_t bytes, bool is_added)
 {
     struct row_owner owner;
-    uint64_t size = ROW_OVERHEAD_BYTES + row->key_len + row->value_len, bytes = is_added ? size : -size;
     struct charge to = {0};
-    l->space_bytes[row->space] += bytes;
     row_owner_read(row, &owner);
     if (owner.has_name)
         to = (struct charge){ledger_find(l, owner.name), row->key_hash, row->space, (uint8_t)owner.kind};
@@ -153,6 +151,17 @@ static void count_row(struct ledger *l, const struct row *row, bool is_added)
         }
         drop_if_unused(table_of(l, owner.ids[i]), set);
     }
+}
+
+/* Most changes are those of strings, which take a shortcut. */
+static inline void count_row(struct ledger *l, const struct row *row, bool is_added)
+{
+    uint64_t size = ROW_OVERHEAD_BYTES + row->key_len + row->value_len, bytes = is_added ? size : -size;
+    l->space_bytes[row->space] += bytes;
+    if (space_has_keys(row->space) && row->type <= VALUE_STR)
+        add((struct charge){ledger_find(l, bytes_at(row->key, row->key_len)), 0, row->space, USAGE_KEYS}, bytes);
+    else
+        charge_owner(l, row, bytes, is_added);
 }
 
 static void row_changed(void *ctx, const struct row *row, bool is_added)

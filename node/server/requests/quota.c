@@ -96,11 +96,11 @@ static bool leaks(void *ctx, const struct command *c)
     return exceeds_allowance(s, USAGE_JOBS) && c->n_args > 0 && !store_has_queue(s->requests->store, c->args[0]);
 }
 
-/* Restricts a script that it allows. */
+/* For a user beyond a limit. Restricts a script that it allows. */
 static bool allows(struct standing *s, uint8_t *command, size_t len)
 {
     enum command_op op = op_inside(command, len);
-    if (s->excess == EXCESS_NONE || op_is(op, TRAIT_NO_USER))
+    if (op_is(op, TRAIT_NO_USER))
         return true;
     if (op != OP_EVAL && op != OP_SCRIPT_LOAD)
         return !op_encoded_adds_data(bytes_at(command, len), &(struct op_filter){leaks, s});
@@ -171,10 +171,10 @@ bool pipeline_is_near_quota(struct pipeline *p)
 bool quota_admits(struct requests *q, struct request *r)
 {
     struct standing s;
-    if (store_level(q->store) >= LEVEL_SIXTH || !is_nearly_full(q))
+    if (!has_shares(q) || store_level(q->store) >= LEVEL_SIXTH || !is_nearly_full(q))
         return true;
     read_standing(q, user_of(r->bytes.base), &s);
-    if (allows(&s, r->bytes.base, r->command_len))
+    if (s.excess == EXCESS_NONE || allows(&s, r->bytes.base, r->command_len))
         return true;
     q->admission.shortage.quota = cluster_quota(q);
     return false;
@@ -216,7 +216,7 @@ struct blob *quota_enforce(struct requests *q, struct blob *batch)
         stamp = command_stamp_at(command);
         if (s.requests == NULL || !bytes_equal(stamp, previous))
             read_standing(q, user_of(command), &s);
-        if (allows(&s, command, len))
+        if (s.excess == EXCESS_NONE || allows(&s, command, len))
             continue;
         const struct bytes error = describe(&s, text);
         buf_append(&copy, batch->bytes + copied, at - copied);
