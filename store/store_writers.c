@@ -96,7 +96,7 @@ void store_each_writer(const struct store *s, store_holder_fn *each, void *ctx)
             each(ctx, "data_bytes", user_name_bytes(&all[i].user), all[i].bytes);
     for (const struct team *team = s->usage.teams.first; team != NULL; team = team->next) {
         team_bytes(team, bytes);
-        if (usage_sum(bytes) > 0)
+        if (usage_sum(bytes) > 0 && !team->is_reader)
             each(ctx, "data_bytes", team->user, usage_sum(bytes));
     }
 }

@@ -46,6 +46,7 @@ static void add_team(void *ctx, struct bytes name, const struct user *u)
     struct bytes *own = t->prefixes + t->n_prefixes;
     team->user = copy_text(&text, name);
     team->quota = user_quota(u->text);
+    team->is_reader = user_is_reader(u->rights);
     team->n_prefixes = sort_prefixes(own, user_prefixes(u->rights, own), true);
     for (size_t i = 0; i < team->n_prefixes; i++)
         own[i] = team->prefixes[i].text = copy_text(&text, own[i]);

@@ -10,7 +10,8 @@ struct team {
     struct hashtable_link link;
     struct team *next;
     struct bytes user;
-    uint64_t quota;  /* 0: none. */
+    uint64_t quota; /* 0: none. */
+    bool is_reader;
     bool is_counted; /* The ledger has an account for each prefix. */
     size_t n_prefixes;
     struct team_prefix {
