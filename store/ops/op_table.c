@@ -4,6 +4,7 @@
  * meaning is a new op, or a new flag of the command. That holds for its row, too: traits and cost decide what a
  * transaction or a script is refused. */
 #include "store/ops/op_table.h"
+#include "store/codec/job_args.h"
 #include "store/context/family.h"
 #include "store/ops/breaker.h"
 #include <assert.h>
@@ -103,6 +104,15 @@ bool op_may_be_heavy(enum command_op op)
 
 static bool encoded_adds_data(struct bytes encoded, unsigned depth, const struct op_filter *also);
 
+/* The worker has executed such a step already, so recording it is like completing it. */
+static bool is_late_step(const struct command *c)
+{
+    struct job_args a;
+    char error[JOB_ERROR_TEXT_BYTES];
+    return job_args_read(OP_WORKFLOW_STEP, LEVEL_SIXTH, c->args, c->n_args, &a, error) &&
+           (a.has[ARG_LATE] || a.has[ARG_DONE]);
+}
+
 static bool adds_data(const struct command *c, unsigned depth, const struct op_filter *also)
 {
     if (op_is(c->op, TRAIT_FRAME))
@@ -111,6 +121,8 @@ static bool adds_data(const struct command *c, unsigned depth, const struct op_f
         return c->nums[1] != VALUE_NIL;
     if (c->op == OP_BREAKER && c->n_nums >= 1)
         return c->nums[0] != BREAKER_RESET;
+    if (c->op == OP_WORKFLOW_STEP)
+        return !is_late_step(c);
     if (c->op != OP_EXEC || c->n_nums == 0)
         return !op_is(c->op, TRAIT_READS | TRAIT_FREES_SPACE) || (also != NULL && also->matches(also->ctx, c));
     for (uint32_t i = 0; i < c->n_args && i < c->nums[0]; i++)
