@@ -18,6 +18,7 @@ from unittest import mock
 import compare
 import data_types
 import sides
+from cluster import Cluster
 
 OTHER = "other build"
 
@@ -66,9 +67,9 @@ def measure(side: sides.Side, work: Work, given: argparse.Namespace) -> float:
     return (calls_per_operation if work.counts_calls else cpu_per_operation)(side.leader_pid(), line)
 
 
-def add_teams(side: sides.Side, n: int) -> None:
-    """The driver's user becomes one of n teams. A build without quotas rejects that rule, and gets only the prefixes."""
-    with side.cluster.wait_leader().wire() as w:
+def add_teams(c: Cluster, n: int) -> None:
+    """The driver's user becomes one of n teams. A build without quotas gets only the prefixes."""
+    with c.wait_leader().wire() as w:
         for name, prefix in [*((f"team{i}", f"team{i}:") for i in range(1, n)), ("default", "key:")]:
             w.call("ACL", "SETUSER", name, "resetkeys", f"~{prefix}*")
             w.pipeline([("ACL", "SETUSER", name, "quota:10gb")])
@@ -84,7 +85,7 @@ def start(stack: contextlib.ExitStack, given: argparse.Namespace) -> dict[str, s
         if side.cluster and not given.quick:
             sides.wear_in(side, given.size)
         if side.cluster and given.teams:
-            add_teams(side, given.teams)
+            add_teams(side.cluster, given.teams)
     return started
 
 

@@ -25,7 +25,8 @@ def expect_policy(node, audit_file, **changes):
 
 def expect_audited(node, path):
     node.call("CONFIG", "SET", "slowlog_max_len", 5)
-    wait_for(lambda: node.id in [json.loads(line)["node"] for line in Path(path).read_text().splitlines()], 20, "an event")
+    wait_for(lambda: node.id in [json.loads(line)["node"] for line in Path(path).read_text().splitlines()], 20,
+             "an event")
 
 
 def reload(node, path, text, key, value):
@@ -92,7 +93,8 @@ def test_a_recovery_inherits_from_a_directory_and_from_a_backup():
         os.rename(os.path.dirname(audit), c.dir + "/lost")
         (node,), _ = recovered(c, backup, ids=(8,))
         expect_policy(node, audit)
-        holdfast(c, "--nodes", node.address(), "status", status=1, says="has inherited audit_file, but cannot enforce it")
+        holdfast(c, "--nodes", node.address(), "status", status=1,
+                 says="has inherited audit_file, but cannot enforce it")
         wait_for(lambda: "cannot open the inherited audit_file" in node.log_text(), 20, "the error")
         os.mkdir(os.path.dirname(audit))
         holdfast(c, "--nodes", node.address(), "status", "--wait", "20s", says=": healthy")
@@ -128,4 +130,5 @@ def test_client_certificates_stay_required_until_a_member_gives_them_up():
 
         c.settings["tls-only"] = None
         (plain,), _ = recovered(c, c.dir + "/backup.db")
-        holdfast(c, "--nodes", plain.address(), "status", status=1, says="has inherited tls_client_certs, but cannot enforce it")
+        holdfast(c, "--nodes", plain.address(), "status", status=1,
+                 says="has inherited tls_client_certs, but cannot enforce it")
