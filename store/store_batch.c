@@ -8,6 +8,7 @@
 #include "store/coordination/users.h"
 #include "store/ops/op_table.h"
 #include "store/store_internal.h"
+#include "store/store_usage.h"
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -175,6 +176,7 @@ static int prepare_command(struct store *s, struct batch_run *b, struct bytes co
         return effects_begin_replay(f->effects, s->revision, f->level, &s->command);
     if (s->command.op == OP_EFFECTS)
         return COMMAND_EMALFORMED;
+    f->effects->quota_room = store_write_room(s, user_stamp_author(s->command.stamp).user);
     int rc = effects_begin_recording(f, command, room, &s->command);
     return rc != 0 ? rc : script_reject_blocked(f, &s->command);
 }

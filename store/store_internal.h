@@ -121,7 +121,8 @@ struct store {
     bool merge_is_awaited;              /* The running merge was asked for with store_checkpoint_soon(). */
     bool polled;
     uint64_t file_bytes;
-    bool wants_size;
+    uint64_t quota_bytes;
+    bool wants_size; /* A quota has been set since startup. */
     struct usage usage;
     struct store_outages outages;
 

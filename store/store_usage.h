@@ -1,6 +1,6 @@
 /* store_usage.h - how many bytes the data takes, and whose they are. Loop thread.
  *
- * A node counts while some user has a prefix, or after store_want_size(). It must first walk its rows, after startup, a
+ * A node counts while some user has a prefix, or the cluster has a quota. It must first walk its rows, after startup, a
  * snapshot or a new prefix (store/usage/ledger.h). */
 #pragma once
 #include "store/base/bytes.h"
@@ -8,10 +8,11 @@
 
 struct store;
 
-void store_want_size(struct store *s);
+/* The setting data_quota_bytes; 0: none. */
+void store_set_quota(struct store *s, uint64_t bytes);
 /* Should store_poll() be called now, because the users or the state have changed? */
 bool store_usage_is_outdated(const struct store *s, uint64_t now_ms);
-/* The bytes of all rows. 0 until store_want_size() has been called and the rows are counted. */
+/* The bytes of all rows. 0 until a quota has been set and the rows are counted. */
 uint64_t store_data_bytes(const struct store *s);
 
 /* Its texts are valid until the next store_poll(). */
@@ -33,6 +34,10 @@ bool store_has_user_quota(const struct store *s);
 /* The user's part of store_data_bytes(), by which users share the cluster's quota: the bytes of its names, and its
  * sessions and scripts at their average size. 0 if the cluster has only one user. */
 uint64_t store_share_of(struct store *s, const struct store_usage *u);
+/* How many bytes one command of this user may write. More would exceed its quota by over a tenth, or leave other users
+ * almost nothing of the cluster's quota. At least STORE_SMALL_WRITE_BYTES. */
+#define STORE_SMALL_WRITE_BYTES (16u << 10)
+uint64_t store_write_room(struct store *s, struct bytes user);
 /* How many sessions are recorded under this user (store/coordination/holdings.h). */
 uint64_t store_sessions_of(struct store *s, struct bytes user);
 bool store_has_queue(struct store *s, struct bytes name);

@@ -322,6 +322,10 @@ static void run_encoded(lua_State *L, struct script_run *run)
         end_trial(L);
     if (run->lacks_space && op_adds_data(&run->command))
         script_stop(L, SCRIPT_STOP_SPACE);
+    const struct effects *e = run->f->effects;
+    if (e != NULL && e->is_recording && e->recorded.len + run->encoded.len > e->quota_room &&
+        op_adds_data(&run->command))
+        script_stop(L, SCRIPT_STOP_QUOTA);
     script_require_budget(L, op_is_write(run->command.op) ? 2 * run->encoded.len : 0); /* A row and the record. */
     uint64_t cost = cost_of(run->f, &run->command), written = run->savepoint.undo.written;
     run->out.len = 0;

@@ -34,6 +34,7 @@ struct effects {
     size_t n_scripts, scripts_cap;
     struct buf recorded;   /* Dry run: the records so far, */
     size_t recorded_max;   /* and their limit. */
+    uint64_t quota_room;   /* Dry run: beyond this many recorded bytes, a script may not add data. */
     struct bytes records;  /* Replay: the records that are left. */
     struct bytes original; /* Replay on the origin: the command as its client sent it. Otherwise empty. */
     bool is_recording;

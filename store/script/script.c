@@ -287,6 +287,11 @@ static void refuse_stopped(struct script_run *run)
         outcome_nil(run->f->out); /* The store replaces the reply of the whole command. */
         return;
     }
+    if (run->stop == SCRIPT_STOP_QUOTA) {
+        effects_reject(run->f, "MISCONF quota exceeded: the script writes more than the quota has space for, and "
+                               "nothing was changed; write less, delete data or raise the quota");
+        return;
+    }
     if (run->stop == SCRIPT_STOP_SPACE) {
         family_refuse(run->f, REFUSAL_SCRIPT_NO_SPACE);
         return;

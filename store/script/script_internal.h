@@ -22,6 +22,7 @@ enum script_stop {
     SCRIPT_STOP_TIME,      /* SCRIPT_STOP_WORK, after time has raised the meter. */
     SCRIPT_STOP_EFFECTS,   /* effects_room() */
     SCRIPT_STOP_SPACE,     /* CMD_NO_SPACE */
+    SCRIPT_STOP_QUOTA,     /* effects.quota_room */
     SCRIPT_STOP_BUDGET,    /* budget.h */
     SCRIPT_STOP_TRIAL,     /* TRIAL_WRITES */
     SCRIPT_STOP_SYSTEM,    /* This node has no memory. */

@@ -133,8 +133,7 @@ void admission_tick(struct requests *q)
 void requests_set_quota(struct requests *q, uint64_t bytes)
 {
     q->owner->quota_bytes = bytes;
-    if (bytes != 0)
-        store_want_size(q->store);
+    store_set_quota(q->store, bytes);
 }
 
 struct exceeded_quota requests_exceeded_quota(const struct requests *q)

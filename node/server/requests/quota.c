@@ -200,6 +200,21 @@ bool quota_reject_script(struct requests *q, struct request *r, const struct req
 
 /* ---- On the leader ---- */
 
+/* Returns the error, or an empty text. The size of a command stands for what it adds, as if it overwrote nothing. */
+static struct bytes judge(struct standing *s, uint8_t *command, size_t len, char text[ERROR_BYTES])
+{
+    if (s->excess != EXCESS_NONE)
+        return allows(s, command, len) ? bytes_of_text("") : describe(s, text);
+    uint64_t room = len > STORE_SMALL_WRITE_BYTES ? store_write_room(s->requests->store, s->usage.user) : UINT64_MAX;
+    if (len <= room || !op_encoded_adds_data(bytes_at(command, len), NULL))
+        return bytes_of_text("");
+    snprintf(text, ERROR_BYTES,
+             "MISCONF quota exceeded: the write has %zu bytes, and the quota has space for %" PRIu64
+             "; write less, delete data or raise the quota",
+             len, room);
+    return bytes_of_text(text);
+}
+
 struct blob *quota_enforce(struct requests *q, struct blob *batch)
 {
     struct standing s = {0};
@@ -207,7 +222,8 @@ struct blob *quota_enforce(struct requests *q, struct blob *batch)
     struct buf copy = {0};
     size_t copied = 0;
     char text[ERROR_BYTES];
-    if (store_level(q->store) < LEVEL_SIXTH || (!has_user_quotas(q) && !is_nearly_full(q)))
+    bool may_exceed_share = has_shares(q) && (batch->len > STORE_SMALL_WRITE_BYTES || is_nearly_full(q));
+    if (store_level(q->store) < LEVEL_SIXTH || (!has_user_quotas(q) && !may_exceed_share))
         return blob_ref(batch);
     for (size_t at = BATCH_HEADER_BYTES, len; at < batch->len; at += len) {
         uint8_t *command = batch->bytes + at;
@@ -216,9 +232,9 @@ struct blob *quota_enforce(struct requests *q, struct blob *batch)
         stamp = command_stamp_at(command);
         if (s.requests == NULL || !bytes_equal(stamp, previous))
             read_standing(q, user_of(command), &s);
-        if (s.excess == EXCESS_NONE || allows(&s, command, len))
+        const struct bytes error = judge(&s, command, len, text);
+        if (error.len == 0)
             continue;
-        const struct bytes error = describe(&s, text);
         buf_append(&copy, batch->bytes + copied, at - copied);
         command_add(&copy, OP_REJECT, 0, NULL, 0, &error, 1);
         copied = at + len;
