@@ -44,15 +44,17 @@ void protection_set_own(struct protection *p, unsigned flags, const char *hash)
         snprintf(p->self.hash, sizeof p->self.hash, "%s", hash);
 }
 
-void protection_hear(struct protection *p, uint64_t peer, const struct protection_level *level, unsigned may_inherit)
+bool protection_hear(struct protection *p, uint64_t peer, const struct protection_level *level, unsigned may_inherit)
 {
     struct protection_peer *slot = find_peer(p, peer);
-    if (slot != NULL || (slot = find_peer(p, 0)) != NULL)
+    bool is_new = slot == NULL && (slot = find_peer(p, 0)) != NULL;
+    if (slot != NULL)
         *slot = (struct protection_peer){peer, *level};
     if (p->self.hash[0] == '\0') /* A joining node has only guessed at a password (join_ask.c); the peer knows. */
         p->self.required &= level->required | p->self.own | ~(unsigned)PROTECT_PASSWORD;
     p->self.required |= level->required & may_inherit;
     follow_password(p);
+    return is_new;
 }
 
 void protection_forget(struct protection *p, uint64_t peer)

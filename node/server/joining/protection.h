@@ -45,8 +45,9 @@ struct protection {
 
 /* The node's settings have these flags. hash is that of requirepass, or empty. */
 void protection_set_own(struct protection *p, unsigned flags, const char *hash);
-/* A peer has reported. Only the flags in may_inherit can be inherited from this report. */
-void protection_hear(struct protection *p, uint64_t peer, const struct protection_level *level, unsigned may_inherit);
+/* A peer has reported. Only the flags in may_inherit can be inherited from this report. Returns true if the peer
+ * has been added to `peers`. */
+bool protection_hear(struct protection *p, uint64_t peer, const struct protection_level *level, unsigned may_inherit);
 void protection_forget(struct protection *p, uint64_t peer);
 /* End the inherited requirements that no member has in its settings. voters lists all other voters. */
 void protection_relax(struct protection *p, const uint64_t *voters, size_t n);

@@ -108,12 +108,14 @@ void node_hear_protection(struct node *n, uint64_t peer, struct bytes report)
         return;
     if (little_u64(report.base + AT_USERS) > n->cluster.users_heard)
         n->cluster.users_heard = little_u64(report.base + AT_USERS);
-    protection_hear(&n->access.protection, peer, &level, may_inherit(n));
+    bool is_new = protection_hear(&n->access.protection, peer, &level, may_inherit(n));
     if (n->joined && may_inherit(n) == PROTECT_ALL)
         node_inherit_policy(n, bytes_at(report.base + REPORT_BYTES, report.len - REPORT_BYTES));
     n->access.awaits_cluster = false;
     node_keep_protection(n);
     node_keep_policy(n);
+    if (is_new) /* It has missed any change since its link came up. */
+        node_report_protection(n, peer);
 }
 
 /* ---- Changes ---- */
@@ -211,9 +213,9 @@ void node_keep_protection(struct node *n)
     enforce(n, inherited_by(&a->applied), inherited_by(self));
     a->applied = *self;
     node_keep_policy(n);
-    for (size_t i = 0; i < s.n_members; i++)
-        if (s.members[i].member.id != s.id)
-            node_report_protection(n, s.members[i].member.id);
+    for (size_t i = 0; i < REPLICA_MEMBERS_MAX; i++) /* A joining node has peers before it knows the members. */
+        if (a->protection.peers[i].id != 0)
+            node_report_protection(n, a->protection.peers[i].id);
 }
 
 void node_set_access(struct node *n, struct config *running, const char *hash)
