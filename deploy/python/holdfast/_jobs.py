@@ -18,7 +18,7 @@ from ._errors import TEMPORARY, Error, Lost, Refused, Unavailable, Unknown
 from ._execute import CommandLine, ExecuteResult, Hold, Supervisor, execute
 from ._link import Request, Stop, encode, unwrap
 from ._nodes import now
-from ._sessions import Lease
+from ._sessions import Lease, log
 from ._values import Key, Word, as_dict, check_function, decode, duration, flags, optional, options
 
 if TYPE_CHECKING:
@@ -114,12 +114,15 @@ class Attempt:
         return False
 
     def persist(self, send: Callable[[], T]) -> T:
-        n_failures, n_sends = 0, 0
+        n_failures, n_sends, has_warned = 0, 0, False
         while True:
             try:
                 return send()
-            except TEMPORARY:
+            except TEMPORARY as error:
                 n_failures += 1
+                if error.reply_code == "MISCONF" and not has_warned:
+                    has_warned = True
+                    log.warning("%s waits until its write is accepted: %s", self, error)
                 n_sends += not self.rejects_writes()
                 if n_sends == _SENDS_MAX:
                     raise

@@ -16,6 +16,7 @@ local link = require "state.session.link"
 local loop = require "state.session.loop"
 local outages = require "state.jobs.outages"
 local owners = require "state.session.owners"
+local raising = require "state.runtime.raising"
 local stopping = require "state.jobs.stopping"
 local threads = require "state.runtime.threads"
 local transaction = require "state.data.transaction"
@@ -87,6 +88,14 @@ function attempts.back_off(conn, n_failures)
   loop.pause(conn, min(PAUSE_FIRST_MS * math.floor(2 ^ min(n_failures - 1, 10)), PAUSE_MAX_MS))
 end
 
+--- A full quota lasts until someone acts, so a worker must not wait for it in silence.
+---@param message any of the first failure
+function attempts.warn_of_quota(message)
+  if type(message) == "string" and message:find("MISCONF quota", 1, true) then
+    raising.warn("a worker waits until its write is accepted: " .. message)
+  end
+end
+
 ---@param attempt holdfast.Attempt
 ---@return string
 local function label(attempt)
@@ -152,6 +161,7 @@ end
 ---@return holdfast.Code? code
 local function resend_through_outages(attempt, send, reply, code)
   local ok, n_sends, n_failures, is_in_doubt = false, 1, 0, code == "unknown"
+  attempts.warn_of_quota(reply)
   while is_temporary(code) and n_sends < SENDS_MAX and attempt.owner.handle do
     n_failures = n_failures + 1
     attempts.back_off(attempt.conn, n_failures)
