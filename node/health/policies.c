@@ -33,8 +33,8 @@ static void compare(struct report *r, const char *field)
         return;
     r->policies_differ = true;
     report_find(r, FINDING_NOTE, "%s differs between the members: %s", field + strlen(FIELD_PREFIX), all);
-    report_advise(r, "set it in the settings of each member that is wrong, even to 0 or to an empty value, and restart "
-                     "that member");
+    report_advise(r, "set it in the settings of each member that is wrong, even to 0 or to an empty value, and "
+                     "reload or restart that member");
 }
 
 const char *policies_advice(const char *setting)

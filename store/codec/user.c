@@ -309,6 +309,8 @@ const char *user_change_metered(struct bytes text, struct bytes rules, const str
         return why;
     put_in_order(&d, ret);
     const struct user changed = user_parse(bytes_at(ret->text, ret->len));
+    if (user_quota(changed.text) != 0 && user_is_reader(changed.rights))
+        return "a user who may write no key cannot have a quota; give the quota to a user who writes, or set it to 0";
     if (user_quota(changed.text) != 0 && user_prefixes(changed.rights, NULL) == 0)
         return "a user with a quota needs a prefix in each of its key patterns; limit it to a prefix, or set its quota "
                "to 0";

@@ -38,10 +38,13 @@ static const char *advice_for(const struct resp_value *map)
     static const char *const advice[USAGE_KINDS] = {
         [USAGE_KEYS] = "delete keys with 'holdfast del --prefix TEXT', or give them a TTL",
         [USAGE_COLLECTIONS] = "trim or delete lists, hashes, sets and streams",
-        [USAGE_VERSIONS] = "keep fewer versions with 'holdfast versions keep PREFIX --last N', or delete them with "
+        [USAGE_VERSIONS] = "as an administrator, keep fewer versions with 'holdfast versions keep PREFIX --last N', or "
+                           "delete them with "
                            "'holdfast versions stop PREFIX'",
-        [USAGE_LOCKS] = "release leaked locks with 'holdfast lock break --prefix TEXT'",
-        [USAGE_JOBS] = "see 'holdfast queue list'; start workers, or delete jobs that are no longer needed",
+        [USAGE_LOCKS] = "see 'holdfast lock list'; as an administrator, release leaked locks with 'holdfast lock break "
+                        "--prefix TEXT'",
+        [USAGE_JOBS] = "see 'holdfast queue list'; start workers for waiting jobs, and delete finished ones with "
+                       "'holdfast queue remove'",
         [USAGE_RUNS] = "delete finished runs with 'holdfast workflow delete --prefix TEXT'"};
     enum usage_kind largest = USAGE_KEYS;
     for (enum usage_kind kind = 0; kind < USAGE_KINDS; kind++)
@@ -104,4 +107,17 @@ struct resp_value *data_kinds_of_user(const struct ctl *ctl, const char *user)
         if (!has_map)
             return NULL;
     }
+}
+
+void data_kinds_warn_if_full(const struct ctl *ctl, const char *user)
+{
+    struct resp_value *reply = data_kinds_of_user(ctl, user);
+    int64_t used = reply != NULL ? view_int(reply->parts, "quota-used") : 0;
+    fflush(stdout);
+    if (used > 0 && used >= view_int(reply->parts, "quota"))
+        ctl_say(CTL_OK,
+                "warning: its prefixes already hold %" PRId64 " bytes, so the writes of all users within these "
+                "prefixes are now rejected",
+                used);
+    resp_value_free(reply);
 }

@@ -161,6 +161,9 @@ static enum ctl_exit merge_all(const struct merge *m)
     for (void *at = json_object_iter(names); status == CTL_OK && at != NULL; at = json_object_iter_next(names, at))
         status = merge_user(m, json_object_iter_key(at));
     json_decref(names);
+    if (m->is_old)
+        puts("Changes of users that were made after the backup without 'holdfast user' are lost. If a password was\n"
+             "replaced that way, the old one works again, so run 'holdfast user rotate NAME --now'.");
     return status == CTL_OK && store_flush_now(m->store) != 0 ? ctl_say(CTL_OUTPUT, "%s", store_error(m->store))
                                                               : status;
 }

@@ -548,8 +548,8 @@ static enum ctl_exit reject_loss(struct recovery *v)
     if (v->options->json)
         print_json(v);
     return ctl_say(CTL_REFUSED,
-                   "no cluster was created, because this recovery would lose %s. Add copies that have this data, or "
-                   "give it up with --accept-loss",
+                   "no cluster was created, because data is missing.\nThis recovery would lose %s.\n"
+                   "Add copies that have this data, or give it up with --accept-loss",
                    v->plan.words);
 }
 

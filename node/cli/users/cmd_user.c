@@ -1,5 +1,6 @@
 /* cmd_user.c - `holdfast user`: its definition, and the verbs that create, change and remove users. */
 #include "node/cli/base/operator.h"
+#include "node/cli/cluster/data_kinds.h"
 #include "node/cli/cluster/usage.h"
 #include "node/cli/setup/repeat.h"
 #include "node/cli/users/role.h"
@@ -165,6 +166,8 @@ static void print_permissions(const struct user_call *call, const char *action)
         if (a.quota != 0)
             printf("; quota: %" PRIu64 " bytes", a.quota);
         puts(").");
+        if (a.quota != 0)
+            data_kinds_warn_if_full(call->ctl, call->name);
     }
     buf_release(&prefixes);
     resp_value_free(users);
@@ -379,7 +382,8 @@ static bool is_role(const char *text)
     {"all-keys", .only_one = ONE_SCOPE, .help = "Allow all names."}, \
     {"rules", "RULES", .help = "Apply these ACL rules after those of the role, or instead of a role."}, \
     {"quota", "SIZE", .is_valid = is_size, .expected = "a size such as 500mb or 2gb, or 0", \
-     .help = "Reject the user's writes once the data under its prefixes takes SIZE. 0 removes the quota."}
+     .help = "Reject writes once the data under the user's prefixes takes SIZE, such as 500mb. The quota also " \
+             "limits all other users within these prefixes. 0 removes it."}
 #define OPTIONS_PASSWORD \
     {"password-file", "FILE", .help = "Use the password in FILE (default: a random one)."}, \
     {"into", "DIR", .help = "Without a cluster's directory, write NAME.bundle and NAME.password into DIR (default: the " \

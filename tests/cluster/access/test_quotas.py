@@ -1,14 +1,25 @@
 """Quotas of users, through the CLI and real nodes. tests/transcripts/access/quotas.txt has the rules."""
 import json
+import os
+import subprocess
+import sys
 from typing import Any
 
 import cli
-from cluster import Cluster, expect, wait_for
+from cluster import BUILD, TOP, Cluster, expect, wait_for
 from logins import PASSWORD, LockedCluster, new_user, says, stranger
 from wire import ReplyError, Wire
 
 USAGE, REFUSED = 2, 5
 DAY_MS = 86400000
+PATHS = {"LUA_PATH": f"{BUILD}/lua/?.lua;;", "LUA_CPATH": f"{BUILD}/lua/5.4/?.so;{BUILD}/lua/?.so;;",
+         "PYTHONPATH": f"{TOP}/deploy/python"}
+WORKERS = [
+    ["lua5.4", "-e", """require("state").queue("a:q").work(function(job)
+        job.complete("done", function(tx) tx.increment("a:n") end) end, { limit = 1 })"""],
+    [sys.executable, "-c", """import holdfast
+holdfast.Client().queue("a:q").work(lambda job: job.complete("done", lambda tx: tx.increment("a:n")), limit=1)"""],
+]
 
 
 def run(c: Cluster, *words: object, **how: Any) -> str:
@@ -31,11 +42,12 @@ def test_a_quota_is_set_shown_and_removed() -> None:
         c.nodes[0].call("SET", "a:old", "x" * 3000)
         run(c, *add, "--prefix", "a:", "--quota", "lots", status=USAGE, says="such as 500mb")
         run(c, *add, "--all-keys", "--quota", "1mb", status=REFUSED, says="needs a prefix")
+        run(c, *add, "--role", "reader", "--prefix", "a:", "--quota", "1mb", status=REFUSED, says="may write no key")
         run(c, *add, "--prefix", "a:", "--quota", "1mb", says="access: a:; quota: 1048576 bytes")
         run(c, *add, "--prefix", "a:", "--quota", "1mb", "--if-not-exists", says="Unchanged")
         run(c, *add, "--prefix", "b:", "--quota", "2mb", status=REFUSED, says="with other permissions")
         run(c, *add, "--prefix", "a:", "--quota", "2mb", says="Changed the user a (role: worker; access: a:; quota: 2")
-        run(c, *add, "--quota", "2kb", says="quota: 2048 bytes")
+        run(c, *add, "--quota", "2kb", says="warning: its prefixes already hold 3069 bytes")
         run(c, "user", "change", "a", "--role", "admin", says="role: admin; access: a:; quota: 2048 bytes")
         run(c, "user", "show", "a", says="data      3069 bytes (keys: 3069)\nquota     2048 bytes; 149% in use, so")
         run(c, "status", says="the user a has reached its quota of 2048 bytes, so its writes are rejected")
@@ -83,3 +95,17 @@ def test_a_backup_restores_the_quota() -> None:
         a = stranger(new.nodes[0])
         a.call("AUTH", "a", "hush-a")
         says(a, ("SET", "a:more", 1), "MISCONF quota exceeded: the data of user 'a' takes 2067 bytes")
+
+
+def test_a_worker_says_that_it_waits_for_the_quota() -> None:
+    with LockedCluster(1) as c, c.nodes[0].wire() as admin:
+        new_user(c, c.nodes[0], "a", "~a:* +@all -@admin quota:10kb")
+        login = {"HOLDFAST_NODES": c.nodes[0].address(), "HOLDFAST_USER": "a", "HOLDFAST_PASSWORD": "hush-a"}
+        for line in WORKERS:
+            admin.call("SET", "a:big", "x" * 20000)
+            admin.call("QUEUE", "PUT", "a:q", "job")
+            with subprocess.Popen(line, env=os.environ | PATHS | login, stderr=subprocess.PIPE, text=True) as worker:
+                said = worker.stderr.readline()
+                admin.call("DEL", "a:big")
+                expect(worker.wait(60) == 0 and "MISCONF quota exceeded" in said, "%s said: %s", line[0], said)
+        expect(admin.call("GET", "a:n") == b"2", "the jobs have not completed")
