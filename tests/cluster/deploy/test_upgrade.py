@@ -54,6 +54,7 @@ def fill(c, version):
         wait_level(c, LEVELS[version])
     write_rows(c.nodes[0])
     write_levels(c.nodes[0], LEVELS[version])
+    c.wait_same_state()  # The digests come from the node's own state, which may lag behind its replies.
     return digests(c.nodes[0], LEVELS[version])
 
 
