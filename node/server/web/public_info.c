@@ -10,7 +10,7 @@ static const char *const public_texts[] = {
     "tls_expiring:",   "missing_setting:",   "damage_kept:", "log_damage:",
     "damage_reused:",  "healing_waits_for:", "member_",      "unlinked_",
     "turned_away_",    "other_cluster_",     "readyz:",      "limit_",
-    "files_restored:",
+    "files_restored:", "unenforced_policy:", "policy_",
 };
 /* The descriptions of a corruption and of a failed snapshot can contain a path. */
 static const char last_lines[] = "damage_why:see the node's log\n"
