@@ -84,7 +84,7 @@ void data_kinds_add_notes(const struct ctl *ctl, struct report *r)
     if (r->leader < 0 || report_number(&r->nodes[r->leader], "feature_level") < LEVEL_NEEDED)
         return;
     struct ask ask = {.address = r->nodes[r->leader].address};
-    ask_all(ctl, &ask, 1, 2, (const char *const[]){"ACL", "BYTES"});
+    ask_all(ctl, &ask, 1, 2, (const char *const[]){"ACL", "QUOTA"});
     for (int64_t i = 0, n_named = 0; has_maps(ask.reply) && i < ask.reply->n && n_named < USERS_NAMED_MAX; i++) {
         if (view_field(&ask.reply->parts[i], "user") == NULL)
             note_cluster(r, &ask.reply->parts[i]);
@@ -99,7 +99,7 @@ struct resp_value *data_kinds_of_user(const struct ctl *ctl, const char *user)
     int64_t deadline_ms = channel_now_ms() + effective_timeout_ms(ctl->options, 0);
     for (;; channel_pause(POLL_MS)) {
         struct resp_value *reply = NULL;
-        client_call(ctl->client, false, 3, (const char *const[]){"ACL", "BYTES", user}, NULL, &reply);
+        client_call(ctl->client, false, 3, (const char *const[]){"ACL", "QUOTA", user}, NULL, &reply);
         bool has_map = has_maps(reply);
         if (has_map && (view_int(&reply->parts[0], "counted") != 0 || channel_now_ms() >= deadline_ms))
             return reply;

@@ -1,10 +1,10 @@
-/* data_kinds.h - what the data consists of, and how near each user is to its quota, from ACL BYTES. */
+/* data_kinds.h - what the data consists of, and how near each user is to its quota, from ACL QUOTA. */
 #pragma once
 #include "node/cli/cluster/report.h"
 
 /* Notes the users who are near their quota, and what fills the cluster's quota. */
 void data_kinds_add_notes(const struct ctl *ctl, struct report *r);
-/* The reply of ACL BYTES for one user, once the node has counted its data or the timeout has passed. The caller frees
+/* The reply of ACL QUOTA for one user, once the node has counted its data or the timeout has passed. The caller frees
  * it. NULL: the cluster reports nothing. */
 struct resp_value *data_kinds_of_user(const struct ctl *ctl, const char *user);
 /* For a user who has just got a quota. */

@@ -80,9 +80,7 @@ static void print_files(const struct user_files *u, const struct account *a, con
     if (u->has_inventory && password == FILE_OLD)
         puts("A rotation was started without this directory. Use the directory that has the new password.");
     else if (u->has_inventory && password == FILE_REJECTED)
-        printf("Do not install this bundle. To make a new password and bundle, run: holdfast user rotate %s --now "
-               "--dir %s\n",
-               a->name, path_quote(u->dir.text).text);
+        puts("Do not install this bundle. 'holdfast user rotate' with --now makes a new password and bundle.");
     else if (u->has_inventory && password == FILE_CURRENT && bundle != FILE_CURRENT)
         printf("To update the bundle, run: holdfast setup renew %s\n", path_quote(u->dir.text).text);
 }

@@ -382,7 +382,7 @@ static void put_bytes(void *ctx, const struct store_usage *u)
     put_name(call, "quota-user", u->quota_user);
 }
 
-static void run_acl_bytes(struct call *call)
+static void run_acl_quota(struct call *call)
 {
     struct bytes user;
     struct user found;
@@ -483,9 +483,6 @@ static void run_acl_help(struct call *call)
 const struct command_row acl_commands[] = {
     {"acl", -2, ROW_CONTAINER, NO_KEYS, CONTAINER, "server", "6.0.0", "depends on the subcommand",
      "Manage users and their permissions", .level = LEVEL_DATABASES},
-    {"acl|bytes", -2, ANYBODY, NO_KEYS, LOCAL(run_acl_bytes), "server", "7.2.0", "O(N) in the number of users",
-     "Show the bytes under each user's prefixes, by kind, and its quota", "[username]", .level = LEVEL_SIXTH,
-     .view = VIEW_USERS, .permitted_as = "info"},
     {"acl|cat", -2, ANYBODY, NO_KEYS, LOCAL(run_acl_cat), "server", "6.0.0", "O(1)",
      "List the command categories, or the commands in one category", "[category]", .level = LEVEL_DATABASES},
     {"acl|defaultenabled", 2, ANYBODY | ROW_NO_AUTH, NO_KEYS, LOCAL(run_acl_defaultenabled), "server", "7.2.0", "O(1)",
@@ -511,6 +508,9 @@ const struct command_row acl_commands[] = {
      "List all users with their rules", .level = LEVEL_DATABASES, .view = VIEW_USERS},
     {"acl|log", -2, ADMIN | ANYTIME, NO_KEYS, LOCAL(run_acl_log), "server", "6.0.0", "O(1)",
      "List or clear the requests that this node recently denied", "[count:int | RESET]", .level = LEVEL_DATABASES},
+    {"acl|quota", -2, ANYBODY, NO_KEYS, LOCAL(run_acl_quota), "server", "7.2.0", "O(N) in the number of users",
+     "Show the bytes under each user's prefixes, by kind, and its quota", "[username]", .level = LEVEL_SIXTH,
+     .view = VIEW_USERS, .permitted_as = "info"},
     {"acl|retire", 3, ADMIN | ROW_NO_MULTI | ROW_AUDITED, NO_KEYS, DATA(encode_acl_retire), "server", "7.2.0",
      "O(N) in the number of hosts", "End a password rotation, and remove the old passwords", "username",
      .level = LEVEL_FOURTH},

@@ -61,7 +61,7 @@ def test_a_long_pipeline_through_a_follower_stops_at_the_quota() -> None:
         n = count_accepted(a, [("SET", f"a:{i}", "x" * 1000) for i in range(3000)])
         expect(970 < n < 1300, "%d values were accepted", n)
         c.wait_same_state()
-        reports = [node.call("ACL", "BYTES", "a") for node in c.nodes]
+        reports = [node.call("ACL", "QUOTA", "a") for node in c.nodes]
         expect(reports[0] == reports[1] == reports[2], "the nodes count differently: %s", reports)
 
 

@@ -164,7 +164,7 @@ def test_recover_apply_and_a_directory_of_version_0_4() -> None:
             expect("idle has other permissions" in said and "shop has another password" in said, "it said %s", said)
         said = m.run("holdfast user show shop")
         expect("write" not in said, "the advice is %s", said)
-        m.run(said[said.index("holdfast user rotate shop --now"):].splitlines()[0])
+        m.run(said[said.index("holdfast user rotate shop --now"):])
         expect_logins(m, "shop", "shop:leaked")
 
         forget_record(m)
