@@ -132,8 +132,8 @@ static struct bytes describe(const struct standing *s, char text[ERROR_BYTES])
 
 size_t quota_estimate_growth(struct requests *q, const struct request *r)
 {
-    if (r->path != PATH_LOG || (!has_user_quotas(q) && !has_shares(q)) ||
-        (op_is(r->op, TRAIT_FREES_SPACE | TRAIT_NO_USER) && !may_leak(r->op)))
+    if ((!has_user_quotas(q) && !has_shares(q)) ||
+        (op_is(r->op, TRAIT_READS | TRAIT_FREES_SPACE | TRAIT_NO_USER) && !may_leak(r->op)))
         return 0;
     size_t bytes = GROWTH_FACTOR * r->command_len;
     if (op_is(r->op, TRAIT_HEAVY | TRAIT_REBUILDS))

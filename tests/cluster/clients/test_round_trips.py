@@ -111,7 +111,7 @@ def test_a_lock_whose_command_fails_leaves_no_session(node):
 
 
 def test_a_close_is_applied_although_its_sender_is_gone(node):
-    """The node's clock stands still, so no session expires."""
+    """The node's clock is stopped, so no session expires."""
     for command in (*INCREMENTS.values(), shell("lock", "l", "--", "true")):
         run(node, command, node.addresses())
     wait_for(lambda: node.call("SESSION", "LIST") == [], 20, "the sessions to end")
