@@ -29,6 +29,7 @@ static const struct ctl_verb plan_verb = {
                    "be missing. Each COPY is a backup or the data directory of a stopped node.",
         .examples = "holdfast recover plan backup.db"}};
 
+#define ONE_LOSS "of --reject-loss and --accept-loss"
 static const struct ctl_verb apply_verb = {
     .name = "apply", .usage = "COPY... --into DIR", .args_min = 1, .args_max = INT_MAX, .run = run_apply,
     .options = OPTIONS(
@@ -48,7 +49,8 @@ static const struct ctl_verb apply_verb = {
         {"omit-command", "LIST",
          .help = "Leave out commands that no node can apply, and keep all other writes. LIST is a comma-separated "
                  "list of INDEX:N, for command N of log entry INDEX."},
-        {"accept-loss", .help = "Recover even if the copies are known to lack data."},
+        {"reject-loss", .only_one = ONE_LOSS, .help = "Create nothing if the copies are known to lack data."},
+        {"accept-loss", .only_one = ONE_LOSS, .help = "Recover from such copies without a warning."},
         {"expect-index", "INDEX", OPTION_INTEGER, 0, INT64_MAX,
          .help = "Count it as a loss if the copies end before INDEX, such as the commit_index of a running node."},
         {"forget-users", .help = "Discard all users and passwords, for when you can no longer log in."}),
@@ -58,7 +60,8 @@ static const struct ctl_verb apply_verb = {
                    "join the other members. The new cluster supersedes the old one, whose nodes cannot rejoin it. "
                    "All sessions are closed, all locks are released, and fencing tokens and job IDs jump ahead.\n"
                    "If rows are intact in no copy, or a copy shows later writes that cannot be recovered, the command "
-                   "lists the loss and creates nothing. A backup or a minority's directory alone shows no such loss.",
+                   "lists the loss and warns. It starts no node, so read that list before you start one. In a script, "
+                   "pass --reject-loss. A backup or a minority's directory alone shows no such loss.",
         .examples = "holdfast recover apply backup.db --into data --members 1=192.0.2.1:7501"}};
 
 const struct ctl_command recover_command = {
@@ -74,7 +77,7 @@ const struct ctl_command recover_command = {
                    "listed. That needs space for two state files in TMPDIR.",
         .is_offline = true,
         .exits = "0\tSuccess.\n"
-                 "5\tThe recovery would lose data, and --accept-loss was not given.\n"
+                 "5\tThe recovery would lose data, and --reject-loss was given.\n"
                  "7\tThe new data directory could not be written.\n"
                  "8\tA COPY is unusable, the copies do not contain a recoverable state, or a log entry "
                  "cannot be applied."}};

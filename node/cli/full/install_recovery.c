@@ -40,8 +40,7 @@ static enum ctl_exit recover_into(const struct ctl *ctl, const char *draft, cons
         argv[n] = fixed[n];
     if (json_is_true(json_object_get(b->recovery, "forget_users")))
         argv[n++] = "--forget-users";
-    if (setup_recover_accepts_loss(ctl, b->recovery))
-        argv[n++] = "--accept-loss";
+    argv[n++] = setup_recover_accepts_loss(ctl, b->recovery) ? "--accept-loss" : "--reject-loss";
     if (omitted != NULL) {
         argv[n++] = "--omit-command";
         argv[n++] = omitted;

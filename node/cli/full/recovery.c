@@ -564,7 +564,7 @@ static enum ctl_exit apply(struct recovery *v)
     if (losses_include_default_user(&v->salvaged.losses) && !v->rebuild.forgets_users)
         return ctl_say(CTL_INPUT, "the user 'default' may be lost, which could leave the cluster without a password: "
                                   "add a backup to the copies, or use --forget-users and create the users again");
-    if (v->plan.has_loss && !option_given(v->options, "accept-loss"))
+    if (v->plan.has_loss && option_given(v->options, "reject-loss"))
         return reject_loss(v);
     v->rebuild.successor = choose_successor(v);
     v->rebuild.handoff.has_old_users = !plan_source(&v->plan)->is_directory || option_given(v->options, "until");
@@ -574,6 +574,8 @@ static enum ctl_exit apply(struct recovery *v)
         return ctl_say(v->rebuild.skips.is_rejected ? CTL_USAGE : CTL_OUTPUT, "%s; no cluster was created",
                        v->rebuild.error);
     print_skips(&v->rebuild.skips);
+    if (v->plan.has_loss && !v->options->json && !option_given(v->options, "accept-loss"))
+        ctl_say(CTL_OK, "warning: the recovered data is incomplete; start the node only if you accept the listed loss");
     if (v->rebuild.policy_trouble[0] != '\0')
         ctl_say(CTL_OK, "warning: cannot read the old policy (%s); set the quota, audit, web and TLS settings by hand",
                 v->rebuild.policy_trouble);
@@ -618,7 +620,7 @@ static enum ctl_exit recover(struct ctl *ctl, struct apply_mark *mark)
     if (status == CTL_OK && option_given(o, "into"))
         status = apply(&v);
     else if (status == CTL_OK && v.plan.has_loss && !o->json)
-        puts("These copies are known to lack data, so a recovery from them needs --accept-loss.");
+        puts("These copies are known to lack data, so 'setup install' needs --accept-loss to recover from them.");
     if (status == CTL_OK && o->json)
         status = print_json(&v);
     else if (status == CTL_OK && !option_given(o, "into"))

@@ -112,7 +112,7 @@ def test_single_node_exits_and_can_be_recovered() -> None:
         node.kill()
         damage(node, zero)
         expect(node.start().wait_exit() == EXIT_DATA_DIR and "#the-log-is-corrupt" in node.log_text(), "no clear error")
-        (successor,), plan = recovered(c, node.dir, "--accept-loss")
+        (successor,), plan = recovered(c, node.dir)
         expect(plan["known_loss"] and 0 < successor.call("DBSIZE") < WRITES, "%s", plan)
 
 

@@ -107,7 +107,8 @@ def count(node, n):
 
 def expect_loss(c, *copies, says):
     holdfast(c, "recover", "plan", *copies, says="needs --accept-loss")
-    holdfast(c, "recover", "apply", *copies, "--into", "never", "--members", "1=127.0.0.1:1", status=EXIT_REFUSED, says=says)
+    holdfast(c, "recover", "apply", *copies, "--into", "never", "--members", "1=127.0.0.1:1", "--reject-loss",
+             status=EXIT_REFUSED, says=says)
     expect(not os.path.exists(c.dir + "/never"), "a stopped recovery created its directory")
 
 
@@ -121,6 +122,8 @@ def test_any_sign_of_later_writes_stops_a_recovery():
         node.kill()
         write(c.dir + "/new.db", read(c.dir + "/new.db").replace(b"intact", b"broken"))
         expect_loss(c, "old.db", "new.db", says="according to new.db")
+        holdfast(c, "recover", "apply", "old.db", "new.db", "--into", "lossy", "--members", "1=127.0.0.1:1",
+                 says="warning: the recovered data is incomplete")
         for path in glob.glob(node.dir + "/state.db*") + glob.glob(node.dir + "/log-*"):
             os.unlink(path)
         expect_loss(c, "old.db", node.dir, says="according to " + node.dir)

@@ -114,7 +114,7 @@ def test_rows_that_are_intact_nowhere_are_named() -> None:
         corrupt_key(copies[2], b"text")
         corrupt_row(copies[2], "session_rows", "1")
         corrupt_row(copies[2], "job_rows", "instr(value, ?) > 0", b"lost-payload")
-        apply = "recover", "apply", copies[2], "--into", "never"
+        apply = "recover", "apply", copies[2], "--into", "never", "--reject-loss"
         holdfast(c, *apply, "--forget-users", status=EXIT_REFUSED, says="lost        job 'mail:large'")
         stopped = json.loads(holdfast(c, *apply, "-o", "json", status=EXIT_REFUSED, stderr=DEVNULL))
         expect(stopped["known_loss"] and not stopped["made"] and not Path(c.dir, "never").exists(), "%s", stopped)
@@ -140,8 +140,8 @@ def test_forget_users_accepts_the_loss_of_a_user() -> None:
     with Cluster(1, segment_bytes="64k") as c:
         only = copies_of_three_times(c)[0][2]
         corrupt_row(only, "more_keys", "key = ?", b"app")
-        holdfast(c, "recover", "apply", only, "--into", "new", status=EXIT_REFUSED, says="user 'app'")
-        holdfast(c, "recover", "apply", only, "--into", "new", "--forget-users")
+        holdfast(c, "recover", "apply", only, "--into", "new", "--reject-loss", status=EXIT_REFUSED, says="user 'app'")
+        holdfast(c, "recover", "apply", only, "--into", "new", "--reject-loss", "--forget-users")
 
 
 def test_a_single_copy_survives_wrong_bits_and_lost_roots() -> None:
