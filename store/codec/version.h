@@ -20,6 +20,15 @@ struct version_moment {
     int64_t time_ms; /* Unix time. */
 };
 
+/* Moves a moment forward to another. False: it was not earlier. */
+static inline bool version_moment_advance(struct version_moment *m, struct version_moment to)
+{
+    bool is_earlier = m->revision < to.revision || m->time_ms < to.time_ms;
+    m->revision = to.revision > m->revision ? to.revision : m->revision;
+    m->time_ms = to.time_ms > m->time_ms ? to.time_ms : m->time_ms;
+    return is_earlier;
+}
+
 /* The rule with the longest prefix applies to a key. */
 struct version_rule {
     unsigned database;
@@ -27,6 +36,9 @@ struct version_rule {
     uint32_t last;               /* The most versions of one key. 0: the keys have no versions. */
     int64_t for_ms;              /* How long a version is kept after it was replaced. */
     struct version_moment since; /* From here on, a key without versions has not changed. */
+    /* Level 6. Clients do not see the rule, and it has the limits of the next shorter one. It remains only because less
+     * is known about the past of its keys than that rule's `since` says. */
+    bool is_stopped;
 };
 
 /* Stored in rows, and part of VERSIONS LOAD. */

@@ -61,7 +61,7 @@ static void encode(const struct version_rule *rule, struct buf *to)
 {
     uint8_t head[RULE_HEAD_BYTES] = {(uint8_t)rule->database, (uint8_t)rule->prefix.len};
     little_put_u32(head + 2, rule->last);
-    little_put_u64(head + 6, (uint64_t)rule->for_ms);
+    little_put_u64(head + 6, rule->is_stopped ? 0 : (uint64_t)rule->for_ms);
     little_put_u64(head + 14, rule->since.revision);
     little_put_u64(head + 22, (uint64_t)rule->since.time_ms);
     buf_append(to, head, sizeof head);
@@ -74,19 +74,34 @@ static struct version_rule decode(const uint8_t *at)
                                  .prefix = bytes_at(at + RULE_HEAD_BYTES, at[1]),
                                  .last = little_u32(at + 2),
                                  .for_ms = (int64_t)little_u64(at + 6),
-                                 .since = {little_u64(at + 14), (int64_t)little_u64(at + 22)}};
+                                 .since = {little_u64(at + 14), (int64_t)little_u64(at + 22)},
+                                 .is_stopped = little_u64(at + 6) == 0};
+}
+
+/* False: the stopped rule adds nothing to its parent. The next change of the row leaves it out. */
+static bool inherit(struct version_rule *rule, const struct version_rule *parent)
+{
+    struct version_moment own = rule->since;
+    rule->last = parent->last;
+    rule->for_ms = parent->for_ms;
+    rule->since = parent->since;
+    return parent->last > 0 && version_moment_advance(&rule->since, own);
 }
 
 static bool index_rules(struct versions *v)
 {
     v->shortest = VERSION_PREFIX_BYTES_MAX;
-    for (size_t at = 0; at < v->row.len; v->n_rules++) {
-        const struct version_rule rule = decode(v->row.base + at);
+    for (size_t at = 0; at < v->row.len;) {
+        struct version_rule rule = decode(v->row.base + at);
+        int parent = climb(v, (int)v->n_rules - 1, rule.database, rule.prefix);
+        at += RULE_HEAD_BYTES + rule.prefix.len;
+        if (rule.is_stopped && (parent < 0 || !inherit(&rule, &v->rules[parent].rule)))
+            continue;
         if (!vec_reserve(&v->rules, &v->rules_cap, v->n_rules + 1))
             return false;
-        v->rules[v->n_rules] = (struct cached_rule){rule, climb(v, (int)v->n_rules - 1, rule.database, rule.prefix)};
+        v->rules[v->n_rules++] = (struct cached_rule){rule, parent};
+        v->n_stopped += rule.is_stopped;
         v->shortest = rule.prefix.len < v->shortest ? rule.prefix.len : v->shortest;
-        at += RULE_HEAD_BYTES + rule.prefix.len;
     }
     memset(v->filter, 0, sizeof v->filter);
     for (size_t i = 0; i < v->n_rules; i++) {
@@ -103,7 +118,7 @@ bool version_rules_load(struct versions *v, struct rows *rows)
     bool may_exist = rows_total(rows, SPACE_JOBS).count > 0;
     const struct row *row = may_exist ? rows_get_in(rows, SPACE_JOBS, rules_key, sizeof rules_key) : NULL;
     buf_release(&v->row);
-    v->n_rules = 0;
+    v->n_rules = v->n_stopped = 0;
     v->row_version = row == NULL ? 0 : row->version;
     v->is_loaded = (row == NULL || buf_append(&v->row, row->value, row->value_len)) && index_rules(v);
     if (!v->is_loaded)

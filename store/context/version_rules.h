@@ -29,6 +29,7 @@ struct versions {
     struct buf row;            /* The prefixes point into it. */
     struct cached_rule *rules; /* Sorted by database and prefix. */
     size_t n_rules, rules_cap;
+    size_t n_stopped;  /* Among the rules. */
     size_t last_found; /* A write asks for its rule several times. */
     /* A Bloom filter with one hash, over the database and the last eight bytes that every prefix has. */
     size_t shortest;

@@ -29,6 +29,12 @@ static struct version_moment now(struct family *f)
     return (struct version_moment){*f->revision, time_ms};
 }
 
+/* Is the rule that covers the prefix one that a client has set for exactly this prefix? */
+static bool is_rule_of(const struct version_rule *covering, struct bytes prefix)
+{
+    return covering != NULL && covering->prefix.len == prefix.len && !covering->is_stopped;
+}
+
 static bool is_valid_keep(const struct family *f, const struct command *c)
 {
     return c->args[0].len <= VERSION_PREFIX_BYTES_MAX && c->nums[KEEP_LAST] <= VERSION_LAST_MAX &&
@@ -44,13 +50,13 @@ static void keep(struct family *f, const struct command *c)
     }
     const struct version_rule *found = version_rules_find(f->versions, f->database, c->args[0]);
     const struct version_rule old = found != NULL ? *found : (struct version_rule){0};
-    bool is_new = found == NULL || old.prefix.len < c->args[0].len;
+    bool is_new = !is_rule_of(found, c->args[0]);
     struct version_rule rule = {f->database, c->args[0], is_new ? VERSION_LAST_DEFAULT : old.last,
                                 is_new ? VERSION_FOR_MS_DEFAULT : old.for_ms, old.since};
     rule.last = c->nums[KEEP_LAST] >= 0 ? (uint32_t)c->nums[KEEP_LAST] : rule.last;
     rule.for_ms = c->nums[KEEP_FOR] >= 0 ? c->nums[KEEP_FOR] : rule.for_ms;
     bool changes_limits = rule.last != old.last || rule.for_ms != old.for_ms;
-    if (is_new && f->versions->n_rules >= VERSION_RULES_MAX) {
+    if (is_new && f->versions->n_rules - f->versions->n_stopped >= VERSION_RULES_MAX) {
         jobs_refuse(f, "REFUSED the cluster has too many rules for versions (limit: %d); use shorter prefixes",
                     VERSION_RULES_MAX);
         return;
@@ -72,13 +78,14 @@ static void keep(struct family *f, const struct command *c)
     reply_rule(f, &rule);
 }
 
-/* The keys fall to the next shorter rule, which knows no more about their past than the removed rule did. */
+/* The keys fall to the next shorter rule, which knows no more about their past than the removed rule did. A stopped
+ * rule records that for these keys alone. Without one, the shorter rule starts later for all its keys. */
 static void stop(struct family *f, const struct command *c)
 {
     if (!versions_have_level(f))
         return;
     const struct version_rule *found = version_rules_find(f->versions, f->database, c->args[0]);
-    if (found == NULL || found->prefix.len < c->args[0].len) {
+    if (!is_rule_of(found, c->args[0])) {
         outcome_int(f->out, 0);
         return;
     }
@@ -86,8 +93,11 @@ static void stop(struct family *f, const struct command *c)
         return;
     struct version_moment since = found->last > 0 ? found->since : now(f);
     version_rules_remove(f, found);
-    if ((found = version_rule_of(f, c->args[0])) != NULL)
-        versions_move_since(f, *found, since);
+    if ((found = version_rule_of(f, c->args[0])) != NULL) {
+        const struct version_rule stopped = {f->database, c->args[0], .since = found->since, .is_stopped = true};
+        bool has_space = f->level >= LEVEL_SIXTH && f->versions->n_stopped < VERSION_RULES_MAX;
+        versions_move_since(f, has_space ? stopped : *found, since);
+    }
     versions_begin_sweep(f, c->args[0]);
     outcome_int(f->out, 1);
 }
@@ -115,7 +125,7 @@ static void rules(struct family *f, const struct command *c)
     outcome_array(f->out, 0);
     for (size_t i = 0; i < f->versions->n_rules; i++) {
         const struct version_rule *rule = &f->versions->rules[i].rule;
-        if (rule->database == f->database && bytes_have_prefix(rule->prefix, prefix) &&
+        if (rule->database == f->database && !rule->is_stopped && bytes_have_prefix(rule->prefix, prefix) &&
             concerns_caller(f, rule->prefix)) {
             reply_rule(f, rule);
             n++;

@@ -22,13 +22,23 @@ static bool export_database(struct family *f, const struct version_export *e)
     return goes_on;
 }
 
+/* An export has no stopped rules, so a rule starts no earlier than the stopped ones inside it. */
+static bool export_rule(const struct versions *v, size_t at, const struct version_export *e)
+{
+    struct version_rule rule = v->rules[at].rule;
+    for (size_t i = at + 1; i < v->n_rules && v->rules[i].parent >= (int)at; i++)
+        if (v->rules[i].rule.is_stopped)
+            version_moment_advance(&rule.since, v->rules[i].rule.since);
+    return rule.is_stopped || e->rule(e->ctx, &rule);
+}
+
 bool versions_export(struct family *f, const struct version_export *e)
 {
     const struct versions *v = f->versions;
     bool goes_on = version_rules_load(f->versions, f->rows);
     f->out->failed |= !goes_on;
     for (size_t i = 0; goes_on && e->rule != NULL && i < v->n_rules; i++)
-        goes_on = e->rule(e->ctx, &v->rules[i].rule);
+        goes_on = export_rule(v, i, e);
     for (unsigned i = 0; goes_on && e->version != NULL && v->n_rules > 0 && i < DATABASES; i++) {
         family_enter(f, i);
         goes_on = export_database(f, e);
