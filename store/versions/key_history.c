@@ -1,74 +1,13 @@
-/* key_history.c - see key_history.h. docs/internals/row-format.md has the format of the rows. */
+/* key_history.c - a log can lose only its oldest version, but a repeat may be anywhere. To reach the oldest repeat, the
+ * versions before it therefore move to a second log, `older`. Each version moves at most once.
+ *
+ * LOG_REPEAT_END of `recent` is the number after its newest repeat. If it is 0, there is no second log. */
 #include "store/versions/key_history.h"
-#include "store/base/little.h"
-#include <assert.h>
+#include "store/context/footprint.h"
 
-#define HEAD_BYTES (sizeof(uint64_t) * HISTORY_FIELDS)
-#define PAGE_HEAD_BYTES 8
-#define RECORD_HEAD_BYTES 34
-#define AT_TYPE 24
-#define AT_FLAGS 25
-#define AT_TEXT_LENS 26
-#define AT_VALUE_LEN 30
-#define TEXTS 4
-
-/* ---- Records ---- */
-
-static size_t record_len(const uint8_t *at)
-{
-    const uint8_t *lens = at + AT_TEXT_LENS;
-    return (size_t)RECORD_HEAD_BYTES + lens[0] + lens[1] + lens[2] + lens[3] + little_u32(at + AT_VALUE_LEN);
-}
-
-static size_t encoded_len(const struct version *v)
-{
-    return RECORD_HEAD_BYTES + v->author.user.len + v->author.address.len + v->author.client.len + v->event.len +
-           v->value.len;
-}
-
-static void encode(const struct version *v, uint8_t *at)
-{
-    const struct bytes texts[TEXTS + 1] = {v->author.user, v->author.address, v->author.client, v->event, v->value};
-    little_put_u64(at, v->at.revision);
-    little_put_u64(at + 8, (uint64_t)v->at.time_ms);
-    little_put_u64(at + 16, (uint64_t)v->ttl_ms);
-    at[AT_TYPE] = (uint8_t)v->type;
-    at[AT_FLAGS] = (uint8_t)v->flags;
-    for (size_t i = 0; i < TEXTS; i++)
-        at[AT_TEXT_LENS + i] = (uint8_t)texts[i].len;
-    little_put_u32(at + AT_VALUE_LEN, (uint32_t)v->value.len);
-    at += RECORD_HEAD_BYTES;
-    for (size_t i = 0; i <= TEXTS; at += texts[i++].len)
-        if (texts[i].len > 0)
-            memcpy(at, texts[i].base, texts[i].len);
-}
-
-static void decode(const uint8_t *at, struct version *ret)
-{
-    struct bytes *const texts[TEXTS] = {&ret->author.user, &ret->author.address, &ret->author.client, &ret->event};
-    const uint8_t *text = at + RECORD_HEAD_BYTES;
-    *ret = (struct version){.at = {little_u64(at), (int64_t)little_u64(at + 8)},
-                            .ttl_ms = (int64_t)little_u64(at + 16),
-                            .type = (enum value_type)at[AT_TYPE],
-                            .flags = at[AT_FLAGS]};
-    for (size_t i = 0; i < TEXTS; text += at[AT_TEXT_LENS + i++])
-        *texts[i] = bytes_at(text, at[AT_TEXT_LENS + i]);
-    ret->value = bytes_at(text, little_u32(at + AT_VALUE_LEN));
-}
-
-/* The offset of the n-th record, or the length if there are fewer. */
-static size_t skip(struct bytes records, uint64_t n)
-{
-    size_t at = 0;
-    for (; n > 0 && at < records.len; n--)
-        at += record_len(records.base + at);
-    return at;
-}
-
-static struct bytes tail_of(const struct key_history *h)
-{
-    return bytes_at(h->row + HEAD_BYTES, h->tail_len);
-}
+/* The rows of `older` are named like pages of `recent`, which never reaches these numbers. */
+#define OLDER_HEAD_PAGE (UINT64_C(1) << 63)
+#define OLDER_FIRST_PAGE (OLDER_HEAD_PAGE + 1)
 
 /* ---- Reading ---- */
 
@@ -79,70 +18,19 @@ bool key_history_open(struct family *f, struct bytes key, struct key_history *re
     ret->key = key;
     ret->exists = row != NULL;
     ret->timer_ms = ret->stored_timer_ms = row == NULL ? ROW_NO_EXPIRY : row->expire_ms;
-    ret->tail_len = row == NULL ? 0 : row->value_len - HEAD_BYTES;
-    assert(ret->tail_len <= HISTORY_TAIL_BYTES_MAX);
-    if (row != NULL)
-        memcpy(ret->row, row->value, row->value_len);
-    for (size_t i = 0; i < HISTORY_FIELDS; i++)
-        ret->fields[i] = row == NULL ? 0 : little_u64(ret->row + 8 * i);
-    ret->last_page = ret->fields[HISTORY_END_PAGE] - 1;
+    version_log_open(f, key, row, &ret->recent);
+    row = ret->recent.fields[LOG_REPEAT_END] == 0 ? NULL : version_row(f, VERSION_ROW_PAGE, OLDER_HEAD_PAGE, key);
+    version_log_open(f, key, row, &ret->older);
+    if (row == NULL)
+        ret->older.fields[LOG_FIRST_PAGE] = ret->older.fields[LOG_END_PAGE] = OLDER_FIRST_PAGE;
+    ret->has_older_changed = false;
     return ret->exists;
-}
-
-static const struct row *page_at(struct key_history *h, uint64_t page)
-{
-    return version_row(h->f, VERSION_ROW_PAGE, page, h->key);
-}
-
-/* A binary search whose first two guesses serve a reader that goes through the versions in order. */
-static bool find_in_pages(struct key_history *h, uint64_t number, struct version *ret)
-{
-    uint64_t low = h->fields[HISTORY_FIRST_PAGE], high = h->fields[HISTORY_END_PAGE], page = h->last_page;
-    for (unsigned tries = 0; low < high; tries++) {
-        if (tries > 1 || page < low || page >= high)
-            page = low + (high - low) / 2;
-        const struct row *row = page_at(h, page);
-        if (row == NULL)
-            return false;
-        uint64_t first = little_u64(row->value);
-        struct bytes records = bytes_at(row->value + PAGE_HEAD_BYTES, row->value_len - PAGE_HEAD_BYTES);
-        size_t at = number < first ? records.len : skip(records, number - first);
-        if (at < records.len) {
-            h->last_page = page;
-            decode(records.base + at, ret);
-            return true;
-        }
-        if (number < first)
-            high = page--;
-        else
-            low = ++page;
-    }
-    return false;
-}
-
-bool key_history_at(struct key_history *h, uint64_t i, struct version *ret)
-{
-    assert(i < key_history_count(h));
-    uint64_t number = h->fields[HISTORY_FIRST] + i;
-    work_add(&h->f->work, WORK_ARGUMENT);
-    if (number < h->fields[HISTORY_TAIL_FIRST])
-        return find_in_pages(h, number, ret);
-    decode(h->row + HEAD_BYTES + skip(tail_of(h), number - h->fields[HISTORY_TAIL_FIRST]), ret);
-    return true;
 }
 
 bool key_history_copy_at(struct key_history *h, uint64_t i, struct buf *copy, struct version *ret)
 {
-    if (!key_history_at(h, i, ret))
-        return false;
-    copy->len = 0;
-    uint8_t *record = buf_extend(copy, encoded_len(ret));
-    h->f->out->failed |= record == NULL;
-    if (record == NULL)
-        return false;
-    encode(ret, record);
-    decode(record, ret);
-    return true;
+    uint64_t n_older = version_log_count(&h->older);
+    return i < n_older ? version_log_at(&h->older, i, copy, ret) : version_log_at(&h->recent, i - n_older, copy, ret);
 }
 
 /* The first guess is the newest version, because most keys have not changed since a recent moment. */
@@ -159,71 +47,91 @@ uint64_t key_history_count_until(struct key_history *h, enum version_target targ
     return low;
 }
 
-/* ---- Changes ---- */
+/* ---- Repeats ---- */
 
-/* The page holds the versions from the head's first one to the newest. Its first bytes are filled in here. */
-static void add_page(struct key_history *h, uint8_t *page, size_t len)
+/* Does the version repeat the i-th one? Its bytes must not point into a row. A shortened TTL and a revert are changes
+ * even if the value stays. */
+static bool repeats(struct key_history *h, const struct version *v, uint64_t i)
 {
-    uint64_t *fields = h->fields;
-    little_put_u64(page, fields[HISTORY_TAIL_FIRST]);
-    family_put_in(h->f, SPACE_JOBS, version_row_key(h->f, VERSION_ROW_PAGE, fields[HISTORY_END_PAGE], h->key), NULL,
-                  VALUE_RAW, bytes_at(page, len), EXPIRY_NEVER);
-    if (fields[HISTORY_END_PAGE]++ == fields[HISTORY_FIRST_PAGE])
-        fields[HISTORY_SECOND_PAGE_FIRST] = fields[HISTORY_END];
-    fields[HISTORY_PAGE_BYTES] += len;
-    fields[HISTORY_TAIL_FIRST] = fields[HISTORY_END];
-    h->tail_len = 0;
+    struct version before;
+    if (h->f->level < LEVEL_SIXTH || (v->flags & VERSION_HAS_VALUE) == 0 || !key_history_at(h, i, &before))
+        return false;
+    return ((v->flags ^ before.flags) & (VERSION_HAS_VALUE | VERSION_IS_EPHEMERAL)) == 0 && v->type == before.type &&
+           (v->ttl_ms == 0) == (before.ttl_ms == 0) && bytes_equal(v->value, before.value) &&
+           !bytes_equal(v->event, bytes_of_text("expire")) && !bytes_equal(v->event, bytes_of_text("revert"));
 }
+
+static bool may_have_repeats(const struct key_history *h)
+{
+    return h->recent.fields[LOG_FIRST] < h->recent.fields[LOG_REPEAT_END];
+}
+
+bool key_history_is_repeat(struct key_history *h, uint64_t i)
+{
+    struct version v;
+    struct buf copy = {0};
+    bool is_repeat = i > 0 && may_have_repeats(h) && key_history_copy_at(h, i, &copy, &v) && repeats(h, &v, i - 1);
+    buf_release(&copy);
+    return is_repeat;
+}
+
+/* Without the first version of a transaction, the state before it would seem to be inside the transaction. */
+static bool begins_transaction(struct key_history *h, const struct version *v, uint64_t i)
+{
+    struct version next;
+    return key_history_at(h, i + 1, &next) && (next.flags & ~v->flags & VERSION_CONTINUES) != 0;
+}
+
+/* Moving is optional work, so it must not take a command past the limit on changes. */
+bool key_history_drop_repeat(struct key_history *h, uint64_t n)
+{
+    struct version v;
+    struct buf copy = {0};
+    bool is_found = false;
+    for (uint64_t i = version_log_count(&h->older);
+         !is_found && i < n && may_have_repeats(h) && key_history_copy_at(h, i, &copy, &v); i++) {
+        is_found = i > 0 && repeats(h, &v, i - 1) && !begins_transaction(h, &v, i);
+        if (!is_found && footprint_is_tight(h->f))
+            break;
+        if (!is_found)
+            version_log_append(&h->older, &v);
+        h->has_older_changed |= !is_found;
+        version_log_trim(&h->recent, 1);
+    }
+    buf_release(&copy);
+    return is_found;
+}
+
+/* ---- Changes ---- */
 
 void key_history_append(struct key_history *h, const struct version *version)
 {
-    size_t len = encoded_len(version);
-    if (h->tail_len > 0 && h->tail_len + len > HISTORY_TAIL_BYTES_MAX)
-        add_page(h, h->row + HEAD_BYTES - PAGE_HEAD_BYTES, PAGE_HEAD_BYTES + h->tail_len);
-    h->fields[HISTORY_END]++;
-    h->fields[HISTORY_NEWEST_MS] = (uint64_t)version->at.time_ms;
-    h->fields[HISTORY_CLIENT_REVISION] = version->author.user.len > 0 ? version->at.revision : 0;
-    if (len <= HISTORY_TAIL_BYTES_MAX) {
-        encode(version, h->row + HEAD_BYTES + h->tail_len);
-        h->tail_len += len;
-        return;
-    }
-    uint8_t *page = family_kept(h->f, KEEP_NEW_VALUE, PAGE_HEAD_BYTES + len);
-    if (page == NULL)
-        return;
-    encode(version, page + PAGE_HEAD_BYTES);
-    add_page(h, page, PAGE_HEAD_BYTES + len);
-}
-
-static void drop_first_page(struct key_history *h)
-{
-    uint64_t *fields = h->fields;
-    const struct row *row = page_at(h, fields[HISTORY_FIRST_PAGE]);
-    fields[HISTORY_PAGE_BYTES] -= row == NULL ? 0 : row->value_len;
-    family_delete_in(h->f, SPACE_JOBS, version_row_key(h->f, VERSION_ROW_PAGE, fields[HISTORY_FIRST_PAGE]++, h->key),
-                     NULL);
-    if (fields[HISTORY_FIRST] < fields[HISTORY_SECOND_PAGE_FIRST])
-        fields[HISTORY_FIRST] = fields[HISTORY_SECOND_PAGE_FIRST];
-    row = fields[HISTORY_FIRST_PAGE] + 1 < fields[HISTORY_END_PAGE] ? page_at(h, fields[HISTORY_FIRST_PAGE] + 1) : NULL;
-    fields[HISTORY_SECOND_PAGE_FIRST] = row == NULL ? fields[HISTORY_TAIL_FIRST] : little_u64(row->value);
+    if (key_history_count(h) > 0 && repeats(h, version, key_history_count(h) - 1))
+        h->recent.fields[LOG_REPEAT_END] = h->recent.fields[LOG_END] + 1;
+    version_log_append(&h->recent, version);
 }
 
 void key_history_trim(struct key_history *h, uint64_t n)
 {
-    uint64_t *fields = h->fields;
-    assert(n <= key_history_count(h));
-    fields[HISTORY_FIRST] += n;
-    while (
-        fields[HISTORY_FIRST_PAGE] < fields[HISTORY_END_PAGE] &&
-        (fields[HISTORY_FIRST] >= fields[HISTORY_SECOND_PAGE_FIRST] ||
-         (fields[HISTORY_PAGE_BYTES] > HISTORY_BYTES_MAX && fields[HISTORY_FIRST_PAGE] + 2 < fields[HISTORY_END_PAGE])))
-        drop_first_page(h);
-    if (fields[HISTORY_FIRST] <= fields[HISTORY_TAIL_FIRST])
-        return;
-    size_t dropped = skip(tail_of(h), fields[HISTORY_FIRST] - fields[HISTORY_TAIL_FIRST]);
-    h->tail_len -= dropped;
-    memmove(h->row + HEAD_BYTES, h->row + HEAD_BYTES + dropped, h->tail_len);
-    fields[HISTORY_TAIL_FIRST] = fields[HISTORY_FIRST];
+    uint64_t n_older = version_log_count(&h->older) < n ? version_log_count(&h->older) : n;
+    version_log_trim(&h->older, n_older);
+    version_log_trim(&h->recent, n - n_older);
+    h->has_older_changed |= n_older > 0;
+}
+
+static bool exceeds(const struct key_history *h, uint64_t last)
+{
+    const uint64_t *a = h->older.fields, *b = h->recent.fields;
+    uint64_t n_pages = a[LOG_END_PAGE] - a[LOG_FIRST_PAGE] + b[LOG_END_PAGE] - b[LOG_FIRST_PAGE];
+    return key_history_count(h) > last || (a[LOG_PAGE_BYTES] + b[LOG_PAGE_BYTES] > HISTORY_BYTES_MAX && n_pages > 2);
+}
+
+void key_history_limit(struct key_history *h, uint64_t last)
+{
+    while (last > 1 && exceeds(h, last) && key_history_drop_repeat(h, key_history_count(h) - 1))
+        continue;
+    while (exceeds(h, last))
+        key_history_trim(h, key_history_count(h) > last ? key_history_count(h) - last : 1);
 }
 
 /* An entry of the index is named like the head, without the first bytes: by the database and the key. */
@@ -244,18 +152,31 @@ static void update_index(struct key_history *h)
     job_tree_close_shared(&index, HISTORY_INDEX);
 }
 
+static void store_older(struct key_history *h)
+{
+    enum value_type type;
+    struct bytes name = version_row_key(h->f, VERSION_ROW_PAGE, OLDER_HEAD_PAGE, h->key);
+    struct bytes head = version_log_head(&h->older, &type);
+    if (version_log_count(&h->older) > 0)
+        family_put_in(h->f, SPACE_JOBS, name, NULL, type, head, EXPIRY_NEVER);
+    else
+        family_delete_in(h->f, SPACE_JOBS, name, NULL);
+}
+
 void key_history_store(struct key_history *h)
 {
     struct family *f = h->f;
+    enum value_type type;
     bool existed = h->exists;
+    if (h->has_older_changed)
+        store_older(h);
+    if (version_log_count(&h->older) == 0 && !may_have_repeats(h))
+        h->recent.fields[LOG_REPEAT_END] = 0;
     const struct row stored = {.expire_ms = h->stored_timer_ms}, *old = existed ? &stored : NULL;
-    struct bytes name = version_row_key(f, VERSION_ROW_HEAD, 0, h->key);
-    for (size_t i = 0; i < HISTORY_FIELDS; i++)
-        little_put_u64(h->row + 8 * i, h->fields[i]);
+    struct bytes name = version_row_key(f, VERSION_ROW_HEAD, 0, h->key), head = version_log_head(&h->recent, &type);
     h->exists = key_history_count(h) > 0;
     if (h->exists)
-        family_put_in(f, SPACE_JOBS, name, old, VALUE_RAW, bytes_at(h->row, HEAD_BYTES + h->tail_len),
-                      (struct expiry){.ms = h->timer_ms});
+        family_put_in(f, SPACE_JOBS, name, old, type, head, (struct expiry){.ms = h->timer_ms});
     else if (existed)
         family_delete_in(f, SPACE_JOBS, name, old);
     h->stored_timer_ms = h->timer_ms;

@@ -1,29 +1,12 @@
-/* key_history.h - the stored versions of one key of the current database.
+/* key_history.h - the stored versions of one key of the current database. One tree lists the keys that have some.
  *
- * Versions are numbered in order. The newest ones are in the key's head row, so most writes change one further row.
- * When the head is full, its versions move to a page, a row that never changes. Rows are found by the hash of the key,
- * so the versions of other keys do not slow a read down. One tree lists the keys that have a head. */
+ * From feature level 6, a version is a repeat if it has the value of the one before, and both or neither have a TTL. */
 #pragma once
-#include "store/context/version_rules.h"
 #include "store/jobs/job_tree.h"
+#include "store/versions/version_log.h"
 
-#define HISTORY_TAIL_BYTES_MAX 1024
 #define HISTORY_BYTES_MAX (32u << 20) /* Of the pages of one key. Its last two pages always stay. */
 #define HISTORY_INDEX "versions"
-
-/* In the order in which the head stores them. */
-enum history_field {
-    HISTORY_FIRST,      /* The number of the oldest version, */
-    HISTORY_END,        /* and the one after the newest. */
-    HISTORY_TAIL_FIRST, /* The first version in the head. */
-    HISTORY_FIRST_PAGE,
-    HISTORY_END_PAGE,
-    HISTORY_SECOND_PAGE_FIRST, /* The first version after the first page. */
-    HISTORY_PAGE_BYTES,
-    HISTORY_NEWEST_MS,
-    HISTORY_CLIENT_REVISION, /* Of the newest version, or 0 if no client has made it. */
-    HISTORY_FIELDS
-};
 
 struct key_history {
     struct family *f;
@@ -31,29 +14,35 @@ struct key_history {
     bool exists;      /* The head is stored. */
     int64_t timer_ms; /* When the oldest version may expire, or ROW_NO_EXPIRY. */
     int64_t stored_timer_ms;
-    uint64_t fields[HISTORY_FIELDS];
-    uint64_t last_page; /* The page that was read last. */
-    size_t tail_len;
-    uint8_t row[8 * HISTORY_FIELDS + HISTORY_TAIL_BYTES_MAX];
+    struct version_log older, recent;
+    bool has_older_changed;
 };
 
 /* False: the key has no versions. Some can be appended nevertheless. */
 bool key_history_open(struct family *f, struct bytes key, struct key_history *ret);
 static inline uint64_t key_history_count(const struct key_history *h)
 {
-    return h->fields[HISTORY_END] - h->fields[HISTORY_FIRST];
+    return version_log_count(&h->older) + version_log_count(&h->recent);
 }
-/* The i-th oldest version. Its bytes are borrowed like a row's. False: a row cannot be read. */
-bool key_history_at(struct key_history *h, uint64_t i, struct version *ret);
-/* The same, but the bytes are copied into the buffer, which is emptied first. */
+/* The i-th oldest version. Its bytes are copied into the buffer, which is emptied first. False: a row cannot be read. */
 bool key_history_copy_at(struct key_history *h, uint64_t i, struct buf *copy, struct version *ret);
+/* The same, but the bytes are borrowed like a row's. */
+static inline bool key_history_at(struct key_history *h, uint64_t i, struct version *ret)
+{
+    return key_history_copy_at(h, i, NULL, ret);
+}
 /* How many versions are not after that revision or time. */
 uint64_t key_history_count_until(struct key_history *h, enum version_target target, int64_t n);
+bool key_history_is_repeat(struct key_history *h, uint64_t i);
 
 /* The version's bytes must not point into a row or into *h. */
 void key_history_append(struct key_history *h, const struct version *version);
-/* Removes the n oldest versions, and further ones beyond HISTORY_BYTES_MAX. */
+/* Removes the n oldest versions. */
 void key_history_trim(struct key_history *h, uint64_t n);
+/* Removes the oldest repeat among the n oldest versions, which must not be all. False: none was removed. */
+bool key_history_drop_repeat(struct key_history *h, uint64_t n);
+/* Removes repeats, and then the oldest versions, until at most `last` versions and HISTORY_BYTES_MAX are left. */
+void key_history_limit(struct key_history *h, uint64_t last);
 /* Writes the changes. A history without versions is deleted. */
 void key_history_store(struct key_history *h);
 

@@ -11,16 +11,10 @@ static const uint8_t sweep_key[] = {[VERSION_ROW_KIND_AT] = VERSION_ROW_SWEEP};
 
 /* ---- Adding ---- */
 
-static void keep_last(struct key_history *h, uint32_t last)
-{
-    uint64_t count = key_history_count(h);
-    key_history_trim(h, count > last ? count - last : 0);
-}
-
 static void append_and_store(struct key_history *h, const struct version_rule *rule, const struct version *version)
 {
     key_history_append(h, version);
-    keep_last(h, rule->last);
+    key_history_limit(h, rule->last);
     if (h->timer_ms == ROW_NO_EXPIRY && (key_history_count(h) > 1 || version->type == VALUE_NIL))
         h->timer_ms = jobs_after_ms(h->f, rule->for_ms);
     key_history_store(h);
@@ -29,7 +23,7 @@ static void append_and_store(struct key_history *h, const struct version_rule *r
 /* The cluster's time can step back, but the versions of a key are searched by their times. */
 void versions_add(struct key_history *h, const struct version_rule *rule, struct version version)
 {
-    int64_t now_ms = jobs_time_ms(h->f), newest_ms = (int64_t)h->fields[HISTORY_NEWEST_MS];
+    int64_t now_ms = jobs_time_ms(h->f), newest_ms = (int64_t)h->recent.fields[LOG_NEWEST_MS];
     version.at.time_ms = now_ms > newest_ms ? now_ms : newest_ms;
     append_and_store(h, rule, &version);
 }
@@ -56,7 +50,7 @@ static void record(struct family *f, struct version_note *note)
         return;
     }
     note->version.flags |= has_versions ? 0 : VERSION_IS_FIRST;
-    note->version.flags |= h.fields[HISTORY_CLIENT_REVISION] > f->command_revision ? VERSION_CONTINUES : 0;
+    note->version.flags |= h.recent.fields[LOG_CLIENT_REVISION] > f->command_revision ? VERSION_CONTINUES : 0;
     versions_add(&h, rule, note->version);
 }
 
@@ -79,23 +73,24 @@ void versions_record(struct family *f)
 
 void versions_move_since(struct family *f, struct version_rule rule, struct version_moment to)
 {
-    if (to.revision <= rule.since.revision && to.time_ms <= rule.since.time_ms)
-        return;
-    rule.since.revision = to.revision > rule.since.revision ? to.revision : rule.since.revision;
-    rule.since.time_ms = to.time_ms > rule.since.time_ms ? to.time_ms : rule.since.time_ms;
-    version_rules_put(f, &rule);
+    if (version_moment_advance(&rule.since, to))
+        version_rules_put(f, &rule);
 }
 
-/* A version expires for_ms after it was replaced. A deletion that was not replaced expires for_ms after it happened. */
+/* A version expires for_ms after it was replaced. A deletion that was not replaced expires for_ms after it happened.
+ * A repeat replaces only an earlier repeat, so the version that made a change stays as long as its value. */
 static void expire_versions(struct key_history *h, const struct version_rule *rule)
 {
     struct version v;
     int64_t oldest_ms = jobs_time_ms(h->f) - rule->for_ms;
     uint64_t n_old = key_history_count_until(h, TARGET_TIME, oldest_ms);
-    key_history_trim(h, n_old > 0 ? n_old - 1 : 0);
-    bool has_one = key_history_count(h) == 1;
+    while (n_old > 2 && key_history_drop_repeat(h, n_old - 1))
+        n_old--;
+    uint64_t n_kept = n_old > 1 && key_history_is_repeat(h, n_old - 1) ? 2 : 1;
+    key_history_trim(h, n_old > n_kept ? n_old - n_kept : 0);
+    bool is_current = key_history_count(h) == n_kept;
     h->timer_ms = ROW_NO_EXPIRY;
-    if (!key_history_at(h, has_one ? 0 : 1, &v) || (has_one && v.type != VALUE_NIL))
+    if (!key_history_at(h, is_current ? n_kept - 1 : n_kept, &v) || (is_current && v.type != VALUE_NIL))
         return;
     if (v.at.time_ms > oldest_ms) {
         h->timer_ms = job_time_timer_ms(h->f, v.at.time_ms + rule->for_ms);
@@ -108,7 +103,7 @@ static void expire_versions(struct key_history *h, const struct version_rule *ru
 void versions_apply_rule(struct key_history *h)
 {
     const struct version_rule *rule = version_rule_of(h->f, h->key);
-    keep_last(h, rule == NULL ? 0 : rule->last);
+    key_history_limit(h, rule == NULL ? 0 : rule->last);
     if (key_history_count(h) > 0)
         expire_versions(h, rule);
     key_history_store(h);

@@ -38,7 +38,8 @@ static void check_history(struct invariants *c, struct bytes name)
     const struct version_rule *rule = version_rule_of(f, h.key);
     if (!versions_are_being_swept(f))
         invariant(c, rule != NULL && n > 0 && n <= rule->last, "versions: a key has no more than its rule keeps");
-    invariant(c, h.timer_ms != ROW_NO_EXPIRY || (n == 1 && v.type != VALUE_NIL), "versions: old ones have a timer");
+    bool is_current = n == 1 ? v.type != VALUE_NIL : n == 2 && key_history_is_repeat(&h, 1);
+    invariant(c, h.timer_ms != ROW_NO_EXPIRY || is_current, "versions: old ones have a timer");
     const struct version present = version_of_row(f, rows_get_in(f->rows, f->keys, h.key.base, h.key.len));
     invariant(c, rule == NULL || versions_are_equal(&v, &present), "versions: the newest is the state of the key");
 }

@@ -27,7 +27,7 @@ static void erase(struct family *f, const struct command *c)
     mark.flags &= ~(unsigned)VERSION_HAS_VALUE;
     key_history_trim(&h, key_history_count(&h));
     /* A skipped number shows that versions were removed, so an import does not add them again. */
-    h.fields[HISTORY_FIRST] = h.fields[HISTORY_TAIL_FIRST] = ++h.fields[HISTORY_END];
+    h.recent.fields[LOG_FIRST] = h.recent.fields[LOG_TAIL_FIRST] = ++h.recent.fields[LOG_END];
     versions_add(&h, rule, mark);
     if (f->feed != NULL)
         feed_put(f->feed, &(struct feed_item){.kind = FEED_ERASED, .revision = *f->revision});
@@ -37,8 +37,8 @@ static void erase(struct family *f, const struct command *c)
 static bool may_precede(struct key_history *h, const struct version *newest)
 {
     struct version oldest;
-    return !h->exists ||
-           (h->fields[HISTORY_FIRST] == 0 && key_history_at(h, 0, &oldest) && oldest.at.revision > newest->at.revision);
+    return !h->exists || (h->recent.fields[LOG_FIRST] == 0 && key_history_at(h, 0, &oldest) &&
+                          oldest.at.revision > newest->at.revision);
 }
 
 static void append_loaded(struct key_history *h, const struct command *c)
@@ -58,7 +58,7 @@ static void append_again(struct key_history *h, struct key_history *old)
     struct version v;
     struct buf copy = {0};
     for (uint64_t i = 0; i < key_history_count(old) && key_history_copy_at(old, i, &copy, &v); i++) {
-        int64_t newest_ms = (int64_t)h->fields[HISTORY_NEWEST_MS];
+        int64_t newest_ms = (int64_t)h->recent.fields[LOG_NEWEST_MS];
         v.at.time_ms = v.at.time_ms > newest_ms ? v.at.time_ms : newest_ms;
         v.flags &= ~(unsigned)VERSION_IS_FIRST;
         key_history_append(h, &v);
