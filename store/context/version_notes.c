@@ -3,6 +3,7 @@
 #include "store/base/little.h"
 #include "store/context/footprint.h"
 #include "store/context/notify.h"
+#include "store/rows/name_tree.h"
 #include <stdio.h>
 
 #define VERSION_OVERHEAD_BYTES 512 /* About what one version changes, without its key and value. */
@@ -126,6 +127,8 @@ bool version_notes_admit(struct family *f, const struct command *c, uint32_t ste
 struct bulk_walk {
     struct family *f;
     struct version_bulk *bulk;
+    enum space space;
+    struct name_tree *found; /* Stands in for an index that is not ready. */
 };
 
 /* Past the limit, the keys are only counted. */
@@ -141,6 +144,44 @@ static bool collect(void *ctx, const struct row *row)
     little_put_u32(head + 1, row->key_len);
     return ++w->bulk->n > VERSION_BULK_KEYS_MAX || !footprint_fits(w->f, w->bulk->bytes) ||
            (buf_append(&w->bulk->keys, head, sizeof head) && buf_append(&w->bulk->keys, row->key, row->key_len));
+}
+
+static bool collect_name(void *ctx, struct bytes name)
+{
+    struct bulk_walk *w = ctx;
+    work_note(&w->f->work, WORK_ELEMENT);
+    const struct row *row = version_rule_of(w->f, name) ? rows_get_in(w->f->rows, w->space, name.base, name.len) : NULL;
+    return row == NULL || collect(w, row);
+}
+
+static bool find_name(void *ctx, const struct row *row)
+{
+    struct bulk_walk *w = ctx;
+    const struct bytes name = bytes_at(row->key, row->key_len);
+    work_note_row(&w->f->work, row->value_len);
+    w->f->out->failed |= version_rule_of(w->f, name) != NULL && !name_tree_add(w->found, name);
+    return !w->f->out->failed;
+}
+
+/* From level 6, only the keys with a rule are charged for, in the order of their names. The result is thus the same
+ * whether or not this node's key index is ready. */
+static void collect_space(struct family *f, struct version_bulk *b, enum space space)
+{
+    struct bulk_walk w = {f, b, space};
+    if (f->level < LEVEL_SIXTH) {
+        rows_walk_in(f->rows, space, 0, collect, &w);
+        return;
+    }
+    struct name_tree *names = rows_key_index(f->rows, space);
+    if (names == NULL && (names = w.found = name_tree_new()) != NULL)
+        rows_walk_in(f->rows, space, 0, find_name, &w);
+    f->out->failed |= names == NULL;
+    for (size_t i = 0; i < f->versions->n_rules && !f->out->failed; i++) {
+        const struct cached_rule *r = &f->versions->rules[i];
+        if (r->rule.database == f->database && r->parent < 0)
+            name_tree_walk(names, r->rule.prefix, r->rule.prefix, collect_name, &w);
+    }
+    name_tree_free(w.found);
 }
 
 static struct bytes bulk_key(struct family *f, const struct version_bulk *b, size_t *at)
@@ -177,12 +218,11 @@ void version_bulk_add(struct family *f, struct version_bulk *b, unsigned databas
 {
     if (!has_rules(f, database))
         return;
-    struct bulk_walk w = {f, b};
     unsigned own = family_enter(f, database);
-    rows_walk_in(f->rows, f->keys, 0, collect, &w);
+    collect_space(f, b, f->keys);
     if (source != database) {
         size_t from = b->keys.len;
-        rows_walk_in(f->rows, space_of_database(*f->databases, source), 0, collect, &w);
+        collect_space(f, b, space_of_database(*f->databases, source));
         drop_existing(f, b, from);
     }
     family_enter(f, own);

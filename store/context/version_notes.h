@@ -41,8 +41,7 @@ struct version_bulk {
     size_t n;     /* A key that both databases of a swap have counts twice. */
     size_t bytes; /* About what their versions will take. */
 };
-/* The keys of the database are about to be replaced by those of `source`, or removed if that is the same database.
- * Walks both if the database has a rule. */
+/* The keys of the database are about to be replaced by those of `source`, or removed if that is the same database. */
 void version_bulk_add(struct family *f, struct version_bulk *b, unsigned database, unsigned source);
 /* Before the change. False: as above, and the struct is released. */
 bool version_bulk_begin(struct family *f, struct version_bulk *b);

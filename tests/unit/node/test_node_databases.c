@@ -158,6 +158,39 @@ TEST_WITH(a_swap_serves_waiters_in_one_order_whatever_the_index, NULL, NULL)
     buf_release(&dropped);
 }
 
+/* Returns the work of a swap of keys with versions among `n_others` keys without. cache_bytes is as above. */
+static uint64_t swap_kept_keys(int n_others, size_t cache_bytes, uint64_t *ret_hash)
+{
+    struct coord *f;
+    words_setup((void **)&f);
+    coord_raise_level(f, LEVEL_SIXTH);
+    for (int i = 0; i < 20; i++)
+        say(f, 2 + i % 2, "MSET a:%d 1 a:b:%d 1 b:%d 1", i / 3, i, i);
+    for (int i = 0; i < n_others; i++)
+        say(f, 2 + i % 2, "MSET other:%d 1 a:cache:%d 1", i, i);
+    for (size_t i = 0; i < 4; i++)
+        say(f, 2, "VERSIONS KEEP %s", (const char *[]){"a:", "a:b:", "a:cache: LAST 0", "b:"}[i]);
+    if (cache_bytes != 0) {
+        f->options.cache_bytes = cache_bytes;
+        coord_reopen(f);
+    }
+    assert_int_equal(rows_key_index(f->store->rows, space_of_database(f->store->databases, 2)) == NULL,
+                     cache_bytes != 0);
+    uint64_t work = swap_work(f);
+    *ret_hash = store_hash(f->store);
+    coord_teardown((void **)&f); /* Its invariants find a key whose newest version is not its state. */
+    return work;
+}
+
+TEST_WITH(a_swap_costs_only_the_keys_with_versions_whatever_the_index, NULL, NULL)
+{
+    uint64_t ready, missing, work = swap_kept_keys(0, 0, &ready);
+    assert_int_equal(swap_kept_keys(300, 0, &ready), work);
+    assert_int_equal(swap_kept_keys(300, 1, &missing), work);
+    assert_int_equal(ready, missing);
+    assert_true(work > 20 * WORK_ROW_WALKED);
+}
+
 /* ---- A model ---- */
 
 struct model {
