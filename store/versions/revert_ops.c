@@ -12,6 +12,7 @@
 struct change {
     struct bytes key;
     bool differs, is_unknown;
+    bool is_left_alone;                /* It has a problem that does not stop the revert of a prefix. */
     char problem[VERSIONS_TEXT_BYTES]; /* Why it cannot be reverted, or "". */
     struct version to;
     int64_t left_ms; /* Of the TTL of `to`, or 0 if that is over. */
@@ -120,12 +121,34 @@ static bool has_problem(const struct change *ch)
 
 /* ---- One key ---- */
 
+/* What a change does to the lifetime of its key. A field that is 0 or NULL is not replied. */
+struct lifetime {
+    int64_t from_ms, to_ms;
+    const char *warning;
+};
+
+static struct lifetime lifetime_of(struct family *f, const struct change *ch, const struct row *row)
+{
+    if (f->level < LEVEL_SIXTH || !ch->differs || has_problem(ch))
+        return (struct lifetime){0};
+    struct lifetime l = {.from_ms = version_of_row(f, row).ttl_ms};
+    if (ch->to.type == VALUE_NIL)
+        return l;
+    l.to_ms = version_of_row(f, &(struct row){.expire_ms = expiry_after(f, ch, row).ms}).ttl_ms;
+    if (ch->to.ttl_ms > 0 && l.to_ms == 0)
+        l.warning = "the TTL of that version has ended, so the reverted key never expires";
+    else if (row != NULL && row->ephemeral)
+        l.warning = "the reverted key is no longer ephemeral, so it outlives its session";
+    return l;
+}
+
 static void reply_change(struct family *f, const struct change *ch, const struct row *row)
 {
+    const struct lifetime l = lifetime_of(f, ch, row);
     const struct version present = version_of_row(f, row);
     bool is_unchanged = !ch->differs && !has_problem(ch);
     const char *action = is_unchanged || has_problem(ch) ? "none" : ch->to.type == VALUE_NIL ? "delete" : "set";
-    outcome_map(f->out, CHANGE_FIELDS);
+    outcome_map(f->out, CHANGE_FIELDS + (l.from_ms > 0) + (l.to_ms > 0) + (l.warning != NULL) + ch->is_left_alone);
     jobs_reply_text(f, "key", ch->key);
     jobs_reply_text(f, "action", bytes_of_text(action));
     jobs_reply_text_or_nil(f, "problem", bytes_of_text(ch->problem));
@@ -133,6 +156,14 @@ static void reply_change(struct family *f, const struct change *ch, const struct
     versions_reply_value(f, "from-type", "from-value", &present);
     versions_reply_value(f, "to-type", "to-value", is_unchanged ? &present : &ch->to);
     jobs_reply_int_or_nil(f, "to-revision", (int64_t)ch->to.at.revision);
+    if (l.from_ms > 0)
+        jobs_reply_int(f, "from-ttl", l.from_ms);
+    if (l.to_ms > 0)
+        jobs_reply_int(f, "to-ttl", l.to_ms);
+    if (l.warning != NULL)
+        jobs_reply_text(f, "warning", bytes_of_text(l.warning));
+    if (ch->is_left_alone)
+        jobs_reply_int(f, "left-alone", 1);
 }
 
 static void apply(struct family *f, const struct change *ch)
@@ -224,11 +255,25 @@ static bool plan_next_rule(struct prefix_plan *p)
             (rule->last > 0 && target_reaches(p->target, rule->since)))
             continue;
         p->change = (struct change){.key = rule->prefix, .to.type = VALUE_NIL, .copy = p->change.copy};
-        snprintf(p->change.problem, sizeof p->change.problem, "it is the prefix of a rule that %s",
+        snprintf(p->change.problem, sizeof p->change.problem, "it is the prefix of a %srule that %s",
+                 rule->is_stopped ? "stopped " : "",
                  rule->last == 0 ? "keeps no versions" : "does not go back that far");
         return true;
     }
     return false;
+}
+
+/* Whoever reverts a prefix has not named its keys, so a second revert must be able to undo the first. */
+static void leave_alone_if_final(struct key_history *h, const struct version_rule *rule, struct change *ch)
+{
+    struct version newest;
+    if (!key_history_at(h, key_history_count(h) - 1, &newest) || newest.type == VALUE_NIL)
+        return;
+    bool is_ephemeral = (newest.flags & VERSION_IS_EPHEMERAL) != 0;
+    ch->is_left_alone = is_ephemeral || rule->last < 2 || (newest.flags & VERSION_HAS_VALUE) == 0;
+    if (ch->is_left_alone)
+        snprintf(ch->problem, sizeof ch->problem, "%s, so no revert could bring it back",
+                 is_ephemeral ? "it is an ephemeral key" : "no version would keep its present value");
 }
 
 static void plan_key(struct prefix_plan *p, struct bytes key)
@@ -237,6 +282,8 @@ static void plan_key(struct prefix_plan *p, struct bytes key)
     p->change = (struct change){.copy = p->change.copy};
     if (key_history_open(p->f, key, &p->history) && rule != NULL)
         plan(&p->history, rule, p->target, &p->change);
+    if (p->f->level >= LEVEL_SIXTH && p->change.differs && !has_problem(&p->change))
+        leave_alone_if_final(&p->history, rule, &p->change);
 }
 
 static void plan_end(struct prefix_plan *p)
@@ -291,7 +338,7 @@ static int64_t check_keys(struct prefix_plan *p, int64_t unchanged_since, bool s
 {
     struct family *f = p->f;
     struct bytes key;
-    int64_t n = 0;
+    int64_t n = 0, n_left_alone = 0;
     while (plan_next_rule(p) && ++n && skips)
         continue;
     while ((n == 0 || skips) && family_step(f, WORK_ROW_WALKED) && history_walk_next(&p->walk, &key)) {
@@ -300,12 +347,13 @@ static int64_t check_keys(struct prefix_plan *p, int64_t unchanged_since, bool s
             outcome_nil(f->out);
             return -1;
         }
-        n += has_problem(&p->change);
+        n_left_alone += p->change.is_left_alone;
+        n += has_problem(&p->change) && !p->change.is_left_alone;
     }
     if (family_reject_incomplete(f, f->out->len))
         return -1;
     if (n == 0 || skips)
-        return n;
+        return n + n_left_alone;
     jobs_refuse(f, "REFUSED key '%.*s' cannot be reverted: %s; nothing was changed, use SKIP to leave such keys out",
                 SHOW_KEY(p->change.key), p->change.problem);
     return -1;

@@ -96,6 +96,12 @@ add("a revert is conditional and fenced", function(s)
   check.equal({ s.get("k"), s.versions("k")[1].event }, { 1, "revert" })
 end)
 
+add("a change has its lifetimes", function(s)
+  assert(s.set("k", 1, 3600) and s.set("k", 2, 60))
+  local change = assert(s.revert("k", { dry_run = true }))
+  check.truthy(change.old_ttl <= 60 and change.new_ttl > 60 and change.warning == nil)
+end)
+
 add("a prefix is reverted as its dry run showed", function(s)
   local good, map = set(s, "c:a", 1), { ["c:a"] = 2, outside = 1 }
   for i = 1, 150 do -- More than one page.

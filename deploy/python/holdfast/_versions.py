@@ -48,7 +48,8 @@ class Version:
 class Change:
     """The revert of one key. `action` is "set", "delete" or "none". `version` is the key's version before it.
 
-    In a dry run, `problem` says why the key cannot be reverted. Without a problem, None is a missing key."""
+    In a dry run, `problem` says why the key cannot be reverted. Without a problem, None is a missing key.
+    The TTLs of a changed key are in seconds. `warning` is set if the key lives longer than expected."""
 
     key: Key
     action: str
@@ -56,6 +57,9 @@ class Change:
     version: int
     old: Any
     new: Any
+    old_ttl: float | None = None
+    new_ttl: float | None = None
+    warning: str | None = None
 
 
 @dataclass(frozen=True)
@@ -76,9 +80,13 @@ def _value(text: Key | None, kind: str) -> Any:
         return text
 
 
+def _seconds(ms: int | None) -> float | None:
+    return None if ms is None else ms / 1000
+
+
 def _version(f: dict[str, Any]) -> Version:
     return Version(f["revision"], f["time"] / 1000, f["user"], f["address"], f["client"], f["event"], f["type"],
-                   f["value"] is not None, _value(f["value"], f["type"]), f["ttl"] and f["ttl"] / 1000,
+                   f["value"] is not None, _value(f["value"], f["type"]), _seconds(f["ttl"]),
                    bool(f["ephemeral"]), bool(f["imported"]))
 
 
@@ -141,7 +149,8 @@ class VersionCalls:
         """Atomically give all keys with a prefix their state at a moment. Keys that were created since are deleted.
 
         Raises `Refused` if a key has changed after `if_unchanged`, which is the `revision` of a dry run, or if a key
-        has a problem, unless you `skip` such keys. A dry run ignores both options."""
+        has a problem, unless you `skip` such keys. A dry run ignores both options. Keys that a second revert could not
+        bring back, such as ephemeral keys, are always skipped."""
         full, target = self._full_prefix(prefix), moment(revision, time, ago, is_required=True)
         if dry_run:
             return self._preview(full, target)
@@ -167,7 +176,8 @@ class VersionCalls:
 
     def _change(self, f: dict[str, Any]) -> Change:
         return Change(self._without_namespace(f["key"]), f["action"], f["problem"], f["key-version"],
-                      _value(f["from-value"], f["from-type"]), _value(f["to-value"], f["to-type"]))
+                      _value(f["from-value"], f["from-type"]), _value(f["to-value"], f["to-type"]),
+                      _seconds(f.get("from-ttl")), _seconds(f.get("to-ttl")), f.get("warning"))
 
     def _full_prefix(self, prefix: Key) -> bytes:
         return as_bytes(self._backend.settings.prefix) if prefix in ("", b"") else self._backend.name(prefix)

@@ -62,6 +62,9 @@ local REVERT_PREFIX = { if_unchanged = version_link.revision_rule("UNCHANGED"), 
 ---@field version integer the key's version before the revert, for `if_version`
 ---@field old? any the value before the revert; without a `problem`, nil means that the key did not exist
 ---@field new? any the value after the revert, likewise
+---@field old_ttl? number the seconds that a changed key had left before the revert; nil if it had no TTL
+---@field new_ttl? number the same after the revert
+---@field warning? string set if the key lives longer than expected, for example because the version's TTL has ended
 
 ---@class holdfast.PrefixRevert
 ---@field changed integer the number of reverted keys
@@ -260,7 +263,8 @@ local function bind_versions(state, conn)
   --- Atomically gives all keys with a prefix the state that they had at a moment. Keys that were created since are deleted.
   ---
   --- Returns a table. On failure, returns `nil, message, code`. The code is `refused` if `if_unchanged` does not hold, or
-  --- if a key has a `problem`. A dry run ignores `if_unchanged` and `skip`.
+  --- if a key has a `problem`. A dry run ignores `if_unchanged` and `skip`. Keys that a second revert could not bring back,
+  --- such as ephemeral keys, have a `problem` but are always skipped.
   ---
   --- ```lua
   --- assert(state.keep_versions("config:") and state.set("config:a", 1))

@@ -67,7 +67,8 @@ end
 function version_link.change(conn, flat)
   local f = job_link.fields(flat)
   return { key = f.key:sub(#conn.prefix + 1), action = f.action, problem = f.problem, version = f["key-version"],
-    old = value_of(f["from-value"], f["from-type"]), new = value_of(f["to-value"], f["to-type"]) }
+    old = value_of(f["from-value"], f["from-type"]), new = value_of(f["to-value"], f["to-type"]),
+    old_ttl = job_link.seconds(f["from-ttl"]), new_ttl = job_link.seconds(f["to-ttl"]), warning = f.warning }
 end
 
 return version_link

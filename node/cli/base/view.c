@@ -19,8 +19,8 @@
 static const char *const durations[] = {"backoff",       "deadline-in", "delay",       "due-in", "for",
                                         "keep",          "keep-dead",   "max-backoff", "oldest", "rate-period",
                                         "start-timeout", "timeout",     NULL};
-static const char *const flags[] = {"bug",     "defined", "ephemeral", "fair", "imported",
-                                    "ordered", "overlap", "paused",    NULL};
+static const char *const flags[] = {"bug",        "defined", "ephemeral", "fair",   "imported",
+                                    "left-alone", "ordered", "overlap",   "paused", NULL};
 static const char *const lists[] = {"locks", "signals", NULL}; /* An even number of names looks like a map. */
 
 static bool is_one_of(const char *name, const char *const *names)

@@ -1,6 +1,7 @@
 /* cmd_revert.c - `holdfast revert`: gives a key, or all keys of a prefix, the values of an earlier moment. */
 #include "node/cli/base/json.h"
 #include "node/cli/base/operator.h"
+#include "node/cli/base/text.h"
 #include "node/cli/keys/condition.h"
 #include "node/cli/keys/difference.h"
 #include "node/cli/keys/fence.h"
@@ -26,6 +27,20 @@ static void print_heading(const char *sign, const struct resp_value *change, con
     printf(" (%s%s%s)\n", when, shows_type ? ", " : "", shows_type ? type : "");
 }
 
+static const char *ttl_text(const struct resp_value *change, const char *field, char text[TEXT_DURATION_BYTES])
+{
+    return view_field(change, field) != NULL ? text_duration(view_int(change, field), text) : "none";
+}
+
+static void print_lifetime(const struct resp_value *change)
+{
+    char now[TEXT_DURATION_BYTES], afterward[TEXT_DURATION_BYTES];
+    if (view_field(change, "to-type") != NULL && view_int(change, "from-ttl") != view_int(change, "to-ttl"))
+        printf("TTL: %s now, %s afterward\n", ttl_text(change, "from-ttl", now), ttl_text(change, "to-ttl", afterward));
+    if (view_field(change, "warning") != NULL)
+        printf("warning: %s\n", view_text(change, "warning"));
+}
+
 static enum ctl_exit print_change(const struct ctl *ctl, const struct resp_value *change)
 {
     char then[32] = "then";
@@ -33,19 +48,20 @@ static enum ctl_exit print_change(const struct ctl *ctl, const struct resp_value
         return ctl_print_json(view_json(change));
     if (view_field(change, "problem") != NULL) {
         struct bytes key = bytes_field(change, "key");
-        return ctl_say(CTL_OK, "cannot revert '%.*s': %s", (int)key.len, key.base, view_text(change, "problem"));
+        return ctl_say(CTL_OK, "%s '%.*s': %s", view_int(change, "left-alone") != 0 ? "leaving alone" : "cannot revert",
+                       (int)key.len, key.base, view_text(change, "problem"));
     }
     if (view_field(change, "to-revision") != NULL)
         snprintf(then, sizeof then, "revision %" PRId64, view_int(change, "to-revision"));
     print_heading("---", change, "now", "from-type");
     print_heading("+++", change, then, "to-type");
     if (bytes_equal(bytes_field(change, "from-value"), bytes_field(change, "to-value")) &&
-        strcmp(view_text(change, "from-type"), view_text(change, "to-type")) == 0) {
+        strcmp(view_text(change, "from-type"), view_text(change, "to-type")) == 0)
         puts("the value is the same, and the TTL differs");
-        return CTL_OK;
-    }
-    bool ok = difference_print(bytes_field(change, "from-value"), bytes_field(change, "to-value"));
-    return ok ? CTL_OK : ctl_failed(ctl, CLIENT_ENOMEM);
+    else if (!difference_print(bytes_field(change, "from-value"), bytes_field(change, "to-value")))
+        return ctl_failed(ctl, CLIENT_ENOMEM);
+    print_lifetime(change);
+    return CTL_OK;
 }
 
 /* ---- One key ---- */
@@ -62,7 +78,8 @@ static enum ctl_exit report_key(const struct ctl *ctl, const struct resp_value *
         printf("reverted to revision %" PRId64 "\n", view_int(change, "to-revision"));
     else
         puts(changes ? "deleted, because the key did not exist then" : "no difference");
-    return CTL_OK;
+    return view_field(change, "warning") != NULL ? ctl_say(CTL_OK, "warning: %s", view_text(change, "warning"))
+                                                 : CTL_OK;
 }
 
 static enum ctl_exit revert_key(const struct ctl *ctl, struct condition condition, void *context)
@@ -95,7 +112,7 @@ static enum ctl_exit preview(const struct ctl *ctl, struct job_call *revert, int
 {
     struct version_pages p = {.cursor_word = "FROM"};
     enum ctl_exit status = CTL_OK;
-    int64_t n_problems = 0, n = 0;
+    int64_t n_problems = 0, n_left_alone = 0, n = 0;
     job_call_init(&p.call, "VERSIONS", "DIFF", revert->argv[2]);
     job_call_option(&p.call, revert->argv[3], revert->argv[4]);
     for (bool is_first = true; version_pages_next(ctl, &p, &status); is_first = false) {
@@ -113,6 +130,7 @@ static enum ctl_exit preview(const struct ctl *ctl, struct job_call *revert, int
         }
         for (int64_t i = 0; status == CTL_OK && i < p.items->n; i++, n++) {
             n_problems += view_field(&p.items->parts[i], "problem") != NULL;
+            n_left_alone += view_int(&p.items->parts[i], "left-alone");
             status = print_change(ctl, &p.items->parts[i]);
         }
     }
@@ -120,8 +138,9 @@ static enum ctl_exit preview(const struct ctl *ctl, struct job_call *revert, int
     *ret_n_changes = n - n_problems;
     if (status != CTL_OK)
         return status;
-    if (n_problems > 0 && !option_given(ctl->options, "skip"))
-        return ctl_say(CTL_REFUSED, "keys that cannot be reverted: %" PRId64 "; --skip leaves them out", n_problems);
+    if (n_problems > n_left_alone && !option_given(ctl->options, "skip"))
+        return ctl_say(CTL_REFUSED, "keys that cannot be reverted: %" PRId64 "; --skip leaves them out",
+                       n_problems - n_left_alone);
     return ctl_say(CTL_OK, "keys to revert: %" PRId64, *ret_n_changes);
 }
 
@@ -193,6 +212,9 @@ const struct ctl_command revert_command = {
         .details = "The keys need a rule of 'holdfast versions keep'. A key that did not exist then is deleted. A "
                    "revert adds a version, so a second revert undoes the first. It is applied exactly once during a "
                    "failover. Collections, erased values and ephemeral keys cannot be restored.\n"
+                   "--dry-run also shows each change of a TTL. If the TTL of the earlier version has ended, the key "
+                   "returns without a TTL. With --prefix, keys that a second revert could not bring back, such as "
+                   "ephemeral keys, are left alone and counted as skipped.\n"
                    MOMENT_HELP "\n"
                    "With --prefix on a terminal, the command prints the difference and asks for confirmation. In a "
                    "script it does not ask, but requires --yes if TEXT is empty.",

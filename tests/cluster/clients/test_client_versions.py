@@ -91,6 +91,15 @@ def test_listings_and_dry_runs_span_pages(node):
              holdfast.PrefixRevert(150, 1))
 
 
+def test_a_change_has_its_lifetimes(node):
+    with connect(node) as client:
+        client.keep_versions("life")
+        client.set("life", 1, ttl=3600)
+        client.set("life", 2, ttl=60)
+        change = client.revert("life", dry_run=True)
+        same([0 < change.old_ttl <= 60 < change.new_ttl <= 3601, change.warning], [True, None])
+
+
 def test_a_revert_commits_with_its_job_or_not_at_all(node):
     def handle(job):
         job.complete(None, lambda tx: (tx.increment("n"), tx.revert("k", **job.payload)))

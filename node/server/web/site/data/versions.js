@@ -33,6 +33,9 @@ async function ruleOf({ db }, name) {
 
 // ---- Reverting ----
 
+/** @param {bigint} [ms] @returns {string} */
+const ttlOf = (ms) => (ms ? millis(Number(ms)) : "none");
+
 /** A dry run supplies both the difference in the question and the condition of the revert. @param {Route} route @param {Version} v @returns {Promise<Action>} */
 async function revertQuestion({ db, key }, v) {
   const command = ["VERSIONS", "REVERT", key, "REVISION", v.revision];
@@ -47,7 +50,8 @@ async function revertQuestion({ db, key }, v) {
       title: [`${verb} `, label(key), "?"],
       text: [`This returns the key${db > 0 ? ` in database ${db}` : ""} to revision ${v.revision} (${timeOf(v)}), unless the key changes first.`,
         from && to && from !== to && ` Its type changes from ${from} to ${to}.`,
-        v.ttl && " If the key has no TTL now, it gets what is left of that version's TTL, if anything."],
+        to && change["from-ttl"] !== change["to-ttl"] && ` TTL: ${ttlOf(change["from-ttl"])} now, ${ttlOf(change["to-ttl"])} afterward.`,
+        change.warning && ` Warning: ${change.warning}.`],
       details: difference(change["from-value"], change["to-value"]),
     },
     run: async () => {
