@@ -23,6 +23,7 @@ struct state {
     int64_t ends_ms;                  /* The Unix time at which its TTL ends, or 0. */
     bool is_baseline;                 /* It became a version because it was the state before the rule. */
     bool is_first;                    /* It created a key that had no versions. */
+    bool is_repeat;                   /* Its version may be gone while older ones are kept. */
 };
 
 struct key {
@@ -34,7 +35,7 @@ struct key {
 };
 
 struct rule {
-    bool exists;
+    bool exists, is_stopped;
     int64_t last, for_ms;
     struct version_moment since; /* The latest that it can be. */
 };
@@ -51,6 +52,7 @@ static struct {
     struct version_moment *moments;
     size_t n_moments, moments_cap;
     int64_t unsteady_until_ms; /* The time has stepped back from here. */
+    bool has_given_up;         /* A revert had two correct results, so the state is not known any more. */
     /* The command that is being checked. */
     struct command_end now;
     uint64_t previous_revision;
@@ -66,7 +68,7 @@ __attribute__((format(printf, 2, 3))) static void check(bool holds, const char *
 {
     char message[600];
     va_list args;
-    if (holds)
+    if (holds || model.has_given_up)
         return;
     va_start(args, format);
     int len = vsnprintf(message, sizeof message / 2, format, args);
@@ -156,6 +158,21 @@ static void move_since(struct rule *rule, struct version_moment to)
     rule->since.time_ms = to.time_ms > rule->since.time_ms ? to.time_ms : rule->since.time_ms;
 }
 
+/* A stopped rule lasts while a shorter one keeps versions, and has the limits of that one. */
+static void update_stopped_rules(int database)
+{
+    for (int prefix = 0; prefix < STEP_PREFIXES; prefix++) {
+        struct rule *rule = &model.rules[database][prefix], *shorter = if_keeping(rule_for(database, prefix - 1));
+        if (rule->is_stopped && shorter == NULL) {
+            *rule = (struct rule){0};
+        } else if (rule->is_stopped) {
+            rule->last = shorter->last;
+            rule->for_ms = shorter->for_ms;
+            move_since(rule, shorter->since);
+        }
+    }
+}
+
 static struct state *newest(const struct key *k)
 {
     return &k->states[k->n - 1];
@@ -170,19 +187,32 @@ static size_t skip_old(const struct key *k, size_t from, const struct rule *rule
     return is_old_deletion ? k->n : from;
 }
 
+/* The versions from this state on, without the repeats that may be gone. */
+static size_t count_changes(const struct key *k, size_t from)
+{
+    size_t n = 0;
+    for (size_t i = from; i < k->n; i++)
+        n += !k->states[i].is_repeat || i == k->n - 1;
+    return n;
+}
+
 static void apply_rule(struct key *k)
 {
     struct rule *rule = rule_of(k);
     size_t last = rule == NULL ? 0 : (size_t)rule->last;
-    if (k->n - k->may_keep > last)
-        k->may_keep = k->n - last;
-    if (k->must_keep < k->may_keep)
-        k->must_keep = k->may_keep;
+    while (count_changes(k, k->may_keep) > last)
+        k->may_keep++;
+    if (k->n - k->must_keep > last)
+        k->must_keep = k->n - last;
     if (rule == NULL || k->may_keep == k->n)
         return;
     k->must_keep = skip_old(k, k->must_keep, rule, model.now.at.time_ms);
-    if (k->must_keep == k->n)
-        move_since(rule, newest(k)->at);
+    if (k->must_keep < k->n)
+        return;
+    while (rule->is_stopped) /* The store forgets a stopped rule that adds nothing. */
+        rule = rule_for(k->database, (int)(rule - model.rules[k->database]) - 1);
+    move_since(rule, newest(k)->at);
+    update_stopped_rules(k->database);
 }
 
 static void keep(const struct step_call *c)
@@ -190,23 +220,26 @@ static void keep(const struct step_call *c)
     struct rule *rule = &model.rules[model.step->database][c->prefix];
     const struct rule *covering = if_keeping(rule_for(model.step->database, c->prefix));
     struct version_moment since = covering != NULL ? covering->since : model.now.at;
-    if (!rule->exists)
+    if (!rule->exists || rule->is_stopped)
         *rule = (struct rule){.exists = true, .last = VERSION_LAST_DEFAULT, .for_ms = VERSION_FOR_MS_DEFAULT};
     rule->last = c->n >= 0 ? c->n : rule->last;
     rule->for_ms = c->for_ms >= 0 ? c->for_ms : rule->for_ms;
     rule->since = since;
+    update_stopped_rules(model.step->database);
 }
 
 static void stop(const struct step_call *c, struct reply r)
 {
     struct rule *rule = &model.rules[model.step->database][c->prefix];
-    check(r.head.n == rule->exists, "the reply is %" PRId64, r.head.n);
-    if (!rule->exists)
+    check(r.head.n == (rule->exists && !rule->is_stopped), "the reply is %" PRId64, r.head.n);
+    if (r.head.n == 0)
         return;
-    rule->exists = false;
-    struct rule *shorter = rule_for(model.step->database, c->prefix);
-    if (shorter != NULL)
-        move_since(shorter, rule->last > 0 ? rule->since : model.now.at);
+    rule->since = rule->last > 0 ? rule->since : model.now.at;
+    rule->exists = rule->is_stopped = model.now.level >= LEVEL_SIXTH;
+    struct rule *shorter = rule_for(model.step->database, c->prefix - 1);
+    if (shorter != NULL && !rule->is_stopped)
+        move_since(shorter, rule->since);
+    update_stopped_rules(model.step->database);
 }
 
 /* ---- Changes ---- */
@@ -233,7 +266,7 @@ static void add_state(struct key *k, const char *event, enum content content, st
     bool has_versions = k->may_keep < k->n;
     if (rule != NULL && !has_versions && old->content != ABSENT) {
         old->is_baseline = true;
-        old->is_first = false;
+        old->is_first = old->is_repeat = false;
         old->known_from = rule->since;
         s.at.time_ms = rule->since.time_ms > s.at.time_ms ? rule->since.time_ms : s.at.time_ms;
         old->ends_ms = end_of_ttl(k, s.at.time_ms);
@@ -249,6 +282,10 @@ static void add_state(struct key *k, const char *event, enum content content, st
     s.after_revision = model.previous_revision;
     s.known_from = s.at;
     s.ends_ms = end_of_ttl(k, s.at.time_ms);
+    s.is_repeat = model.now.level >= LEVEL_SIXTH && (content == RAW || content == INTEGER) && content == old->content &&
+                  bytes_equal(value, buf_bytes(&old->value)) && (s.ends_ms == 0) == (old->ends_ms == 0) &&
+                  strcmp(event, "expire") != 0 && strcmp(event, "revert") != 0 && strcmp(event, "erase") != 0 &&
+                  (old->is_baseline || strcmp(old->event, "erase") != 0);
     s.is_first = !has_versions && old->content == ABSENT;
     check(buf_append(&s.value, value.base, value.len) && vec_reserve(&k->states, &k->cap, k->n + 1), "out of memory");
     k->states[k->n++] = s;
@@ -364,8 +401,9 @@ static void change_key(struct key *k, const struct step_call *c)
 
 static void check_count(const struct key *k, int64_t n)
 {
-    check((size_t)n >= k->n - k->must_keep && (size_t)n <= k->n - k->may_keep,
-          "the key has %" PRId64 " versions, but should have %zu to %zu", n, k->n - k->must_keep, k->n - k->may_keep);
+    size_t least = count_changes(k, k->must_keep);
+    check((size_t)n >= least && (size_t)n <= k->n - k->may_keep && n <= rule_of(k)->last,
+          "the key has %" PRId64 " versions, but should have %zu to %zu", n, least, k->n - k->may_keep);
 }
 
 static void erase(struct key *k, struct reply r)
@@ -453,6 +491,24 @@ static void check_version(const struct state *s, struct reply v, bool is_baselin
           "the time or TTL is wrong for step %" PRIu32, s->step);
 }
 
+/* If a step repeats its own write, either state may have been taken for the version that remains. */
+static bool may_be_unlisted(const struct state *s)
+{
+    return s->is_repeat || (s[1].is_repeat && s[1].step == s->step && strcmp(s[1].event, s->event) == 0);
+}
+
+/* The i-th state, or the earlier one that it repeats if the version belongs to that one. */
+static size_t skip_repeats(const struct key *k, size_t i, struct reply v)
+{
+    for (; i < k->n - 1 && may_be_unlisted(&k->states[i]); i--) {
+        const struct state *s = &k->states[i];
+        if ((uint64_t)field(v, "revision").head.n > s->after_revision && is_text(field(v, "event"), s->event) &&
+            bytes_equal(text_of(field(v, "value")), buf_bytes(&s->value)))
+            break;
+    }
+    return i;
+}
+
 static void list(const struct key *k, struct reply r)
 {
     struct reply versions = part(r, 1);
@@ -463,6 +519,7 @@ static void list(const struct key *k, struct reply r)
         check(versions.head.n == (present(k)->content != ABSENT), "an unchanged key has versions");
     for (size_t i = k->n - 1; versions.parts.len > 0; i--) {
         struct reply v = take(&versions.parts);
+        i = skip_repeats(k, i, v);
         check_version(&k->states[i], v, k->states[i].is_baseline || !has_versions);
         check(!has_versions || has_value(&k->states[i]) || field(v, "value").head.tag == OUTCOME_NIL,
               "an erased value is still listed");
@@ -488,6 +545,7 @@ static void get(const struct key *k, const struct step_call *c, struct reply r, 
         return;
     }
     check(r.head.tag == OUTCOME_MAP && s->content != ABSENT, "the key did not exist since step %" PRIu32, s->step);
+    s = &k->states[skip_repeats(k, i, r)];
     check_version(s, r, is_stale ? is_text(field(r, "event"), "existed") : s->is_baseline || k->may_keep == k->n);
 }
 
@@ -506,6 +564,7 @@ static bool differs(const struct key *k, size_t i)
     const struct state *to = &k->states[i], *from = present(k);
     if (i == k->n - 1)
         return false;
+    model.has_given_up |= to->is_repeat && to->ends_ms != to[-1].ends_ms;
     if (to->content == ABSENT || from->content == ABSENT)
         return to->content != from->content;
     return !has_value(to) || from->content != to->content ||
@@ -570,7 +629,7 @@ static void revert(struct key *k, const struct step_call *c, struct reply r)
 /* What VERSIONS DIFF has shown. */
 struct plan {
     bool is_known, changes[STEP_KEYS];
-    int n_changes, n_problems;
+    int n_changes, n_problems, n_left_alone;
 };
 
 static bool find_change(struct reply changes, const char *name, struct reply *ret)
@@ -579,6 +638,11 @@ static bool find_change(struct reply changes, const char *name, struct reply *re
         if (is_text(field(*ret = take(&changes.parts), "key"), name))
             return true;
     return false;
+}
+
+static bool is_final(const struct key *k)
+{
+    return model.now.level >= LEVEL_SIXTH && rule_of(k)->last == 1 && newest(k)->content != ABSENT;
 }
 
 static void diff_key(const struct key *k, const struct step_call *c, struct reply changes, struct plan *plan)
@@ -591,8 +655,12 @@ static void diff_key(const struct key *k, const struct step_call *c, struct repl
             is_excused |= has_prefix(k, prefix) && find_change(changes, step_prefixes[prefix], &change);
         check(is_excused || !differs(k, i), "the difference of %s is missing", step_keys[k->number]);
     } else if (field(change, "problem").head.tag != OUTCOME_NIL) {
-        check(!must_know(k, c, i) || is_refused(k, i), "%s should have no problem", step_keys[k->number]);
+        bool is_left_alone = memmem(change.parts.base, change.parts.len, "left-alone", 10) != NULL;
+        check(is_left_alone ? is_final(k) : !must_know(k, c, i) || is_refused(k, i), "%s should have no problem",
+              step_keys[k->number]);
+        plan->n_left_alone += is_left_alone;
     } else {
+        check(!is_final(k), "%s should be left alone", step_keys[k->number]);
         check_not_removed(k, i);
         check(differs(k, i) && !is_refused(k, i), "%s should not be reverted", step_keys[k->number]);
         check_change(k, i, change);
@@ -623,7 +691,9 @@ static void diff(const struct step_call *c, struct reply r, struct plan *ret)
 
 static void revert_prefix(const struct step_call *c, struct reply r, const struct plan *plan)
 {
-    const char *error = !plan->is_known ? "NOVERSION" : plan->n_problems > 0 && !c->skips ? "REFUSED" : NULL;
+    const char *error = !plan->is_known                                      ? "NOVERSION"
+                        : plan->n_problems > plan->n_left_alone && !c->skips ? "REFUSED"
+                                                                             : NULL;
     if (error != NULL) {
         check(is_error(r, error), "the reply should be %s", error);
         return;
@@ -689,6 +759,8 @@ void version_model_follow(const struct step *step, struct bytes reply, const str
 {
     if (end->at.time_ms < model.now.at.time_ms && model.now.at.time_ms > model.unsteady_until_ms)
         model.unsteady_until_ms = model.now.at.time_ms;
+    if (model.has_given_up)
+        return;
     model.previous_revision = model.now.at.revision;
     model.now = *end;
     model.step = step;
@@ -710,6 +782,8 @@ void version_model_follow(const struct step *step, struct bytes reply, const str
 
 void version_model_check_read(const struct step *step, struct bytes reply)
 {
+    if (model.has_given_up)
+        return;
     model.step = step;
     model.call = &step->calls[0];
     assert(model.call->kind == CALL_GET && model.call->target == TARGET_REVISION);
@@ -729,9 +803,11 @@ static void check_stored_key(struct store *s, const struct key *k, int64_t late_
     check(store_read(s, command.base, command.len, (uint64_t)model.now.clock_ms, &out, &used) == 0, "a read fails");
     struct reply r = take(&(struct bytes){out.base, out.len});
     follow_call(&step.calls[0], r, NULL);
-    if (rule != NULL && k->may_keep < k->n)
-        check((size_t)part(r, 1).head.n <= k->n - skip_old(k, k->may_keep, rule, model.now.at.time_ms - late_ms),
-              "a version is too old");
+    if (rule != NULL && k->may_keep < k->n) {
+        size_t oldest = skip_old(k, k->may_keep, rule, model.now.at.time_ms - late_ms);
+        oldest -= oldest < k->n && k->states[oldest].is_repeat;
+        check((size_t)part(r, 1).head.n <= k->n - oldest, "a version is too old");
+    }
     model.step = NULL;
     model.call = NULL;
     buf_release(&command);
@@ -740,6 +816,8 @@ static void check_stored_key(struct store *s, const struct key *k, int64_t late_
 
 void version_model_check_store(struct store *s, int64_t late_ms)
 {
+    if (model.has_given_up)
+        return;
     FOR_EACH_KEY(k) check_stored_key(s, k, late_ms);
 }
 
@@ -747,7 +825,8 @@ struct command_end command_end_of(struct store *s)
 {
     int64_t offset_ms;
     store_time_offset(s, &offset_ms);
-    struct command_end end = {{s->revision, (int64_t)s->clock_ms + offset_ms}, .clock_ms = (int64_t)s->clock_ms};
+    struct command_end end = {
+        {s->revision, (int64_t)s->clock_ms + offset_ms}, .clock_ms = (int64_t)s->clock_ms, .level = store_level(s)};
     for (unsigned database = 0; database < STEP_DATABASES; database++)
         for (int i = 0; i < STEP_KEYS; i++)
             end.has_row[database][i] = rows_get_in(s->rows, space_of_database(s->databases, database), step_keys[i],

@@ -1,6 +1,7 @@
 /* version_model.h - the oracle for the requests of version_steps.h. It remembers every state of every key, and shares no
  * code with store/versions/. It checks that:
- *   - a key's versions are its last changes, with their users, clients, events, values and times;
+ *   - a key's versions are its last changes, with their users, clients, events, values and times, except that
+ *     from feature level 6 a version may be missing if it repeats the one before;
  *   - VERSIONS GET, DIFF and the reverts find the state that the key really had;
  *   - NOVERSION occurs only without a rule, before the rule, or if a limit or an erase may have removed the version;
  *   - no version remains beyond LAST, or after an erase.
@@ -12,6 +13,7 @@
 /* What the model cannot know by itself about the end of a command. */
 struct command_end {
     struct version_moment at;
+    unsigned level;
     int64_t clock_ms;
     bool has_row[STEP_DATABASES][STEP_KEYS]; /* An expired key has one until it is removed. */
 };

@@ -75,8 +75,9 @@ static struct step_call draw_call(const struct step_source *s, enum call_kind la
     c.prefix = s->below(3) == 0 ? 0 : (int)s->below(STEP_PREFIXES);
     c.n = c.kind == CALL_KEEP ? lasts[s->below(sizeof lasts / sizeof *lasts)] : 1 + (int64_t)s->below(900);
     c.for_ms = ages_ms[s->below(sizeof ages_ms / sizeof *ages_ms)];
-    c.number = (uint32_t)s->below(s->below(3) == 0 ? 2 : 1000000); /* Some writes repeat a value. */
-    c.len = c.kind == CALL_APPEND || c.kind == CALL_SETRANGE ? 0 : draw_len(s);
+    bool is_common = c.kind != CALL_SET_TTL && s->below(2) == 0; /* Such a value is often repeated. */
+    c.number = (uint32_t)s->below(is_common ? 2 : 1000000);
+    c.len = c.kind == CALL_APPEND || c.kind == CALL_SETRANGE ? 0 : is_common ? c.number * 1200 : draw_len(s);
     c.skips = s->below(2) == 0;
     draw_target(s, &c);
     return c;

@@ -122,10 +122,74 @@ TEST(random_requests_agree_with_the_model)
 {
     chance.state = fixture_seed();
     for (int i = 0; i < test_rounds(RUNS); i++) {
+        if (i % 2 == 1)
+            coord_raise_level(*state, LEVEL_SIXTH);
         run_steps(*state);
         coord_teardown(state);
         setup(state);
     }
+}
+
+/* ---- Repeats ---- */
+
+#define LAST_MAX 40
+
+struct written {
+    uint64_t revision;
+    int value;
+};
+
+/* Removes the oldest repeat that is not the newest version, or else the oldest version. */
+static int limit_written(struct written *list, int n, int last)
+{
+    for (; n > last; n--) {
+        int i = 1;
+        while (i < n - 1 && list[i].value != list[i - 1].value)
+            i++;
+        i = i < n - 1 ? i : 0;
+        memmove(list + i, list + i + 1, (size_t)(n - i - 1) * sizeof *list);
+    }
+    return n;
+}
+
+static void check_written(struct coord *f, const struct written *list, int n)
+{
+    for (int i = 0; i <= n; i++) {
+        char expected[48] = "[nil []]";
+        if (i > 0)
+            sprintf(expected, "revision: %" PRIu64 ",", list[i - 1].revision);
+        assert_contains(run(f, "VERSIONS LIST k COUNT 1 BEFORE %" PRIu64, i < n ? list[i].revision : INT64_MAX),
+                        expected);
+    }
+    assert_invariants(f);
+}
+
+TEST(the_oldest_repeats_are_dropped_first)
+{
+    static const int lens[] = {1, 1, 300, 1100};
+    struct coord *f = *state;
+    struct written list[LAST_MAX + 1];
+    int n = 0, last = 0, value = 0, changes_percent = 0;
+    chance.state = fixture_seed();
+    coord_raise_level(f, LEVEL_SIXTH);
+    for (int step = 0; step < 3000; step++) {
+        char line[1200];
+        if (step % 150 == 0) {
+            last = 1 + (int)below(LAST_MAX);
+            changes_percent = (int[]){2, 20, 50, 95}[below(4)];
+            run(f, "VERSIONS KEEP k LAST %d", last);
+            n = limit_written(list, n, last);
+        }
+        value += (int)below(100) < changes_percent;
+        sprintf(line, "VSET k %0*d", lens[value % 4], value);
+        struct buf command = encode(line);
+        apply_within(f, &command, 2000, 16 * MIB);
+        list[n] = (struct written){strtoull(coord_text(f), NULL, 10), value};
+        n = limit_written(list, n + 1, last);
+        check_written(f, list, n);
+    }
+    run(f, "VERSIONS STOP k");
+    assert_invariants(f);
 }
 
 /* ---- Limits ---- */
@@ -215,6 +279,21 @@ TEST(the_versions_of_one_key_take_at_most_32_mib)
         assert_int_equal(is_known(f, revisions[i]), i >= n - n_kept);
     assert_contains(run(f, "VERSIONS GET k REVISION %" PRIu64, revisions[0]), "NOVERSION");
     assert_int_equal(strtol(run(f, "VERSIONS ERASE k"), NULL, 10), n_kept);
+}
+
+TEST(large_repeats_do_not_displace_a_change)
+{
+    struct coord *f = *state;
+    coord_raise_level(f, LEVEL_SIXTH);
+    run(f, "VERSIONS KEEP k");
+    uint64_t first = strtoull(run(f, "VSET k small"), NULL, 10);
+    for (unsigned i = 0; i < HISTORY_BYTES_MAX / MIB + 4; i++) {
+        struct buf command = encode("SETRANGE k 1048574 xx");
+        apply_within(f, &command, MIB, 64 * MIB);
+    }
+    assert_true(is_known(f, first));
+    assert_in_range(strtol(run(f, "VERSIONS ERASE k"), NULL, 10), 2, HISTORY_BYTES_MAX / MIB);
+    assert_invariants(f);
 }
 
 /* ---- Rules ---- */
