@@ -26,6 +26,30 @@ static bool is_retention(const char *text)
     return options_duration(text, &ms) && ms <= VERSION_FOR_MS_MAX;
 }
 
+static bool has_versions(const struct ctl *ctl, const char *prefix)
+{
+    struct resp_value *page = NULL;
+    client_call(ctl->client, false, 5, (const char *const[]){"VERSIONS", "KEYS", prefix, "COUNT", "1"}, NULL, &page);
+    bool has_none = page != NULL && page->type == RESP_ARRAY && page->n == 2 && page->parts[0].type == RESP_NIL &&
+                    page->parts[1].n == 0;
+    resp_value_free(page);
+    return !has_none;
+}
+
+/* A new rule has the default limits, which may be lower than those of the shorter rule that it overrides. */
+static enum ctl_exit confirm_limits(const struct ctl *ctl, const char *prefix)
+{
+    char old_text[TEXT_DURATION_BYTES], new_text[TEXT_DURATION_BYTES];
+    const struct version_limits old = version_call_limits(ctl, prefix);
+    int64_t last = option_number(ctl->options, "last", old.is_own ? old.last : VERSION_LAST_DEFAULT);
+    int64_t for_ms = option_number(ctl->options, "for", old.is_own ? old.for_ms : VERSION_FOR_MS_DEFAULT);
+    if (old.last <= 0 || (last >= old.last && for_ms >= old.for_ms) || !has_versions(ctl, prefix))
+        return CTL_OK;
+    ctl_say(CTL_OK, "the keys with the prefix '%s' would keep %lld versions for %s, instead of %lld for %s", prefix,
+            (long long)last, text_duration(for_ms, new_text), (long long)old.last, text_duration(old.for_ms, old_text));
+    return operator_confirm(ctl->options, "Delete the versions beyond the new limits?", false, "changed");
+}
+
 /* Without a prefix, it prints all rules. */
 static enum ctl_exit run_keep(struct ctl *ctl)
 {
@@ -40,7 +64,10 @@ static enum ctl_exit run_keep(struct ctl *ctl)
     job_call_int_option(&call, ctl->options, "last", "LAST");
     job_call_int_option(&call, ctl->options, "for", "FOR");
     struct view_table table = {.columns = columns};
-    enum ctl_exit status = version_call_send(ctl, sets, &call, &reply);
+    enum ctl_exit status = sets && operator_asks(ctl->options) ? confirm_limits(ctl, call.argv[2]) : CTL_OK;
+    if (status != CTL_OK)
+        return status;
+    status = version_call_send(ctl, sets, &call, &reply);
     if (status == CTL_OK && (sets ? show_pairs(reply) < 0 : reply->type != RESP_ARRAY))
         status = ctl_surprised();
     if (status == CTL_OK)
@@ -184,12 +211,14 @@ static const struct ctl_verb keep_verb = {
         {"for", "TIME", OPTION_DURATION, .is_valid = is_retention, .reuses_abbreviation = true,
          .expected = "a duration of up to 3650d, such as 12h or 90d",
          .help = "Keep a version for TIME after it was replaced (default: 90d)."},
-        OPTION_DATABASE, OPTION_NAMESPACE),
+        OPTION_YES, OPTION_DATABASE, OPTION_NAMESPACE),
     .help = {
         .summary = "Keep the versions of the keys with a prefix, or list the rules",
         .details = "Creates or changes a rule, and prints it with its full prefix. An omitted option keeps the value "
                    "of an existing rule. The rule with the longest prefix applies to a key, and an empty PREFIX "
-                   "covers all keys. Without PREFIX, the command lists the rules.",
+                   "covers all keys. Without PREFIX, the command lists the rules.\n"
+                   "Lower limits delete versions, so the command then asks for confirmation on a terminal. Versions "
+                   "that only repeat the value before them are deleted first.",
         .examples = "holdfast versions keep flags: --last 50 --for 90d\n"
                     "holdfast versions keep"}};
 

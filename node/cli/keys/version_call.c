@@ -15,8 +15,7 @@ enum ctl_exit version_call_target(const struct ctl *ctl, struct job_call *call, 
     return CTL_OK;
 }
 
-/* The LAST of the rule that covers the name, or -1 if there is none. */
-static int64_t last_of(const struct ctl *ctl, const char *name)
+struct version_limits version_call_limits(const struct ctl *ctl, const char *name)
 {
     struct resp_value *rules = NULL;
     const struct resp_value *longest = NULL;
@@ -27,14 +26,17 @@ static int64_t last_of(const struct ctl *ctl, const char *name)
             (longest == NULL || strlen(prefix) > strlen(view_text(longest, "prefix"))))
             longest = &rules->parts[i];
     }
-    int64_t last = longest != NULL ? view_int(longest, "last") : -1;
+    struct version_limits limits = {.last = -1};
+    if (longest != NULL)
+        limits = (struct version_limits){view_int(longest, "last"), view_int(longest, "for"),
+                                         strcmp(view_text(longest, "prefix"), name) == 0};
     resp_value_free(rules);
-    return last;
+    return limits;
 }
 
 static void advise(const struct ctl *ctl, const char *name)
 {
-    int64_t last = last_of(ctl, name);
+    int64_t last = version_call_limits(ctl, name).last;
     if (last == 0)
         return;
     if (last < 0)

@@ -11,6 +11,14 @@ enum ctl_exit version_call_target(const struct ctl *ctl, struct job_call *call, 
 enum ctl_exit version_call_send(const struct ctl *ctl, bool is_write, const struct job_call *call,
                                 struct resp_value **ret);
 
+struct version_limits {
+    int64_t last; /* -1: no rule is known. */
+    int64_t for_ms;
+    bool is_own; /* The rule has exactly that prefix. */
+};
+/* Of the rule that covers a key or prefix. */
+struct version_limits version_call_limits(const struct ctl *ctl, const char *name);
+
 /* Set `call` and `cursor_word`, and zero the rest. The caller frees `page` at the end. */
 struct version_pages {
     struct job_call call;

@@ -111,6 +111,44 @@ def test_rules_and_advice(node: SharedNode, sh: Shell) -> None:
         sh(*words.split(" "), status=USAGE)
 
 
+def test_lower_limits_need_confirmation_on_a_terminal(node: SharedNode, sh: Shell) -> None:
+    def keep_unasked(*words: object) -> None:
+        keyboard, terminal = pty.openpty()
+        os.write(keyboard, b"n\n")
+        with begin(node, "versions", "keep", *words, stdin=terminal) as process:
+            same((words, "[y/N]" in process.stdout.read(), process.wait()), (words, False, 0))
+        os.close(keyboard)
+        os.close(terminal)
+
+    keep_unasked("f:", "--last", 500)
+    for value in range(5):
+        sh("set", "f:a:k", value)
+    for words in ("f: --last 2", "f: --for 1d", "f:a: --last 0", "f:a:"):
+        status, said = answer_question(node, b"n\n", "versions", "keep", *words.split())
+        expect(status == NO and "instead of 500 for 90d" in said, "%s: %s", words, said)
+    for words in ("f:", "f: --last 600", "f:unused: --last 0", "f: --last 5 --yes"):
+        keep_unasked(*words.split())
+    same(len(column(sh, "value", "f:a:k")), 5)
+    same(answer_question(node, b"y\n", "versions", "keep", "f:", "--last", 3)[0], 0)
+    sh("versions", "keep", "f:", "--last", 2)
+    same(column(sh, "value", "f:a:k"), ["4", "3"])
+
+
+def test_a_plan_shows_lifetimes_and_what_it_leaves_alone(node: SharedNode, sh: Shell) -> None:
+    sh("versions", "keep", "t:")
+    sh("set", "t:ended", "on", "--ttl", "10m")
+    good = write(sh, "t:loses", "on")
+    node.advance(3600)
+    sh("set", "t:loses", "off", "--ttl", "1h")
+    node.call("VSET", "t:host", "up", "SESSION", node.call("SESSION", "OPEN", "TTL", 600000))
+    revert = ("revert", "--prefix", "t:", "--to", good)
+    plan = sh(*revert, "--dry-run", error="leaving alone 't:host': it is an ephemeral key")
+    expect("+on\nwarning: the TTL of that version has ended" in plan and " now, none afterward\n" in plan, "%s", plan)
+    sh("revert", "t:ended", "--to", good, error="never expires")
+    same(sh(*revert, error="keys skipped: 1"), "reverted 1 key\n")
+    same(node.call("MGET", "t:ended", "t:loses", "t:host"), [b"on", b"on", b"up"])
+
+
 def test_every_write_names_its_client(node: SharedNode, sh: Shell) -> None:
     sh("versions", "keep", "n:")
     for words in ("set n:k 1", "incr n:k", "set n:k 3 --if-value 2", "del n:k", "call SET n:k 4", "del --prefix n:",
