@@ -248,6 +248,7 @@ static enum ctl_exit load(struct ctl *ctl, bool (*how)(struct carry *c, struct l
                        .client = c.errand.ctl.client,
                        .replaces = option_given(ctl->options, "replace"),
                        .pauses = option_given(ctl->options, "paused"),
+                       .retry_options = "",
                        .was_paused = on_was_paused,
                        .connect = on_connect,
                        .ctx = &c,
@@ -271,18 +272,18 @@ static enum ctl_exit load(struct ctl *ctl, bool (*how)(struct carry *c, struct l
     if (l.users.has_begun)
         return ctl_say(CTL_UNKNOWN, USERS_ARE_PARTIAL, l.users.n_written);
     if (l.versions.is_writing)
-        return ctl_say(CTL_UNKNOWN, VERSIONS_ARE_PARTIAL, l.has_filled ? " with --prefix ''" : "");
+        return ctl_say(CTL_UNKNOWN, VERSIONS_ARE_PARTIAL, l.retry_options);
     if (l.has_filled || l.jobs.has_begun)
         return ctl_say(CTL_UNKNOWN,
                        "the keys are in place, and at least %" PRIu64 " of %" PRIu64 " " JOB_KINDS
                        " were written, each atomically; run the same command again%s to write the rest",
-                       l.jobs.n_written, l.jobs.n, l.has_filled ? " with --prefix ''" : "");
+                       l.jobs.n_written, l.jobs.n, l.retry_options);
     if (l.n_written == 0 && status != CTL_UNKNOWN)
         return ctl_say(status, "no key was written");
     return ctl_say(CTL_UNKNOWN,
                    "at least %" PRIu64 " of %" PRIu64
-                   " keys were written, each atomically; run the same command again to write the rest",
-                   l.n_written, l.n);
+                   " keys were written, each atomically; run the same command again%s to write the rest",
+                   l.n_written, l.n, l.retry_options);
 }
 
 static enum ctl_exit cmd_import(struct ctl *ctl)
@@ -317,7 +318,9 @@ const struct ctl_command restore_command = {
                        {"only-users", .help = "Restore the users and nothing else. The cluster need not be empty."}),
     .help = {
         .summary = "Restore all keys or selected keys from a backup",
-        .details = "A full restore requires a cluster without keys, and is atomic. After any restore, fencing "
+        .details = "A full restore requires a cluster without keys. It is atomic, unless the cluster's own rules keep "
+                   "versions of more keys than one command can record; a warning then says so. "
+                   "After any restore, fencing "
                    "tokens, version numbers and job IDs are higher than those that the backup's cluster has issued.\n"
                    "With --prefix, --match or --database, the selected keys are added to any cluster. Each key is "
                    "written atomically, and existing keys are kept unless you use --replace.\n"

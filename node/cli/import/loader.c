@@ -331,8 +331,8 @@ static void note_progress(const struct loader *l)
 {
     if (!l->is_staging)
         cleanup_set_message("the copy is partial: at least %" PRIu64 " of %" PRIu64
-                            " keys were written, each atomically; run the same command again to write the rest",
-                            l->n_written, l->n);
+                            " keys were written, each atomically; run the same command again%s to write the rest",
+                            l->n_written, l->n, l->retry_options);
 }
 
 static bool flush(struct loader *l)
@@ -459,6 +459,15 @@ static bool write_until(struct loader *l, uint64_t end, bool may_use_script)
     return flush(l);
 }
 
+static bool rewind_to(struct loader *l, struct loader_position to)
+{
+    l->job->fault = JOB_FINE;
+    l->current = to;
+    l->n_expired = to.n_expired;
+    l->sink->omissions.rows[OMIT_EXPIRED] = to.expired;
+    return fseeko(l->spool.file, to.offset, SEEK_SET) == 0 || draft_fail(l->job, &l->spool);
+}
+
 /* A script is stopped if it exceeds its limits, for example because it replaces large values. It then changes nothing.
  * The codes do not show that cause, but any other error comes again without the script. */
 static bool write_request_again(struct loader *l)
@@ -467,12 +476,7 @@ static bool write_request_again(struct loader *l)
     if (!l->has_script_failed)
         return false;
     l->has_script_failed = false;
-    l->job->fault = JOB_FINE;
-    l->current = l->unwritten;
-    l->n_expired = l->current.n_expired;
-    l->sink->omissions.rows[OMIT_EXPIRED] = l->current.expired;
-    return (fseeko(l->spool.file, l->current.offset, SEEK_SET) == 0 || draft_fail(l->job, &l->spool)) &&
-           write_until(l, end, false);
+    return rewind_to(l, l->unwritten) && write_until(l, end, false);
 }
 
 static bool write_all(struct loader *l)
@@ -640,6 +644,18 @@ static bool adopt(struct loader *l)
                      "backup with --prefix ''"));
 }
 
+/* The cluster's own rules give every key a version, and one command can add only so many. */
+static bool write_without_staging(struct loader *l, struct loader_position start)
+{
+    sink_warn(l->sink, "restore_not_atomic",
+              "the cluster keeps versions of more restored keys than one command can record, so the keys appeared "
+              "gradually");
+    l->is_staging = false;
+    for (unsigned i = 0; i < DATABASES; i++)
+        l->places[i] = i;
+    return rewind_to(l, start) && reset(l, 0) && write_all(l);
+}
+
 bool loader_fill(struct loader *l)
 {
     if (!has_databases(l) || !choose_places(l) || !(l->is_dry || take_lock(l)) || !is_empty(l))
@@ -652,10 +668,16 @@ bool loader_fill(struct loader *l)
         return true;
     l->is_staging = true;
     cleanup_set_message("the restore is partial: its keys are staged, but not in place; run it again with --replace");
-    bool ok = reset(l, l->revision) && stage(l) && has_staged_at_most(l, l->n_written) && adopt(l);
-    if (!ok && l->job->fault == JOB_REFUSED)
-        reset(l, 0);
-    l->n_written = ok ? l->n - l->n_expired : 0;
-    l->has_filled = ok;
-    return ok && loader_jobs_write(l, true) && loader_versions_write(l);
+    const struct loader_position start = {.expired = l->sink->omissions.rows[OMIT_EXPIRED]};
+    bool is_staged = reset(l, l->revision) && stage(l) && has_staged_at_most(l, l->n_written);
+    l->has_filled = is_staged && adopt(l);
+    l->n_written = l->has_filled ? l->n - l->n_expired : 0;
+    bool is_too_large = is_staged && l->reply != NULL && leader_conn_reply_is(l->reply, "TOOLARGE");
+    if (!l->has_filled && !is_too_large) {
+        if (l->job->fault == JOB_REFUSED)
+            reset(l, 0);
+        return false;
+    }
+    l->retry_options = " with --prefix ''";
+    return (l->has_filled || write_without_staging(l, start)) && loader_jobs_write(l, true) && loader_versions_write(l);
 }

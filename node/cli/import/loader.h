@@ -85,13 +85,14 @@ struct loader {
     /* Returns a client without a session for that database, or NULL. */
     struct client *(*connect)(void *ctx, unsigned database);
     void *ctx;
-    uint64_t revision;     /* The cluster continues from it, if it is higher. Set it before the source is read. */
-    uint64_t identity;     /* Of the cluster, after loader_open(); 0: unknown. */
-    int64_t level;         /* Its feature level, likewise. */
-    uint64_t n, n_written; /* Records. */
-    uint64_t n_expired;    /* Records whose TTL ran out before they were written. */
-    bool is_staging;       /* For a full restore. */
-    bool has_filled;       /* A full restore has put all keys in place. */
+    uint64_t revision;         /* The cluster continues from it, if it is higher. Set it before the source is read. */
+    uint64_t identity;         /* Of the cluster, after loader_open(); 0: unknown. */
+    int64_t level;             /* Its feature level, likewise. */
+    uint64_t n, n_written;     /* Records. */
+    uint64_t n_expired;        /* Records whose TTL ran out before they were written. */
+    bool is_staging;           /* For a full restore. */
+    bool has_filled;           /* A full restore has put all keys in place at once. */
+    const char *retry_options; /* What a second run needs in addition, with a leading blank, or "". */
     struct loader_jobs jobs;
     struct loader_users users;
     struct loader_versions versions;

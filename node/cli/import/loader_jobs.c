@@ -181,7 +181,7 @@ static bool flush(struct loader *l)
     l->jobs.has_begun = true;
     cleanup_set_message("the copy is partial: the keys are in place, but only some " JOB_KINDS
                         "; run the same command again%s to write the rest",
-                        l->has_filled ? " with --prefix ''" : "");
+                        l->retry_options);
     if (!loader_ask(l, true, 0))
         return false;
     struct loader_jobs *j = &l->jobs;

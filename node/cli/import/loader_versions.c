@@ -365,7 +365,7 @@ bool loader_versions_write(struct loader *l)
     if (v->n_keys == 0 && v->rules.len == 0)
         return true;
     v->is_writing = true;
-    cleanup_set_message(VERSIONS_ARE_PARTIAL, l->has_filled ? " with --prefix ''" : "");
+    cleanup_set_message(VERSIONS_ARE_PARTIAL, l->retry_options);
     write_rules(l);
     if (!write_keys(l))
         return false;

@@ -128,6 +128,39 @@ def test_a_full_restore_after_flushall_keeps_the_own_versions() -> None:
         expect(not values(node, "cfg:old"), "erased versions are back")
 
 
+def test_a_full_restore_of_more_keys_than_one_command_can_record() -> None:
+    n = 50500
+    with Cluster(1) as c:
+        node = wait_level(c)
+        for start in range(0, n, 10100):
+            node.call("MSET", *(word for i in range(start, start + 10100) for word in (f"cfg:{i}", i)))
+        call(node, 3, "SET", "other", 1)
+        node.call("QUEUE", "PUT", "q", "x")
+        holdfast(c, "backup", "b.db")
+        node.call("QUEUE", "DELETE", "q", "FORCE")
+        node.call("FLUSHALL")
+        node.call("VERSIONS", "KEEP", "cfg:")
+        node.call("SET", "cfg:7", "own")
+        node.call("DEL", "cfg:7")
+        result = answer(c, "restore", "b.db")
+        expect(result["written"] == n + 1 and result["jobs"]["written"] == 1 and result["restore_not_atomic"], "%s",
+               result)
+        expect([call(node, database, "DBSIZE") for database in (0, 3, 14, 15)] == [n, 1, 0, 0], "the keys")
+        expect([v["value"] for v in versions(node, "cfg:7")] == [b"7", None, b"own"], "the cluster's own versions")
+
+
+def test_an_export_claims_no_past_that_a_stopped_rule_did_not_keep() -> None:
+    with Cluster(1) as source, Cluster(1) as c:
+        moment, export = stock(source), source.dir + "/e.jsonl"
+        source.nodes[0].call("VERSIONS", "STOP", "cfg:secret:")
+        holdfast(source, "export", export)
+        node = wait_level(c)
+        holdfast(c, "import", export)
+        expect(rules(node) == {b"cfg:": 50}, "%s", rules(node))
+        with node.wire() as w:
+            says(w, "VERSIONS GET cfg:secret:a REVISION %d" % moment["revision"], "NOVERSION")
+
+
 def test_a_selection_narrows_the_rules() -> None:
     with Cluster(1) as source, Cluster(1) as c:
         moment, backup, node = stock(source), source.dir + "/b.db", wait_level(c)
