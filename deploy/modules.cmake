@@ -173,7 +173,7 @@ module(node/cli/base store/rows store/files node/resp node/client node/cli/impor
 module(node/cli/process node/client node/cli/spawn node/cli/bridge node/cli/base lib_sockets)
 
 # `status`, `check`, `member`, `drain` and `rolling-restart`
-module(node/cli/cluster store/codec raft/tls node/resp node/client node/health node/cli/base node/cli/process
+module(node/cli/cluster store/text store/codec raft/tls node/resp node/client node/health node/cli/base node/cli/process
   lib_jansson lib_sockets)
 
 # `setup` and `cert`: certificates, bundles and the client profile

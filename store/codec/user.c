@@ -54,6 +54,43 @@ enum user_word user_word_kind(struct bytes word)
     }
 }
 
+bool user_parse_pattern(struct bytes rule, struct user_pattern *ret)
+{
+    static const char *const signs[] = {
+        [ACCESS_READ] = "%R~", [ACCESS_WRITE] = "%W~", [ACCESS_KEYS] = "~", [ACCESS_CHANNELS] = "&"};
+    unsigned access = rule.base[0] == '~' ? ACCESS_KEYS : rule.base[0] == '&' ? ACCESS_CHANNELS : 0;
+    size_t at = 0;
+    while (rule.base[0] == '%' && ++at < rule.len && rule.base[at] != '~') {
+        if (memchr("RrWw", rule.base[at], 4) == NULL)
+            return false;
+        access |= rule.base[at] == 'R' || rule.base[at] == 'r' ? ACCESS_READ : ACCESS_WRITE;
+    }
+    if (access == 0 || at == rule.len)
+        return false;
+    *ret = (struct user_pattern){access, signs[access], rest_of(rule, at + 1)};
+    return true;
+}
+
+bool user_next_pattern(struct bytes *text, enum user_access access, struct user_pattern *ret)
+{
+    for (struct bytes word; user_next_word(text, &word);) {
+        enum user_word kind = user_word_kind(word);
+        if (kind == WORD_COMMANDS || (kind == WORD_CHANNELS && (access & ACCESS_CHANNELS) == 0))
+            return false;
+        if (user_parse_pattern(word, ret) && (ret->access & access) != 0)
+            return true;
+    }
+    return false;
+}
+
+bool user_has_pattern_under(struct bytes rights, enum user_access access, struct bytes prefix)
+{
+    for (struct user_pattern p; user_next_pattern(&rights, access, &p);)
+        if (bytes_have_prefix(p.glob, prefix))
+            return true;
+    return false;
+}
+
 struct user user_parse(struct bytes text)
 {
     const uint8_t *end = memchr(text.base, '\n', text.len);
@@ -130,12 +167,10 @@ static void charge(const struct glob_meter *meter, uint64_t steps)
 
 bool user_may_access(struct bytes rights, char access, const struct bytes *name, const struct glob_meter *meter)
 {
-    for (struct bytes word; user_next_word(&rights, &word) && user_word_kind(word) == WORD_KEYS;) {
-        struct bytes pattern = rest_of(word, word.base[0] == '~' ? 1 : 3);
-        charge(meter, word.len);
-        if (word.base[0] == '%' && word.base[1] != access)
-            continue;
-        if (is(pattern, "*") || (name != NULL && glob_match_metered(pattern, *name, meter)))
+    for (struct user_pattern p; user_next_pattern(&rights, ACCESS_KEYS, &p);) {
+        charge(meter, strlen(p.sign) + p.glob.len); /* Also for a pattern that grants only the other access. */
+        if ((p.access & (access == 'R' ? ACCESS_READ : ACCESS_WRITE)) != 0 &&
+            (is(p.glob, "*") || (name != NULL && glob_match_metered(p.glob, *name, meter))))
             return true;
     }
     return false;
@@ -158,10 +193,7 @@ bool user_may_write(struct bytes rights, struct bytes name)
 
 bool user_is_reader(struct bytes rights)
 {
-    for (struct bytes word; user_next_word(&rights, &word) && user_word_kind(word) == WORD_KEYS;)
-        if (word.base[0] == '~' || word.base[1] == 'W')
-            return false;
-    return true;
+    return !user_next_pattern(&rights, ACCESS_WRITE, &(struct user_pattern){0});
 }
 
 bool user_hides_names(struct bytes rights)
@@ -182,18 +214,13 @@ uint64_t user_quota(struct bytes text)
 size_t user_prefixes(struct bytes rights, struct bytes *ret)
 {
     size_t n = 0;
-    bool is_reader = user_is_reader(rights);
-    for (struct bytes word; user_next_word(&rights, &word) && user_word_kind(word) == WORD_KEYS;) {
-        if (!is_reader && word.base[0] == '%' && word.base[1] == 'R')
-            continue;
-        struct bytes pattern = rest_of(word, word.base[0] == '~' ? 1 : 3), prefix = bytes_at(pattern.base, 0);
-        while (prefix.len < pattern.len && strchr("*?[\\", pattern.base[prefix.len]) == NULL)
-            prefix.len++;
+    enum user_access access = user_is_reader(rights) ? ACCESS_READ : ACCESS_WRITE;
+    for (struct user_pattern p; user_next_pattern(&rights, access, &p); n++) {
+        struct bytes prefix = glob_plain_head(p.glob);
         if (prefix.len == 0)
             return 0;
         if (ret != NULL)
             ret[n] = prefix;
-        n++;
     }
     return n;
 }

@@ -48,6 +48,24 @@ enum user_word {
     WORD_OTHER
 };
 
+enum user_access { ACCESS_READ = 1, ACCESS_WRITE = 2, ACCESS_KEYS = ACCESS_READ | ACCESS_WRITE, ACCESS_CHANNELS = 4 };
+
+/* A rule for keys or channels. It borrows from the rule's text. */
+struct user_pattern {
+    enum user_access access;
+    const char *sign; /* As it is stored: "~", "%R~", "%W~" or "&". */
+    struct bytes glob;
+};
+
+/* Also accepts the spellings that are never stored, such as "%rw~". False: the rule, which must not be empty, is no
+ * valid pattern. */
+bool user_parse_pattern(struct bytes rule, struct user_pattern *ret);
+/* Takes the next pattern that grants any of `access` off a text whose patterns are in the stored order: keys before
+ * channels, and both before commands. False: there is none. */
+bool user_next_pattern(struct bytes *text, enum user_access access, struct user_pattern *ret);
+/* Does a pattern that grants any of `access` begin with the prefix? */
+bool user_has_pattern_under(struct bytes rights, enum user_access access, struct bytes prefix);
+
 struct user user_parse(struct bytes text);
 /* A row's value is the text, after "@CREATED " unless that is 0, and after "=LENGTH ROTATION" unless that is empty. */
 struct user user_from_value(struct bytes value);

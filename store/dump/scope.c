@@ -45,16 +45,12 @@ bool scope_has_name(const struct scope *s, unsigned database, struct bytes name)
     return (database == 0 || s->other_databases) && user_may_read(bytes_at(s->rights, s->rights_len), name);
 }
 
-/* As in VERSIONS RULES, a rule also counts if it covers a pattern that the user may read. */
+/* A rule also counts if it covers a pattern that the user may read. Unlike in VERSIONS RULES, a write-only pattern does
+ * not count, because none of its keys are in the scope. */
 bool scope_has_rule(const struct scope *s, const struct version_rule *rule)
 {
-    bool is_shown = scope_has_name(s, 0, rule->prefix);
-    for (struct bytes rest = bytes_at(s->rights, s->rights_len), word;
-         user_next_word(&rest, &word) && user_word_kind(word) == WORD_KEYS;) {
-        size_t head = word.base[0] == '~' ? 1 : strlen("%R~");
-        is_shown |=
-            !bytes_begin(word, "%W") && bytes_have_prefix(bytes_at(word.base + head, word.len - head), rule->prefix);
-    }
+    bool is_shown = scope_has_name(s, 0, rule->prefix) ||
+                    user_has_pattern_under(bytes_at(s->rights, s->rights_len), ACCESS_READ, rule->prefix);
     return is_shown && s->rules && (rule->database == 0 || s->other_databases);
 }
 

@@ -147,7 +147,7 @@ bool glob_may_begin(struct bytes pattern, struct bytes prefix)
     return fits;
 }
 
-static struct bytes plain_head(struct bytes pattern)
+struct bytes glob_plain_head(struct bytes pattern)
 {
     size_t len = 0;
     while (len < pattern.len && !is_wildcard(pattern.base[len]) && pattern.base[len] != '\\')
@@ -157,7 +157,7 @@ static struct bytes plain_head(struct bytes pattern)
 
 bool glob_may_overlap(struct bytes a, struct bytes b)
 {
-    return glob_may_begin(a, plain_head(b)) && glob_may_begin(b, plain_head(a));
+    return glob_may_begin(a, glob_plain_head(b)) && glob_may_begin(b, glob_plain_head(a));
 }
 
 size_t glob_prefix(struct bytes pattern, uint8_t *ret)

@@ -26,5 +26,7 @@ bool glob_has_prefix(struct bytes pattern);
 bool glob_may_begin(struct bytes pattern, struct bytes prefix);
 /* Can some text match both patterns? Only their beginnings are compared, so the answer is true in case of doubt. */
 bool glob_may_overlap(struct bytes a, struct bytes b);
+/* The pattern up to its first wildcard or backslash. */
+struct bytes glob_plain_head(struct bytes pattern);
 /* Writes the bytes with which every match starts, at most pattern.len. Returns their number. */
 size_t glob_prefix(struct bytes pattern, uint8_t *ret);

@@ -105,14 +105,8 @@ static void stop(struct family *f, const struct command *c)
 /* May the caller read the prefix, or does one of its key patterns begin with the prefix? */
 static bool concerns_caller(struct family *f, struct bytes prefix)
 {
-    struct bytes word, rights = f->caller.rights;
-    work_add(&f->work, rights.len);
-    while (user_next_word(&rights, &word) && user_word_kind(word) == WORD_KEYS) {
-        size_t head = word.base[0] == '~' ? 1 : strlen("%R~");
-        if (bytes_have_prefix(bytes_at(word.base + head, word.len - head), prefix))
-            return true;
-    }
-    return users_caller_sees(f, prefix);
+    work_add(&f->work, f->caller.rights.len);
+    return user_has_pattern_under(f->caller.rights, ACCESS_KEYS, prefix) || users_caller_sees(f, prefix);
 }
 
 static void rules(struct family *f, const struct command *c)

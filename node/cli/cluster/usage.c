@@ -6,6 +6,7 @@
 #include "node/client/leader_conn.h"
 #include "node/health/near_limits.h"
 #include "store/base/escape.h"
+#include "store/codec/user.h"
 #include <inttypes.h>
 #include <string.h>
 
@@ -155,14 +156,16 @@ enum ctl_exit usage_await_no_sessions(const struct ctl *ctl, const char *user)
 
 void usage_note_locks(const struct ctl *ctl, const char *rules)
 {
-    char rule[1024];
-    for (int len; sscanf(rules, "%1023s%n", rule, &len) == 1; rules += len) {
-        char *prefix = rule + 1, *glob = prefix + strcspn(prefix, "*?[\\");
+    struct user_pattern p;
+    for (struct bytes rest = bytes_of_text(rules); user_next_pattern(&rest, ACCESS_WRITE, &p);) {
+        char prefix[USER_BYTES_MAX];
+        size_t len = glob_plain_head(p.glob).len;
         struct resp_value *list = NULL;
-        if (rule[0] == '~' && glob > prefix && strcmp(glob, "*") == 0)
+        snprintf(prefix, sizeof prefix, "%.*s", (int)p.glob.len, p.glob.base);
+        if (len > 0 && len < sizeof prefix && strcmp(prefix + len, "*") == 0)
             client_call(ctl->client, false, 4, (const char *const[]){"LOCK", "LIST", "MATCH", prefix}, NULL, &list);
         if (list != NULL && list->type == RESP_ARRAY && list->n > 0) {
-            *glob = '\0';
+            prefix[len] = '\0';
             ctl_say(CTL_OK, "locks that start with '%s' and are still held: %" PRId64, prefix, list->n);
             fputs("If no other user needs them, run: holdfast lock break --prefix ", stderr);
             escape_print_shell_word(stderr, prefix);

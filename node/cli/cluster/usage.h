@@ -14,7 +14,7 @@ int64_t usage_count_sessions(const struct ctl *ctl, const char *user);
 /* The cluster ends many sessions incrementally. Waits until the user has none, or their number stops falling. A failure
  * has been reported on standard error. */
 enum ctl_exit usage_await_no_sessions(const struct ctl *ctl, const char *user);
-/* Locks with owners outlive sessions. Reports on standard error those under each rule "~PREFIX*" of a user. */
+/* Locks with owners outlive sessions. Reports on standard error those under each "PREFIX*" that a user may write. */
 void usage_note_locks(const struct ctl *ctl, const char *rules);
 
 #define USAGE_LOCKS_WARNING "A program that still runs may believe that it holds its locks for up to its session's TTL."

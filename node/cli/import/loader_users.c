@@ -15,30 +15,14 @@
 
 /* ---- Selecting ---- */
 
-/* Does the glob pattern match only names with that prefix? */
-static bool is_within(struct bytes pattern, const char *prefix)
-{
-    for (size_t at = 0; *prefix != '\0'; prefix++, at++) {
-        bool is_escaped = at + 1 < pattern.len && pattern.base[at] == '\\';
-        at += is_escaped;
-        if (at == pattern.len || pattern.base[at] != (uint8_t)*prefix ||
-            (!is_escaped && strchr("*?[", *prefix) != NULL))
-            return false;
-    }
-    return true;
-}
-
+/* Does the user have key patterns, and do they match only names with that prefix? */
 static bool is_limited_to(struct bytes text, const char *prefix)
 {
     bool has_keys = false;
-    for (struct bytes word; user_next_word(&text, &word);) {
-        if (user_word_kind(word) != WORD_KEYS)
-            continue;
-        size_t head = word.base[0] == '~' ? strlen("~") : strlen("%R~");
-        if (!is_within(bytes_at(word.base + head, word.len - head), prefix))
+    uint8_t head[USER_BYTES_MAX];
+    for (struct user_pattern p; user_next_pattern(&text, ACCESS_KEYS, &p); has_keys = true)
+        if (p.glob.len > sizeof head || !bytes_begin(bytes_at(head, glob_prefix(p.glob, head)), prefix))
             return false;
-        has_keys = true;
-    }
     return has_keys;
 }
 

@@ -2,6 +2,7 @@
  * listings, and CLIENT LIST, SLOWLOG and MONITOR are in @admin. The cache of loaded scripts is shared, so only the
  * cluster's administrators may flush it. */
 #include "node/cli/users/role.h"
+#include "store/codec/user.h"
 #include <ctype.h>
 
 #define READER_COMMANDS                                                                                                \
@@ -95,11 +96,12 @@ void role_rules(enum role role, const char *prefixes, struct buf *ret)
 
 enum role role_of(struct bytes rules, struct buf *ret_prefixes)
 {
-    for (struct bytes rest = rules, word; role_next(&rest, ' ', &word);) {
-        if (word.len < 3 || word.base[0] != '&' || !is_literal(bytes_at(word.base + 1, word.len - 2)))
+    struct user_pattern p;
+    for (struct bytes rest = rules; user_next_pattern(&rest, ACCESS_CHANNELS, &p);) {
+        if (p.glob.len < 2 || !is_literal(bytes_at(p.glob.base, p.glob.len - 1)))
             continue;
         put(ret_prefixes, ret_prefixes->len > 0 ? "," : "");
-        buf_append(ret_prefixes, word.base + 1, word.len - 2);
+        buf_append(ret_prefixes, p.glob.base, p.glob.len - 1);
     }
     enum role role = buf_append(ret_prefixes, "", 1) ? ROLE_READER : ROLE_CUSTOM;
     struct buf expected = {0};

@@ -6,20 +6,17 @@
 #include "store/codec/user.h"
 #include <ctype.h>
 
-/* Spells a rule as a node does: a key pattern is ~, %R~ or %W~, and only patterns have capital letters. */
+/* Spells a rule as a node does: only patterns have capital letters. */
 static void put_rule(struct buf *to, struct bytes rule)
 {
-    const uint8_t *pattern = rule.base[0] == '%' ? memchr(rule.base, '~', rule.len) : NULL;
-    bool reads = false, writes = false;
-    for (; pattern != NULL && rule.base < pattern; rule = bytes_at(rule.base + 1, rule.len - 1)) {
-        reads |= toupper(rule.base[0]) == 'R';
-        writes |= toupper(rule.base[0]) == 'W';
+    struct user_pattern p;
+    bool is_pattern = user_parse_pattern(rule, &p);
+    if (is_pattern) {
+        buf_append(to, p.sign, strlen(p.sign));
+        buf_append(to, p.glob.base, p.glob.len);
     }
-    if (reads != writes)
-        buf_append(to, reads ? "%R" : "%W", 2);
-    bool is_pattern = rule.base[0] == '~' || rule.base[0] == '&';
-    for (size_t i = 0; i < rule.len; i++)
-        buf_append(to, &(uint8_t){is_pattern ? rule.base[i] : (uint8_t)tolower(rule.base[i])}, 1);
+    for (size_t i = 0; !is_pattern && i < rule.len; i++)
+        buf_append(to, &(uint8_t){(uint8_t)tolower(rule.base[i])}, 1);
     buf_append(to, " ", 1);
 }
 

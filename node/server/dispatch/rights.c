@@ -74,18 +74,15 @@ const char *denial_reason_name(enum denial_reason reason)
 #define PATTERNS_BYTES_MAX 240
 
 /* Lists the user's patterns of keys or of channels, such as "a:*, b:* (read only)". */
-static void list_patterns(struct bytes rights, bool of_channels, char ret[PATTERNS_BYTES_MAX])
+static void list_patterns(struct bytes rights, enum user_access access, char ret[PATTERNS_BYTES_MAX])
 {
     size_t len = 0;
     char shown[SHOWN_BYTES_MAX];
     strcpy(ret, "none");
-    for (struct bytes word; len < PATTERNS_BYTES_MAX && user_next_word(&rights, &word);) {
-        if (of_channels ? word.base[0] != '&' : user_word_kind(word) != WORD_KEYS)
-            continue;
-        size_t head = word.base[0] == '%' ? strlen("%R~") : 1;
-        const char *limit = head == 1 ? "" : word.base[1] == 'R' ? " (read only)" : " (write only)";
+    for (struct user_pattern p; len < PATTERNS_BYTES_MAX && user_next_pattern(&rights, access, &p);) {
+        const char *limit = p.access == access ? "" : p.access == ACCESS_READ ? " (read only)" : " (write only)";
         len += (size_t)snprintf(ret + len, PATTERNS_BYTES_MAX - len, "%s%s%s", len > 0 ? ", " : "",
-                                escape_line(bytes_at(word.base + head, word.len - head), shown, sizeof shown), limit);
+                                escape_line(p.glob, shown, sizeof shown), limit);
     }
     if (len >= PATTERNS_BYTES_MAX)
         strcpy(ret + PATTERNS_BYTES_MAX - sizeof "...", "...");
@@ -96,7 +93,7 @@ static void explain(const struct denial *d, const char *user, struct bytes right
     char object[SHOWN_BYTES_MAX], patterns[PATTERNS_BYTES_MAX];
     bool is_channel = d->reason == DENIED_CHANNEL;
     escape_line(d->object, object, sizeof object);
-    list_patterns(rights, is_channel, patterns);
+    list_patterns(rights, is_channel ? ACCESS_CHANNELS : ACCESS_KEYS, patterns);
     if (d->reason == DENIED_COMMAND)
         snprintf(error, ENCODING_ERROR_MAX, "NOPERM the user %s may not run the '%s' command", user, object);
     else
@@ -184,7 +181,8 @@ bool rights_allow_any(struct bytes rights, const char *commands)
 
 /* ---- Keys ---- */
 
-enum { MAY_SEE = 1, MAY_READ = 2, MAY_WRITE = 4, OF_PREFIX = 8 /* For all keys that begin so. */ };
+/* OF_PREFIX: for all keys that begin so. */
+enum { MAY_READ = ACCESS_READ, MAY_WRITE = ACCESS_WRITE, MAY_SEE = 4, OF_PREFIX = 8 };
 
 static bool is_open_ended(struct bytes pattern)
 {
@@ -212,14 +210,11 @@ static struct denial judge_key(struct bytes rights, struct bytes key, unsigned n
     unsigned has = OF_PREFIX;
     if (skips_name(rights, key))
         return (struct denial){DENIED_NOTHING};
-    for (struct bytes word; user_next_word(&rights, &word) && user_word_kind(word) == WORD_KEYS;) {
-        size_t head = word.base[0] == '~' ? 1 : 3;
-        struct bytes pattern = bytes_at(word.base + head, word.len - head);
-        bool is_all = pattern.len == 1 && pattern.base[0] == '*';
-        if ((needs & OF_PREFIX) != 0 && !is_open_ended(pattern))
+    for (struct user_pattern p; user_next_pattern(&rights, ACCESS_KEYS, &p);) {
+        if ((needs & OF_PREFIX) != 0 && !is_open_ended(p.glob))
             continue;
-        if (is_all || glob_match(pattern.base, pattern.len, key.base, key.len))
-            has |= MAY_SEE | (head == 1 ? MAY_READ | MAY_WRITE : word.base[1] == 'R' ? MAY_READ : MAY_WRITE);
+        if (bytes_equal(p.glob, bytes_of_text("*")) || glob_match_metered(p.glob, key, NULL))
+            has |= MAY_SEE | p.access;
         if ((needs & ~has) == 0)
             return (struct denial){DENIED_NOTHING};
     }
@@ -365,14 +360,10 @@ static bool covers_pattern(struct bytes rights, struct bytes own, struct bytes p
 
 static bool rights_allow_channel(struct bytes rights, struct bytes channel, bool is_pattern)
 {
-    for (struct bytes word; user_next_word(&rights, &word);) {
-        struct bytes own = bytes_at(word.base + 1, word.len - 1);
-        if (word.base[0] != '&')
-            continue;
-        if (arg_is(&own, "*") || (is_pattern ? covers_pattern(rights, own, channel)
-                                             : glob_match(own.base, own.len, channel.base, channel.len)))
+    for (struct user_pattern p; user_next_pattern(&rights, ACCESS_CHANNELS, &p);)
+        if (arg_is(&p.glob, "*") ||
+            (is_pattern ? covers_pattern(rights, p.glob, channel) : glob_match_metered(p.glob, channel, NULL)))
             return true;
-    }
     return false;
 }
 
@@ -392,21 +383,17 @@ static struct denial judge_subscriptions(struct bytes rights, const struct bytes
 
 /* ---- Listings ---- */
 
-/* sign: '~' for the names that the user may read, or '&' for its channels. */
-static bool allows_some(struct bytes rights, char sign, struct bytes selection, bool is_pattern)
+static bool allows_some(struct bytes rights, enum user_access access, struct bytes selection, bool is_pattern)
 {
-    for (struct bytes word; user_next_word(&rights, &word);) {
-        size_t head = bytes_begin(word, "%R~") ? strlen("%R~") : 1;
-        struct bytes own = bytes_at(word.base + head, word.len - head);
-        if (word.base[head - 1] == sign && (is_pattern ? glob_may_overlap : glob_may_begin)(own, selection))
+    for (struct user_pattern p; user_next_pattern(&rights, access, &p);)
+        if ((is_pattern ? glob_may_overlap : glob_may_begin)(p.glob, selection))
             return true;
-    }
     return selection.len == 0 || (is_pattern && arg_is(&selection, "*"));
 }
 
 bool rights_read_some(struct bytes rights, struct bytes selection, bool is_pattern)
 {
-    return allows_some(rights, '~', selection, is_pattern);
+    return allows_some(rights, ACCESS_READ, selection, is_pattern);
 }
 
 /* The commands that filter their results by the user's names. */
@@ -447,7 +434,7 @@ static struct denial judge_selector(struct bytes rights, const struct command_ro
         if (s->option != NULL && (i + 1 == n || !arg_is(&args[i], s->option)))
             continue;
         struct bytes selection = args[i + (s->option != NULL)];
-        if (!allows_some(rights, of_channels ? '&' : '~', selection, s->is_pattern) &&
+        if (!allows_some(rights, of_channels ? ACCESS_CHANNELS : ACCESS_READ, selection, s->is_pattern) &&
             !(of_channels && server_channels_allow(rights, selection, true)))
             return (struct denial){of_channels ? DENIED_CHANNEL : DENIED_KEY, selection};
     }
@@ -634,13 +621,10 @@ bool rights_may_observe(struct bytes rights, const struct command_row *row, cons
     static const char all_commands[] = "+@all";
     uint8_t derived[USER_BYTES_MAX + sizeof all_commands];
     size_t len = 0;
-    for (struct bytes word; user_next_word(&rights, &word);) {
-        if (bytes_begin(word, "%R~"))
-            word = bytes_at(word.base + 2, word.len - 2);
-        if (word.base[0] != '~' && word.base[0] != '&')
-            continue;
-        memcpy(derived + len, word.base, word.len);
-        len += word.len;
+    for (struct user_pattern p; user_next_pattern(&rights, ACCESS_READ | ACCESS_CHANNELS, &p);) {
+        derived[len++] = p.access == ACCESS_CHANNELS ? '&' : '~';
+        memcpy(derived + len, p.glob.base, p.glob.len);
+        len += p.glob.len;
         derived[len++] = ' ';
     }
     memcpy(derived + len, all_commands, sizeof all_commands);

@@ -58,22 +58,6 @@ static const char *put_hash(struct user_draft *d, const char *sign, struct bytes
                : "The password hash must be exactly 64 characters and contain only lowercase hexadecimal characters";
 }
 
-/* R, W or both, then ~pattern. */
-static const char *put_keys(struct user_draft *d, struct bytes rest)
-{
-    bool reads = false, writes = false;
-    size_t at = 0;
-    for (; at < rest.len && rest.base[at] != '~'; at++) {
-        int letter = toupper(rest.base[at]);
-        if (letter != 'R' && letter != 'W')
-            return WHY_SYNTAX;
-        *(letter == 'R' ? &reads : &writes) = true;
-    }
-    if (at == 0 || at == rest.len)
-        return WHY_SYNTAX;
-    return put(d, reads && writes ? "" : reads ? "%R" : "%W", bytes_at(rest.base + at, rest.len - at));
-}
-
 static const char *put_commands(struct user_draft *d, const char *sign, struct bytes name)
 {
     const struct command_row *row = commands_find(name.base, name.len);
@@ -134,6 +118,7 @@ static const char *put_rule(struct user_draft *d, struct bytes rule)
 {
     const char sign[] = {(char)rule.base[0], '\0'};
     struct bytes rest = bytes_at(rule.base + 1, rule.len - 1);
+    struct user_pattern pattern;
     switch (*sign) {
     case '>':
     case '<':
@@ -143,9 +128,8 @@ static const char *put_rule(struct user_draft *d, struct bytes rule)
         return put_hash(d, sign, rest);
     case '~':
     case '&':
-        return put(d, sign, rest);
     case '%':
-        return put_keys(d, rest);
+        return user_parse_pattern(rule, &pattern) ? put(d, pattern.sign, pattern.glob) : WHY_SYNTAX;
     case '+':
     case '-':
         return put_commands(d, sign, rest);

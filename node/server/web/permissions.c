@@ -12,18 +12,6 @@ static struct bytes rights_of(struct server *s, struct conn *c)
     return node_user(server_node(s), bytes_of_text(login_user(c)), &u) ? u.rights : bytes_of_text("-@all");
 }
 
-/* Key rules come first. They begin with "~", "%R~" or "%W~". */
-static bool next_read_pattern(struct bytes *rights, struct bytes *ret)
-{
-    for (struct bytes word; user_next_word(rights, &word) && user_word_kind(word) == WORD_KEYS;) {
-        size_t head = word.base[0] == '~' ? 1 : 3;
-        *ret = bytes_at(word.base + head, word.len - head);
-        if (!bytes_begin(word, "%W"))
-            return true;
-    }
-    return false;
-}
-
 void permissions_describe(struct server *s, struct conn *c, struct buf *out)
 {
     size_t n = 0;
@@ -31,12 +19,13 @@ void permissions_describe(struct server *s, struct conn *c, struct buf *out)
     resp_text(out, "level");
     resp_int(out, node_level(server_node(s)));
     resp_text(out, "patterns");
-    struct bytes rights = rights_of(s, c), pattern;
-    for (struct bytes rest = rights; next_read_pattern(&rest, &pattern);)
+    struct bytes rights = rights_of(s, c);
+    struct user_pattern p;
+    for (struct bytes rest = rights; user_next_pattern(&rest, ACCESS_READ, &p);)
         n++;
     resp_array(out, n);
-    while (next_read_pattern(&rights, &pattern))
-        resp_bulk(out, pattern.base, pattern.len);
+    while (user_next_pattern(&rights, ACCESS_READ, &p))
+        resp_bulk(out, p.glob.base, p.glob.len);
 }
 
 struct testing {

@@ -179,6 +179,9 @@ def test_users_are_described_and_mistakes_change_nothing() -> None:
         says(w, "GET b:key", "NOPERM this user has no permissions to access one of the keys used as arguments")
         add(c, "team", "--prefix", "a:,c:")
         add(c, "almost", "--prefix", "a:", "--rules=-publish")
+        for rule, status in ("%wr~a:*", 0), ("%wrx~a:*", REFUSED):
+            holdfast(c, "user", "add", "almost", "--into", "users", "--prefix", "a:", "--if-not-exists",
+                     f"--rules={rule} -publish", env=ADMIN, status=status)
         for words, status in (("team --prefix x:", REFUSED), ("new", USAGE), ("new --prefix a:*", USAGE),
                               ("../new --all-keys", USAGE), ("new --prefix a: --prefix b:", USAGE),
                               ("new --rules +nonsense", REFUSED), ("new --rules nopass", USAGE),

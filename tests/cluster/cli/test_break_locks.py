@@ -47,6 +47,16 @@ def test_the_locks_of_a_removed_team_are_broken_above_the_quota() -> None:
         wait_for(lambda: any("AUDIT lock break --prefix a:" in n.log_text() for n in c.nodes), 20, "the audit line")
 
 
+def test_the_locks_under_a_write_only_pattern_are_reported() -> None:
+    with LockedCluster(1) as c, c.nodes[0].wire() as admin:
+        leave_locks(admin, ["r:1"])
+        with new_user(c, c.nodes[0], "a", "%R~r:* %W~w:* +@all -@admin") as team:
+            leave_locks(team, ["w:1"])
+        for command in ("session", "kill"), ("user", "remove"):
+            said = run(c, *command, "a", says="holdfast lock break --prefix w:\n")
+            expect("r:" not in said, "%s", said)
+
+
 def test_the_selection_is_literal_and_explicit() -> None:
     with LockedCluster(1) as c, c.nodes[0].wire() as w:
         leave_locks(w, ["n:*1", "n:x", "other"])

@@ -39,6 +39,44 @@ TEST(rules_change_a_user)
     }
 }
 
+TEST(a_pattern_is_parsed_in_every_spelling)
+{
+    static const struct {
+        const char *rule, *sign, *glob; /* NULL: no pattern. */
+    } cases[] = {
+        {"~a*", "~", "a*"},
+        {"~", "~", ""},
+        {"&~c", "&", "~c"},
+        {"%R~a~", "%R~", "a~"},
+        {"%w~A", "%W~", "A"},
+        {"%wR~a", "~", "a"},
+        {"%RR~", "%R~", ""},
+        {"%"},
+        {"%R"},
+        {"%~a"},
+        {"%RX~a"},
+        {"+get"},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct user_pattern p;
+        assert_int_equal(user_parse_pattern(text(cases[i].rule), &p), cases[i].sign != NULL);
+        if (cases[i].sign == NULL)
+            continue;
+        assert_string_equal(p.sign, cases[i].sign);
+        assert_true(bytes_equal(p.glob, text(cases[i].glob)));
+    }
+}
+
+TEST(patterns_are_selected_by_their_access)
+{
+    const struct bytes user = text("on #" A "\n%R~r:* %W~w:* &c:* -@all");
+    assert_true(user_has_pattern_under(user, ACCESS_READ, text("r:")));
+    assert_false(user_has_pattern_under(user, ACCESS_READ, text("w:")));
+    assert_true(user_has_pattern_under(user, ACCESS_KEYS, text("w:")));
+    assert_false(user_has_pattern_under(user, ACCESS_KEYS, text("c:")));
+    assert_true(user_has_pattern_under(user, ACCESS_CHANNELS, text("c:")));
+}
+
 TEST(a_user_grows_to_its_limit)
 {
     struct user_draft d = {.text = USER_TEXT_NEW, .len = sizeof USER_TEXT_NEW - 1};
