@@ -6,6 +6,7 @@
 #include "node/cli/base/namespace.h"
 #include "node/cli/base/table.h"
 #include "node/cli/base/text.h"
+#include "node/cli/base/view.h"
 #include <inttypes.h>
 #include <jansson.h>
 #include <stdio.h>
@@ -34,32 +35,6 @@ const char *show_time(int64_t s, char text[SHOW_TIME_BYTES])
     gmtime_r(&(time_t){s}, &utc);
     strftime(text, SHOW_TIME_BYTES, "%Y-%m-%d %H:%M:%S UTC", &utc);
     return text;
-}
-
-static json_t *to_json(const struct resp_value *v)
-{
-    json_t *json;
-    int64_t pairs = show_pairs(v);
-    if (pairs >= 0) {
-        json = json_object();
-        for (int64_t i = 0; i < pairs; i++)
-            json_object_set_new(json, v->parts[2 * i].bytes, to_json(&v->parts[2 * i + 1]));
-        return json;
-    }
-    switch (v->type) {
-    case RESP_INT:
-        return json_integer(v->n);
-    case RESP_BOOL:
-        return json_boolean(v->n);
-    case RESP_ARRAY:
-        json = json_array();
-        for (int64_t i = 0; i < v->n; i++)
-            json_array_append_new(json, to_json(&v->parts[i]));
-        return json;
-    default: /* Names may hold any byte; JSON cannot. */
-        json = v->bytes != NULL ? json_stringn(v->bytes, v->len) : json_null();
-        return json != NULL ? json : json_string("?");
-    }
 }
 
 static void print_name(FILE *to, struct bytes name)
@@ -116,7 +91,7 @@ enum ctl_exit show_map(const struct ctl *ctl, const struct resp_value *map)
     if (pairs < 0)
         return ctl_surprised();
     if (ctl->options->json)
-        return ctl_print_json(to_json(map));
+        return ctl_print_json(view_json_as(VIEW_PLAIN, map));
     for (int64_t i = 0; i < pairs; i++)
         print_field(&map->parts[2 * i], &map->parts[2 * i + 1]);
     return CTL_OK;
@@ -143,7 +118,7 @@ static enum ctl_exit show_maps(const struct ctl *ctl, const struct resp_value *m
     if (columns < 0)
         return ctl_surprised();
     if (ctl->options->json)
-        return ctl_print_json(to_json(maps));
+        return ctl_print_json(view_json_as(VIEW_PLAIN, maps));
     if (maps->n == 0) {
         fprintf(stderr, "%s\n", none);
         return CTL_OK;

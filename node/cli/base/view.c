@@ -4,6 +4,7 @@
 #include "node/cli/base/namespace.h"
 #include "node/cli/base/show.h"
 #include "node/cli/base/text.h"
+#include "store/base/utf8.h"
 #include <assert.h>
 #include <ctype.h>
 #include <inttypes.h>
@@ -104,12 +105,13 @@ void view_print(FILE *to, const struct resp_value *map, const char *field)
 
 /* ---- JSON ---- */
 
-static json_t *json_from_array(const struct resp_value *map, const char *field, const struct resp_value *array)
+static json_t *json_from_array(enum view_style style, const struct resp_value *map, const char *field,
+                               const struct resp_value *array)
 {
     json_t *list = json_array();
     for (int64_t i = 0; i < array->n; i++) {
         struct resp_value value = without_namespace(map, field, array->parts[i]);
-        if (json_array_append_new(list, view_json(&value)) != 0) {
+        if (json_array_append_new(list, view_json_as(style, &value)) != 0) {
             json_decref(list);
             return NULL;
         }
@@ -117,21 +119,28 @@ static json_t *json_from_array(const struct resp_value *map, const char *field, 
     return list;
 }
 
-static json_t *json_from_map(const struct resp_value *map)
+static int add_named_field(json_t *object, const struct resp_value *map, const char *field, struct resp_value value)
+{
+    char name[FIELD_NAME_BYTES];
+    snprintf(name, sizeof name, "%s", field);
+    for (char *hyphen = name; (hyphen = strchr(hyphen, '-')) != NULL;)
+        *hyphen = '_';
+    value = without_namespace(map, field, value);
+    if (value.type == RESP_INT && is_one_of(field, flags))
+        return json_object_set_new(object, name, json_boolean(value.n));
+    if (value.type == RESP_ARRAY && is_one_of(field, lists))
+        return json_object_set_new(object, name, json_from_array(VIEW_NAMED, map, field, &value));
+    return json_object_set_new(object, name, view_json(&value));
+}
+
+static json_t *json_from_map(enum view_style style, const struct resp_value *map)
 {
     json_t *object = json_object();
     for (int64_t i = 0, n = show_pairs(map); i < n; i++) {
-        struct resp_value value = without_namespace(map, map->parts[2 * i].bytes, map->parts[2 * i + 1]);
-        char name[FIELD_NAME_BYTES];
-        snprintf(name, sizeof name, "%s", map->parts[2 * i].bytes);
-        bool is_flag = value.type == RESP_INT && is_one_of(name, flags);
-        bool is_list = value.type == RESP_ARRAY && is_one_of(name, lists);
-        json_t *json = is_flag   ? json_boolean(value.n)
-                       : is_list ? json_from_array(map, name, &value)
-                                 : view_json(&value);
-        for (char *hyphen = name; (hyphen = strchr(hyphen, '-')) != NULL;)
-            *hyphen = '_';
-        if (json_object_set_new(object, name, json) != 0) {
+        const struct resp_value *pair = &map->parts[2 * i];
+        if (style == VIEW_PLAIN) { /* This omits a field whose name is not UTF-8. */
+            json_object_set_new(object, pair[0].bytes, view_json_as(style, &pair[1]));
+        } else if (add_named_field(object, map, pair[0].bytes, pair[1]) != 0) {
             json_decref(object);
             return NULL;
         }
@@ -139,15 +148,25 @@ static json_t *json_from_map(const struct resp_value *map)
     return object;
 }
 
-json_t *view_json(const struct resp_value *value)
+json_t *view_json_as(enum view_style style, const struct resp_value *value)
 {
-    if (show_pairs(value) >= 0)
-        return json_from_map(value);
+    if (style != VIEW_RAW && show_pairs(value) >= 0)
+        return json_from_map(style, value);
     if (value->type == RESP_ARRAY)
-        return json_from_array(NULL, "", value);
+        return json_from_array(style, NULL, "", value);
     if (value->type == RESP_INT)
         return json_integer(value->n);
-    return value->bytes != NULL ? ctl_json_bytes(value->bytes, value->len) : json_null();
+    if (value->bytes == NULL)
+        return json_null();
+    if (style == VIEW_PLAIN && !utf8_is_valid(bytes_at(value->bytes, value->len)))
+        return json_string("?");
+    json_t *text = ctl_json_bytes(value->bytes, value->len);
+    return style == VIEW_RAW && value->type == RESP_ERROR ? json_pack("{s:o}", "error", text) : text;
+}
+
+json_t *view_json(const struct resp_value *value)
+{
+    return view_json_as(VIEW_NAMED, value);
 }
 
 /* ---- One map ---- */

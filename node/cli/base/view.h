@@ -18,7 +18,15 @@ const char *view_text(const struct resp_value *map, const char *field);
 int64_t view_int(const struct resp_value *map, const char *field);
 /* Prints a field for people, or "-" if it is missing or nil. */
 void view_print(FILE *to, const struct resp_value *map, const char *field);
-/* Returns NULL if memory runs out. */
+
+/* The released JSON formats of a reply. The client speaks RESP2, so a map is an array of names and values. */
+enum view_style {
+    VIEW_NAMED, /* As described above. Bytes that are not UTF-8 are {"hex": ...}. */
+    VIEW_PLAIN, /* For locks and sessions. Fields are unchanged, and bytes that are not UTF-8 are "?". */
+    VIEW_RAW,   /* Maps stay arrays, and an error is {"error": ...}. Bytes are as in VIEW_NAMED. */
+};
+/* Both return NULL if memory runs out. view_json() uses VIEW_NAMED. */
+json_t *view_json_as(enum view_style style, const struct resp_value *value);
 json_t *view_json(const struct resp_value *value);
 
 /* Prints a map with one field on each line, without those that are nil or empty lists. `fields` is a list that

@@ -67,23 +67,11 @@ static void release(struct entries *all)
 
 /* ---- For programs ---- */
 
-static json_t *json_of(const struct resp_value *v)
-{
-    if (v->type == RESP_INT)
-        return json_integer(v->n);
-    if (v->type != RESP_ARRAY)
-        return ctl_json_bytes(v->bytes != NULL ? v->bytes : "", v->len);
-    json_t *array = json_array();
-    for (int64_t i = 0; i < v->n; i++)
-        json_array_append_new(array, json_of(&v->parts[i]));
-    return array;
-}
-
 static enum ctl_exit print_json(const struct entry *e)
 {
     json_t *json = json_pack("{s:s}", "node", e->node);
     for (int64_t i = 0; i < show_pairs(e->map); i++)
-        json_object_set_new(json, e->map->parts[2 * i].bytes, json_of(&e->map->parts[2 * i + 1]));
+        json_object_set_new(json, e->map->parts[2 * i].bytes, view_json_as(VIEW_RAW, &e->map->parts[2 * i + 1]));
     return ctl_print_json(json);
 }
 

@@ -5,6 +5,7 @@
 #include "node/cli/base/payload.h"
 #include "node/cli/base/show.h"
 #include "node/cli/base/text.h"
+#include "node/cli/base/view.h"
 #include "node/cli/keys/route.h"
 #include "node/cli/process/stop_request.h"
 #include <inttypes.h>
@@ -15,24 +16,6 @@
 #define SESSION_TTL_MS 60000
 
 /* ---- The reply. The client speaks RESP2, so it has only strings, errors, integers, arrays and nil. ---- */
-
-static json_t *reply_json(const struct resp_value *v)
-{
-    if (v->type == RESP_INT)
-        return json_integer(v->n);
-    if (v->type == RESP_ERROR)
-        return json_pack("{s:o}", "error", ctl_json_bytes(v->bytes, v->len));
-    if (v->type != RESP_ARRAY)
-        return v->bytes != NULL ? ctl_json_bytes(v->bytes, v->len) : json_null();
-    json_t *array = json_array();
-    for (int64_t i = 0; i < v->n; i++) {
-        if (json_array_append_new(array, reply_json(&v->parts[i])) != 0) {
-            json_decref(array);
-            return NULL;
-        }
-    }
-    return array;
-}
 
 static void print_lines(const struct resp_value *v)
 {
@@ -60,7 +43,7 @@ static enum ctl_exit print_reply(const struct ctl *ctl, const struct resp_value 
 {
     enum ctl_exit status = CTL_OK;
     if (ctl->options->json) {
-        status = ctl_print_json(reply_json(reply));
+        status = ctl_print_json(view_json_as(VIEW_RAW, reply));
     } else if (reply->bytes != NULL) {
         print_string(reply);
         if (!option_given(ctl->options, "raw"))
