@@ -66,23 +66,13 @@ bool held_job_return_running(struct held_job *j, struct client *c, unsigned dela
     return give_back(&j->view, c, delay_ms > j->delay_ms ? delay_ms : j->delay_ms, until_ms);
 }
 
-/* The value of a field of a map, or NULL. */
-static const struct resp_value *field(const struct resp_value *map, const char *name)
-{
-    int64_t n_parts = map == NULL ? 0 : map->type == RESP_MAP ? 2 * map->n : map->type == RESP_ARRAY ? map->n : 0;
-    for (int64_t i = 0; i + 1 < n_parts; i += 2)
-        if (map->parts[i].len == strlen(name) && memcmp(map->parts[i].bytes, name, strlen(name)) == 0)
-            return &map->parts[i + 1];
-    return NULL;
-}
-
 /* The stored reply to the latest request of a session that holds a job, or NULL. ONCE ignores the repeated command. */
 static struct resp_value *latest_reply(const struct held_view *v, struct client *c, int64_t until_ms)
 {
     char session[NUMBER_BYTES], serial[NUMBER_BYTES];
     snprintf(session, sizeof session, "%" PRIu64, v->session);
     struct resp_value *info = call(c, until_ms, 3, (const char *const[]){"SESSION", "INFO", session}, NULL);
-    const struct resp_value *n_jobs = field(info, "jobs"), *last = field(info, "last-serial");
+    const struct resp_value *n_jobs = resp_value_field(info, "jobs"), *last = resp_value_field(info, "last-serial");
     bool holds_job = n_jobs != NULL && n_jobs->n > 0 && last != NULL;
     snprintf(serial, sizeof serial, "%" PRId64, holds_job ? last->n : 0);
     resp_value_free(info);
@@ -96,7 +86,8 @@ static struct resp_value *latest_reply(const struct held_view *v, struct client 
 void held_job_return_unseen(const struct held_job *j, struct client *c, unsigned delay_ms, int64_t until_ms)
 {
     struct resp_value *reply = j->view.session == 0 ? NULL : latest_reply(&j->view, c, until_ms);
-    const struct resp_value *queue = field(reply, "queue"), *id = field(reply, "id"), *token = field(reply, "token");
+    const struct resp_value *queue = resp_value_field(reply, "queue"), *id = resp_value_field(reply, "id"),
+                            *token = resp_value_field(reply, "token");
     if (id != NULL && token != NULL) {
         char digits[NUMBER_BYTES];
         snprintf(digits, sizeof digits, "%" PRId64, token->n);

@@ -25,10 +25,8 @@ bool discovery_needs_next_method(enum discovery_method method, const struct resp
 static const struct resp_value *map_field(const struct resp_value *map, const char *name)
 {
     static const struct resp_value none = {.type = RESP_INT};
-    for (int64_t i = 0; map->type == RESP_ARRAY && i + 1 < map->n; i += 2)
-        if (is_text(&map->parts[i]) && strcmp(map->parts[i].bytes, name) == 0)
-            return &map->parts[i + 1];
-    return &none;
+    const struct resp_value *v = resp_value_field(map, name);
+    return v != NULL ? v : &none;
 }
 
 static void put_listed_member(struct buf *text, const struct resp_value *map)

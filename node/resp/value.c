@@ -6,6 +6,7 @@
  * is not understood: no Holdfast node sends them. */
 #include "node/resp/value.h"
 #include "node/resp/digits.h"
+#include "store/base/bytes.h"
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -300,4 +301,19 @@ enum resp_value_status resp_value_parse(const char *buf, size_t len, size_t *ret
 void resp_value_free(struct resp_value *v)
 {
     free(v);
+}
+
+const struct resp_value *resp_value_field(const struct resp_value *map, const char *name)
+{
+    int64_t n_parts = map == NULL ? 0 : map->type == RESP_MAP ? 2 * map->n : map->type == RESP_ARRAY ? map->n : 0;
+    for (int64_t i = 0; i + 1 < n_parts; i += 2)
+        if (bytes_equal(bytes_at(map->parts[i].bytes, map->parts[i].len), bytes_of_text(name)))
+            return &map->parts[i + 1];
+    return NULL;
+}
+
+const struct resp_value *resp_value_typed_field(const struct resp_value *map, const char *name, enum resp_type type)
+{
+    const struct resp_value *v = resp_value_field(map, name);
+    return v != NULL && v->type == type ? v : NULL;
 }

@@ -53,3 +53,9 @@ enum resp_value_status resp_value_build(const struct resp_scan *s, const char *b
  * caller) and *ret_used are set. */
 enum resp_value_status resp_value_parse(const char *buf, size_t len, size_t *ret_used, struct resp_value **ret);
 void resp_value_free(struct resp_value *v);
+
+/* The value of a field of a map, or of an array of alternating names and values. Returns NULL if there is no such
+ * field, or if `map` is NULL or of another type. */
+const struct resp_value *resp_value_field(const struct resp_value *map, const char *name);
+/* The same, but also NULL if the value has another type. */
+const struct resp_value *resp_value_typed_field(const struct resp_value *map, const char *name, enum resp_type type);

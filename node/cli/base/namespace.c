@@ -85,7 +85,7 @@ const char *namespace_strip_text(const char *full)
 
 void namespace_strip_field(struct resp_value *map, const char *field)
 {
-    const struct resp_value *found = show_field(map, field);
+    const struct resp_value *found = resp_value_field(map, field);
     if (found == NULL || found->bytes == NULL)
         return;
     struct resp_value *value = &map->parts[found - map->parts];

@@ -56,15 +56,6 @@ static void print_cell(FILE *to, const struct resp_value *v)
         print_name(to, v->bytes != NULL ? bytes_at(v->bytes, v->len) : bytes_of_text("-"));
 }
 
-const struct resp_value *show_field(const struct resp_value *map, const char *name)
-{
-    int64_t pairs = show_pairs(map);
-    for (int64_t i = 0; i < pairs; i++)
-        if (strcmp(map->parts[2 * i].bytes, name) == 0)
-            return &map->parts[2 * i + 1];
-    return NULL;
-}
-
 /* "session=5  token=7" */
 static void print_inline(const struct resp_value *map)
 {

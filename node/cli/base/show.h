@@ -18,8 +18,6 @@ enum ctl_exit show_integer(const struct ctl *ctl, const char *name, int64_t n);
 enum ctl_exit show_write(const struct ctl *ctl, int argc, const char *const *argv, const char *name, int64_t *ret);
 /* The pairs of a map, name before value in its parts; in RESP2, which has none, a flat array. -1: it is no map. */
 int64_t show_pairs(const struct resp_value *v);
-/* The value of a map's field, NULL when there is none. */
-const struct resp_value *show_field(const struct resp_value *map, const char *name);
 /* "CLUSTER-ID (identity IDENTITY)", or the cluster id alone for the identity 0. Returns ret. */
 #define SHOW_CLUSTER_BYTES 64
 const char *show_cluster(const uint8_t *cluster_id, uint64_t identity, char ret[SHOW_CLUSTER_BYTES]);

@@ -39,7 +39,7 @@ static bool is_time(const char *name)
 
 const struct resp_value *view_field(const struct resp_value *map, const char *name)
 {
-    const struct resp_value *v = show_field(map, name);
+    const struct resp_value *v = resp_value_field(map, name);
     return v != NULL && v->type != RESP_NIL ? v : NULL;
 }
 
@@ -73,7 +73,7 @@ static struct resp_value without_namespace(const struct resp_value *map, const c
     static const char *const names[] = {"awaited-lock", "locks", "name", "parent", "queue", NULL};
     static const char *const lock_kinds[] = {"lock", "unlock", NULL};
     if (value.bytes != NULL && is_one_of(field, names) &&
-        (show_field(map, "position") == NULL || is_one_of(view_text(map, "kind"), lock_kinds))) {
+        (resp_value_field(map, "position") == NULL || is_one_of(view_text(map, "kind"), lock_kinds))) {
         struct bytes name = namespace_strip(bytes_at(value.bytes, value.len));
         value.bytes = (const char *)name.base;
         value.len = name.len;

@@ -307,21 +307,11 @@ static struct resp_value *session_info(struct handle *h)
     return client_call(h->client, false, 3, argv, NULL, &info) == 0 ? info : NULL;
 }
 
-static const struct resp_value *field(const struct resp_value *info, const char *name)
-{
-    if (info == NULL || (info->type != RESP_MAP && info->type != RESP_ARRAY))
-        return NULL;
-    int64_t n_parts = info->type == RESP_MAP ? 2 * info->n : info->n;
-    for (int64_t i = 0; i + 1 < n_parts; i += 2)
-        if (bytes_equal(bytes_at(info->parts[i].bytes, info->parts[i].len), bytes_of_text(name)))
-            return &info->parts[i + 1];
-    return NULL;
-}
-
 /* Servers before 0.3 have no session keys, and no field "keys". The field "jobs" needs feature level 4. */
 static bool owns_nothing(const struct handle *h, const struct resp_value *info)
 {
-    const struct resp_value *locks = field(info, "locks"), *keys = field(info, "keys"), *jobs = field(info, "jobs");
+    const struct resp_value *locks = resp_value_field(info, "locks"), *keys = resp_value_field(info, "keys"),
+                            *jobs = resp_value_field(info, "jobs");
     bool may_have_jobs = jobs != NULL ? jobs->n != 0 : h->has_asked_for_jobs;
     return locks != NULL && locks->n == 0 && (keys == NULL || keys->n == 0) && !may_have_jobs;
 }
@@ -354,8 +344,8 @@ void handle_warn_of_locks(struct handle *h)
         interrupt_begin(&interrupt);
         struct resp_value *info = session_info(h);
         interrupt_end(&interrupt);
-        if (field(info, "locks") != NULL)
-            unreleased_warn(&h->unreleased, field(info, "locks"));
+        if (resp_value_field(info, "locks") != NULL)
+            unreleased_warn(&h->unreleased, resp_value_field(info, "locks"));
         resp_value_free(info);
     }
     unreleased_reset(&h->unreleased);

@@ -96,7 +96,7 @@ static void print_words(const struct resp_value *words)
 /* "12:30:05     152.3 ms  sync         150.1 ms  127.0.0.1:7401  SET k v" */
 static void print_line(const struct entry *e)
 {
-    const struct resp_value *phase = show_field(e->map, "phase"), *words = show_field(e->map, "command");
+    const struct resp_value *phase = resp_value_field(e->map, "phase"), *words = resp_value_field(e->map, "command");
     const char *name = phase != NULL && phase->bytes != NULL ? phase->bytes : "?";
     char when[32] = "?";
     time_t at = (time_t)e->time_s;

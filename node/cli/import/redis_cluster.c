@@ -31,13 +31,11 @@ static bool parse_node(const struct topology *t, const struct resp_value *node, 
         return false;
     const char *host =
         node->parts[0].type == RESP_BULK && node->parts[0].len > 0 ? node->parts[0].bytes : t->login->address.host;
-    const struct resp_value *metadata = node->n > 3 && node->parts[3].type == RESP_ARRAY ? &node->parts[3] : NULL;
+    const struct resp_value *hostname =
+        node->n > 3 ? resp_value_typed_field(&node->parts[3], "hostname", RESP_BULK) : NULL;
     *ret = (struct master){0};
     snprintf(ret->id, sizeof ret->id, "%s", node->parts[2].bytes);
-    for (int64_t i = 0; metadata != NULL && i + 1 < metadata->n; i += 2)
-        if (bytes_equal(redis_bytes(&metadata->parts[i]), bytes_of_text("hostname")) &&
-            metadata->parts[i + 1].type == RESP_BULK)
-            snprintf(ret->hostname, sizeof ret->hostname, "%s", metadata->parts[i + 1].bytes);
+    snprintf(ret->hostname, sizeof ret->hostname, "%s", hostname != NULL ? hostname->bytes : "");
     host_port_format(host, (unsigned)node->parts[1].n, text, sizeof text);
     return address_parse(text, strlen(text), &ret->address);
 }

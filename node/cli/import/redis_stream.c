@@ -5,15 +5,6 @@
 
 #define PAGE 200
 
-/* In an array of alternating names and values. NULL: there is no such name, or its value has another type. */
-static const struct resp_value *find(const struct resp_value *pairs, const char *name, enum resp_type type)
-{
-    for (int64_t i = 0; pairs->type == RESP_ARRAY && i + 1 < pairs->n; i += 2)
-        if (bytes_equal(redis_bytes(&pairs->parts[i]), bytes_of_text(name)) && pairs->parts[i + 1].type == type)
-            return &pairs->parts[i + 1];
-    return NULL;
-}
-
 static bool read_id(const struct resp_value *v, struct stream_id *ret)
 {
     return v != NULL && stream_id_read(redis_bytes(v), ret);
@@ -45,7 +36,7 @@ static bool read_consumers(struct dialog *d, struct bytes key, struct bytes grou
     if (!dialog_next(d) || !dialog_is(d, RESP_ARRAY))
         return false;
     for (int64_t i = 0; i < d->reply->n; i++) {
-        const struct resp_value *name = find(&d->reply->parts[i], "name", RESP_BULK);
+        const struct resp_value *name = resp_value_typed_field(&d->reply->parts[i], "name", RESP_BULK);
         if (name == NULL)
             return redis_fail_form(d, "XINFO CONSUMERS");
         record_add_item(r, STREAM_ITEM_CONSUMER, 2);
@@ -79,9 +70,10 @@ static bool read_pending(struct dialog *d, struct bytes key, struct bytes group,
 
 static bool read_group(struct dialog *d, struct bytes key, const struct resp_value *info, struct record *r)
 {
-    const struct resp_value *name = find(info, "name", RESP_BULK), *n_read = find(info, "entries-read", RESP_INT);
+    const struct resp_value *name = resp_value_typed_field(info, "name", RESP_BULK),
+                            *n_read = resp_value_typed_field(info, "entries-read", RESP_INT);
     struct stream_id last_id;
-    if (name == NULL || !read_id(find(info, "last-delivered-id", RESP_BULK), &last_id))
+    if (name == NULL || !read_id(resp_value_typed_field(info, "last-delivered-id", RESP_BULK), &last_id))
         return redis_fail_form(d, "XINFO GROUPS");
     record_add_item(r, STREAM_ITEM_GROUP, 3);
     pieces_add(&r->pieces, redis_bytes(name));
@@ -122,14 +114,14 @@ bool redis_read_stream(struct dialog *d, struct bytes key, struct record *r, boo
     if (!read_groups(d, key, r) || !dialog_ask(d, RESP_ARRAY, key, "XINFO STREAM ?"))
         return false;
     /* Before Redis 7.0, streams have neither entries-added nor max-deleted-entry-id. */
-    const struct resp_value *added = find(d->reply, "entries-added", RESP_INT);
+    const struct resp_value *added = resp_value_typed_field(d->reply, "entries-added", RESP_INT);
     if (added == NULL)
-        added = find(d->reply, "length", RESP_INT);
-    if (added == NULL || !read_id(find(d->reply, "last-generated-id", RESP_BULK), &last_id))
+        added = resp_value_typed_field(d->reply, "length", RESP_INT);
+    if (added == NULL || !read_id(resp_value_typed_field(d->reply, "last-generated-id", RESP_BULK), &last_id))
         return redis_fail_form(d, "XINFO STREAM");
-    read_id(find(d->reply, "max-deleted-entry-id", RESP_BULK), &max_deleted_id);
+    read_id(resp_value_typed_field(d->reply, "max-deleted-entry-id", RESP_BULK), &max_deleted_id);
     int64_t entries_added = added->n;
-    const struct resp_value *n_ids = find(d->reply, "iids-tracked", RESP_INT);
+    const struct resp_value *n_ids = resp_value_typed_field(d->reply, "iids-tracked", RESP_INT);
     bool has_producers = n_ids != NULL && n_ids->n > 0;
     if (!read_entries(d, key, last_id, r))
         return false;

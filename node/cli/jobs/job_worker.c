@@ -112,7 +112,7 @@ int job_worker_queue_of(const struct job_worker *w, const struct resp_value *rep
 {
     if (w->n_queues == 1)
         return 0;
-    const struct resp_value *name = show_field(reply, "queue");
+    const struct resp_value *name = resp_value_field(reply, "queue");
     for (int i = 0; name != NULL && name->type == RESP_BULK && i < w->n_queues; i++)
         if (strcmp(name->bytes, w->queues[i]) == 0)
             return i;

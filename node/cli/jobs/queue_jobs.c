@@ -151,7 +151,7 @@ static enum ctl_exit collect_ids(const struct ctl *ctl, struct resp_value *jobs,
 {
     struct buf *ids = context;
     for (int64_t i = 0; i < n; i++) {
-        const struct resp_value *id = show_field(&jobs[i], "id");
+        const struct resp_value *id = resp_value_field(&jobs[i], "id");
         if (id == NULL || id->bytes == NULL)
             return ctl_surprised();
         pieces_add(ids, bytes_at(id->bytes, id->len));

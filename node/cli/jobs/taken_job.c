@@ -15,27 +15,21 @@
 #define PAYLOAD_VARIABLE_BYTES_MAX (32 << 10) /* Linux may limit the whole environment to 128 KiB. */
 #define VARIABLE_NAME_BYTES 32
 
-static const struct resp_value *field_of_type(const struct resp_value *map, const char *name, enum resp_type type)
-{
-    const struct resp_value *v = show_field(map, name);
-    return v != NULL && v->type == type ? v : NULL;
-}
-
 bool taken_job_read(struct taken_job *job, const struct resp_value *reply)
 {
-    const struct resp_value *token = field_of_type(reply, "token", RESP_INT);
-    const struct resp_value *attempt = field_of_type(reply, "attempt", RESP_INT);
-    const struct resp_value *attempts = field_of_type(reply, "attempts", RESP_INT);
-    const struct resp_value *timeout = field_of_type(reply, "timeout", RESP_INT);
-    job->id = field_of_type(reply, "id", RESP_BULK);
-    job->group = field_of_type(reply, "group", RESP_BULK);
-    job->payload = field_of_type(reply, "payload", RESP_BULK);
+    const struct resp_value *token = resp_value_typed_field(reply, "token", RESP_INT);
+    const struct resp_value *attempt = resp_value_typed_field(reply, "attempt", RESP_INT);
+    const struct resp_value *attempts = resp_value_typed_field(reply, "attempts", RESP_INT);
+    const struct resp_value *timeout = resp_value_typed_field(reply, "timeout", RESP_INT);
+    job->id = resp_value_typed_field(reply, "id", RESP_BULK);
+    job->group = resp_value_typed_field(reply, "group", RESP_BULK);
+    job->payload = resp_value_typed_field(reply, "payload", RESP_BULK);
     if (token == NULL || attempt == NULL || job->id == NULL || job->payload == NULL)
         return false;
     snprintf(job->token, sizeof job->token, "%" PRId64, token->n);
     job->attempt = attempt->n;
     job->may_repeat = attempts != NULL && attempts->n > 1;
-    job->is_run = field_of_type(reply, "defined", RESP_INT) != NULL;
+    job->is_run = resp_value_typed_field(reply, "defined", RESP_INT) != NULL;
     job->timeout_ms = timeout != NULL ? timeout->n : 0;
     job->timeout_at_ms = channel_now_ms() + job->timeout_ms;
     return true;
@@ -49,11 +43,12 @@ bool taken_job_ask_timeout(struct taken_job *job)
     int64_t sent_ms = channel_now_ms();
     if (client_call(job->client, false, 5, argv, lens, &reply) != 0)
         return false;
-    const struct resp_value *token = field_of_type(reply, "token", RESP_INT);
-    const struct resp_value *left = field_of_type(reply, "due-in", RESP_INT);
+    const struct resp_value *token = resp_value_typed_field(reply, "token", RESP_INT);
+    const struct resp_value *left = resp_value_typed_field(reply, "due-in", RESP_INT);
     char text[sizeof job->token];
     snprintf(text, sizeof text, "%" PRId64, token != NULL ? token->n : 0);
-    bool is_held = left != NULL && strcmp(text, job->token) == 0 && field_of_type(reply, "worker", RESP_BULK) != NULL;
+    bool is_held =
+        left != NULL && strcmp(text, job->token) == 0 && resp_value_typed_field(reply, "worker", RESP_BULK) != NULL;
     if (is_held && sent_ms + left->n < job->timeout_at_ms)
         job->timeout_at_ms = sent_ms + left->n;
     resp_value_free(reply);
@@ -62,7 +57,7 @@ bool taken_job_ask_timeout(struct taken_job *job)
 
 static bool has_text(const struct resp_value *map, const char *name, const char *text)
 {
-    const struct resp_value *v = show_field(map, name);
+    const struct resp_value *v = resp_value_field(map, name);
     return v != NULL && (v->type == RESP_BULK || v->type == RESP_SIMPLE) && strcmp(v->bytes, text) == 0;
 }
 
@@ -70,7 +65,7 @@ static bool has_text(const struct resp_value *map, const char *name, const char 
  * which the cluster has noticed before the session expired. */
 static bool shows_crash(const struct resp_value *job)
 {
-    const struct resp_value *history = field_of_type(job, "history", RESP_ARRAY);
+    const struct resp_value *history = resp_value_typed_field(job, "history", RESP_ARRAY);
     if (history == NULL || history->n == 0) /* Feature level 3 has no history, but its texts are fixed. */
         return has_text(job, "error", "the worker's session ended");
     return !has_text(&history->parts[history->n - 1], "outcome", "failed");

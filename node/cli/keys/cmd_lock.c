@@ -119,7 +119,7 @@ static enum ctl_exit break_batch(const struct ctl *ctl, const struct resp_value 
     struct client_request requests[BREAK_BATCH_MAX + 2] = {{1, (const char *const[]){"MULTI"}}};
     struct resp_value *replies[BREAK_BATCH_MAX + 2] = {NULL};
     for (size_t i = 0; i < n; i++) {
-        const struct resp_value *name = show_field(&locks[i], "name");
+        const struct resp_value *name = resp_value_field(&locks[i], "name");
         if (name == NULL || name->type != RESP_BULK)
             return ctl_surprised();
         words[i] =

@@ -52,7 +52,7 @@ static enum hold_state ask(struct client *client, const struct hold *h)
         return HOLD_UNKNOWN;
     enum hold_state state = reply->type == RESP_NIL ? HOLD_GONE : HOLD_UNKNOWN;
     if (show_pairs(reply) > 0)
-        state = is_among(show_field(reply, "holders"), g->token) ? HOLD_HELD : HOLD_GONE;
+        state = is_among(resp_value_field(reply, "holders"), g->token) ? HOLD_HELD : HOLD_GONE;
     resp_value_free(reply);
     return state;
 }
