@@ -14,18 +14,6 @@ struct listener {
     char host[NI_MAXHOST], port[NI_MAXSERV]; /* Numeric; empty if the address does not resolve. */
 };
 
-/* Returns 0 or an errno value. */
-static int try_binding(const union endpoint *where)
-{
-    int yes = 1, fd = socket(where->any.sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    if (fd < 0)
-        return errno;
-    setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes);
-    int error = bind(fd, &where->any, endpoint_len(where)) == 0 ? 0 : errno;
-    close(fd);
-    return error;
-}
-
 static enum address_verdict check_one(struct listener *l, char error[CONFIG_ERROR_MAX])
 {
     char host[256], port[16];
@@ -34,7 +22,7 @@ static enum address_verdict check_one(struct listener *l, char error[CONFIG_ERRO
         return ADDRESSES_USABLE;
     int rc = resolver_find_local(host, port, &found), cause = EADDRNOTAVAIL;
     if (rc == 0) {
-        cause = try_binding(&found);
+        cause = endpoint_try_bind(&found);
         getnameinfo(&found.any, endpoint_len(&found), l->host, sizeof l->host, l->port, sizeof l->port,
                     NI_NUMERICHOST | NI_NUMERICSERV);
     }

@@ -57,6 +57,17 @@ static unsigned count_common(const struct endpoints *a, const struct endpoints *
     return n;
 }
 
+int endpoint_try_bind(const union endpoint *e)
+{
+    int fd = socket(e->any.sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd < 0)
+        return errno;
+    setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int));
+    int error = bind(fd, &e->any, endpoint_len(e)) == 0 ? 0 : errno;
+    close(fd);
+    return error;
+}
+
 bool endpoints_overlap(const struct endpoints *a, const struct endpoints *b)
 {
     return count_common(a, b) > 0;

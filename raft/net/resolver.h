@@ -24,6 +24,8 @@ struct endpoints {
 socklen_t endpoint_len(const union endpoint *e);
 bool endpoint_is_loopback(const union endpoint *e);
 void endpoint_set_port(union endpoint *e, const char *port);
+/* Could a server listen there now? Returns 0 or an errno value. */
+int endpoint_try_bind(const union endpoint *e);
 bool endpoints_overlap(const struct endpoints *a, const struct endpoints *b);
 bool resolver_is_numeric(const char *host);
 

@@ -13,28 +13,16 @@ struct location {
     bool is_local, is_first_local, is_first_loopback, has_ipv6;
 };
 
-/* Returns 0 or an errno value. */
-static int try_bind(const union endpoint *a)
-{
-    int fd = socket(a->any.sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    if (fd < 0)
-        return errno;
-    setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int));
-    int error = bind(fd, &a->any, endpoint_len(a)) == 0 ? 0 : errno;
-    close(fd);
-    return error;
-}
-
 static struct location locate(const char *host)
 {
     struct endpoints found;
     struct location at = {.lookup_error = resolver_find(host, "0", UINT32_MAX, &found)};
     if (at.lookup_error != 0)
         return at;
-    at.is_first_local = try_bind(&found.all[0]) == 0;
+    at.is_first_local = endpoint_try_bind(&found.all[0]) == 0;
     at.is_first_loopback = endpoint_is_loopback(&found.all[0]);
     for (unsigned i = 0; i < found.n; i++) {
-        at.is_local |= try_bind(&found.all[i]) == 0;
+        at.is_local |= endpoint_try_bind(&found.all[i]) == 0;
         at.has_ipv6 |= found.all[i].any.sa_family == AF_INET6;
     }
     return at;
@@ -79,7 +67,7 @@ enum ctl_exit network_check_ports(const struct machine *m, const char *listen_ho
         char port[16];
         union endpoint found;
         snprintf(port, sizeof port, "%u", m->port + ports[i]);
-        int error = resolver_find_local(listen_host, port, &found) == 0 ? try_bind(&found) : 0;
+        int error = resolver_find_local(listen_host, port, &found) == 0 ? endpoint_try_bind(&found) : 0;
         if (error != 0)
             return ctl_say(
                 CTL_INPUT,

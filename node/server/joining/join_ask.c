@@ -26,19 +26,6 @@ enum asking { ASK_TAKEN, ASK_REFUSED, ASK_NOBODY, ASK_LATER, ASK_FOUNDS };
 
 /* ---- Before anybody is asked ---- */
 
-static bool can_bind(const union endpoint *where)
-{
-    int yes = 1, fd = socket(where->any.sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    if (fd < 0)
-        return true; /* Not for us to judge: whoever listens knows better what to do without IPv6, say. */
-    setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes);
-    bool can = bind(fd, &where->any, endpoint_len(where)) == 0;
-    int why = errno;
-    close(fd);
-    errno = why;
-    return can;
-}
-
 int join_try_listening(const struct config *config, char error[256])
 {
     const char *const addresses[] = {config->listen, config->peer_listen, config->tls_listen,
@@ -48,11 +35,11 @@ int join_try_listening(const struct config *config, char error[256])
         union endpoint found;
         if (addresses[i][0] == '\0' || !config_split_address(addresses[i], host, sizeof host, port, sizeof port))
             continue;
-        int rc = resolver_find_local(host, port, &found);
-        if (rc == 0 && can_bind(&found))
+        int rc = resolver_find_local(host, port, &found), cause = rc == 0 ? endpoint_try_bind(&found) : 0;
+        if (rc == 0 && (cause == 0 || cause == EAFNOSUPPORT)) /* The listener handles a host without IPv6. */
             continue;
         snprintf(error, 256, "cannot listen on %.100s: %s", addresses[i],
-                 rc != 0 ? resolver_strerror(rc) : strerror(errno));
+                 rc != 0 ? resolver_strerror(rc) : strerror(cause));
         return -1;
     }
     return 0;
