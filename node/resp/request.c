@@ -80,11 +80,6 @@ static enum resp_parse oversize(struct resp_parser *p, const char *what, size_t 
     return RESP_OVERSIZE;
 }
 
-static bool arg_is(const struct bytes *arg, const char *word)
-{
-    return arg->len == strlen(word) && strncasecmp((const char *)arg->base, word, arg->len) == 0;
-}
-
 /* Browsers can be made to post to any port; Redis hangs up at the words "POST" and "Host:" wherever they stand as a
  * command. A whole request line ("GET /x HTTP/1.1") is as sure a sign, and seen before its first header arrives. */
 static bool is_http(const struct resp_parser *p)
@@ -93,12 +88,12 @@ static bool is_http(const struct resp_parser *p)
     const struct bytes *args = p->args;
     if (p->n_args == 0)
         return false;
-    if (arg_is(&args[0], "POST") || arg_is(&args[0], "Host:"))
+    if (bytes_is_word(args[0], "POST") || bytes_is_word(args[0], "Host:"))
         return true;
     if (p->n_args != 3 || args[2].len < 5 || memcmp(args[2].base, "HTTP/", 5) != 0)
         return false;
     for (size_t i = 0; i < sizeof methods / sizeof *methods; i++) {
-        if (arg_is(&args[0], methods[i]))
+        if (bytes_is_word(args[0], methods[i]))
             return true;
     }
     return false;

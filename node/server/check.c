@@ -25,11 +25,6 @@
 #define SERVICE_LOG_PREFIX "/var/log/holdfast"
 #define PATH_BYTES (PATH_MAX + 32)
 
-static bool starts_with(const char *text, const char *prefix)
-{
-    return strncmp(text, prefix, strlen(prefix)) == 0;
-}
-
 /* ---- Files ---- */
 
 static int fail_on(const char *setting, const char *verb, const char *path, char error[CONFIG_ERROR_MAX])
@@ -59,7 +54,7 @@ static int check_output(const char *setting, const char *path, char error[CONFIG
         is_writable = !S_ISDIR(file.st_mode) && faccessat(AT_FDCWD, path, W_OK, AT_EACCESS) == 0;
     } else { /* systemd creates the log directory when it first starts the node. */
         is_writable = errno == ENOENT && (is_writable_directory(dirname(copy)) ||
-                                          (errno == ENOENT && starts_with(path, SERVICE_LOG_PREFIX)));
+                                          (errno == ENOENT && bytes_begin(bytes_of_text(path), SERVICE_LOG_PREFIX)));
     }
     return is_writable ? 0 : fail_on(setting, "open", path, error);
 }

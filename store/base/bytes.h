@@ -33,6 +33,14 @@ static inline bool bytes_is_word(struct bytes b, const char *word)
     return b.len == strlen(word) && strncasecmp((const char *)b.base, word, b.len) == 0;
 }
 
+/* The list ends with NULL. */
+static inline bool text_is_one_of(const char *text, const char *const *list)
+{
+    while (*list != NULL && strcmp(*list, text) != 0)
+        list++;
+    return *list != NULL;
+}
+
 static inline bool bytes_begin(struct bytes b, const char *with)
 {
     return b.len >= strlen(with) && memcmp(b.base, with, strlen(with)) == 0;

@@ -198,11 +198,6 @@ static bool take_arg(lua_State *L, int at, struct bytes *ret)
     return true;
 }
 
-static bool is_word(struct bytes arg, const char *word)
-{
-    return arg.len == strlen(word) && strncasecmp((const char *)arg.base, word, arg.len) == 0;
-}
-
 /* The script needs the leader and the log for its next step. */
 static void end_trial(lua_State *L)
 {
@@ -268,14 +263,14 @@ static bool select_database(lua_State *L, struct bytes arg)
 /* The few commands that are about nothing in the state. True: the answer is pushed. */
 static bool run_own(lua_State *L, const struct bytes *args, size_t n)
 {
-    if (is_word(args[0], "time") && n == 1)
+    if (bytes_is_word(args[0], "time") && n == 1)
         push_time(L);
-    else if (is_word(args[0], "ping") && n == 1)
+    else if (bytes_is_word(args[0], "ping") && n == 1)
         push_status(L, "PONG", 4);
-    else if ((is_word(args[0], "ping") || is_word(args[0], "echo")) && n == 2)
+    else if ((bytes_is_word(args[0], "ping") || bytes_is_word(args[0], "echo")) && n == 2)
         lua_pushlstring(L, (const char *)args[1].base, args[1].len);
     else
-        return is_word(args[0], "select") && n == 2 && select_database(L, args[1]);
+        return bytes_is_word(args[0], "select") && n == 2 && select_database(L, args[1]);
     return true;
 }
 

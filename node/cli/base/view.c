@@ -24,13 +24,6 @@ static const char *const flags[] = {"bug",        "defined", "ephemeral", "fair"
                                     "left-alone", "ordered", "overlap",   "paused", NULL};
 static const char *const lists[] = {"locks", "signals", NULL}; /* An even number of names looks like a map. */
 
-static bool is_one_of(const char *name, const char *const *names)
-{
-    while (*names != NULL && strcmp(*names, name) != 0)
-        names++;
-    return *names != NULL;
-}
-
 static bool is_time(const char *name)
 {
     const char *suffix = strrchr(name, '-');
@@ -59,9 +52,9 @@ static const char *format_number(const char *name, int64_t n, char buffer[NUMBER
 {
     if (is_time(name))
         return show_time(n / 1000, buffer);
-    if (is_one_of(name, durations))
+    if (text_is_one_of(name, durations))
         return text_duration(n, buffer);
-    if (is_one_of(name, flags))
+    if (text_is_one_of(name, flags))
         return n != 0 ? "yes" : "no";
     snprintf(buffer, NUMBER_BYTES, "%" PRId64, n);
     return buffer;
@@ -72,8 +65,8 @@ static struct resp_value without_namespace(const struct resp_value *map, const c
 {
     static const char *const names[] = {"awaited-lock", "locks", "name", "parent", "queue", NULL};
     static const char *const lock_kinds[] = {"lock", "unlock", NULL};
-    if (value.bytes != NULL && is_one_of(field, names) &&
-        (resp_value_field(map, "position") == NULL || is_one_of(view_text(map, "kind"), lock_kinds))) {
+    if (value.bytes != NULL && text_is_one_of(field, names) &&
+        (resp_value_field(map, "position") == NULL || text_is_one_of(view_text(map, "kind"), lock_kinds))) {
         struct bytes name = namespace_strip(bytes_at(value.bytes, value.len));
         value.bytes = (const char *)name.base;
         value.len = name.len;
@@ -126,9 +119,9 @@ static int add_named_field(json_t *object, const struct resp_value *map, const c
     for (char *hyphen = name; (hyphen = strchr(hyphen, '-')) != NULL;)
         *hyphen = '_';
     value = without_namespace(map, field, value);
-    if (value.type == RESP_INT && is_one_of(field, flags))
+    if (value.type == RESP_INT && text_is_one_of(field, flags))
         return json_object_set_new(object, name, json_boolean(value.n));
-    if (value.type == RESP_ARRAY && is_one_of(field, lists))
+    if (value.type == RESP_ARRAY && text_is_one_of(field, lists))
         return json_object_set_new(object, name, json_from_array(VIEW_NAMED, map, field, &value));
     return json_object_set_new(object, name, view_json(&value));
 }

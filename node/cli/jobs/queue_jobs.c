@@ -14,13 +14,6 @@
 /* A job usually moves from left to right, so a listing of all states is more likely to repeat it than to miss it. */
 static const char *const all_states[] = {"delayed", "waiting", "active", "done", "dead", "canceled", NULL};
 
-static bool has_state(const char *const *states, const char *state)
-{
-    while (*states != NULL && strcmp(*states, state) != 0)
-        states++;
-    return *states != NULL;
-}
-
 /* ---- Selecting ---- */
 
 struct selection {
@@ -45,7 +38,7 @@ static enum ctl_exit filter_page(const struct ctl *ctl, struct resp_value *jobs,
     int64_t n_kept = 0;
     for (int64_t i = 0; i < n; i++) {
         const char *state = view_text(&jobs[i], "state");
-        if ((wanted != NULL ? strcmp(state, wanted) == 0 : has_state(s->states, state)) &&
+        if ((wanted != NULL ? strcmp(state, wanted) == 0 : text_is_one_of(state, s->states)) &&
             has_matching_error(&jobs[i], option_text(ctl->options, "error")))
             jobs[n_kept++] = jobs[i];
     }
@@ -80,7 +73,7 @@ static enum ctl_exit require_source(const struct ctl *ctl)
 enum ctl_exit queue_check_state(const struct ctl *ctl)
 {
     const char *wanted = option_text(ctl->options, "state");
-    if (wanted == NULL || has_state(all_states, wanted))
+    if (wanted == NULL || text_is_one_of(wanted, all_states))
         return CTL_OK;
     return ctl_say(CTL_USAGE,
                    "invalid value '%s' for --state: expected waiting, delayed, active, done, dead or canceled", wanted);
@@ -91,7 +84,7 @@ static enum ctl_exit select_jobs(const struct ctl *ctl, struct selection *s)
     const char *wanted = option_text(ctl->options, "state"), *batch = option_text(ctl->options, "batch");
     if (queue_check_state(ctl) != CTL_OK)
         return CTL_USAGE;
-    if (wanted != NULL && !has_state(s->states, wanted))
+    if (wanted != NULL && !text_is_one_of(wanted, s->states))
         return ctl_say(CTL_USAGE, "'queue %s' does not apply to jobs that are %s", ctl->argv[0], wanted);
     enum ctl_exit status = require_source(ctl);
     if (status != CTL_OK)

@@ -25,15 +25,10 @@ static struct bytes name_of(const struct topic *x)
     return (struct bytes){.base = x->name, .len = x->len};
 }
 
-static bool has_name(const struct topic *x, struct bytes name)
-{
-    return x->len == name.len && (name.len == 0 || memcmp(x->name, name.base, name.len) == 0);
-}
-
 static struct topic *find(const struct hashtable *t, struct bytes name)
 {
     struct hashtable_link *x = hashtable_first(t, hash_of(name));
-    while (x != NULL && !has_name(topic_of(x), name))
+    while (x != NULL && !bytes_equal(name_of(topic_of(x)), name))
         x = hashtable_next(x);
     return topic_of(x);
 }
@@ -92,15 +87,9 @@ static void sweep(struct pubsub *p)
 
 /* ---- Subscriptions ---- */
 
-static bool begins_with(struct bytes name, const char *with)
-{
-    size_t len = strlen(with);
-    return name.len >= len && memcmp(name.base, with, len) == 0;
-}
-
 static bool is_key_channel(const struct topic *x)
 {
-    return x->kind == TOPIC_CHANNEL && (begins_with(name_of(x), KEYSPACE) || begins_with(name_of(x), KEYEVENT));
+    return x->kind == TOPIC_CHANNEL && (bytes_begin(name_of(x), KEYSPACE) || bytes_begin(name_of(x), KEYEVENT));
 }
 
 static struct subscription **list_of(struct subscriptions *of, const struct topic *topic)

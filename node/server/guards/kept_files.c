@@ -42,13 +42,6 @@ struct kept_files {
     _Atomic bool has_truncated_log;
 };
 
-static bool is_one_of(const char *name, const char *const *names)
-{
-    while (*names != NULL && strcmp(*names, name) != 0)
-        names++;
-    return *names != NULL;
-}
-
 static bool is_segment(const char *name)
 {
     size_t len = strlen(SEGMENT_PREFIX);
@@ -58,7 +51,7 @@ static bool is_segment(const char *name)
 
 static bool is_raft_file(const char *name)
 {
-    return is_segment(name) || is_one_of(name, raft_files);
+    return is_segment(name) || text_is_one_of(name, raft_files);
 }
 
 /* ---- The set; these functions need the lock ---- */
@@ -122,7 +115,7 @@ static _Noreturn void restart_for(struct kept_files *k, const struct held_file *
 static void check(struct kept_files *k, const struct held_file *f)
 {
     enum held_file_fate fate = held_file_fate(&k->set, f);
-    if (fate == HELD_FILE_MISSING || (fate == HELD_FILE_REPLACED && !is_one_of(f->name, rewritten_files)))
+    if (fate == HELD_FILE_MISSING || (fate == HELD_FILE_REPLACED && !text_is_one_of(f->name, rewritten_files)))
         restart_for(k, f);
 }
 
