@@ -45,3 +45,9 @@ bool fields_number(const char *text, const char *key, int64_t *ret)
     *ret = n;
     return true;
 }
+
+int64_t fields_int(const char *text, const char *key)
+{
+    int64_t n;
+    return fields_number(text, key, &n) ? n : 0;
+}

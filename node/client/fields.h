@@ -10,3 +10,5 @@ bool fields_find(const char *text, const char *key, const char **ret_value, size
 bool fields_copy(const char *text, const char *key, char *ret, size_t size);
 /* The same as a number; false when missing or not one. */
 bool fields_number(const char *text, const char *key, int64_t *ret);
+/* The same, but returns 0 in those cases. */
+int64_t fields_int(const char *text, const char *key);

@@ -39,10 +39,7 @@ void report_advise(struct report *r, const char *format, ...)
 
 int64_t report_number(const struct report_node *node, const char *key)
 {
-    int64_t n = 0;
-    if (node->info != NULL)
-        fields_number(node->info->bytes, key, &n);
-    return n;
+    return node->info != NULL ? fields_int(node->info->bytes, key) : 0;
 }
 
 bool report_rejects_client(const struct report_node *node)

@@ -5,20 +5,13 @@
 #include <stdio.h>
 #include <string.h>
 
-static int64_t number(const char *info, const char *key)
-{
-    int64_t n = 0;
-    fields_number(info, key, &n);
-    return n;
-}
-
 /* Versions up to 0.3 lack log_waits_for_space. */
 static bool cannot_store(const char *info)
 {
     int64_t durable;
-    return number(info, "log_waits_for_space") != 0 ||
-           (number(info, "disk_reserve") == 0 && fields_number(info, "durable_index", &durable) &&
-            durable < number(info, "commit_index"));
+    return fields_int(info, "log_waits_for_space") != 0 ||
+           (fields_int(info, "disk_reserve") == 0 && fields_number(info, "durable_index", &durable) &&
+            durable < fields_int(info, "commit_index"));
 }
 
 bool readiness_of(const char *info, char why[READINESS_WHY_MAX])
@@ -28,13 +21,13 @@ bool readiness_of(const char *info, char why[READINESS_WHY_MAX])
     const char *reason = NULL;
     fields_copy(info, "readyz", readyz, sizeof readyz);
     fields_copy(info, "missing_setting", setting, sizeof setting);
-    if (strncmp(readyz, prefix, strlen(prefix)) == 0 && setting[0] == '\0' && number(info, "draining") == 0)
+    if (strncmp(readyz, prefix, strlen(prefix)) == 0 && setting[0] == '\0' && fields_int(info, "draining") == 0)
         reason = readyz + strlen(prefix);
-    else if (number(info, "healing") != 0 || number(info, "installing") != 0)
+    else if (fields_int(info, "healing") != 0 || fields_int(info, "installing") != 0)
         reason = "resyncing its state";
-    else if (number(info, "disputed_by") != 0)
+    else if (fields_int(info, "disputed_by") != 0)
         reason = "rejected by another node";
-    else if (number(info, "leader_id") == 0)
+    else if (fields_int(info, "leader_id") == 0)
         reason = "no leader is known";
     else if (cannot_store(info))
         reason = "its disk is too full to store new log entries";

@@ -184,13 +184,6 @@ static void add_note(struct report *r, const struct kind *kind, const struct tal
                       kind->cli_options, remark);
 }
 
-static int64_t number(const char *info, const char *field)
-{
-    int64_t n = 0;
-    fields_number(info, field, &n);
-    return n;
-}
-
 /* `part` is one of the ",name=" in the field `jobs`. */
 static int64_t queue_number(const char *info, const char *part)
 {
@@ -205,11 +198,11 @@ static bool may_have_notes(const struct report_node *node, const char *info, enu
         return queue_number(info, ",dead=") > 0 || queue_number(info, ",backlog_age_ms=") >= UNTAKEN_MS ||
                queue_number(info, ",waiting=") > queue_number(info, ",backlog=");
     if (listing == SCHEDULES)
-        return number(info, "schedules_blocked") > 0 || number(info, "schedules_overdue") > 0;
+        return fields_int(info, "schedules_blocked") > 0 || fields_int(info, "schedules_overdue") > 0;
     if (listing == IDLE_RUNS || listing == RUNNING_RUNS) /* A deadlock needs two locks. */
-        return number(node->info->bytes, "active_locks") > 1 &&
-               number(info, listing == IDLE_RUNS ? "workflows_idle" : "workflows_running") > 0;
-    return number(info, listing == STOPPED_RUNS ? "workflows_stopped" : "workflows_failed") > 0;
+        return fields_int(node->info->bytes, "active_locks") > 1 &&
+               fields_int(info, listing == IDLE_RUNS ? "workflows_idle" : "workflows_running") > 0;
+    return fields_int(info, listing == STOPPED_RUNS ? "workflows_stopped" : "workflows_failed") > 0;
 }
 
 static void add_notes(const struct ctl *ctl, struct report *r, const char *address, enum listing listing)
