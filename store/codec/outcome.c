@@ -97,6 +97,17 @@ void outcome_bulk(struct outcome_buf *b, const void *bytes, size_t len)
     outcome_put_bytes(b, OUTCOME_BULK, bytes, len);
 }
 
+void outcome_bulk_text(struct outcome_buf *b, const char *text)
+{
+    outcome_bulk(b, text, strlen(text));
+}
+
+void outcome_int_field(struct outcome_buf *b, const char *name, int64_t n)
+{
+    outcome_bulk_text(b, name);
+    outcome_int(b, n);
+}
+
 void outcome_simple(struct outcome_buf *b, const char *word)
 {
     outcome_put_bytes(b, OUTCOME_SIMPLE, word, strlen(word));
@@ -177,9 +188,8 @@ void outcome_padded_refusal(struct outcome_buf *b, enum refusal code, size_t tot
 
 void outcome_lock_reply(struct outcome_buf *b, bool holds, uint64_t token, uint64_t requested_ms, uint64_t granted_ms)
 {
-    const char *state = holds ? "held" : "queued";
     outcome_array(b, 4);
-    outcome_bulk(b, state, strlen(state));
+    outcome_bulk_text(b, holds ? "held" : "queued");
     outcome_int(b, (int64_t)token);
     outcome_int(b, (int64_t)requested_ms);
     outcome_int(b, (int64_t)granted_ms);

@@ -62,6 +62,9 @@ void outcome_nil_array(struct outcome_buf *b);
 void outcome_ok(struct outcome_buf *b);
 void outcome_int(struct outcome_buf *b, int64_t n);
 void outcome_bulk(struct outcome_buf *b, const void *bytes, size_t len);
+void outcome_bulk_text(struct outcome_buf *b, const char *text);
+/* One field of a MAP. */
+void outcome_int_field(struct outcome_buf *b, const char *name, int64_t n);
 void outcome_simple(struct outcome_buf *b, const char *word);
 void outcome_array(struct outcome_buf *b, uint32_t n);
 /* The array whose head was appended when the buffer's len was `at` has n parts after all. */

@@ -33,14 +33,8 @@ bool lock_view(struct family *f, struct bytes name, struct lock_view *ret)
 
 static void put_text(struct outcome_buf *out, const char *name, const char *value)
 {
-    outcome_bulk(out, name, strlen(name));
-    outcome_bulk(out, value, strlen(value));
-}
-
-static void put_number(struct outcome_buf *out, const char *name, int64_t n)
-{
-    outcome_bulk(out, name, strlen(name));
-    outcome_int(out, n);
+    outcome_bulk_text(out, name);
+    outcome_bulk_text(out, value);
 }
 
 static void put_record(struct family *f, const struct lock_record *r)
@@ -48,18 +42,19 @@ static void put_record(struct family *f, const struct lock_record *r)
     int64_t left = r->until_ms == ROW_NO_EXPIRY ? -1 : r->until_ms - (int64_t)f->now_ms;
     family_charge_from_sixth(f, WORK_ROW_WALKED);
     outcome_map(f->out, r->owner_len > 0 ? 9 : 8);
-    put_number(f->out, "session", (int64_t)r->session);
+    outcome_int_field(f->out, "session", (int64_t)r->session);
     outcome_bulk(f->out, "name", 4);
     if (r->session == 0)
         outcome_bulk(f->out, r->owner, r->owner_len);
     else
         session_put_name(f, r->session);
-    put_number(f->out, "token", (int64_t)r->token);
-    put_number(f->out, r->holds ? "held" : "waiting", f->now_ms > r->since_ms ? (int64_t)(f->now_ms - r->since_ms) : 0);
-    put_number(f->out, "left", r->until_ms != ROW_NO_EXPIRY && left < 0 ? 0 : left);
+    outcome_int_field(f->out, "token", (int64_t)r->token);
+    outcome_int_field(f->out, r->holds ? "held" : "waiting",
+                      f->now_ms > r->since_ms ? (int64_t)(f->now_ms - r->since_ms) : 0);
+    outcome_int_field(f->out, "left", r->until_ms != ROW_NO_EXPIRY && left < 0 ? 0 : left);
     put_text(f->out, "mode", (r->flags & RECORD_SHARED) != 0 ? "shared" : "exclusive");
-    put_number(f->out, "permits", r->permits);
-    put_number(f->out, "depth", r->depth);
+    outcome_int_field(f->out, "permits", r->permits);
+    outcome_int_field(f->out, "depth", r->depth);
     if (r->owner_len > 0) {
         outcome_bulk(f->out, "owner", 5);
         outcome_bulk(f->out, r->owner, r->owner_len);
@@ -69,7 +64,7 @@ static void put_record(struct family *f, const struct lock_record *r)
 static void put_records(struct family *f, const struct lock *l, const char *name, bool holders)
 {
     struct lock_record r;
-    outcome_bulk(f->out, name, strlen(name));
+    outcome_bulk_text(f->out, name);
     outcome_array(f->out, holders ? l->n_holders : l->n_waiters);
     for (bool more = first_party(f, l, holders, &r); more; more = lock_next(f, l, &r))
         put_record(f, &r);
@@ -86,7 +81,7 @@ static void lock_info(struct family *f, const struct command *c)
         outcome_map(f->out, 4);
         outcome_bulk(f->out, "name", 4);
         outcome_bulk(f->out, l.name.base, l.name.len);
-        put_number(f->out, "permits", l.permits);
+        outcome_int_field(f->out, "permits", l.permits);
         put_records(f, &l, "holders", true);
         put_records(f, &l, "waiters", false);
     }
@@ -116,10 +111,10 @@ static bool list_one(void *ctx, const struct row *row)
     outcome_map(out, list->shows_owners ? 6 : 5);
     outcome_bulk(out, "name", 4);
     outcome_bulk(out, row->key, row->key_len);
-    put_number(out, "session", (int64_t)first.session);
-    put_number(out, "token", (int64_t)first.token);
-    put_number(out, "holders", l.n_holders);
-    put_number(out, "waiters", l.n_waiters);
+    outcome_int_field(out, "session", (int64_t)first.session);
+    outcome_int_field(out, "token", (int64_t)first.token);
+    outcome_int_field(out, "holders", l.n_holders);
+    outcome_int_field(out, "waiters", l.n_waiters);
     if (list->shows_owners) {
         outcome_bulk(out, "owner", 5);
         outcome_bulk(out, first.owner, first.owner_len);

@@ -327,18 +327,13 @@ static void update_hosts(const struct rotation *r, const struct host *installed,
     buf_append(ret, " ", 1);
 }
 
-static void reply_text(struct family *f, const char *text)
-{
-    outcome_bulk(f->out, text, strlen(text));
-}
-
 /* A negative left_ms means that the caller's password is not being replaced. */
 static void reply_installed(struct family *f, uint32_t n_awaited, int64_t left_ms)
 {
     outcome_map(f->out, 2);
-    reply_text(f, "awaited");
+    outcome_bulk_text(f->out, "awaited");
     outcome_int(f->out, n_awaited);
-    reply_text(f, "password-left-ms");
+    outcome_bulk_text(f->out, "password-left-ms");
     if (left_ms < 0)
         outcome_nil(f->out);
     else
@@ -385,15 +380,15 @@ static void reply_host(struct family *f, const struct host *h, enum host_state s
 {
     static const char *const states[] = {"current", "awaited", "rejected"};
     outcome_map(f->out, 3);
-    reply_text(f, "host");
+    outcome_bulk_text(f->out, "host");
     outcome_bulk(f->out, h->name.base, h->name.len);
-    reply_text(f, "address");
+    outcome_bulk_text(f->out, "address");
     if (is_none(h->proof))
         outcome_nil(f->out);
     else
         outcome_bulk(f->out, h->address.base, h->address.len);
-    reply_text(f, "state");
-    reply_text(f, states[state]);
+    outcome_bulk_text(f->out, "state");
+    outcome_bulk_text(f->out, states[state]);
 }
 
 static void rotation_hosts(struct family *f, const struct command *c)
@@ -404,14 +399,14 @@ static void rotation_hosts(struct family *f, const struct command *c)
     if (!demand(f, c->args[0], &r))
         return;
     outcome_map(f->out, 3);
-    reply_text(f, "rotation-left-ms");
+    outcome_bulk_text(f->out, "rotation-left-ms");
     if (r.old_hashes.len == 0)
         outcome_nil(f->out);
     else
         outcome_int(f->out, time_left_ms(&r, f->now_ms));
-    reply_text(f, "old-passwords");
+    outcome_bulk_text(f->out, "old-passwords");
     outcome_int(f->out, (int64_t)(r.old_hashes.len / (USER_HASH_CHARS + strlen("# "))));
-    reply_text(f, "hosts");
+    outcome_bulk_text(f->out, "hosts");
     size_t at = f->out->len;
     outcome_array(f->out, 0);
     for (struct bytes hosts = r.hosts; next_host(&hosts, &h);) {

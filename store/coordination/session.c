@@ -724,23 +724,17 @@ static void session_once(struct family *f, const struct command *c)
 
 /* ---- Telling ---- */
 
-static void put_number(struct outcome_buf *out, const char *name, uint64_t n)
-{
-    outcome_bulk(out, name, strlen(name));
-    outcome_int(out, (int64_t)n);
-}
-
 /* Five pairs. */
 static void put_summary(struct family *f, const struct row *row, const struct session *s)
 {
     int64_t id = 0;
     number_read_int(row->key, row->key_len, &id);
-    put_number(f->out, "id", (uint64_t)id);
+    outcome_int_field(f->out, "id", id);
     outcome_bulk(f->out, "name", 4);
     outcome_bulk(f->out, s->name.base, s->name.len);
-    put_number(f->out, "ttl", (uint64_t)row->wall_ms);
-    put_number(f->out, "left", (uint64_t)family_left_ms(f, row));
-    put_number(f->out, "age", f->now_ms > s->opened_ms ? f->now_ms - s->opened_ms : 0);
+    outcome_int_field(f->out, "ttl", row->wall_ms);
+    outcome_int_field(f->out, "left", family_left_ms(f, row));
+    outcome_int_field(f->out, "age", f->now_ms > s->opened_ms ? (int64_t)(f->now_ms - s->opened_ms) : 0);
 }
 
 /* One pair from feature level 5. */
@@ -780,15 +774,15 @@ static void session_info(struct family *f, const struct command *c)
     const struct user_name user = user_name_copy(user_of(&s));
     outcome_map(f->out, 9 + shows_keys + shows_jobs + (f->level >= LEVEL_FIFTH));
     put_summary(f, row, &s);
-    put_number(f->out, "acknowledged", s.acknowledged);
-    put_number(f->out, "last-serial", s.last_serial);
-    put_number(f->out, "answers", s.n_answers);
+    outcome_int_field(f->out, "acknowledged", (int64_t)s.acknowledged);
+    outcome_int_field(f->out, "last-serial", (int64_t)s.last_serial);
+    outcome_int_field(f->out, "answers", s.n_answers);
     outcome_bulk(f->out, "locks", 5);
     put_lock_names(f, id, &s);
     if (shows_keys)
-        put_number(f->out, "keys", session_keys_count(f, id));
+        outcome_int_field(f->out, "keys", (int64_t)session_keys_count(f, id));
     if (shows_jobs)
-        put_number(f->out, "jobs", f->hooks->job_holds_count(f, id));
+        outcome_int_field(f->out, "jobs", (int64_t)f->hooks->job_holds_count(f, id));
     put_user(f, user_name_bytes(&user));
 }
 
@@ -807,7 +801,7 @@ static bool list_one(void *ctx, const struct row *row)
     struct session s = session_parse(row);
     outcome_map(l->f->out, 6 + (l->f->level >= LEVEL_FIFTH));
     put_summary(l->f, row, &s);
-    put_number(l->f->out, "locks", s.n_locks);
+    outcome_int_field(l->f->out, "locks", s.n_locks);
     put_user(l->f, user_of(&s));
     l->n++;
     return family_step(l->f, WORK_ROW_WALKED);

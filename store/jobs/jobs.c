@@ -233,7 +233,7 @@ bool jobs_text_contains(struct family *f, struct bytes text, struct bytes wanted
 
 void jobs_reply_name(struct family *f, const char *name)
 {
-    outcome_bulk(f->out, name, strlen(name));
+    outcome_bulk_text(f->out, name);
 }
 
 void jobs_reply_int(struct family *f, const char *name, int64_t n)

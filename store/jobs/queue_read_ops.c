@@ -216,7 +216,7 @@ static void queue_op_jobs(struct family *f, const struct command *c)
         snprintf(cursor, sizeof cursor, "%lld-%llu", (long long)at.at_ms, (unsigned long long)at.sequence);
     f->out = out;
     outcome_array(out, 2);
-    outcome_bulk(out, cursor, strlen(cursor));
+    outcome_bulk_text(out, cursor);
     jobs_reply_items(out, &page, n);
 }
 

@@ -177,8 +177,8 @@ static void answer(struct family *f, const struct breaker *b, const char *reason
 {
     const char *state = !b->opened ? "closed" : is_half_open(b) ? "half-open" : "open";
     outcome_array(f->out, 4);
-    outcome_bulk(f->out, state, strlen(state));
-    outcome_bulk(f->out, reason, strlen(reason));
+    outcome_bulk_text(f->out, state);
+    outcome_bulk_text(f->out, reason);
     outcome_int(f->out, allowed);
     outcome_int(f->out, ms);
 }

@@ -7,20 +7,9 @@
 
 /* ---- Fields of a MAP ---- */
 
-static void put_label(struct family *f, const char *label)
-{
-    outcome_bulk(f->out, label, strlen(label));
-}
-
-static void put_int(struct family *f, const char *label, int64_t n)
-{
-    put_label(f, label);
-    outcome_int(f->out, n);
-}
-
 static void put_int_if_known(struct family *f, const char *label, bool is_known, int64_t n)
 {
-    put_label(f, label);
+    outcome_bulk_text(f->out, label);
     if (is_known)
         outcome_int(f->out, n);
     else
@@ -29,13 +18,13 @@ static void put_int_if_known(struct family *f, const char *label, bool is_known,
 
 static void put_id(struct family *f, const char *label, struct stream_id id)
 {
-    put_label(f, label);
+    outcome_bulk_text(f->out, label);
     stream_reply_id(f->out, id);
 }
 
 static void put_name(struct family *f, const struct stream_name *name)
 {
-    put_label(f, "name");
+    outcome_bulk_text(f->out, "name");
     outcome_bulk(f->out, name->data, name->len);
 }
 
@@ -187,19 +176,19 @@ static bool open_stream(struct family *f, const struct command *c, struct stream
 static void put_totals(struct family *f, struct stream *s)
 {
     int64_t nodes = (int64_t)((stream_length(s) + ENTRIES_A_REDIS_NODE - 1) / ENTRIES_A_REDIS_NODE);
-    put_int(f, "length", (int64_t)stream_length(s));
-    put_int(f, "radix-tree-keys", nodes);
-    put_int(f, "radix-tree-nodes", nodes + 1);
+    outcome_int_field(f->out, "length", (int64_t)stream_length(s));
+    outcome_int_field(f->out, "radix-tree-keys", nodes);
+    outcome_int_field(f->out, "radix-tree-nodes", nodes + 1);
     put_id(f, "last-generated-id", s->last_id);
     put_id(f, "max-deleted-entry-id", s->max_deleted_id);
-    put_int(f, "entries-added", (int64_t)s->entries_added);
+    outcome_int_field(f->out, "entries-added", (int64_t)s->entries_added);
     put_id(f, "recorded-first-entry-id", stream_id_at(s, 0));
 }
 
 static void put_entry_at(struct family *f, const char *label, struct stream *s, uint64_t rank)
 {
     struct stream_entry entry;
-    put_label(f, label);
+    outcome_bulk_text(f->out, label);
     if (stream_length(s) > 0 && stream_at(s, rank, &entry))
         stream_reply_entry(f->out, s, entry);
     else
@@ -213,7 +202,7 @@ static void stream_op_info(struct family *f, const struct command *c)
         return;
     outcome_map(f->out, 10);
     put_totals(f, &s);
-    put_int(f, "groups", span_length(stream_groups(&s)));
+    outcome_int_field(f->out, "groups", span_length(stream_groups(&s)));
     put_entry_at(f, "first-entry", &s, 0);
     put_entry_at(f, "last-entry", &s, stream_length(&s) > 0 ? stream_length(&s) - 1 : 0);
 }
@@ -232,8 +221,8 @@ static void put_position(struct family *f, struct stream_group *g)
 static void put_pending_in_full(struct family *f, struct stream_group *g, uint64_t consumer, uint64_t count)
 {
     enum pending_form form = consumer == 0 ? AS_GROUP : AS_CONSUMER;
-    put_int(f, "pel-count", (int64_t)stream_pending_count(g, consumer));
-    put_label(f, "pending");
+    outcome_int_field(f->out, "pel-count", (int64_t)stream_pending_count(g, consumer));
+    outcome_bulk_text(f->out, "pending");
     put_pending_list(g,
                      &(struct pending_query){.consumer = consumer, .end = STREAM_ID_MAX, .count = count, .form = form});
 }
@@ -242,9 +231,9 @@ static void put_consumer(struct family *f, struct stream_group *g, const struct 
 {
     outcome_map(f->out, 4);
     put_name(f, &consumer->name);
-    put_int(f, "pending", (int64_t)stream_pending_count(g, consumer->number));
-    put_int(f, "idle", stream_idle_ms(f, consumer->seen));
-    put_int(f, "inactive", consumer->was_active ? stream_idle_ms(f, consumer->active) : -1);
+    outcome_int_field(f->out, "pending", (int64_t)stream_pending_count(g, consumer->number));
+    outcome_int_field(f->out, "idle", stream_idle_ms(f, consumer->seen));
+    outcome_int_field(f->out, "inactive", consumer->was_active ? stream_idle_ms(f, consumer->active) : -1);
 }
 
 static void put_consumer_in_full(struct family *f, struct stream_group *g, const struct stream_consumer *consumer,
@@ -252,8 +241,8 @@ static void put_consumer_in_full(struct family *f, struct stream_group *g, const
 {
     outcome_map(f->out, 5);
     put_name(f, &consumer->name);
-    put_int(f, "seen-time", consumer->seen.wall_ms);
-    put_int(f, "active-time", consumer->was_active ? consumer->active.wall_ms : -1);
+    outcome_int_field(f->out, "seen-time", consumer->seen.wall_ms);
+    outcome_int_field(f->out, "active-time", consumer->was_active ? consumer->active.wall_ms : -1);
     put_pending_in_full(f, g, consumer->number, count);
 }
 
@@ -277,8 +266,8 @@ static void put_group(struct family *f, struct stream_group *g)
 {
     outcome_map(f->out, 6);
     put_name(f, &g->name);
-    put_int(f, "consumers", span_length(stream_consumers(g)));
-    put_int(f, "pending", (int64_t)stream_pending_count(g, 0));
+    outcome_int_field(f->out, "consumers", span_length(stream_consumers(g)));
+    outcome_int_field(f->out, "pending", (int64_t)stream_pending_count(g, 0));
     put_position(f, g);
 }
 
@@ -288,7 +277,7 @@ static void put_group_in_full(struct family *f, struct stream_group *g, uint64_t
     put_name(f, &g->name);
     put_position(f, g);
     put_pending_in_full(f, g, 0, count);
-    put_label(f, "consumers");
+    outcome_bulk_text(f->out, "consumers");
     put_consumers(f, g, count);
 }
 
@@ -316,9 +305,9 @@ static void stream_op_info_full(struct family *f, const struct command *c)
         return;
     outcome_map(f->out, 9);
     put_totals(f, &s);
-    put_label(f, "entries");
+    outcome_bulk_text(f->out, "entries");
     stream_reply_span(&s, (struct stream_span){0, stream_length(&s)}, count, false);
-    put_label(f, "groups");
+    outcome_bulk_text(f->out, "groups");
     put_groups(f, &s, count);
 }
 
