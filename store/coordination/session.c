@@ -362,14 +362,16 @@ static size_t find_lock(const struct session *s, struct bytes lock)
     return at;
 }
 
-/* Write the row with another list of locks; its time is left as it is. */
-static void put_locks(struct family *f, const struct session_key *key, const struct row *row, struct session *s)
+/* Writes the row with the locks of *s, and without the bytes from `at` to `end` of its answers. Its expiry stays. */
+static void rewrite(struct family *f, const struct session_key *key, const struct row *row, struct session *s,
+                    size_t at, size_t end)
 {
     struct builder b = {.base = family_scratch(f, session_bytes(s))};
     if (b.base == NULL)
         return;
     build_head(&b, s);
-    build(&b, s->answers.base, s->answers.len);
+    build(&b, s->answers.base, at);
+    build(&b, s->answers.base + end, s->answers.len - end);
     family_put_in(f, SPACE_SESSIONS, key->bytes, row, VALUE_RAW, (struct bytes){.base = b.base, .len = b.len},
                   family_expiry_of(row));
     free(b.base);
@@ -384,7 +386,7 @@ static void put_spread(struct family *f, const struct session_key *key, uint32_t
     struct session s = session_parse(row);
     s.n_locks = n_locks;
     s.locks = bytes_at(spread_mark, n_locks > 0 ? sizeof spread_mark : 0);
-    put_locks(f, key, row, &s);
+    rewrite(f, key, row, &s, 0, 0);
 }
 
 static void spread_locks(struct family *f, uint64_t id, struct bytes names)
@@ -433,7 +435,7 @@ bool session_own(struct family *f, uint64_t id, struct bytes lock)
         spread_locks(f, id, s.locks);
         put_spread(f, &key, s.n_locks);
     } else {
-        put_locks(f, &key, row, &s);
+        rewrite(f, &key, row, &s, 0, 0);
     }
     free(b.base);
     return true;
@@ -462,7 +464,7 @@ void session_disown(struct family *f, uint64_t id, struct bytes lock)
     build(&b, s.locks.base + at + len, s.locks.len - at - len);
     s.locks = (struct bytes){.base = b.base, .len = b.len};
     s.n_locks--;
-    put_locks(f, &key, row, &s);
+    rewrite(f, &key, row, &s, 0, 0);
     free(b.base);
 }
 
@@ -528,22 +530,6 @@ static void remember(struct family *f, const struct session_key *key, uint64_t s
     build_answer(&b, &a);
     family_put_in(f, SPACE_SESSIONS, key->bytes, row, VALUE_RAW, (struct bytes){.base = b.base, .len = b.len},
                   renewed(f, row->wall_ms));
-    free(b.base);
-}
-
-/* Write the row without the answers from `at` to `end` of it; its time is left as it is. */
-static void put_without(struct family *f, const struct session_key *key, const struct row *row, struct session *s,
-                        size_t at, size_t end)
-{
-    struct builder b = {.base = family_scratch(f, session_bytes(s))};
-    if (b.base == NULL)
-        return;
-    s->n_answers--;
-    build_head(&b, s);
-    build(&b, s->answers.base, at);
-    build(&b, s->answers.base + end, s->answers.len - end);
-    family_put_in(f, SPACE_SESSIONS, key->bytes, row, VALUE_RAW, (struct bytes){.base = b.base, .len = b.len},
-                  family_expiry_of(row));
     free(b.base);
 }
 
@@ -632,7 +618,8 @@ static bool forget_wait(struct family *f, const struct session_key *key, const s
     struct session s = session_parse(row);
     if (!find_later(&s, token, &at, &end))
         return false;
-    put_without(f, key, row, &s, at, end);
+    s.n_answers--;
+    rewrite(f, key, row, &s, at, end);
     return true;
 }
 
