@@ -314,6 +314,16 @@ struct replica_status {
         bool was_met; /* It has come to this node once. */
     } members[REPLICA_MEMBERS_MAX];
 };
+
+/* Returns NULL if the node is no member. */
+static inline const struct replica_member *replica_status_member(const struct replica_status *s, uint64_t id)
+{
+    for (size_t i = 0; i < s->n_members; i++)
+        if (s->members[i].member.id == id)
+            return &s->members[i].member;
+    return NULL;
+}
+
 void replica_status(const struct replica *r, struct replica_status *ret);
 uint64_t replica_start(const struct replica *r);                     /* This process's start number. */
 const struct histogram *replica_sync_times(const struct replica *r); /* Of the log, since the start. */

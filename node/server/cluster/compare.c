@@ -98,10 +98,8 @@ static bool is_voter(const struct compare *x, uint64_t id)
 {
     struct replica_status s;
     replica_status(x->replica, &s);
-    for (size_t i = 0; i < s.n_members; i++)
-        if (s.members[i].member.id == id)
-            return s.members[i].member.voter;
-    return false;
+    const struct replica_member *m = replica_status_member(&s, id);
+    return m != NULL && m->voter;
 }
 
 static void answered(struct compare *x, uint64_t from, uint64_t index, uint64_t print, uint64_t space)

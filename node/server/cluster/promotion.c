@@ -7,14 +7,6 @@
 #define PROMOTION_RETRY_MS 300
 #define PROMOTION_DEADLINE_MS 5000
 
-static const struct replica_member *member(const struct replica_status *s, uint64_t id)
-{
-    for (size_t i = 0; i < s->n_members; i++)
-        if (s->members[i].member.id == id)
-            return &s->members[i].member;
-    return NULL;
-}
-
 static void take_answer(struct promotion *p, struct member_changes *x, uint64_t now)
 {
     const struct change_answer *a = member_changes_answer(x, p->ticket);
@@ -55,8 +47,8 @@ void promotion_tick(struct promotion *p, struct member_changes *x)
     if (p->ticket != 0 || now < p->retry_ms)
         return;
     replica_status(x->replica, &s);
-    const struct replica_member *self = member(&s, x->self);
-    bool replace = p->replaces != 0 && member(&s, p->replaces) != NULL;
+    const struct replica_member *self = replica_status_member(&s, x->self);
+    bool replace = p->replaces != 0 && replica_status_member(&s, p->replaces) != NULL;
     if (self == NULL || s.installing || s.applied < s.commit)
         return; /* Still taking in what there is. */
     bool needs_vote = p->votes && !self->voter;

@@ -22,14 +22,6 @@ static const char *place_in(const struct config *c, uint64_t id)
     return NULL;
 }
 
-static const struct replica_member *self_in(const struct replica_status *s)
-{
-    for (size_t i = 0; i < s->n_members; i++)
-        if (s->members[i].member.id == s->id)
-            return &s->members[i].member;
-    return NULL;
-}
-
 static int compare_members(const void *a, const void *b)
 {
     const struct config_member *x = a, *y = b;
@@ -313,7 +305,7 @@ void node_choose_place(struct node *n)
 {
     struct replica_status s;
     replica_status(n->cluster.replica, &s);
-    const struct replica_member *self = self_in(&s);
+    const struct replica_member *self = replica_status_member(&s, s.id);
     if (!n->config.listens_by_default || self == NULL)
         return;
     snprintf(n->config.peer_listen, sizeof n->config.peer_listen, "%s", self->address);
@@ -416,7 +408,7 @@ void node_settle_place(struct node *n)
         return;
     }
     replica_status(n->cluster.replica, &s);
-    const struct replica_member *self = self_in(&s);
+    const struct replica_member *self = replica_status_member(&s, s.id);
     if (self != NULL && s.leader != 0)
         compare_places(n, self->address, node_own_place(n), s.n_members == 1);
 }
