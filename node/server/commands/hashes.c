@@ -51,16 +51,6 @@ static int encode_hincrby(struct encoding *e)
     return encode_int(e, 3) != 0 ? -1 : encode_args(e, OP_HINCRBY, 1, 2);
 }
 
-static int encode_hscan(struct encoding *e)
-{
-    if (encode_scan_options(e, 2, &e->few[1], NULL) != 0)
-        return -1;
-    e->few[0] = e->argv[1];
-    e->args = e->few;
-    e->n_args = 2;
-    return encode_op(e, OP_HSCAN);
-}
-
 /* HRANDFIELD key [count [WITHVALUES]] */
 static int encode_hrandfield(struct encoding *e)
 {
@@ -111,8 +101,9 @@ const struct command_row hashes_commands[] = {
     {"hincrbyfloat", 4, WRITE | OOM | FAST | HASH, ONE_KEY(KEYS_RW_ACCESS_UPDATE), DATA(encode_as_is), "hash", "2.6.0",
      "O(1)", "Add an amount to a floating-point number in a hash field", "key field amount:float",
      .op = OP_HINCRBYFLOAT},
-    {"hscan", -3, READ | HASH, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_hscan), "hash", "2.8.0", "O(1) per call",
-     "Iterate over the fields of a hash with a cursor", "key cursor:int [MATCH pattern] [COUNT count:int]"},
+    {"hscan", -3, READ | HASH, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_member_scan), "hash", "2.8.0", "O(1) per call",
+     "Iterate over the fields of a hash with a cursor", "key cursor:int [MATCH pattern] [COUNT count:int]",
+     .op = OP_HSCAN},
     {"hrandfield", -2, READ | HASH, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_hrandfield), "hash", "6.2.0",
      "O(N) in the number of fields if a count is given", "Return random fields of a hash",
      "key [count:int [WITHVALUES]]"},

@@ -13,16 +13,6 @@ static int encode_smismember(struct encoding *e)
     return encode_args(e, OP_SISMEMBER, 1, e->argc - 1);
 }
 
-static int encode_sscan(struct encoding *e)
-{
-    struct bytes glob;
-    if (encode_scan_options(e, 2, &glob, NULL) != 0)
-        return -1;
-    encode_arg(e, e->argv[1]);
-    encode_arg(e, glob);
-    return encode_op(e, OP_SSCAN);
-}
-
 static int encode_spop(struct encoding *e)
 {
     int64_t count;
@@ -107,9 +97,9 @@ const struct command_row sets_commands[] = {
      "O(N) in the number of members", "Return all members of a set", "key", .level = LEVEL_THIRD, .op = OP_SMEMBERS},
     {"srandmember", -2, READ | SET, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_srandmember), "set", "1.0.0",
      "O(log N) for each member", "Return random members of a set", "key [count:int]", .level = LEVEL_THIRD},
-    {"sscan", -3, READ | SET, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_sscan), "set", "2.8.0", "O(log N + count) per call",
-     "Iterate over the members of a set with a cursor", "key cursor:int [MATCH pattern] [COUNT count:int]",
-     .level = LEVEL_THIRD},
+    {"sscan", -3, READ | SET, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_member_scan), "set", "2.8.0",
+     "O(log N + count) per call", "Iterate over the members of a set with a cursor",
+     "key cursor:int [MATCH pattern] [COUNT count:int]", .level = LEVEL_THIRD, .op = OP_SSCAN},
     {"sinter", -2, READ | SET, ALL_KEYS(KEYS_RO_ACCESS), DATA(encode_sinter), "set", "1.0.0",
      "O(M*K) lookups for K sets, the smallest of which has M members", "Return the intersection of sets", "key...",
      .level = LEVEL_THIRD},

@@ -95,16 +95,6 @@ static int encode_zrevrank(struct encoding *e)
     return rank(e, ZSET_MAX);
 }
 
-static int encode_zscan(struct encoding *e)
-{
-    struct bytes glob;
-    if (encode_scan_options(e, 2, &glob, NULL) != 0)
-        return -1;
-    encode_arg(e, e->argv[1]);
-    encode_arg(e, glob);
-    return encode_op(e, OP_ZSCAN);
-}
-
 static int encode_zrandmember(struct encoding *e)
 {
     int64_t count;
@@ -521,9 +511,9 @@ const struct command_row zsets_commands[] = {
     {"zrandmember", -2, READ | SORTEDSET, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_zrandmember), "sorted-set", "6.2.0",
      "O(log N) for each member returned", "Return random members of a sorted set", "key [count:int [WITHSCORES]]",
      .level = LEVEL_THIRD},
-    {"zscan", -3, READ | SORTEDSET, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_zscan), "sorted-set", "2.8.0",
+    {"zscan", -3, READ | SORTEDSET, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_member_scan), "sorted-set", "2.8.0",
      "O(log N + COUNT) per call", "Iterate over the members of a sorted set with a cursor",
-     "key cursor:int [MATCH pattern] [COUNT count:int]", .level = LEVEL_THIRD},
+     "key cursor:int [MATCH pattern] [COUNT count:int]", .level = LEVEL_THIRD, .op = OP_ZSCAN},
     {"zunion", -3, READ | SORTEDSET, COUNTED_KEYS(KEYS_RO_ACCESS), DATA(encode_zunion), "sorted-set", "6.2.0",
      "O(N + M log M) for N members in all keys and M in the result", "Return the union of sorted sets",
      "numkeys:int key... [WEIGHTS weight:float...] [AGGREGATE (SUM | MIN | MAX)] [WITHSCORES]", .key_count_at = 1,

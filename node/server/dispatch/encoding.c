@@ -185,3 +185,13 @@ int encode_scan_options(struct encoding *e, size_t i, struct bytes *ret_glob, in
     encode_num(e, n);
     return 0;
 }
+
+int encode_member_scan(struct encoding *e)
+{
+    struct bytes glob;
+    if (encode_scan_options(e, 2, &glob, NULL) != 0)
+        return -1;
+    encode_arg(e, e->argv[1]);
+    encode_arg(e, glob);
+    return encode_op(e, e->row->op);
+}

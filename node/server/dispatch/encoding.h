@@ -64,6 +64,8 @@ int encode_session_id(struct encoding *e, const struct bytes *arg);
 /* The cursor at argument i as a number, then COUNT as another, and MATCH; TYPE unless ret_type is NULL. */
 int encode_scan_options(struct encoding *e, size_t i, struct bytes *ret_glob, int64_t *ret_type);
 
+/* The encoder of HSCAN, SSCAN and ZSCAN, for the op of the row. */
+int encode_member_scan(struct encoding *e);
 /* The encoder of a command that passes its arguments unchanged to the op of its row. */
 int encode_as_is(struct encoding *e);
 
