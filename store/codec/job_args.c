@@ -241,7 +241,7 @@ static const struct syntax syntaxes[OP_END] = {
     [OP_SCHEDULE_LIST] = {{ARG_END}, {ARG_PREFIX, ARG_FROM, ARG_COUNT}},
 };
 
-__attribute__((format(printf, 2, 3))) static bool reject(char error[JOB_ERROR_TEXT_BYTES], const char *format, ...)
+bool job_reject(char error[JOB_ERROR_TEXT_BYTES], const char *format, ...)
 {
     va_list args;
     va_start(args, format);
@@ -250,7 +250,7 @@ __attribute__((format(printf, 2, 3))) static bool reject(char error[JOB_ERROR_TE
     return false;
 }
 
-static int shown(struct bytes text)
+int job_shown_len(struct bytes text)
 {
     return (int)(text.len < SHOWN_BYTES_MAX ? text.len : SHOWN_BYTES_MAX);
 }
@@ -258,9 +258,9 @@ static int shown(struct bytes text)
 static bool check_length(const struct arg_row *row, size_t len, char error[JOB_ERROR_TEXT_BYTES])
 {
     if ((int64_t)len < row->min)
-        return reject(error, "ERR %s must not be empty", row->noun);
+        return job_reject(error, "ERR %s must not be empty", row->noun);
     return (int64_t)len <= row->max ||
-           reject(error, "TOOLARGE %s has %zu bytes (limit: %lld)", row->noun, len, (long long)row->max);
+           job_reject(error, "TOOLARGE %s has %zu bytes (limit: %lld)", row->noun, len, (long long)row->max);
 }
 
 static bool read_choice(const char *choices, struct bytes text, int64_t *ret)
@@ -284,20 +284,20 @@ bool job_args_read_one(enum job_arg arg, struct bytes text, struct job_args *ret
         return check_length(row, text.len, error);
     if (row->kind == INTEGER)
         return (number_read_int(text.base, text.len, n) && *n >= row->min && *n <= row->max) ||
-               reject(error, "ERR %s must be an integer from %lld to %lld, not '%.*s'", row->noun, (long long)row->min,
-                      (long long)row->max, shown(text), text.base);
+               job_reject(error, "ERR %s must be an integer from %lld to %lld, not '%.*s'", row->noun,
+                          (long long)row->min, (long long)row->max, job_shown_len(text), text.base);
     const char *choices = row->kind == TYPE_NAME ? "raw, int, float, bool, json, str" : row->choices;
-    return read_choice(choices, text, n) ||
-           reject(error, "ERR %s must be one of %s, not '%.*s'", row->noun, choices, shown(text), text.base);
+    return read_choice(choices, text, n) || job_reject(error, "ERR %s must be one of %s, not '%.*s'", row->noun,
+                                                       choices, job_shown_len(text), text.base);
 }
 
 /* Pairs of a type and a payload. */
 static bool read_jobs(const struct bytes *args, uint32_t n, struct job_args *ret, char error[JOB_ERROR_TEXT_BYTES])
 {
     if (n == 0 || n % 2 != 0)
-        return reject(error, "ERR JOBS must be followed by pairs of a type and a payload");
+        return job_reject(error, "ERR JOBS must be followed by pairs of a type and a payload");
     if (n / 2 > QUEUE_PUT_MANY_MAX)
-        return reject(error, "TOOLARGE the command has %u jobs (limit: %d)", n / 2, QUEUE_PUT_MANY_MAX);
+        return job_reject(error, "TOOLARGE the command has %u jobs (limit: %d)", n / 2, QUEUE_PUT_MANY_MAX);
     for (uint32_t i = 0; i < n; i++)
         if (!job_args_read_one(i % 2 == 0 ? ARG_TYPE : ARG_PAYLOAD, args[i], ret, error))
             return false;
@@ -307,7 +307,7 @@ static bool read_jobs(const struct bytes *args, uint32_t n, struct job_args *ret
 static bool read_queues(const struct bytes *args, uint32_t n, char error[JOB_ERROR_TEXT_BYTES])
 {
     if (n == 0 || n > QUEUE_TAKE_ANY_MAX)
-        return reject(error, "ERR QUEUES must be followed by 1 to %d names, not %u", QUEUE_TAKE_ANY_MAX, n);
+        return job_reject(error, "ERR QUEUES must be followed by 1 to %d names, not %u", QUEUE_TAKE_ANY_MAX, n);
     for (uint32_t i = 0; i < n; i++)
         if (!check_length(&arg_rows[ARG_QUEUE], args[i].len, error))
             return false;
@@ -319,9 +319,9 @@ static bool read_items(const struct bytes *args, uint32_t n, struct job_args *re
 {
     static const enum job_arg triple[] = {ARG_TYPE, ARG_GROUP, ARG_PAYLOAD};
     if (n == 0 || n % 3 != 0)
-        return reject(error, "ERR ITEMS must be followed by triples of a type, a group and a payload");
+        return job_reject(error, "ERR ITEMS must be followed by triples of a type, a group and a payload");
     if (n / 3 > QUEUE_PUT_MANY_MAX)
-        return reject(error, "TOOLARGE the command has %u items (limit: %d)", n / 3, QUEUE_PUT_MANY_MAX);
+        return job_reject(error, "TOOLARGE the command has %u items (limit: %d)", n / 3, QUEUE_PUT_MANY_MAX);
     for (uint32_t i = 0; i < n; i++)
         if ((triple[i % 3] != ARG_GROUP || args[i].len > 0) && !job_args_read_one(triple[i % 3], args[i], ret, error))
             return false;
@@ -367,7 +367,7 @@ bool job_args_read(enum command_op op, unsigned level, const struct bytes *args,
     *ret = (struct job_args){0};
     for (; syntax->positions[i] != ARG_END; i++) {
         if (i == n)
-            return reject(error, "ERR %s is missing", arg_rows[syntax->positions[i]].noun);
+            return job_reject(error, "ERR %s is missing", arg_rows[syntax->positions[i]].noun);
         bool is_by_name = syntax->positions[i] == ARG_PLACE && bytes_is_word(args[i], "*");
         ret->lacks_level = is_by_name && level < LEVEL_FOURTH ? LEVEL_FOURTH : 0;
         if ((!is_by_name || ret->lacks_level != 0) &&
@@ -378,16 +378,16 @@ bool job_args_read(enum command_op op, unsigned level, const struct bytes *args,
         enum job_arg arg = find_option(syntax, level, args[i], ret);
         const struct arg_row *row = &arg_rows[arg];
         if (arg == ARG_END)
-            return reject(error, "ERR syntax error: unknown option '%.*s'", shown(args[i]), args[i].base);
+            return job_reject(error, "ERR syntax error: unknown option '%.*s'", job_shown_len(args[i]), args[i].base);
         if (ret->has[arg])
-            return reject(error, "ERR syntax error: %s is given twice", row->word);
+            return job_reject(error, "ERR syntax error: %s is given twice", row->word);
         if (arg == ARG_JOBS && i + 1 == n && ret->has[ARG_BATCH] && level >= LEVEL_FIFTH)
             return ret->has[arg] = true; /* An empty batch. */
         if (row->kind == REST)
             return read_rest(arg, args + i + 1, n - i - 1, ret, error);
         ret->has[arg] = true;
         if (row->kind != FLAG && ++i == n)
-            return reject(error, "ERR syntax error: %s needs a value", row->word);
+            return job_reject(error, "ERR syntax error: %s needs a value", row->word);
         if (row->kind != FLAG && !job_args_read_one(arg, args[i], ret, error))
             return false;
     }

@@ -4,10 +4,8 @@
 #include "store/codec/cron.h"
 #include "store/codec/user.h"
 #include "store/text/number.h"
-#include <stdarg.h>
 #include <stdio.h>
 
-#define SHOWN_BYTES_MAX 40
 #define TOTAL_MAX (1ll << 53) /* Any JSON reader represents it exactly. */
 #define UNIX_MS_MAX (CALENDAR_END_S * 1000)
 
@@ -340,20 +338,6 @@ const struct field_row *job_item_find_field(enum item_kind kind, struct bytes na
 
 /* ---- Reading ---- */
 
-__attribute__((format(printf, 2, 3))) static bool reject(char error[JOB_ERROR_TEXT_BYTES], const char *format, ...)
-{
-    va_list args;
-    va_start(args, format);
-    vsnprintf(error, JOB_ERROR_TEXT_BYTES, format, args);
-    va_end(args);
-    return false;
-}
-
-static int shown(struct bytes text)
-{
-    return (int)(text.len < SHOWN_BYTES_MAX ? text.len : SHOWN_BYTES_MAX);
-}
-
 bool job_item_begin(struct bytes kind, unsigned level, struct job_item *ret, char error[JOB_ERROR_TEXT_BYTES])
 {
     enum item_kind end = level >= LEVEL_FIFTH    ? ITEM_KINDS
@@ -362,8 +346,9 @@ bool job_item_begin(struct bytes kind, unsigned level, struct job_item *ret, cha
     for (*ret = (struct job_item){.level = level}; ret->kind < end; ret->kind++)
         if (bytes_is_word(kind, kinds[ret->kind].name))
             return true;
-    return reject(error, "unknown record '%.*s': expected queue, job, batch, workflow, step, signal, schedule or due",
-                  shown(kind), kind.base);
+    return job_reject(error,
+                      "unknown record '%.*s': expected queue, job, batch, workflow, step, signal, schedule or due",
+                      job_shown_len(kind), kind.base);
 }
 
 static bool read_choice(const struct field_row *row, unsigned level, struct bytes text, int64_t *ret,
@@ -375,7 +360,7 @@ static bool read_choice(const struct field_row *row, unsigned level, struct byte
     for (*ret = 0; *ret < n && row->choices[*ret] != NULL; ++*ret)
         if (bytes_equal(text, bytes_of_text(row->choices[*ret])))
             return true;
-    reject(error, "invalid %s '%.*s': expected one of", row->name, shown(text), text.base);
+    job_reject(error, "invalid %s '%.*s': expected one of", row->name, job_shown_len(text), text.base);
     for (int64_t i = 0; i < *ret; i++)
         snprintf(error + strlen(error), JOB_ERROR_TEXT_BYTES - strlen(error), "%s %s", i == 0 ? "" : ",",
                  row->choices[i]);
@@ -386,9 +371,10 @@ bool job_item_set(struct job_item *item, struct bytes name, struct bytes value, 
 {
     const struct field_row *row = job_item_find_field(item->kind, name);
     if (row == NULL || row->level > item->level)
-        return reject(error, "a %s record has no field '%.*s'", kinds[item->kind].name, shown(name), name.base);
+        return job_reject(error, "a %s record has no field '%.*s'", kinds[item->kind].name, job_shown_len(name),
+                          name.base);
     if (item->has[row->field])
-        return reject(error, "the field %s is given twice", row->name);
+        return job_reject(error, "the field %s is given twice", row->name);
     int64_t *n = &item->number[row->field];
     item->has[row->field] = true;
     item->text[row->field] = value;
@@ -396,11 +382,11 @@ bool job_item_set(struct job_item *item, struct bytes name, struct bytes value, 
         return read_choice(row, item->level, value, n, error);
     if (row->type == FIELD_IS_TEXT)
         return ((int64_t)value.len >= row->min && (int64_t)value.len <= row->max) ||
-               reject(error, "%s must have from %lld to %lld bytes, not %zu", row->name, (long long)row->min,
-                      (long long)row->max, value.len);
+               job_reject(error, "%s must have from %lld to %lld bytes, not %zu", row->name, (long long)row->min,
+                          (long long)row->max, value.len);
     return (number_read_int(value.base, value.len, n) && *n >= row->min && *n <= row->max) ||
-           reject(error, "%s must be an integer from %lld to %lld, not '%.*s'", row->name, (long long)row->min,
-                  (long long)row->max, shown(value), value.base);
+           job_reject(error, "%s must be an integer from %lld to %lld, not '%.*s'", row->name, (long long)row->min,
+                      (long long)row->max, job_shown_len(value), value.base);
 }
 
 static bool check_step(const struct job_item *step, char error[JOB_ERROR_TEXT_BYTES])
@@ -408,17 +394,17 @@ static bool check_step(const struct job_item *step, char error[JOB_ERROR_TEXT_BY
     const char *state = step_states[step->number[FIELD_STATE]], *allowed = states_of_kind[step->number[FIELD_KIND]];
     const char *kind = step_kinds[step->number[FIELD_KIND]];
     if (strcmp(kind, "map") == 0 && !step->has[FIELD_QUEUE])
-        return reject(error, "a step of the kind 'map' must have the field queue");
+        return job_reject(error, "a step of the kind 'map' must have the field queue");
     if (step->level >= LEVEL_FIFTH && strcmp(kind, "undo") == 0 && step->has[FIELD_QUEUE])
         allowed = map_states;
     if (strstr(kind, "lock") != NULL && !step->number[FIELD_NAMED])
-        return reject(error, "a step of the kind '%s' must be named", kind);
+        return job_reject(error, "a step of the kind '%s' must be named", kind);
     if (step->level >= LEVEL_SIXTH && strstr(kind, "lock") != NULL && strcmp(state, "skipped") == 0)
         return true;
     if (step->level >= LEVEL_SIXTH && strcmp(kind, "wait") == 0 && strcmp(state, "ready") == 0)
         return true;
     return strstr(allowed, state) != NULL || strcmp(state, "canceled") == 0 ||
-           reject(error, "invalid state '%s' for the kind '%s': expected one of %s", state, kind, allowed);
+           job_reject(error, "invalid state '%s' for the kind '%s': expected one of %s", state, kind, allowed);
 }
 
 static bool parse_zone_changes(const struct job_item *schedule, struct zone *zone)
@@ -436,31 +422,31 @@ static bool check_schedule(const struct job_item *item, char error[JOB_ERROR_TEX
     int64_t ranges[2 * ITEM_RANGES_MAX];
     if (!(item->level >= LEVEL_FOURTH ? cron_parse_extended : cron_parse)(item->text[FIELD_CRON], &(struct cron){0},
                                                                           why))
-        return reject(error, "%s", strchr(why, ' ') + 1); /* Without its code. */
+        return job_reject(error, "%s", strchr(why, ' ') + 1); /* Without its code. */
     struct bytes prefix = cron_zone_name(item->text[FIELD_CRON]);
     if (prefix.len > 0 && !bytes_equal(prefix, item->has[FIELD_ZONE] ? item->text[FIELD_ZONE] : bytes_of_text("UTC")))
-        return reject(error, "zone must be '%.*s', as in the cron expression", shown(prefix), prefix.base);
+        return job_reject(error, "zone must be '%.*s', as in the cron expression", job_shown_len(prefix), prefix.base);
     if (!parse_zone_changes(item, &(struct zone){0}))
-        return reject(error,
-                      "zone_changes must be up to %d ascending Unix seconds with the offsets before them, such as "
-                      "1801969200=3600,1804993200=0",
-                      ZONE_LISTED_MAX);
+        return job_reject(error,
+                          "zone_changes must be up to %d ascending Unix seconds with the offsets before them, such as "
+                          "1801969200=3600,1804993200=0",
+                          ZONE_LISTED_MAX);
     if (!job_item_zone(item, &(struct zone){0}))
-        return reject(error, "a zone other than UTC needs a valid zone_rule, such as CET-1CEST,M3.5.0,M10.5.0/3");
+        return job_reject(error, "a zone other than UTC needs a valid zone_rule, such as CET-1CEST,M3.5.0,M10.5.0/3");
     if (item->number[FIELD_TYPE] != VALUE_RAW && item->number[FIELD_TYPE] != VALUE_STR && !item->has[FIELD_PAYLOAD])
-        return reject(error, "a schedule with the type %s needs a payload", types[item->number[FIELD_TYPE]]);
+        return job_reject(error, "a schedule with the type %s needs a payload", types[item->number[FIELD_TYPE]]);
     return job_item_ranges(item, ranges) >= 0 ||
-           reject(error, "ran must be up to %d ascending ranges of Unix seconds, such as 60-120,600-600",
-                  ITEM_RANGES_MAX);
+           job_reject(error, "ran must be up to %d ascending ranges of Unix seconds, such as 60-120,600-600",
+                      ITEM_RANGES_MAX);
 }
 
 bool job_item_end(const struct job_item *item, char error[JOB_ERROR_TEXT_BYTES])
 {
     for (const struct field_row *row = kinds[item->kind].fields; row->name != NULL; row++)
         if (row->is_required && !item->has[row->field])
-            return reject(error, "a %s record must have the field %s", kinds[item->kind].name, row->name);
+            return job_reject(error, "a %s record must have the field %s", kinds[item->kind].name, row->name);
     if (item->kind == ITEM_EVENT && !item->has[FIELD_ACTION])
-        return reject(error, "an event record must have the field action");
+        return job_reject(error, "an event record must have the field action");
     if (item->kind == ITEM_STEP)
         return check_step(item, error);
     return item->kind != ITEM_SCHEDULE || check_schedule(item, error);
@@ -473,7 +459,7 @@ uint32_t job_item_read(const struct bytes *args, uint32_t n, unsigned level, str
     if (n < ITEM_FRAME_ARGS || !number_read_int(args[1].base, args[1].len, ret_earlier_parts) ||
         !number_read_int(args[2].base, args[2].len, &n_fields) || *ret_earlier_parts < 0 || n_fields < 0 ||
         n_fields > (n - ITEM_FRAME_ARGS) / 2)
-        return reject(error, "syntax error: a record is its kind, two counts, and pairs of a field and a value");
+        return job_reject(error, "syntax error: a record is its kind, two counts, and pairs of a field and a value");
     uint32_t end = ITEM_FRAME_ARGS + 2 * (uint32_t)n_fields;
     bool ok = job_item_begin(args[0], level, ret, error);
     for (uint32_t i = ITEM_FRAME_ARGS; ok && i < end; i += 2)
@@ -487,15 +473,15 @@ bool job_item_add_to_run(struct run_parts *run, const struct job_item *part, cha
 {
     if (part->kind == ITEM_SIGNAL)
         return ++run->n_signals <= WORKFLOW_SIGNALS_MAX ||
-               reject(error, "there are too many signals (limit: %d)", WORKFLOW_SIGNALS_MAX);
+               job_reject(error, "there are too many signals (limit: %d)", WORKFLOW_SIGNALS_MAX);
     if (part->kind != ITEM_STEP)
         return true;
     if (run->has_open_step && !part->number[FIELD_NAMED])
-        return reject(error, "step %u has not finished, so it must be the last step", run->n_steps);
+        return job_reject(error, "step %u has not finished, so it must be the last step", run->n_steps);
     run->has_open_step =
         !part->number[FIELD_NAMED] && strstr(finished_step_states, step_states[part->number[FIELD_STATE]]) == NULL;
     return ++run->n_steps <= WORKFLOW_STEPS_MAX ||
-           reject(error, "there are too many steps (limit: %d)", WORKFLOW_STEPS_MAX);
+           job_reject(error, "there are too many steps (limit: %d)", WORKFLOW_STEPS_MAX);
 }
 
 int job_item_ranges(const struct job_item *schedule, int64_t ret[2 * ITEM_RANGES_MAX])
