@@ -2,13 +2,13 @@
  * that are up outlive a certificate, so nothing else would tell before one breaks. */
 #include "node/health/expiry.h"
 #include "node/client/fields.h"
+#include "store/base/time_text.h"
 #include <string.h>
-#include <time.h>
 
 #define DAY_S ((int64_t)86400)
 #define NOTE_S (30 * DAY_S)
 #define WRONG_S (7 * DAY_S)
-#define WHEN_BYTES 40
+#define WHEN_FORMAT "%Y-%m-%d %H:%M UTC"
 
 struct kind {
     const char *word; /* As in the INFO field tls_expiring. */
@@ -33,23 +33,19 @@ static const struct kind *kind_of(const struct report_node *node)
     return kinds; /* Version 0.2 lacks the field. */
 }
 
-/* If the time is near or past, formats it and returns true. */
-static bool is_soon(time_t end, char ret[WHEN_BYTES])
+static bool is_near_or_past(time_t end)
 {
-    struct tm utc;
-    return end > 0 && end - time(NULL) <= NOTE_S && gmtime_r(&end, &utc) != NULL &&
-           strftime(ret, WHEN_BYTES, "%Y-%m-%d %H:%M UTC", &utc) > 0;
+    return end > 0 && end - time(NULL) <= NOTE_S;
 }
 
 static void judge_one(struct report *r, const struct report_node *node)
 {
     time_t end = (time_t)report_number(node, "tls_expires");
-    char when[WHEN_BYTES];
-    if (!is_soon(end, when))
+    if (!is_near_or_past(end))
         return;
     int64_t left_s = end - time(NULL);
     report_find(r, left_s > WRONG_S ? FINDING_NOTE : FINDING_WRONG, "the %s of %s %s on %s", kind_of(node)->name,
-                node->name, left_s > 0 ? "expires" : "expired", when);
+                node->name, left_s > 0 ? "expires" : "expired", time_text_utc(WHEN_FORMAT, end * 1000).text);
     report_advise(r, "%s on %s (see 'holdfast help setup renew' or 'holdfast help cert'); no restart is needed",
                   kind_of(node)->advice, node->name);
 }
@@ -63,10 +59,9 @@ void expiry_judge(struct report *r)
 
 void expiry_judge_client(struct report *r, const char *file, int64_t expires_s, bool is_ca)
 {
-    char when[WHEN_BYTES];
-    if (is_soon((time_t)expires_s, when))
+    if (is_near_or_past(expires_s))
         report_find(r, FINDING_NOTE, "%sthis client's certificate %s %s on %s; %s", is_ca ? "a CA above " : "", file,
-                    expires_s > time(NULL) ? "expires" : "expired", when,
+                    expires_s > time(NULL) ? "expires" : "expired", time_text_utc(WHEN_FORMAT, expires_s * 1000).text,
                     is_ca ? "see docs/operating/tls.md#rotate-the-ca-or-the-secret"
                           : "renew it, for example with 'holdfast cert user'");
 }

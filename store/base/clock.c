@@ -1,6 +1,5 @@
 /* clock.c - see clock.h. */
 #include "store/base/clock.h"
-#include <stdio.h>
 #include <time.h>
 
 static int64_t (*override_ms)(const void *ctx);
@@ -52,12 +51,4 @@ void clock_wall_override(int64_t (*read_ms)(const void *ctx), const void *ctx)
 {
     override_ms = read_ms;
     override_ctx = ctx;
-}
-
-void clock_wall_text(char ret[CLOCK_TEXT_BYTES])
-{
-    int64_t ms = clock_wall_ms();
-    struct tm utc;
-    size_t len = strftime(ret, CLOCK_TEXT_BYTES, "%Y-%m-%dT%H:%M:%S", gmtime_r(&(time_t){ms / 1000}, &utc));
-    snprintf(ret + len, CLOCK_TEXT_BYTES - len, ".%03dZ", (int)(ms % 1000));
 }

@@ -16,6 +16,3 @@ int64_t clock_wall_ms(void);
 /* The Unix time that a node's commands see: the wall clock, unless it is overridden. NULL ends that. Loop thread. */
 int64_t clock_wall_for_commands_us(void);
 void clock_wall_override(int64_t (*read_ms)(const void *ctx), const void *ctx);
-#define CLOCK_TEXT_BYTES 32
-/* Writes the time like "2024-01-31T23:59:59.123Z". */
-void clock_wall_text(char ret[CLOCK_TEXT_BYTES]);

@@ -1,8 +1,8 @@
 /* past_state.c - see past_state.h. */
 #include "store/versions/past_state.h"
+#include "store/base/time_text.h"
 #include <inttypes.h>
 #include <stdio.h>
-#include <time.h>
 
 #define CLOCK_SKEW_MS_MAX 60000 /* A client's present may be so far ahead. */
 #define PAGE_BYTES_MAX (4u << 20)
@@ -79,11 +79,9 @@ void past_state_explain(struct key_history *h, const struct version_rule *rule, 
     if (h != NULL && h->exists && key_history_at(h, 0, &oldest) &&
         ((oldest.flags & VERSION_IS_FIRST) == 0 || oldest.at.revision < from.revision))
         from = oldest.at;
-    char text[64];
-    struct tm fields;
-    time_t seconds = (from.time_ms + 999) / 1000;
-    strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%SZ", gmtime_r(&seconds, &fields));
-    snprintf(ret, VERSIONS_TEXT_BYTES, "its versions go back only to revision %" PRIu64 " at %s", from.revision, text);
+    struct time_text when = time_text_utc("%Y-%m-%dT%H:%M:%SZ", from.time_ms + 999);
+    snprintf(ret, VERSIONS_TEXT_BYTES, "its versions go back only to revision %" PRIu64 " at %s", from.revision,
+             when.text);
 }
 
 bool versions_are_equal(const struct version *a, const struct version *b)

@@ -24,7 +24,7 @@
 static void show(struct errand *e, const char *path)
 {
     const struct copy_info *c = &e->info;
-    char when[SHOW_TIME_BYTES], cluster[SHOW_CLUSTER_BYTES], text[CONTENTS_TEXT_BYTES];
+    char cluster[SHOW_CLUSTER_BYTES], text[CONTENTS_TEXT_BYTES];
     struct contents contents = {{[CONTENT_KEYS] = c->keys,
                                  [CONTENT_QUEUES] = (uint64_t)c->jobs.queues,
                                  [CONTENT_WORKFLOWS] = (uint64_t)c->jobs.workflows,
@@ -43,7 +43,7 @@ static void show(struct errand *e, const char *path)
     printf("%s is intact: %s in %.1f MiB, index %" PRIu64 " of cluster %s, feature level %" PRIu64 "%s%s%s%s\n", path,
            contents_text(&contents, text), (double)c->state.bytes / (1 << 20), c->state.applied,
            show_cluster(c->cluster_id, c->identity.value, cluster), c->level, c->made_s != 0 ? ", created " : "",
-           c->made_s != 0 ? show_time(c->made_s, when) : "", e->from != NULL ? " by " : "",
+           c->made_s != 0 ? show_time(c->made_s * 1000).text : "", e->from != NULL ? " by " : "",
            e->from != NULL ? e->from : "");
 }
 
@@ -104,10 +104,7 @@ static void tell_nodes(struct errand *e)
 
 static void name_in(const char *folder, char path[PATH_BYTES])
 {
-    char name[64];
-    struct tm utc;
-    strftime(name, sizeof name, NAME_FORMAT, gmtime_r(&(time_t){time(NULL)}, &utc));
-    snprintf(path, PATH_BYTES, "%s/%s", folder, name);
+    snprintf(path, PATH_BYTES, "%s/%s", folder, time_text_utc(NAME_FORMAT, time(NULL) * 1000).text);
 }
 
 /* `holdfast backup list` has always written a file named "list". */

@@ -27,13 +27,25 @@ static bool select_zone(void)
     return true;
 }
 
-struct tm *moment_local(time_t when, struct tm *ret)
+static struct tm *split_local(const time_t *when, struct tm *ret)
 {
     static bool is_selected;
     if (!is_selected)
         select_zone();
     is_selected = true;
-    return localtime_r(&when, ret);
+    return localtime_r(when, ret);
+}
+
+static long local_offset_s(time_t when)
+{
+    struct tm local = {0};
+    split_local(&when, &local);
+    return local.tm_gmtoff;
+}
+
+struct time_text moment_local(const char *format, int64_t time_ms)
+{
+    return time_text(format, time_ms, split_local);
 }
 
 /* The readers below advance *at past what they accept. */
@@ -64,8 +76,7 @@ static bool read_day(const char **at, time_t now, time_t *ret)
         *ret = timegm(&day);
         return day.tm_mday == day_of_month && *ret >= 0; /* timegm() turns February 30 into a day of March. */
     }
-    moment_local(now, &day);
-    *ret = (now + day.tm_gmtoff) / DAY_S * DAY_S;
+    *ret = (now + local_offset_s(now)) / DAY_S * DAY_S;
     if (skip(at, "yesterday"))
         *ret -= DAY_S;
     else
@@ -102,13 +113,6 @@ static bool read_zone(const char *at, int *ret_offset_s)
         return false;
     *ret_offset_s = sign * (hours * 3600 + minutes * 60);
     return *at == '\0';
-}
-
-static long local_offset_s(time_t when)
-{
-    struct tm local = {0};
-    moment_local(when, &local);
-    return local.tm_gmtoff;
 }
 
 /* Converts *time_ms from local time. Near a change of the clocks, the offsets of the days before and after differ, and
@@ -179,12 +183,7 @@ enum ctl_exit moment_parse(const char *option, const char *text, const char *num
 
 const char *moment_text(int64_t time_ms, char ret[MOMENT_TEXT_BYTES])
 {
-    struct tm local = {0};
-    moment_local(time_ms / 1000, &local);
-    char date[32], zone[16] = "UTC";
-    strftime(date, sizeof date, "%Y-%m-%d %H:%M:%S", &local);
-    if (local.tm_gmtoff != 0)
-        strftime(zone, sizeof zone, "%z", &local);
-    snprintf(ret, MOMENT_TEXT_BYTES, "%s.%03d %s", date, (int)(time_ms % 1000), zone);
-    return ret;
+    const char *format =
+        local_offset_s(time_ms / 1000) != 0 ? TIME_TEXT_SECONDS ".000 %z" : TIME_TEXT_SECONDS ".000 UTC";
+    return strcpy(ret, moment_local(format, time_ms).text);
 }

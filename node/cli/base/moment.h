@@ -1,7 +1,7 @@
 /* moment.h - a point in the past, as a person types it and reads it. */
 #pragma once
 #include "node/cli/base/ctl.h"
-#include <time.h>
+#include "store/base/time_text.h"
 
 /* The forms of a time, for help texts and errors. */
 #define MOMENT_TIME_FORMS                                                                                              \
@@ -25,9 +25,9 @@ struct moment {
  * invalid, is in the future, or is a local time that a change of the clocks has skipped or repeated. */
 enum ctl_exit moment_parse(const char *option, const char *text, const char *number, struct moment *ret);
 
-/* localtime_r(), which also knows the zone names that have no file of their own. */
-struct tm *moment_local(time_t when, struct tm *ret);
+/* Formats a time in the local zone, even if the name in TZ has no file of its own. */
+struct time_text moment_local(const char *format, int64_t time_ms);
 
 /* Local time with its zone, such as "2026-12-30 14:00:05.300 +0100", which moment_parse() accepts. Returns ret. */
-#define MOMENT_TEXT_BYTES 64
+#define MOMENT_TEXT_BYTES sizeof(struct time_text)
 const char *moment_text(int64_t time_ms, char ret[MOMENT_TEXT_BYTES]);

@@ -52,17 +52,14 @@ static void watch_signals(void)
 
 void screen_picture(void)
 {
-    char when[40];
-    time_t now = time(NULL);
-    struct tm tm;
     if (!repeating)
         return;
-    strftime(when, sizeof when, "%Y-%m-%d %H:%M:%S", moment_local(now, &tm));
+    struct time_text when = moment_local(TIME_TEXT_SECONDS, time(NULL) * 1000);
     if (is_terminal()) {
         send_controls("[H", "[2J"); /* Clear the screen. */
-        printf("%s%s, press Ctrl-C to stop%s\n", screen_color(SCREEN_FAINT), when, screen_color(SCREEN_PLAIN));
+        printf("%s%s, press Ctrl-C to stop%s\n", screen_color(SCREEN_FAINT), when.text, screen_color(SCREEN_PLAIN));
     } else {
-        printf("%s%s\n", is_first ? "" : "\n", when);
+        printf("%s%s\n", is_first ? "" : "\n", when.text);
     }
     is_first = false;
 }

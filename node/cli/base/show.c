@@ -12,7 +12,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 int64_t show_pairs(const struct resp_value *v)
 {
@@ -27,14 +26,6 @@ int64_t show_pairs(const struct resp_value *v)
 void show_key(const char *bytes, size_t len)
 {
     escape_print(stdout, bytes_at(bytes, len), text_is_for_terminal() ? ESCAPE_LINE : ESCAPE_PIPED_KEY);
-}
-
-const char *show_time(int64_t s, char text[SHOW_TIME_BYTES])
-{
-    struct tm utc = {0};
-    gmtime_r(&(time_t){s}, &utc);
-    strftime(text, SHOW_TIME_BYTES, "%Y-%m-%d %H:%M:%S UTC", &utc);
-    return text;
 }
 
 static void print_name(FILE *to, struct bytes name)

@@ -1,12 +1,11 @@
 /* show.h - replies made of maps, as lists and maps of fields: for people as a table, for programs as JSON. */
 #pragma once
 #include "node/cli/base/ctl.h"
+#include "store/base/time_text.h"
 
 /* Prints a key within a line of stdout, escaped by store/base/escape.h. */
 void show_key(const char *bytes, size_t len);
-/* Unix time, in UTC. Returns text. */
-#define SHOW_TIME_BYTES 40
-const char *show_time(int64_t s, char text[SHOW_TIME_BYTES]);
+#define show_time(unix_ms) time_text_utc(TIME_TEXT_SECONDS " UTC", unix_ms)
 /* A map, one field a line. */
 enum ctl_exit show_map(const struct ctl *ctl, const struct resp_value *map);
 /* Sends a read whose reply is an array of maps with the same fields, and prints a row for each, or else `none`.

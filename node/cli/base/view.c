@@ -13,7 +13,6 @@
 #define BUFFERED_ROWS_MAX 1000
 #define BUFFERED_BYTES_MAX (4 << 20)
 #define FIELD_NAME_BYTES 64
-#define NUMBER_BYTES 64
 
 /* ---- Fields ---- */
 
@@ -48,16 +47,16 @@ int64_t view_int(const struct resp_value *map, const char *field)
     return v != NULL && v->type == RESP_INT ? v->n : 0;
 }
 
-static const char *format_number(const char *name, int64_t n, char buffer[NUMBER_BYTES])
+static void print_number(FILE *to, const char *name, int64_t n)
 {
     if (is_time(name))
-        return show_time(n / 1000, buffer);
-    if (text_is_one_of(name, durations))
-        return text_duration(n, buffer);
-    if (text_is_one_of(name, flags))
-        return n != 0 ? "yes" : "no";
-    snprintf(buffer, NUMBER_BYTES, "%" PRId64, n);
-    return buffer;
+        fputs(show_time(n).text, to);
+    else if (text_is_one_of(name, durations))
+        fputs(text_duration(n, (char[TEXT_DURATION_BYTES]){0}), to);
+    else if (text_is_one_of(name, flags))
+        fputs(n != 0 ? "yes" : "no", to);
+    else
+        fprintf(to, "%" PRId64, n);
 }
 
 /* The name of a step, which has a position, is in the namespace only if it is that of a lock. */
@@ -76,7 +75,6 @@ static struct resp_value without_namespace(const struct resp_value *map, const c
 
 static void print_value(FILE *to, const struct resp_value *map, const char *field, const struct resp_value *v)
 {
-    char buffer[NUMBER_BYTES];
     if (v != NULL && v->type == RESP_ARRAY) {
         fputs(v->n == 0 ? "-" : "", to);
         for (int64_t i = 0; i < v->n; i++) {
@@ -86,8 +84,10 @@ static void print_value(FILE *to, const struct resp_value *map, const char *fiel
     } else if (v != NULL && v->bytes != NULL) {
         struct resp_value shown = without_namespace(map, field, *v);
         text_print(to, shown.bytes, shown.len, TEXT_UNLIMITED);
+    } else if (v != NULL) {
+        print_number(to, field, v->n);
     } else {
-        fputs(v != NULL ? format_number(field, v->n, buffer) : "-", to);
+        fputs("-", to);
     }
 }
 

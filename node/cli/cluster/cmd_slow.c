@@ -9,7 +9,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #define SLOW_DEFAULT "10"
 #define SLOW_MAX 1000
@@ -98,13 +97,8 @@ static void print_line(const struct entry *e)
 {
     const struct resp_value *phase = resp_value_field(e->map, "phase"), *words = resp_value_field(e->map, "command");
     const char *name = phase != NULL && phase->bytes != NULL ? phase->bytes : "?";
-    char when[32] = "?";
-    time_t at = (time_t)e->time_s;
-    struct tm local;
-    if (moment_local(at, &local) != NULL)
-        strftime(when, sizeof when, "%Y-%m-%d %H:%M:%S", &local);
-    printf("%s  %9.1f ms  %-11s %9.1f ms  %s  ", when, (double)view_int(e->map, "us") / 1e3, name,
-           (double)view_int(e->map, name) / 1e3, e->node);
+    printf("%s  %9.1f ms  %-11s %9.1f ms  %s  ", moment_local(TIME_TEXT_SECONDS, e->time_s * 1000).text,
+           (double)view_int(e->map, "us") / 1e3, name, (double)view_int(e->map, name) / 1e3, e->node);
     if (words != NULL)
         print_words(words);
     putchar('\n');

@@ -9,6 +9,7 @@
 #include "raft/io_uv.h"
 #include "raft/replica.h"
 #include "store/base/file.h"
+#include "store/base/time_text.h"
 #include "store/store.h"
 #include <dirent.h>
 #include <errno.h>
@@ -17,7 +18,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
 #define ASIDE_PREFIX "replaced-"
@@ -145,10 +145,8 @@ static bool move_data(DIR *dir, char *aside)
 
 enum ctl_exit data_dir_set_aside(const struct layout *l)
 {
-    char day[16];
-    struct tm utc;
-    strftime(day, sizeof day, "%Y-%m-%d", gmtime_r(&(time_t){time(NULL)}, &utc));
-    struct path aside = path_format("%s/" ASIDE_PREFIX "%s-XXXXXX", l->data_dir.text, day);
+    struct time_text day = time_text_utc("%Y-%m-%d", time(NULL) * 1000);
+    struct path aside = path_format("%s/" ASIDE_PREFIX "%s-XXXXXX", l->data_dir.text, day.text);
     DIR *dir = opendir(l->data_dir.text);
     bool ok = dir != NULL && act_as_user(l) && move_data(dir, aside.text);
     int error = errno;

@@ -40,7 +40,7 @@ struct recovery {
 
 static void print_state(const struct remains *r)
 {
-    char when[SHOW_TIME_BYTES], contents[SHOW_CONTENTS_BYTES];
+    char contents[SHOW_CONTENTS_BYTES];
     const struct copy_info *c = &r->copy;
     if (!r->has_state) {
         printf("  state    unusable: %s\n", r->state_trouble);
@@ -56,7 +56,7 @@ static void print_state(const struct remains *r)
     if (r->is_directory && strcmp(basename(r->state_path), STORE_FILE) != 0)
         printf("  file     %s\n", basename(r->state_path));
     if (c->made_s != 0 && r->log == NULL)
-        printf("  created  %s\n", show_time(c->made_s, when));
+        printf("  created  %s\n", show_time(c->made_s * 1000).text);
     if (r->runs_index > c->state.applied)
         printf("  runs     continue to index %" PRIu64 ", term %" PRIu64 "\n", r->runs_index, r->runs_term);
 }

@@ -142,7 +142,6 @@ static enum ctl_exit schedule_due(struct ctl *ctl)
 
 static enum ctl_exit schedule_now(struct ctl *ctl)
 {
-    char text[SHOW_TIME_BYTES];
     struct job_call call;
     struct resp_value *now;
     job_call_init(&call, "SCHEDULE", "NOW", NULL);
@@ -154,7 +153,7 @@ static enum ctl_exit schedule_now(struct ctl *ctl)
     else if (ctl->options->json)
         status = ctl_print_json(json_pack("{s:I}", "now_ms", (json_int_t)now->n));
     else
-        puts(show_time(now->n / 1000, text));
+        puts(show_time(now->n).text);
     resp_value_free(now);
     return status;
 }

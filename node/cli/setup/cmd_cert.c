@@ -8,11 +8,11 @@
 #include "node/cli/setup/file.h"
 #include "store/base/disk.h"
 #include "store/base/entropy.h"
+#include "store/base/time_text.h"
 #include <errno.h>
 #include <limits.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
 #define FOLDER_BYTES_MAX 900
@@ -30,10 +30,9 @@ static bool is_made_of(const char *text, const char *letters, size_t len_max)
 static void tell(const struct certificate *c, const char *stem)
 {
     struct tm end = {0};
-    char day[32];
     ASN1_TIME_to_tm(X509_get0_notAfter(c->x509), &end);
-    strftime(day, sizeof day, "%Y-%m-%d", &end);
-    printf("wrote %s.crt and %s.key, valid until %s\n", stem, stem, day);
+    printf("wrote %s.crt and %s.key, valid until %s\n", stem, stem,
+           time_text_utc("%Y-%m-%d", timegm(&end) * 1000).text);
 }
 
 static enum ctl_exit make(const struct ctl *ctl, const char *file, struct certificate_wish wish,

@@ -6,11 +6,11 @@
 #include "node/cli/setup/inventory_bundles.h"
 #include "node/cli/setup/prometheus.h"
 #include "raft/tls/context.h"
+#include "store/base/time_text.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #define DAY_S 86400
@@ -24,15 +24,13 @@ static int certificate_days(const struct ctl *ctl)
 static void warn_if_shortened(const struct ctl *ctl, const struct certificate *ca)
 {
     struct tm end;
-    char day[32];
     if (ASN1_TIME_to_tm(X509_get0_notAfter(ca->x509), &end) != 1 ||
         (timegm(&end) - time(NULL)) / DAY_S + 1 >= certificate_days(ctl))
         return;
-    strftime(day, sizeof day, "%Y-%m-%d", &end);
     ctl_say(CTL_OK,
             "warning: the CA expires on %s, and so do the new certificates; rotate the CA before then, as in "
             "docs/operating/setup.md#renew-the-certificates",
-            day);
+            time_text_utc("%Y-%m-%d", timegm(&end) * 1000).text);
 }
 
 static bool make_certificate(const struct ctl *ctl, const struct machine *m, const struct names *names,

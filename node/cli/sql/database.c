@@ -2,6 +2,7 @@
 #include "node/cli/sql/database.h"
 #include "node/cli/transfer/draft.h"
 #include "store/base/file.h"
+#include "store/base/time_text.h"
 #include "store/base/utf8.h"
 #include "store/text/calendar.h"
 #include "store/text/number.h"
@@ -122,15 +123,10 @@ static int bind_number(sqlite3_stmt *s, int at, const struct sql_cell *cell)
 /* This is the format of SQLite's datetime() with milliseconds, so the two compare as text. */
 static int bind_time(sqlite3_stmt *s, int at, int64_t unix_ms)
 {
-    char text[80];
     if (unix_ms <= 0)
         return sqlite3_bind_null(s, at);
     int64_t ms = unix_ms < CALENDAR_END_S * 1000 ? unix_ms : CALENDAR_END_S * 1000 - 1;
-    struct date date = calendar_date_of(ms / 1000 / CALENDAR_DAY_S);
-    int second = (int)(ms / 1000 % CALENDAR_DAY_S);
-    int len = snprintf(text, sizeof text, "%04d-%02d-%02d %02d:%02d:%02d.%03d", date.year, date.month, date.day,
-                       second / 3600, second / 60 % 60, second % 60, (int)(ms % 1000));
-    return sqlite3_bind_text(s, at, text, len, SQLITE_TRANSIENT);
+    return sqlite3_bind_text(s, at, time_text_utc(TIME_TEXT_SECONDS ".000", ms).text, -1, SQLITE_TRANSIENT);
 }
 
 static int bind_cell(struct sql_database *d, sqlite3_stmt *s, int at, enum sql_kind kind, const struct sql_cell *cell)

@@ -6,6 +6,7 @@
 #include "store/base/buf.h"
 #include "store/base/clock.h"
 #include "store/base/escape.h"
+#include "store/base/time_text.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -69,9 +70,7 @@ json_t *audit_file_text(struct bytes text)
 
 static json_t *time_now(void)
 {
-    char text[CLOCK_TEXT_BYTES];
-    clock_wall_text(text);
-    return json_string(text);
+    return json_string(time_text_utc(TIME_TEXT_ISO, clock_wall_ms()).text);
 }
 
 /* People read the file on terminals. The result is for the caller to free, or NULL. */

@@ -7,6 +7,7 @@
 #include "store/base/clock.h"
 #include "store/base/escape.h"
 #include "store/base/terminal.h"
+#include "store/base/time_text.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -93,19 +94,18 @@ static const char *priority(enum log_level level)
 
 static size_t put_line(char *line, size_t cap, enum log_level level, const char *message)
 {
-    char when[CLOCK_TEXT_BYTES];
+    struct time_text when = time_text_utc(TIME_TEXT_ISO, clock_wall_ms());
     const char *name = log_level_name(level);
     bool to_journal = out.has_journal && out.path[0] == '\0';
-    clock_wall_text(when);
     if (out.is_json) {
         size_t len = (size_t)snprintf(line, cap, "%s{\"time\":\"%s\",\"level\":\"%s\",\"message\":\"",
-                                      to_journal ? priority(level) : "", when, name);
+                                      to_journal ? priority(level) : "", when.text, name);
         len += quote_json(message, line + len);
         return len + (size_t)snprintf(line + len, cap - len, "\"}\n");
     }
     if (to_journal)
         return (size_t)snprintf(line, cap, "%s%-7s %s\n", priority(level), name, message);
-    return (size_t)snprintf(line, cap, "%s %-7s %s\n", when, name, message);
+    return (size_t)snprintf(line, cap, "%s %-7s %s\n", when.text, name, message);
 }
 
 /* ---- Writing, on the thread of a spool ---- */

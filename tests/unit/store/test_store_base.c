@@ -6,6 +6,7 @@
 #include "store/base/hex.h"
 #include "store/base/host_port.h"
 #include "tests/support/unit.h"
+#include "store/base/time_text.h"
 #include <ctype.h>
 #include <limits.h>
 #include <stdlib.h>
@@ -146,12 +147,16 @@ TEST(clocks_agree_on_their_units)
     uint64_t ms = clock_monotonic_ms(), us = clock_monotonic_us();
     assert_in_range(us / 1000, ms, clock_monotonic_ms());
     assert_true(clock_boot_ns() / 1000 >= (int64_t)us);
-    char text[CLOCK_TEXT_BYTES];
-    struct tm utc = {0};
     time_t before = time(NULL);
-    clock_wall_text(text);
-    assert_ptr_equal(strptime(text, "%Y-%m-%dT%H:%M:%S.", &utc), text + strlen(text) - strlen("123Z"));
-    assert_in_range(timegm(&utc), before, clock_wall_us() / 1000000);
+    int64_t wall_ms = clock_wall_ms();
+    assert_in_range(wall_ms / 1000, before, clock_wall_us() / 1000000);
+}
+
+TEST(times_are_formatted_with_or_without_milliseconds)
+{
+    assert_string_equal(time_text_utc(TIME_TEXT_ISO, 1706745599023).text, "2024-01-31T23:59:59.023Z");
+    assert_string_equal(time_text_utc(TIME_TEXT_ISO, 5).text, "1970-01-01T00:00:00.005Z");
+    assert_string_equal(time_text_utc(TIME_TEXT_SECONDS, 253402300799999).text, "9999-12-31 23:59:59");
 }
 
 TEST(hex_agrees_with_the_c_library)

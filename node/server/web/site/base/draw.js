@@ -63,8 +63,8 @@ export const bytes = (n) => scaled(n, [[1, " B"], [2 ** 10, " KiB"], [2 ** 20, "
 export const about = (n) => scaled(n, [[1, ""], [1e3, "k"], [1e6, "M"]]);
 export const count = (n) => n?.toLocaleString("en") ?? "–";
 export const several = (n, thing) => `${count(n)} ${thing}${n === 1 ? "" : "s"}`;
-export const clock = (wallMs) => new Date(wallMs).toTimeString().slice(0, 8);
-export const dateTime = (wallMs) => new Date(wallMs).toLocaleString("sv"); // Local time, as in 2026-12-30 14:00:00.
+export const dateTime = (wallMs, timeZone) => new Date(wallMs).toLocaleString("sv", { timeZone }); // As in 2026-12-30 14:00:00.
+export const clock = (wallMs) => dateTime(wallMs).slice(-8);
 
 export function when(wallMs) {
   const day = new Date(wallMs).toDateString();

@@ -1,5 +1,5 @@
 // health.js - shows the node's health report. The judging happens in C (node/health), as for `holdfast status`.
-import { badge, faint, html, millis, name, note, several, show } from "../base/draw.js";
+import { badge, dateTime, faint, html, millis, name, note, several, show } from "../base/draw.js";
 
 /**
  * @typedef {{node: number, time: number, in_s: number}} Moment A Unix time, its distance from now, and its node.
@@ -49,8 +49,7 @@ function findings({ level, problems, notes, next }) {
 /** @param {Moment} moment */
 function relative({ node, time, in_s }) {
   const distance = millis(1000 * Math.max(1, Math.abs(in_s)));
-  const utc = `${new Date(1000 * time).toISOString().slice(0, 16).replace("T", " ")} UTC`;
-  return [in_s > 0 ? `in ${distance}` : `${distance} ago`, html("br", {}), faint(`${utc}, node\u00a0${node}`)];
+  return [in_s > 0 ? `in ${distance}` : `${distance} ago`, html("br", {}), faint(`${dateTime(1000 * time, "UTC").slice(0, -3)} UTC, node\u00a0${node}`)];
 }
 
 /** @param {Health} health */
