@@ -126,7 +126,7 @@ void print_help(void)
     puts("\nGlobal options:");
     print_option_table(global_options);
     print_text("Options may appear before or after the command. Everything after '--' is an argument. TIME is a number "
-               "of seconds or a number with a unit: 30, 1.5s, 500ms, 10m, 2h, 7d.",
+               "of seconds or has units: 30, 1.5s, 500ms, 5min, 1h30m, '2 days', 1w.",
                0);
     puts("\nEnvironment:");
     print_text(environment, OPTION_COLUMN);

@@ -19,10 +19,10 @@ enum setting_type {
     SETTING_BYTES,     /* size_t, with k, m, g */
     SETTING_COUNT64,   /* uint64_t, a plain count */
     SETTING_BYTES64,   /* uint64_t, with k, m, g */
-    SETTING_MS,        /* unsigned milliseconds, with ms or s */
+    SETTING_MS,        /* unsigned milliseconds */
     SETTING_SWITCH,    /* bool: yes or no; alone as a flag: yes */
     SETTING_ADDRESSES, /* host:port,... */
-    SETTING_SECONDS,   /* unsigned seconds, with s */
+    SETTING_SECONDS,   /* unsigned seconds */
     SETTING_US,        /* int64_t microseconds, or -1 */
 };
 

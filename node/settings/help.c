@@ -54,7 +54,7 @@ static const char introduction[] = "holdfastd " HOLDFAST_VERSION " - one node of
                                    "the file.\n"
                                    "\n"
                                    "A SIZE is a number of bytes, or has the suffix k, m or g (powers of 1024).\n"
-                                   "A DURATION is a number of milliseconds, or has the suffix ms or s.\n"
+                                   "A DURATION is a number of milliseconds, or has units, as in 30s or 1h30m.\n"
                                    "A setting marked \"live\" can be changed with SIGHUP or CONFIG SET. Changing any\n"
                                    "other setting needs a restart.\n"
                                    "\n"

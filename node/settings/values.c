@@ -1,7 +1,9 @@
 /* values.c - parses, formats and compares the value of one setting. */
 #include "node/settings/config_internal.h"
+#include "store/base/duration.h"
 #include "store/base/host_port.h"
 #include <ctype.h>
+#include <errno.h>
 #include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
@@ -11,22 +13,16 @@
 
 /* ---- Numbers with units ---- */
 
-static bool digits(const char *text, const char **ret_end, uint64_t *ret)
+static bool digits(const char *text, char **ret_end, uint64_t *ret)
 {
-    uint64_t n = 0;
-    if (!isdigit((unsigned char)*text))
-        return false;
-    for (; isdigit((unsigned char)*text); text++)
-        if (__builtin_mul_overflow(n, 10u, &n) || __builtin_add_overflow(n, (uint64_t)(*text - '0'), &n))
-            return false;
-    *ret_end = text;
-    *ret = n;
-    return true;
+    errno = 0;
+    *ret = strtoull(text, ret_end, 10);
+    return isdigit((unsigned char)*text) && errno == 0;
 }
 
 bool config_bytes_from_text(const char *text, uint64_t *ret)
 {
-    const char *unit;
+    char *unit;
     uint64_t n;
     if (!digits(text, &unit, &n))
         return false;
@@ -41,38 +37,17 @@ bool config_bytes_from_text(const char *text, uint64_t *ret)
     return true;
 }
 
-static bool ms_from_text(const char *text, uint64_t *ret)
+/* `unit_ns` is the unit of a duration, or 0 for a plain count. A duration is rounded up to that unit. */
+static bool number_from_text(const char *text, int64_t unit_ns, uint64_t *ret)
 {
-    const char *unit;
-    uint64_t n;
-    if (!digits(text, &unit, &n))
-        return false;
-    if (strcasecmp(unit, "s") == 0)
-        return !__builtin_mul_overflow(n, 1000u, ret);
-    *ret = n;
-    return *unit == '\0' || strcasecmp(unit, "ms") == 0;
-}
-
-static bool seconds_from_text(const char *text, uint64_t *ret)
-{
-    const char *unit;
-    return digits(text, &unit, ret) && (*unit == '\0' || strcasecmp(unit, "s") == 0);
-}
-
-static bool us_from_text(const char *text, uint64_t *ret)
-{
-    const char *unit;
-    if (strcmp(text, "-1") == 0) {
-        *ret = UINT64_MAX;
+    char *end;
+    if (digits(text, &end, ret) && *end == '\0')
         return true;
-    }
-    return digits(text, &unit, ret) && *unit == '\0';
-}
-
-static bool count_from_text(const char *text, uint64_t *ret)
-{
-    const char *unit;
-    return digits(text, &unit, ret) && *unit == '\0';
+    int64_t ns = duration_parse(bytes_of_text(text), 0);
+    if (ns < 0 || unit_ns == 0)
+        return false;
+    *ret = (uint64_t)((ns + unit_ns - 1) / unit_ns);
+    return true;
 }
 
 /* ---- One value ---- */
@@ -134,7 +109,7 @@ static int add_member(struct config *config, char *entry, char error[CONFIG_ERRO
         entry[--len] = '\0';
     if (len == 0)
         return 0; /* "1=a:1," with its comma at the end of a line. */
-    const char *rest;
+    char *rest;
     uint64_t id;
     if (!digits(entry, &rest, &id) || id < 1 || id > UINT32_MAX || *rest != '=' || !is_address(rest + 1))
         return config_fail(error, "invalid entry '%.100s': expected id=host:port with an id of 1 or more", entry);
@@ -265,26 +240,20 @@ static int set_switch(struct config *config, const struct config_setting *settin
 static int set_number(struct config *config, const struct config_setting *setting, const char *value,
                       char error[CONFIG_ERROR_MAX])
 {
-    uint64_t n;
-    bool ok, bytes = setting->type == SETTING_BYTES || setting->type == SETTING_BYTES64;
-    if (bytes)
-        ok = config_bytes_from_text(value, &n);
-    else if (setting->type == SETTING_MS)
-        ok = ms_from_text(value, &n);
-    else if (setting->type == SETTING_SECONDS)
-        ok = seconds_from_text(value, &n);
-    else if (setting->type == SETTING_US)
-        ok = us_from_text(value, &n);
-    else
-        ok = count_from_text(value, &n);
-    if (!ok)
+    uint64_t n = UINT64_MAX; /* Stored, it is -1. */
+    enum setting_type type = setting->type;
+    int64_t unit_ns = type == SETTING_SECONDS ? SECOND_NS
+                      : type == SETTING_MS    ? MILLISECOND_NS
+                      : type == SETTING_US    ? 1000
+                                              : 0;
+    bool bytes = type == SETTING_BYTES || type == SETTING_BYTES64,
+         none = type == SETTING_US && strcmp(value, "-1") == 0;
+    if (!none && !(bytes ? config_bytes_from_text(value, &n) : number_from_text(value, unit_ns, &n)))
         return config_fail(error, "invalid value '%.100s': expected %s", value,
-                           bytes                              ? "a size such as 64k, 8m or 1g"
-                           : setting->type == SETTING_MS      ? "a duration such as 500ms or 2s"
-                           : setting->type == SETTING_SECONDS ? "a number of seconds such as 300s"
-                           : setting->type == SETTING_US      ? "a number of microseconds, or -1"
-                                                              : "a whole number");
-    bool none = setting->type == SETTING_US && n == UINT64_MAX; /* Stored, it is -1. */
+                           bytes                ? "a size such as 64k, 8m or 1g"
+                           : type == SETTING_US ? "a number of microseconds, a duration such as 10ms, or -1"
+                           : unit_ns != 0       ? DURATION_FORMS
+                                                : "a whole number");
     if (!none && (n < setting->min || n > setting->max)) {
         char range[CONFIG_RANGE_MAX];
         config_format_range(setting, range);

@@ -2,6 +2,7 @@
  * "@every" and "CRON_TZ=" of Go's robfig/cron, which Kubernetes uses, and "L" and "#" of Quartz. Slots are searched in
  * local time, one span of the zone after the other. */
 #include "store/codec/cron.h"
+#include "store/base/duration.h"
 #include "store/text/calendar.h"
 #include <stdarg.h>
 #include <stdio.h>
@@ -12,7 +13,6 @@
 #define NONE 64 /* Greater than any value of a field. */
 #define WEEKS_MAX 5
 #define DAYS_BEFORE_END_MAX 30
-#define SECOND_NS 1000000000ll
 #define EVERY_DAYS_MAX 3660
 #define EVERY_NS_MAX (SECOND_NS * EVERY_DAYS_MAX * CALENDAR_DAY_S)
 #define SHOWN(text) (int)((text).len < SHOWN_BYTES_MAX ? (text).len : SHOWN_BYTES_MAX), (const char *)(text).base
@@ -292,63 +292,15 @@ bool cron_parse(struct bytes text, struct cron *ret, char error[CRON_ERROR_BYTES
 
 /* ---- Durations and zone prefixes ---- */
 
-static bool is_digit(uint8_t byte)
-{
-    return byte >= '0' && byte <= '9';
-}
-
-/* Cuts a number, such as "1.5", or a unit from the start of *rest. */
-static struct bytes cut_run(struct bytes *rest, bool is_number)
-{
-    size_t len = 0;
-    while (len < rest->len && (is_digit(rest->base[len]) || rest->base[len] == '.') == is_number)
-        len++;
-    struct bytes run = bytes_at(rest->base, len);
-    *rest = bytes_at(rest->base + len, rest->len - len);
-    return run;
-}
-
-/* 0: not a unit. */
-static int64_t ns_of_unit(struct bytes unit)
-{
-    static const struct {
-        const char *name;
-        int64_t ns;
-    } units[] = {{"h", 3600 * SECOND_NS}, {"m", 60 * SECOND_NS}, {"s", SECOND_NS}, {"ms", SECOND_NS / 1000}};
-    for (size_t i = 0; i < sizeof units / sizeof *units; i++)
-        if (bytes_equal(unit, bytes_of_text(units[i].name)))
-            return units[i].ns;
-    return 0;
-}
-
-/* -1: not a number. A result above EVERY_NS_MAX is not exact. */
-static int64_t ns_of_number(struct bytes fraction, int64_t unit_ns)
-{
-    struct bytes whole;
-    int64_t ns = 0;
-    cut(&fraction, '.', &whole);
-    if (whole.len + fraction.len == 0 || contains(fraction, '.'))
-        return -1;
-    for (size_t i = 0; i < whole.len && ns <= EVERY_NS_MAX; i++)
-        ns = ns * 10 + (whole.base[i] - '0') * unit_ns;
-    for (size_t i = 0; i < fraction.len; i++)
-        ns += (fraction.base[i] - '0') * (unit_ns /= 10);
-    return ns;
-}
-
-/* A duration as Go writes it, such as "90s", "1h30m" or "1.5h". */
+/* A duration as Go writes it, such as "90s", "1h30m" or "1.5h". Feature level 4 fixed these forms. */
 static bool parse_every(struct bytes duration, struct cron *ret, char error[CRON_ERROR_BYTES])
 {
-    int64_t total_ns = 0;
-    for (struct bytes rest = duration; rest.len > 0 && total_ns <= EVERY_NS_MAX;) {
-        struct bytes number = cut_run(&rest, true);
-        int64_t unit_ns = ns_of_unit(cut_run(&rest, false)), ns = ns_of_number(number, unit_ns);
-        if (unit_ns == 0 || ns < 0)
+    int64_t total_ns = duration_parse(duration, 0);
+    for (size_t i = 0; i < duration.len; i++)
+        if (total_ns == DURATION_EINVALID || !contains(bytes_of_text("0123456789.hms"), (char)duration.base[i]))
             return reject(error, "@every needs a duration in h, m or s, such as 90s or 1h30m, not '%.*s'",
                           SHOWN(duration));
-        total_ns += ns;
-    }
-    if (total_ns == 0 || total_ns > EVERY_NS_MAX || total_ns % SECOND_NS != 0)
+    if (total_ns <= 0 || total_ns > EVERY_NS_MAX || total_ns % SECOND_NS != 0)
         return reject(error, "the duration of @every must be whole seconds from 1s to %dh, not '%.*s'",
                       EVERY_DAYS_MAX * 24, SHOWN(duration));
     *ret = (struct cron){.every_s = total_ns / SECOND_NS};

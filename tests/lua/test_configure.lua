@@ -116,6 +116,15 @@ add("the environment sets defaults, and options override them", function()
   check.equal(last_opened(), { 1500, 3000, "web 1" })
 end)
 
+add("a duration in a variable may have several units", function()
+  local state, wire = fake.new({ HOLDFAST_TIMEOUT = "1m30s", HOLDFAST_SESSION_TTL = "2 hours 5min" })
+  state.get("k")
+  check.equal({ wire.opened[1].timeout_ms, wire.opened[1].session_ttl_ms }, { 90000, 7500000 })
+  for _, text in ipairs({ "1h30", "1..s", "1 month", " " }) do
+    check.raises("HOLDFAST_TIMEOUT: seconds, or a duration", fake.new, { HOLDFAST_TIMEOUT = text })
+  end
+end)
+
 add("an invalid variable or option is named", function()
   check.raises("HOLDFAST_RAISE: true or false expected, got 'maybe'", fake.new, { HOLDFAST_RAISE = "maybe" })
   check.raises("HOLDFAST_TIMEOUT: seconds, or a duration such as 500ms or 2m expected, got 'soon'", fake.new, { HOLDFAST_TIMEOUT = "soon" })

@@ -14,7 +14,8 @@ _SYSTEM_PROFILE = "/etc/holdfast/client.conf"
 _PATHS = ("ca", "cert", "key", "password_file")
 _SETTING = re.compile(r"""\s*([^=:]*?)\s*[=:]\s*(?:[#;].*|(?:"([^"]*)"|'([^']*)'|([^\s"'#;].*?))(?:\s+[#;].*)?)?\s*""",
                       re.ASCII)
-_UNITS = {"": 1, "ms": 0.001, "s": 1, "m": 60, "h": 3600}
+_UNITS = {"d|days?": 86400, "h|hrs?|hours?": 3600, "m|mins?|minutes?": 60, "s|secs?|seconds?": 1,
+          "ms|msecs?|milliseconds?": 0.001}
 
 
 class Address(NamedTuple):
@@ -99,10 +100,12 @@ def _seconds(name: str, given: float | None, default: float, least: float) -> fl
     text = os.environ.get(variable, "")
     if given is not None or not text:
         return check_seconds(name, default if given is None else given, least, 86400)
-    match = re.fullmatch(r"\s*([0-9]+\.?[0-9]*|\.[0-9]+)\s*(ms|s|m|h|)\s*", text.lower())
+    terms = "".join(rf"(?:([0-9]+\.?[0-9]*|\.[0-9]+)\s*(?:{names})\s*)?" for names in _UNITS)
+    match = re.fullmatch(terms, re.sub(r"^[0-9.]*$", r"\g<0>s", text.strip().lower()))
     if not match:
         raise ValueError(f"{variable}: expected seconds, or a duration such as 500ms or 2m, got {text!r:.40}")
-    return check_seconds(variable, float(match[1]) * _UNITS[match[2]], least, 86400)
+    seconds = sum(float(n) * unit for n, unit in zip(match.groups(), _UNITS.values()) if n)
+    return check_seconds(variable, seconds, least, 86400)
 
 
 @dataclass(frozen=True)

@@ -51,7 +51,8 @@ local EVENT_LOOPS = { cqueues = true, luv = true, nginx = true, haproxy = true }
 local CHANGES_ANY_TIME = { raise = true, timeout = true }
 
 local SWITCHES = { ["true"] = true, yes = true, on = true, ["1"] = true, ["false"] = false, no = false, off = false, ["0"] = false }
-local UNITS = { [""] = 1, ms = 0.001, s = 1, m = 60, h = 3600 }
+local UNITS = { ms = 0.001, msec = 0.001, millisecond = 0.001, s = 1, sec = 1, second = 1, m = 60, min = 60, minute = 60,
+  h = 3600, hr = 3600, hour = 3600, d = 86400, day = 86400 }
 
 local options = {}
 
@@ -121,9 +122,13 @@ local function parse(name, text)
   elseif name == "name" then
     return text, "a name"
   end
-  local digits, unit = word:match("^([%d.]+)%s*(%a*)$")
-  local number = digits and UNITS[unit] and compat.number(digits)
-  return number and number * UNITS[unit] or nil, "seconds, or a duration such as 500ms or 2m"
+  local seconds, terms = 0, word:match("^[%d.]*$") and word .. "s" or word
+  local rest = terms:gsub("([%d.]+)%s*(%a+)%s*", function(digits, unit)
+    local number, factor = compat.number(digits), UNITS[unit] or UNITS[unit:match("^(%a%a+)s$") or ""]
+    seconds = seconds + (number or 0) * (factor or 0)
+    return number and factor and "" or "?"
+  end)
+  return rest == "" and seconds or nil, "seconds, or a duration such as 500ms or 2m"
 end
 
 --- Raises an error for an invalid variable. The transport reads the variables of the other options.

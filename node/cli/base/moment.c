@@ -1,5 +1,6 @@
 /* moment.c - a calendar time is first read as if it were UTC, and then shifted by its zone's offset. */
 #include "node/cli/base/moment.h"
+#include "store/base/clock.h"
 #include "store/base/zone_database.h"
 #include <ctype.h>
 #include <stdlib.h>
@@ -156,20 +157,21 @@ static const char *read_calendar_time(const char *text, time_t now, int64_t *ret
 
 enum ctl_exit moment_parse(const char *option, const char *text, const char *number, struct moment *ret)
 {
-    struct timespec now;
-    clock_gettime(CLOCK_REALTIME, &now);
-    int64_t now_ms = now.tv_sec * 1000 + now.tv_nsec / 1000000;
+    int64_t now_ms = clock_wall_ms();
     *ret = (struct moment){MOMENT_NUMBER};
     if (options_integer(text, 0, INT64_MAX, &ret->number))
         return CTL_OK;
-    if ((strcmp(text, "0s") == 0 || options_duration(text, &ret->number)) &&
-        isalpha((unsigned char)text[strlen(text) - 1])) {
+    size_t len = strlen(text);
+    bool has_ago = len > strlen("ago") && strcasecmp(text + len - strlen("ago"), "ago") == 0;
+    int64_t ago_ns = duration_parse(bytes_at(text, has_ago ? len - strlen("ago") : len), 0);
+    if (ago_ns >= 0) {
+        ret->number = (ago_ns + MILLISECOND_NS - 1) / MILLISECOND_NS;
         *ret = (struct moment){MOMENT_AGO, ret->number, now_ms - ret->number};
         return CTL_OK;
     }
     *ret = (struct moment){MOMENT_TIME};
     int offset_s = 0;
-    const char *zone = read_calendar_time(text, now.tv_sec, &ret->time_ms);
+    const char *zone = read_calendar_time(text, now_ms / 1000, &ret->time_ms);
     if (zone == NULL || (*zone != '\0' && !read_zone(zone, &offset_s)))
         return ctl_say(CTL_USAGE, "invalid value '%s' for --%s: expected %s, " MOMENT_TIME_FORMS, text, option, number);
     ret->time_ms -= offset_s * 1000;

@@ -5,8 +5,8 @@
 
 /* The forms of a time, for help texts and errors. */
 #define MOMENT_TIME_FORMS                                                                                              \
-    "a duration ago such as 90s, 1h or 2d, a local time such as '2026-12-30 14:00' or 'yesterday 14:00', or a time "   \
-    "with a zone such as 2026-12-30T14:00:00Z"
+    "a duration of up to 36500d such as 1h30m or '2 weeks ago', a local time such as '2026-12-30 14:00' or "           \
+    "'yesterday 14:00', or a time with a zone such as 2026-12-30T14:00:00Z"
 
 enum moment_kind {
     MOMENT_NUMBER, /* A bare number: a revision or a log index. */

@@ -5,11 +5,8 @@
 #include <assert.h>
 #include <ctype.h>
 #include <inttypes.h>
-#include <math.h>
 #include <stdlib.h>
 #include <string.h>
-
-#define DURATION_MS_MAX (100.0 * 365 * 24 * 3600 * 1000)
 
 static bool is_format(const char *text)
 {
@@ -23,7 +20,7 @@ const struct option_row global_options[] = {
              "profile, or ports 7401 to 7403 of 127.0.0.1)."},
     {"user", "NAME", .letter = 'u',
      .help = "Log in as NAME (default: HOLDFAST_USER, or the default user). The password comes from the environment."},
-    {"timeout", "TIME", OPTION_DURATION, .expected = "a duration such as 2, 1.5s or 300ms", .letter = 't',
+    {"timeout", "TIME", OPTION_DURATION, .letter = 't',
      .help = "Give up after TIME, including retries (default: 5 s, unless the command's help gives another value)."},
     {"help", .letter = 'h', .help = "Show the help."},
     {"version", .letter = 'V', .help = "Show the version."},
@@ -58,34 +55,17 @@ static const struct {
 
 /* ---- Values ---- */
 
-bool options_duration(const char *text, int64_t *ret_ms)
-{
-    static const struct {
-        const char *unit;
-        double ms;
-    } units[] = {{"", 1000}, {"s", 1000}, {"ms", 1}, {"m", 60e3}, {"h", 3600e3}, {"d", 24 * 3600e3}};
-    char *unit;
-    double n = strtod(text, &unit);
-    if (unit == text || strspn(text, "0123456789.") != (size_t)(unit - text))
-        return false;
-    for (size_t i = 0; i < sizeof units / sizeof *units; i++) {
-        double ms = ceil(n * units[i].ms);
-        if (strcmp(unit, units[i].unit) != 0)
-            continue;
-        if (!(ms >= 1 && ms <= DURATION_MS_MAX))
-            return false;
-        *ret_ms = (int64_t)ms;
-        return true;
-    }
-    return false;
-}
-
 bool options_duration_or_zero(const char *text, int64_t *ret_ms)
 {
-    if (strcmp(text, "0") != 0)
-        return options_duration(text, ret_ms);
-    *ret_ms = 0;
-    return true;
+    int64_t ns = duration_parse(bytes_of_text(text), SECOND_NS);
+    if (ns >= 0)
+        *ret_ms = (ns + MILLISECOND_NS - 1) / MILLISECOND_NS;
+    return ns >= 0;
+}
+
+bool options_duration(const char *text, int64_t *ret_ms)
+{
+    return options_duration_or_zero(text, ret_ms) && *ret_ms > 0;
 }
 
 bool options_integer(const char *text, int64_t min, int64_t max, int64_t *ret)
@@ -111,9 +91,9 @@ static bool read_value(const struct option_row *row, const char *text, int64_t *
 
 static enum ctl_exit reject_value(const struct option_row *row, const char *text)
 {
-    char usual[80] = "a positive integer";
+    char usual[128] = "a positive integer";
     if (row->kind != OPTION_INTEGER)
-        snprintf(usual, sizeof usual, "%sa duration such as 30 or 500ms", row->kind == OPTION_DURATION ? "" : "0 or ");
+        snprintf(usual, sizeof usual, DURATION_FORMS "%s", row->kind == OPTION_DURATION ? ", but not 0" : "");
     else if (row->min != 1 || row->max != INT64_MAX)
         snprintf(usual, sizeof usual, "an integer from %" PRId64 " to %" PRId64, row->min, row->max);
     return ctl_say(CTL_USAGE, "invalid value '%s' for --%s: expected %s", text, row->name,

@@ -3,9 +3,7 @@
  * Options may appear anywhere, even before the command's name. Options with the same name must therefore agree on their
  * letter and on whether they take a value. A number such as -5 is an argument, and so is everything after "--". */
 #pragma once
-#include <stdbool.h>
-#include <stddef.h>
-#include <stdint.h>
+#include "store/base/duration.h"
 
 enum option_kind {
     OPTION_TEXT,     /* Also the kind of an option without a value. */
@@ -40,8 +38,7 @@ struct option_row {
     .help = "Use database N, from 0 to 15 (default: HOLDFAST_DATABASE, or 0)."}
 #define OPTION_DRY_RUN {"dry-run", .help = "Check the request, but change nothing."}
 #define OPTION_YES {"yes", .letter = 'y', .help = "Do not ask for confirmation."}
-#define OPTION_TTL(text) {"ttl", "TIME", OPTION_DURATION, .help = (text), \
-    .expected = "a duration such as 30, 500ms or 2h"}
+#define OPTION_TTL(text) {"ttl", "TIME", OPTION_DURATION, .help = (text)}
 #define OPTION_TYPE_AND_JSON(what) \
     {"type", "TYPE", .help = "Store " what " with a type for Lua: str, int, float, bool or json (default: untyped)."}, \
     {"json", .value_of = "type", .help = "The same as '--type json'."}
@@ -93,9 +90,9 @@ const char *const *option_texts(const struct command_line *line, const char *nam
 /* Returns an integer, a duration in milliseconds, or `fallback` if no value was given. */
 int64_t option_number(const struct command_line *line, const char *name, int64_t fallback);
 
-/* Parses a positive duration, such as "30", "1.5s", "500ms", "10m", "2h" or "7d". */
+/* Parses a positive duration, and rounds it up to milliseconds. A bare number is in seconds. */
 bool options_duration(const char *text, int64_t *ret_ms);
-/* The same, or "0". */
+/* The same, or zero. */
 bool options_duration_or_zero(const char *text, int64_t *ret_ms);
 /* A decimal integer from min to max. */
 bool options_integer(const char *text, int64_t min, int64_t max, int64_t *ret);

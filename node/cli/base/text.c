@@ -2,7 +2,6 @@
 #include "node/cli/base/text.h"
 #include "store/base/escape.h"
 #include "store/base/utf8.h"
-#include <inttypes.h>
 #include <locale.h>
 #include <unistd.h>
 #include <wchar.h>
@@ -80,26 +79,4 @@ void text_print_value(const char *bytes, size_t len)
 void text_print_shell_word(const char *text)
 {
     escape_print_shell_word(stdout, text);
-}
-
-const char *text_duration(int64_t ms, char ret[TEXT_DURATION_BYTES])
-{
-    static const struct {
-        int64_t ms;
-        char letter;
-    } units[] = {{86400000, 'd'}, {3600000, 'h'}, {60000, 'm'}, {1000, 's'}};
-    for (size_t i = 0; i + 1 < sizeof units / sizeof *units; i++) {
-        if (ms < units[i].ms)
-            continue;
-        int64_t rest = ms % units[i].ms / units[i + 1].ms;
-        int len = snprintf(ret, TEXT_DURATION_BYTES, "%" PRId64 "%c", ms / units[i].ms, units[i].letter);
-        if (rest > 0)
-            snprintf(ret + len, TEXT_DURATION_BYTES - (size_t)len, "%" PRId64 "%c", rest, units[i + 1].letter);
-        return ret;
-    }
-    if (ms >= 1000)
-        snprintf(ret, TEXT_DURATION_BYTES, "%.3gs", (double)ms / 1000);
-    else
-        snprintf(ret, TEXT_DURATION_BYTES, "%" PRId64 "%s", ms, ms != 0 ? "ms" : "");
-    return ret;
 }

@@ -1,4 +1,4 @@
-/* text.h - users' text and durations in a form for people. */
+/* text.h - users' text in a form for people. */
 #pragma once
 #include <stdbool.h>
 #include <stddef.h>
@@ -6,7 +6,6 @@
 #include <stdio.h>
 
 #define TEXT_UNLIMITED SIZE_MAX
-#define TEXT_DURATION_BYTES 48
 
 /* Is standard output a terminal? If not, scripts may read it, and data keeps the form that version 0.3 gave it. */
 bool text_is_for_terminal(void);
@@ -18,5 +17,3 @@ size_t text_print(FILE *to, const char *bytes, size_t len, size_t width_max);
 void text_print_value(const char *bytes, size_t len);
 /* Prints text to stdout, quoted if necessary, so that bash or zsh reads it as one word. */
 void text_print_shell_word(const char *text);
-/* "350ms", "1.5s", "3m12s", "2h", "1d6h". Returns ret. */
-const char *text_duration(int64_t ms, char ret[TEXT_DURATION_BYTES]);

@@ -52,7 +52,7 @@ static void print_number(FILE *to, const char *name, int64_t n)
     if (is_time(name))
         fputs(show_time(n).text, to);
     else if (text_is_one_of(name, durations))
-        fputs(text_duration(n, (char[TEXT_DURATION_BYTES]){0}), to);
+        fputs(duration_text(n, false).text, to);
     else if (text_is_one_of(name, flags))
         fputs(n != 0 ? "yes" : "no", to);
     else

@@ -33,18 +33,6 @@ struct node_row {
     enum screen_color color;
 };
 
-static void show_duration(char *cell, size_t size, int64_t s)
-{
-    if (s < 60)
-        snprintf(cell, size, "%" PRId64 "s", s);
-    else if (s < 3600)
-        snprintf(cell, size, "%" PRId64 "m%" PRId64 "s", s / 60, s % 60);
-    else if (s < 24 * 3600)
-        snprintf(cell, size, "%" PRId64 "h%" PRId64 "m", s / 3600, s / 60 % 60);
-    else
-        snprintf(cell, size, "%" PRId64 "d%" PRId64 "h", s / (24 * 3600), s / 3600 % 24);
-}
-
 static void show_bytes(char *cell, size_t size, int64_t bytes)
 {
     static const char units[] = "BKMGT";
@@ -61,7 +49,7 @@ static void show_heard(char *cell, size_t size, int64_t ms)
     if (ms < 10000)
         snprintf(cell, size, "%.1fs", (double)ms / 1000);
     else
-        show_duration(cell, size, ms / 1000);
+        snprintf(cell, size, "%s", duration_text(ms / 1000 * 1000, true).text);
 }
 
 static void fill_row(struct node_row *row, const struct report *r, const struct report_node *node)
@@ -90,7 +78,7 @@ static void fill_row(struct node_row *row, const struct report *r, const struct 
     snprintf(row->cells[COMMIT], size, "%" PRId64, node->commit_index);
     snprintf(row->cells[APPLIED], size, "%" PRId64, node->applied_index);
     snprintf(row->cells[LAG], size, "%" PRId64, node->lag);
-    show_duration(row->cells[UPTIME], size, node->uptime_s);
+    snprintf(row->cells[UPTIME], size, "%s", duration_text(node->uptime_s * 1000, true).text);
     if (node->disk_free >= 0)
         show_bytes(row->cells[FREE], size, node->disk_free);
 }
@@ -294,7 +282,7 @@ const struct ctl_command status_command = {
         {"wait", "TIME", OPTION_DURATION_OR_ZERO,
          .help = "Wait at most TIME until the cluster is healthy and every joining node is a voter. The exit status "
                  "is 0 only if that happens."},
-        {"watch", "[TIME]", OPTION_DURATION, .expected = "a duration such as 5 or 500ms",
+        {"watch", "[TIME]", OPTION_DURATION,
          .help = "Refresh every TIME until interrupted (default: 2 s)."}),
     .help = {
         .summary = "Show the state of every node and any problems",

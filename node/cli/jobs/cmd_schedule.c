@@ -130,7 +130,7 @@ static enum ctl_exit schedule_due(struct ctl *ctl)
     struct job_call call;
     int64_t period_ms, is_due = 0;
     if (!options_duration(ctl->argv[2], &period_ms))
-        return ctl_say(CTL_USAGE, "invalid PERIOD '%s': expected a duration such as 60, 15m or 1d", ctl->argv[2]);
+        return ctl_say(CTL_USAGE, "invalid PERIOD '%s': expected " DURATION_FORMS ", but not 0", ctl->argv[2]);
     job_call_init(&call, "SCHEDULE", "DUE", ctl->argv[1]);
     job_call_int(&call, period_ms);
     job_call_int_option(&call, ctl->options, "early", "EARLY");
@@ -240,7 +240,7 @@ static const struct ctl_verb delete_verb = {
 static const struct ctl_verb due_verb = {
     .name = "due", .usage = "NAME PERIOD", .args_min = 2, .args_max = 2, .run = schedule_due,
     .options = OPTIONS(
-        {"early", "TIME", OPTION_DURATION_OR_ZERO, .expected = "0 or a duration such as 30",
+        {"early", "TIME", OPTION_DURATION_OR_ZERO,
          .help = "Begin each period TIME sooner, to allow for hosts whose clocks are ahead (default: 30 s, or half "
                  "the period if that is less)."},
         OPTION_NAMESPACE),

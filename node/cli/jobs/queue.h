@@ -10,7 +10,7 @@ extern const struct ctl_verb queue_put_verb, queue_work_verb, queue_show_verb, q
 /* The options of a job that both `queue put` and `schedule set` accept. */
 // clang-format off
 #define OPTIONS_OF_JOB(batch_help) \
-    {"delay", "TIME", OPTION_DURATION_OR_ZERO, .expected = "0 or a duration such as 30 or 2h", \
+    {"delay", "TIME", OPTION_DURATION_OR_ZERO, \
      .help = "Keep the job from workers for TIME (default: 0)."}, \
     {"priority", "N", OPTION_INTEGER, -JOB_PRIORITY_MAX, JOB_PRIORITY_MAX, \
      .help = "Set the priority, from -1000000 to 1000000. Higher goes first (default: 0)."}, \
@@ -19,7 +19,7 @@ extern const struct ctl_verb queue_put_verb, queue_work_verb, queue_show_verb, q
     {"batch", "BATCH", .help = (batch_help)}, \
     {"attempts", "N", OPTION_INTEGER, 1, JOB_ATTEMPTS_MAX, \
      .help = "Try the job at most N times (default: the queue's setting)."}, \
-    {"job-timeout", "TIME", OPTION_DURATION, .expected = "a duration such as 30 or 2h", \
+    {"job-timeout", "TIME", OPTION_DURATION, \
      .help = "Fail an attempt that takes longer than TIME (default: the queue's setting)."}
 // clang-format on
 

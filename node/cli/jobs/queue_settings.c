@@ -91,8 +91,7 @@ static enum ctl_exit read_value(const struct setting *s, const char *value, int6
             return ctl_say(CTL_USAGE, "invalid value '%s' for %s: expected yes or no", value, s->name);
     } else if (s->max == 0) {
         if (!options_duration_or_zero(value, ret))
-            return ctl_say(CTL_USAGE, "invalid value '%s' for %s: expected 0 or a duration such as 30, 500ms or 2h",
-                           value, s->name);
+            return ctl_say(CTL_USAGE, "invalid value '%s' for %s: expected " DURATION_FORMS, value, s->name);
     } else if (!options_integer(value, s->min, s->max, ret)) {
         return ctl_say(CTL_USAGE, "invalid value '%s' for %s: expected an integer from %" PRId64 " to %" PRId64, value,
                        s->name, s->min, s->max);

@@ -12,10 +12,9 @@
 
 static void print_took(FILE *to, const struct resp_value *step)
 {
-    char text[TEXT_DURATION_BYTES];
     int64_t took_ms = view_int(step, "finished-at") - view_int(step, "started-at");
     bool is_known = view_field(step, "started-at") != NULL && view_field(step, "finished-at") != NULL;
-    fputs(is_known ? text_duration(took_ms > 0 ? took_ms : 0, text) : "-", to);
+    fputs(is_known ? duration_text(took_ms > 0 ? took_ms : 0, false).text : "-", to);
 }
 
 /* Prints the field if the step has it. *separator is "" before the first field. */

@@ -91,7 +91,7 @@ const struct ctl_verb workflow_start_verb = {
     .name = "start", .usage = "WORKFLOW [ID [INPUT]] [OPTION...]", .args_min = 1, .args_max = 3, .run = workflow_start,
     .options = OPTIONS(
         OPTION_TYPE_AND_JSON("the input"),
-        {"delay", "TIME", OPTION_DURATION_OR_ZERO, .expected = "0 or a duration such as 30 or 2h",
+        {"delay", "TIME", OPTION_DURATION_OR_ZERO,
          .help = "Keep the run from workers for TIME (default: 0)."},
         {"deadline", "TIME", OPTION_DURATION,
          .help = "Fail and undo the run unless it has finished TIME after its delay (default: that of the workflow, "
@@ -99,7 +99,7 @@ const struct ctl_verb workflow_start_verb = {
         {"priority", "N", OPTION_INTEGER, -JOB_PRIORITY_MAX, JOB_PRIORITY_MAX,
          .help = "Set the priority, from -1000000 to 1000000. Higher goes first (default: 0)."},
         {"group", "GROUP", .help = "Put the run's job into a group of the queue WORKFLOW."},
-        {"keep", "TIME", OPTION_DURATION_OR_ZERO, .expected = "0 or a duration such as 30 or 2h",
+        {"keep", "TIME", OPTION_DURATION_OR_ZERO,
          .help = "Keep the run for TIME after it has finished (default: 30d)."},
         {"wait", "TIME", OPTION_DURATION,
          .help = "Wait at most TIME until the run has finished or stopped, and print its result instead of its name."},

@@ -101,7 +101,7 @@ const struct ctl_command limit_command = {
     .options = OPTIONS(
         {"rate", "N", OPTION_INTEGER, 1, 999999999, .is_valid = has_nine_digits_at_most,
          .help = "Allow N requests per window (required)."},
-        {"per", "TIME", OPTION_DURATION, .expected = "a duration such as 1s or 500ms",
+        {"per", "TIME", OPTION_DURATION,
          .help = "Set the length of the window (default: 1 s)."},
         {"wait", "TIME", OPTION_DURATION_OR_ZERO, .writes_once = true,
          .help = "Wait at most TIME for a free slot, in arrival order (default: 0). If no slot is free in time, "

@@ -1,11 +1,11 @@
 /* cmd_revert.c - `holdfast revert`: gives a key, or all keys of a prefix, the values of an earlier moment. */
 #include "node/cli/base/json.h"
 #include "node/cli/base/operator.h"
-#include "node/cli/base/text.h"
 #include "node/cli/keys/condition.h"
 #include "node/cli/keys/difference.h"
 #include "node/cli/keys/fence.h"
 #include "node/cli/keys/version_call.h"
+#include "store/base/duration.h"
 #include <inttypes.h>
 
 enum { DIFF_NEXT, DIFF_REVISION, DIFF_TIME, DIFF_CHANGES, N_DIFF_FIELDS };
@@ -27,16 +27,12 @@ static void print_heading(const char *sign, const struct resp_value *change, con
     printf(" (%s%s%s)\n", when, shows_type ? ", " : "", shows_type ? type : "");
 }
 
-static const char *ttl_text(const struct resp_value *change, const char *field, char text[TEXT_DURATION_BYTES])
-{
-    return view_field(change, field) != NULL ? text_duration(view_int(change, field), text) : "none";
-}
-
 static void print_lifetime(const struct resp_value *change)
 {
-    char now[TEXT_DURATION_BYTES], afterward[TEXT_DURATION_BYTES];
-    if (view_field(change, "to-type") != NULL && view_int(change, "from-ttl") != view_int(change, "to-ttl"))
-        printf("TTL: %s now, %s afterward\n", ttl_text(change, "from-ttl", now), ttl_text(change, "to-ttl", afterward));
+    int64_t from_ms = view_int(change, "from-ttl"), to_ms = view_int(change, "to-ttl");
+    if (view_field(change, "to-type") != NULL && from_ms != to_ms)
+        printf("TTL: %s now, %s afterward\n", from_ms > 0 ? duration_text(from_ms, false).text : "none",
+               to_ms > 0 ? duration_text(to_ms, false).text : "none");
     if (view_field(change, "warning") != NULL)
         printf("warning: %s\n", view_text(change, "warning"));
 }

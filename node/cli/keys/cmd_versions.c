@@ -4,6 +4,7 @@
 #include "node/cli/base/text.h"
 #include "node/cli/keys/version_call.h"
 #include "store/base/buf.h"
+#include "store/base/duration.h"
 #include "store/codec/version.h"
 #include <stdlib.h>
 
@@ -39,14 +40,14 @@ static bool has_versions(const struct ctl *ctl, const char *prefix)
 /* A new rule has the default limits, which may be lower than those of the shorter rule that it overrides. */
 static enum ctl_exit confirm_limits(const struct ctl *ctl, const char *prefix)
 {
-    char old_text[TEXT_DURATION_BYTES], new_text[TEXT_DURATION_BYTES];
     const struct version_limits old = version_call_limits(ctl, prefix);
     int64_t last = option_number(ctl->options, "last", old.is_own ? old.last : VERSION_LAST_DEFAULT);
     int64_t for_ms = option_number(ctl->options, "for", old.is_own ? old.for_ms : VERSION_FOR_MS_DEFAULT);
     if (old.last <= 0 || (last >= old.last && for_ms >= old.for_ms) || !has_versions(ctl, prefix))
         return CTL_OK;
     ctl_say(CTL_OK, "the keys with the prefix '%s' would keep %lld versions for %s, instead of %lld for %s", prefix,
-            (long long)last, text_duration(for_ms, new_text), (long long)old.last, text_duration(old.for_ms, old_text));
+            (long long)last, duration_text(for_ms, false).text, (long long)old.last,
+            duration_text(old.for_ms, false).text);
     return operator_confirm(ctl->options, "Delete the versions beyond the new limits?", false, "changed");
 }
 

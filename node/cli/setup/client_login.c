@@ -239,7 +239,6 @@ static struct progress report_all(struct client *c, const struct layout *l, cons
 
 static void print_progress(struct progress p, const char *user, const struct bundle *b)
 {
-    char left[TEXT_DURATION_BYTES];
     struct path bundle = b->node != NULL                          ? path_format("%s", machine_bundle_name(b->node).text)
                          : strcmp(user, BUNDLE_USER_DEFAULT) == 0 ? path_format(MACHINE_CLIENT_BUNDLE)
                                                                   : path_format("%s.bundle", user);
@@ -247,7 +246,7 @@ static void print_progress(struct progress p, const char *user, const struct bun
         ctl_say(CTL_OK,
                 "warning: this host has the old password of the user %s, which the cluster rejects when the rotation "
                 "ends, in %s at the latest; install the new %s, which 'holdfast user rotate' has written",
-                user, text_duration((p.password_left_ms + 999) / 1000 * 1000, left), bundle.text);
+                user, duration_text((p.password_left_ms + 999) / 1000 * 1000, false).text, bundle.text);
     else if (p.n_awaited > 0)
         printf("This host has the new password. Hosts that still have the old one: %" PRId64 ".\n", p.n_awaited);
 }

@@ -190,8 +190,7 @@ static enum ctl_exit test_advance(struct ctl *ctl)
     struct resp_value *reply = NULL;
     enum ctl_exit status = CTL_OK;
     if (!options_duration_or_zero(ctl->argv[1], &ms))
-        return ctl_say(CTL_USAGE, "invalid time '%s': expected a duration of up to 100 years, such as 30, 10m or 1d",
-                       ctl->argv[1]);
+        return ctl_say(CTL_USAGE, "invalid time '%s': expected " DURATION_FORMS, ctl->argv[1]);
     if (getenv(ROUND_SCRATCH_VARIABLE) == NULL)
         return ctl_say(CTL_USAGE, "'test advance' works only in a command that 'holdfast test -- COMMAND' runs");
     if ((ctl->client = ctl_open(ctl, 0, 0, &status)) == NULL)

@@ -137,7 +137,6 @@ static void print_installs(const struct user_call *call)
 
 static void print_result(const struct user_call *call, int64_t grace_ms, int64_t n_awaited)
 {
-    char grace[TEXT_DURATION_BYTES];
     struct resp_value *hosts = NULL;
     printf("The user %s has a new password.\n", call->name);
     user_files_print(&call->files, call->name);
@@ -146,10 +145,10 @@ static void print_result(const struct user_call *call, int64_t grace_ms, int64_t
     else if (n_awaited == 0)
         printf("No host is known to have the old password. It stays valid until the first installation of the new one, "
                "for at most %s. To reject it now, run: holdfast user rotate %s --finish\n",
-               text_duration(grace_ms, grace), call->name);
+               duration_text(grace_ms, false).text, call->name);
     else
         printf("The old password stays valid until these hosts have the new one, for at most %s:\n",
-               text_duration(grace_ms, grace));
+               duration_text(grace_ms, false).text);
     if (grace_ms > 0 && n_awaited > 0 && account_hosts(call->ctl, call->name, &hosts) == CTL_OK)
         user_print_hosts(hosts);
     resp_value_free(hosts);

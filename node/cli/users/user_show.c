@@ -231,7 +231,6 @@ static void print_data(const struct resp_value *data)
 static enum ctl_exit print_text(const struct user_files *u, const struct account *a, const struct resp_value *hosts,
                                 json_t *holdings, const struct resp_value *data)
 {
-    char left[TEXT_DURATION_BYTES];
     fputs("name      ", stdout);
     print_bytes(stdout, bytes_of_text(a->name));
     fputs("\nrole      ", stdout);
@@ -242,7 +241,7 @@ static enum ctl_exit print_text(const struct user_files *u, const struct account
     print_login(stdout, a, hosts);
     if (rotation_left_ms(hosts) >= 0)
         printf(": the old password is valid until all hosts have the new one, for at most %s",
-               text_duration((rotation_left_ms(hosts) + 999) / 1000 * 1000, left));
+               duration_text((rotation_left_ms(hosts) + 999) / 1000 * 1000, false).text);
     putchar('\n');
     if (holdings != NULL)
         print_holdings(holdings);

@@ -261,13 +261,15 @@ def test_moments() -> None:
         for text, target in (("17", "REVISION 17"), ("1.5h", "AGO 5400000"), ("2020-01-01", "TIME 1577833200000"),
                              ("2020-07-01 2:00", "TIME 1593561600000"),
                              ("2020-07-01T00:00:00.25Z", "TIME 1593561600250"),
-                             ("2020-06-30 18:30-05:30", "TIME 1593561600000"), ("yesterday 14:00", "TIME ")):
+                             ("2020-06-30 18:30-05:30", "TIME 1593561600000"), ("yesterday 14:00", "TIME "),
+                             ("1h30m", "AGO 5400000"), ("1 hour ago", "AGO 3600000"), ("1w", "AGO 604800000"),
+                             ("3\u00a0min\u00a0ago", "AGO 180000"), ("0s", "AGO 0")):
             sh("get", "k", "--at", text, status=NO)
             expect(" ".join(requests[-1][3:]).startswith(target), "%s was sent as %s", text, requests[-1])
         for text, error in (("2020-10-25 02:30", "'2020-10-25 02:30:00.000 +0200' or '2020-10-25 02:30:00.000 +0100'"),
                             ("2020-03-29 02:30", "does not exist"), ("2999-01-01", "future"), ("2020-02-30", "invalid"),
                             ("2020-01-01 24:00", "invalid"), ("1.5", "invalid"), ("", "invalid"),
-                            ("1:00 CET", "invalid")):
+                            ("1:00 CET", "invalid"), ("1M", "invalid"), ("5 ago", "invalid"), ("36501d", "36500d")):
             sh("get", "k", "--at", text, status=USAGE, error=error)
 
 

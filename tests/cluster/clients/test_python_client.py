@@ -274,7 +274,7 @@ def test_an_ephemeral_key_lives_as_long_as_its_process():
         node = c.nodes[0]
         for how in (signal.SIGINT, signal.SIGKILL):
             program = python.start(c, "client.set('up', 1, ephemeral=True); print('set'); input()",
-                                   HOLDFAST_SESSION_TTL="1500ms")
+                                   HOLDFAST_SESSION_TTL="1 sec 500ms")
             python.expect_line(program, "set")
             node.call("BLPOP", "nothing", 2)
             same(node.call("GET", "up"), b"1")

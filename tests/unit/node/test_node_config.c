@@ -2,6 +2,7 @@
 #include "node/settings/config.h"
 #include "node/settings/memory.h"
 #include "tests/support/unit.h"
+#include "store/base/duration.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -85,6 +86,17 @@ TEST(flag_beats_environment_beats_file)
     assert_string_equal(l.config.cluster_name, "blue");
 }
 
+TEST(durations_are_rounded_up_to_the_unit_of_their_setting)
+{
+    load("request_timeout_ms = 1m30s\nscrub_interval_s = 1 week\nclient_idle_s = 1500ms\ndisk_timeout_ms = 40000\n",
+         NULL, NULL);
+    assert_int_equal(l.rc, 0);
+    assert_int_equal(l.config.request_timeout_ms, 90000);
+    assert_int_equal(l.config.scrub_interval_s, 604800);
+    assert_int_equal(l.config.client_idle_s, 2);
+    assert_int_equal(l.config.disk_timeout_ms, 40000);
+}
+
 TEST(members_come_from_several_lines)
 {
     load("node_id = 2\nmembers = 1=a:7501,\n          2=b:7501\nmembers = 3=[::1]:7501\n", NULL, NULL);
@@ -124,8 +136,9 @@ TEST(mistakes_are_told_with_their_place)
         {"max_key_bytes = 1x\n", "F:1: max_key_bytes: invalid value '1x': expected a size such as 64k, 8m or 1g"},
         {"max_key_bytes = 99999999999999999999g\n",
          "F:1: max_key_bytes: invalid value '99999999999999999999g': expected a size such as 64k, 8m or 1g"},
-        {"request_timeout_ms = 5 minutes\n",
-         "F:1: request_timeout_ms: invalid value '5 minutes': expected a duration such as 500ms or 2s"},
+        {"request_timeout_ms = 1 hour\n", "F:1: request_timeout_ms: 1 hour is out of range: expected 10ms to 600s"},
+        {"scrub_interval_s = 1M\n", "F:1: scrub_interval_s: invalid value '1M': expected " DURATION_FORMS},
+        {"max_clients = 1s\n", "F:1: max_clients: invalid value '1s': expected a whole number"},
         {"listen = here\n", "F:1: listen: invalid address 'here': expected host:port, or [host]:port for IPv6"},
         {"listen = ::1:7401\n", "F:1: listen: invalid address '::1:7401': expected host:port, or [host]:port for IPv6"},
         {"log_level = loud\n", "F:1: log_level: invalid value 'loud': expected error, warning, info or debug"},
