@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #define DAY_S 86400
+#define UTC_ADVICE "; if it is in UTC, as the times of 'holdfast sql' are, append ' UTC'"
 
 /* The C library silently uses UTC if TZ names a zone that has no file. This function replaces such a name if it is a
  * link, and otherwise returns false. A POSIX rule, such as CET-1CEST, needs no file. */
@@ -130,13 +131,17 @@ static enum ctl_exit shift_local(const char *option, const char *text, int64_t *
     bool fits_before = local_offset_s(wall - before) == before, fits_after = local_offset_s(wall - after) == after;
     char first[MOMENT_TEXT_BYTES], second[MOMENT_TEXT_BYTES];
     if (!fits_before && !fits_after)
-        return ctl_say(CTL_USAGE, "--%s '%s' does not exist in the local time zone, because the clocks went forward",
+        return ctl_say(CTL_USAGE,
+                       "--%s '%s' does not exist in the local time zone, because the clocks went forward" UTC_ADVICE,
                        option, text);
     if (fits_before && fits_after && before != after)
-        return ctl_say(CTL_USAGE, "--%s '%s' is ambiguous, because the clocks went back; write '%s' or '%s'", option,
-                       text, moment_text(*time_ms - before * 1000, first),
+        return ctl_say(CTL_USAGE, "--%s '%s' is ambiguous, because the clocks went back; write '%s' or '%s'" UTC_ADVICE,
+                       option, text, moment_text(*time_ms - before * 1000, first),
                        moment_text(*time_ms - after * 1000, second));
     *time_ms -= (fits_before ? before : after) * 1000;
+    if (local_offset_s(*time_ms / 1000) != 0)
+        ctl_say(CTL_OK, "note: --%s '%s' was read as a time in %s (%s)" UTC_ADVICE, option, text,
+                getenv("TZ") != NULL ? getenv("TZ") : "the local zone", moment_local("%Z, UTC%z", *time_ms).text);
     return CTL_OK;
 }
 
@@ -148,8 +153,8 @@ static const char *read_calendar_time(const char *text, time_t now, int64_t *ret
     int64_t time_of_day_ms = 0;
     if (!read_day(&at, now, &day))
         return NULL;
-    bool has_time = at == text || skip(&at, " ") || skip(&at, "T");
-    if (has_time ? !read_time_of_day(&at, &time_of_day_ms) : *at != '\0')
+    bool has_time = at == text || skip(&at, "T") || (at[0] == ' ' && isdigit((unsigned char)at[1]) && skip(&at, " "));
+    if (has_time ? !read_time_of_day(&at, &time_of_day_ms) : *at != '\0' && *at != ' ')
         return NULL;
     *ret_ms = day * 1000 + time_of_day_ms;
     return at;

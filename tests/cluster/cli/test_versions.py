@@ -273,6 +273,26 @@ def test_moments() -> None:
             sh("get", "k", "--at", text, status=USAGE, error=error)
 
 
+def test_the_assumed_zone_is_named() -> None:
+    with Cluster(1) as c:
+        wait_level(c)
+        sh = Shell(c.addresses())
+        sh.env["TZ"] = "EST5"
+        sh("versions", "keep", "k")
+        sh("set", "k", "v")
+        pasted = sh.json("sql", "SELECT max(time) AS time FROM versions")[0]["time"]
+        sh("get", "k", "--at", pasted, status=USAGE, error="in EST5 (EST, UTC-0500); if it is in UTC")
+        same(sh("get", "k", "--at", pasted + " UTC"), "v\n")
+        sh.env["TZ"] = "CET-1CEST,M3.5.0,M10.5.0/3"
+        sh("revert", "k", "--to", "2020-07-01", status=REFUSED, error="--to '2020-07-01' was read as a time in CET-1")
+        sh("get", "k", "--at", "2020-07-01 12:00", status=REFUSED, error="(CEST, UTC+0200)")
+        for zone, text in (("UTC", "2020-07-01"), ("EST5", "2020-07-01 UTC"), ("EST5", "1h")):
+            sh.env["TZ"] = zone
+            process = sh.start("get", "k", "--at", text)
+            said = process.communicate()[1]
+            expect(process.returncode == REFUSED and b"was read as" not in said, "%s in %s: %s", text, zone, said)
+
+
 def test_at_and_for_still_abbreviate_older_options() -> None:
     for words, error in ((["queue", "put", "q", "x", "--at", "x"], "for --attempts"),
                          (["drain", "1", "--for=x"], "--force")):
