@@ -309,12 +309,13 @@ struct zone_span zone_span_at(const struct zone *zone, int64_t time_s)
     return span;
 }
 
-bool zone_keeps_offset(const struct zone *zone, int64_t offset_s, int64_t from_s, int64_t until_s)
+bool zone_agrees(const struct zone *a, const struct zone *b, int64_t from_s, int64_t until_s)
 {
-    for (struct zone_span span; from_s < until_s; from_s = span.end_s) {
-        span = zone_span_at(zone, from_s);
-        if (span.offset_s != offset_s)
+    while (from_s < until_s) {
+        struct zone_span x = zone_span_at(a, from_s), y = zone_span_at(b, from_s);
+        if (x.offset_s != y.offset_s)
             return false;
+        from_s = x.end_s < y.end_s ? x.end_s : y.end_s;
     }
     return true;
 }

@@ -64,5 +64,5 @@ struct zone_span {
     int32_t offset_s, offset_before_s;
 };
 struct zone_span zone_span_at(const struct zone *zone, int64_t time_s);
-/* Whether the zone has that offset at all times in [from_s, until_s). */
-bool zone_keeps_offset(const struct zone *zone, int64_t offset_s, int64_t from_s, int64_t until_s);
+/* Whether both zones have the same offset at all times in [from_s, until_s). */
+bool zone_agrees(const struct zone *a, const struct zone *b, int64_t from_s, int64_t until_s);

@@ -11,6 +11,8 @@
 #define SCHEDULES_A_STEP 200
 #define FILES_A_STEP 10
 #define HISTORY_DAYS 400 /* The slots since a schedule's last job need their offsets too. */
+#define COMPARED_DAYS 3650
+#define SET_LISTED_MAX (COMMAND_NUMS_MAX - JOB_NUMS - ZONE_NUMS - 1) /* The single changes that fit SCHEDULE SET. */
 
 struct known_zone {
     struct job_name name;
@@ -55,6 +57,13 @@ static struct known_zone *know_zone(struct cluster *c, struct family *f, struct 
     return z;
 }
 
+/* Most updates only add past changes, drop old ones, or extend a list that was too short for all of them. */
+static bool has_other_offsets(const struct zone *own, const struct zone *found, int64_t now_s)
+{
+    int64_t end_s = own->n_listed >= SET_LISTED_MAX ? own->listed[own->n_listed - 1].until_s : 0;
+    return !zone_agrees(own, found, now_s, end_s > now_s ? end_s : now_s + (int64_t)COMPARED_DAYS * CALENDAR_DAY_S);
+}
+
 static void visit(struct step *step, struct family *f, struct bytes name)
 {
     struct schedule s;
@@ -63,10 +72,9 @@ static void visit(struct step *step, struct family *f, struct bytes name)
     struct known_zone *z = know_zone(step->cluster, f, schedule_text(&s, SCHEDULE_ZONE));
     if (z == NULL || !z->is_found || !schedule_zone_is_stale(&s, &z->edition))
         return;
-    if (!z->is_logged)
+    if (!z->is_logged && (z->is_logged = has_other_offsets(&s.zone, &z->edition.zone, jobs_time_ms(f) / 1000)))
         log_zone(step->cluster, 2, job_name_bytes(&z->name),
                  "has other offsets in the zone database; updating its schedules");
-    z->is_logged = true;
     schedule_zone_encode(&s, &z->edition, &step->batch);
     step->n_commands++;
 }

@@ -24,14 +24,7 @@ static bool is_yearly(const struct zone *zone, int64_t now_s)
     struct zone rule;
     char text[ZONE_RULE_BYTES];
     int64_t end_s = now_s + (int64_t)YEARLY_DAYS * CALENDAR_DAY_S;
-    if (!zone_parse(zone_format(zone, text), &rule))
-        return false;
-    for (struct zone_span span; now_s < end_s; now_s = span.end_s) {
-        span = zone_span_at(zone, now_s);
-        if (!zone_keeps_offset(&rule, span.offset_s, now_s, span.end_s < end_s ? span.end_s : end_s))
-            return false;
-    }
-    return true;
+    return zone_parse(zone_format(zone, text), &rule) && zone_agrees(zone, &rule, now_s, end_s);
 }
 
 /* In a script the encoder is part of the state machine, so it must not read this host's files. From feature level 4,

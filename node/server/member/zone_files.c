@@ -84,8 +84,8 @@ static bool list_changes(const struct block *b, int64_t from_s, struct zone *zon
     while (first < end && time_of_change(b, first) <= from_s)
         first++;
     while (end > first &&
-           zone_keeps_offset(zone, offset_before(b, end - 1), end - 1 > first ? time_of_change(b, end - 2) : from_s,
-                             time_of_change(b, end - 1)))
+           zone_agrees(zone, &(struct zone){.to_standard.offset_s = (int32_t)offset_before(b, end - 1)},
+                       end - 1 > first ? time_of_change(b, end - 2) : from_s, time_of_change(b, end - 1)))
         end--;
     for (size_t i = first; i < end && zone->n_listed < ZONE_LISTED_MAX; i++) {
         bool keeps_offset = i + 1 < end && offset_before(b, i) == offset_before(b, i + 1);

@@ -2,6 +2,7 @@
 import calendar
 import datetime
 import json
+import re
 import shutil
 import subprocess
 import tempfile
@@ -14,7 +15,7 @@ from cluster import IMPATIENT, Cluster, Unavailable, expect, wait_for
 from job_shell import Shell, same
 from levels import wait_level
 from releases import on_release
-from replies import fields, refusal
+from replies import fields, refusal, run_all
 
 YEAR = time.gmtime().tm_year
 MONTH = (time.gmtime().tm_mon + 5) % 12 + 1  # Half a year ahead, so the slot stays the next one during a test.
@@ -203,6 +204,22 @@ def test_version_0_3_computes_the_same_state_at_level_3_slow() -> None:
         sh("schedule", "pause", "tick")
         c.wait_same_state()
         same(node.call("LLEN", "replies"), len(commands) + 2)
+
+
+def test_only_a_change_of_the_database_is_logged() -> None:
+    if not Path("/usr/share/zoneinfo/Europe/Berlin").exists():
+        raise Unavailable("tzdata is not here")
+    with ZonedCluster(1) as c:
+        node = wait_level(c)
+        shutil.copytree("/usr/share/zoneinfo", zones_of(node), dirs_exist_ok=True,
+                        ignore=shutil.ignore_patterns("right", "posix", "localtime"))
+        install(zones_of(node), "2026a", FIXED + IRREGULAR.replace("Test/Land", "Test/Irregular"))
+        names = [*sorted(zoneinfo.available_timezones() - {"localtime"}), "Test/Irregular"]
+        run_all(node.wire(), [("SCHEDULE", "SET", name, CRON, "q", "ZONE", name) for name in names])
+        define(node, "zzz")  # The leader visits this schedule last.
+        install(zones_of(node), "2026b", MOVES_EAST)
+        wait_offset(node, 3, "zzz")
+        same(re.findall("time zone '(.*)' has other offsets", node.log_text()), ["Test/Land"])
 
 
 def test_time_zones_agree_with_the_zone_database(node) -> None:
