@@ -126,6 +126,49 @@ def test_a_revert_is_conditional_and_follows_the_rules_for_actions():
         expect_no_harm(b)
 
 
+# While `held` is an array, each reply to a login's request waits there until the test releases it.
+HOLD_REPLIES = """(real => window.fetch = async (url, options) => {
+  const reply = await real(url, options);
+  if (window.held && url.includes('/api/')) await new Promise(release => held.push(release));
+  return reply;
+})(fetch), true"""
+RELEASE = "held.forEach(release => release()), held = null"
+ENABLED_ACTIONS = "document.querySelectorAll('#browse-view .actions button:enabled').length"
+
+
+def test_no_old_panel_can_be_used_on_a_slow_link():
+    with Protected() as c, Browser() as b, wait_level(c).wire() as w:
+        run_all(w, [("VERSIONS", "KEEP", ""), ("SET", "a", "apple"), ("SET", "a", 2), ("SET", "a", "apple"),
+                    ("SET", "b", "second"), ("LOCK", "ACQUIRE", "a", w.call("SESSION", "OPEN", "TTL", 600000)),
+                    ("QUEUE", "PUT", "a", "payload", "ID", "a"), ("SCHEDULE", "SET", "a", "@yearly", "a")])
+        open_as(b, c.nodes[0])
+        b.value(HOLD_REPLIES)
+        for tab, old, new in (("keys", dict(key="a"), dict(key="b")), ("keys", dict(key="a"), dict(key="a", db=1)),
+                              ("keys", dict(key="a"), dict(key="a", before=1)), ("locks", dict(lock="a"), {}),
+                              ("job", dict(queue="a", id="a"), dict(queue="a", id="b")),
+                              ("queue", dict(name="a"), dict(name="a", state="dead")),
+                              ("schedule", dict(name="a"), dict(name="b"))):
+            go(b, tab, **old)
+            b.wait(ENABLED_ACTIONS + " > 0 && !document.querySelector('.outdated')")
+            b.value("window.held = [], dispatchEvent(new Event('acted'))")
+            b.wait("held.length > 0")
+            go(b, tab, **new)
+            same([tab, new, b.value(ENABLED_ACTIONS)], [tab, new, 0])
+            b.value(RELEASE)
+
+        go(b, "keys", key="a")
+        expect_items(b, 3, 2)
+        b.value("window.held = [], document.querySelector(%s).click()" % json.dumps(
+            item(versions(w, "a")[-1]) + " button"))
+        b.wait("held.length > 0")
+        go(b, "keys", key="b")
+        expect("apple" not in b.value("document.querySelector('.side').textContent"), "the old key is still shown")
+        b.value(RELEASE)
+        b.wait_text(PANEL, "second")
+        same(b.value("document.getElementById('outcome').textContent"), "")
+        expect_no_harm(b)
+
+
 def show_change(b: Browser, w: Wire, key: str, before: object, after: object) -> list[str]:
     run_all(w, [("SET", key, before), ("SET", key, after)])
     go(b, "keys", key=key)

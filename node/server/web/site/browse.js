@@ -21,11 +21,13 @@ import { JOB_VIEWS } from "./jobs/views.js";
  * @property {string} kind The class of the element around it.
  * @property {() => any} frame Draws what stays, with an element browse-ID for each panel.
  * @property {Object<string, (route: Route) => Promise<any>>} panels By ID, in the order in which they are read.
+ * @property {string[]} [lists] The panels that do not describe the selected item.
  * @property {(route: Route, before: ?Route) => void} [enter] `before` is the previous route in the same view.
  */
 
 const EVERY_MS = 1000, PAUSE_MS_MAX = 30000, BYTES_PER_MS = 256, REST_FACTOR = 4, ATTENTION_EVERY_MS = 5000;
 const LOGIN_ERRORS = ["NOAUTH", "DISABLED", "NEEDTLS", "NEEDCERT"];
+const ITEM_FIELDS = ["db", "key", "lock", "id", "name", "queue", "step"];
 /** @type {Object<string, View>} */
 const VIEWS = { ...JOB_VIEWS, ...DATA_VIEWS };
 const main = document.getElementById("browse-view"), element = (id) => document.getElementById(`browse-${id}`);
@@ -75,6 +77,21 @@ async function refreshLogin(isCurrent) {
 
 // ---- Refreshing ----
 
+/** The panel's next content enables the controls again. @param {string} id */
+function markOutdated(id) {
+  element(id).classList.add("outdated");
+  for (const control of element(id).querySelectorAll(".actions button, [type=checkbox]")) control.disabled = true;
+}
+
+/** No action of the previous route can be started, and nothing about another item stays visible. @param {View} view @param {Route} route */
+function retirePanels({ panels, lists }, route) {
+  const isOtherItem = ITEM_FIELDS.some((field) => route[field] !== shownRoute[field]);
+  Object.keys(panels).forEach((id, i) => {
+    if (isOtherItem && !lists?.includes(id)) patch(element(id), i === 0 && note("Loading…"));
+    markOutdated(id);
+  });
+}
+
 /** @param {Route} route */
 function drawFrame(route) {
   const view = VIEWS[route.tab], isNew = layout !== route.tab;
@@ -82,7 +99,7 @@ function drawFrame(route) {
     main.className = view.kind;
     main.replaceChildren(html("div", {}, html("div", { id: "browse-problem", class: "wide", role: "status" }), view.frame()));
     scrollTo(0, 0);
-  }
+  } else if (href(route) !== href(shownRoute)) retirePanels(view, route);
   layout = route.tab;
   if (isNew || href(route) !== href(shownRoute)) view.enter?.(route, isNew ? null : shownRoute);
   shownRoute = route;
@@ -93,7 +110,7 @@ function showFailure(route, error) {
   patch(element("problem"), html("p", { class: "trouble warn" }, "Cannot refresh; retrying. ", error instanceof ReplyError ? label(error.message) : error.message));
   for (const id of Object.keys(VIEWS[route.tab].panels)) {
     if (element(id).dataset.route !== href(route)) patch(element(id), note("Loading…"));
-    element(id).classList.add("outdated");
+    markOutdated(id);
   }
 }
 

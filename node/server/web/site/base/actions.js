@@ -25,7 +25,7 @@ import { label } from "./text.js";
 export class Outdated extends Error {}
 
 const bar = document.getElementById("outcome"), dialog = document.getElementById("question");
-let running = null;
+let running = null, viewNumber = 0;
 
 /** @param {string} text @param {() => void} onclick @param {Object<string, string>} [attributes] @returns {HTMLElement} */
 export const button = (text, onclick, attributes = {}) => Object.assign(html("button", { type: "button", ...attributes }, text), { onclick });
@@ -93,8 +93,9 @@ async function run(action, answers) {
 
 /** @param {Action} action */
 function prepare(action) {
-  const view = location.hash;
-  action.prepare().then((prepared) => location.hash === view && perform(prepared), (error) => report("bad", failure(error), button("Close", clear)));
+  const view = viewNumber;
+  action.prepare().then((prepared) => view === viewNumber && perform(prepared),
+    (error) => view === viewNumber && report("bad", failure(error), button("Close", clear)));
 }
 
 /** @param {Action} action */
@@ -114,6 +115,7 @@ export async function buttons(actions) {
 
 /** An open question and the report of a success belong to the view that the user has left. Other reports stay until they are closed. */
 function leaveView() {
+  viewNumber++;
   dialog.close();
   if (bar.querySelector(".good")) clear();
 }

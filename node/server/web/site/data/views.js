@@ -51,7 +51,7 @@ function view(tab, item, panels) {
   const section = (id) => id in panels && html("section", { id: `browse-${id}-section`, tabindex: -1 },
     html("h2", {}, panels[id][0]), html("div", { id: `browse-${id}` }, note("Loading…")));
   return {
-    tab, kind: "split", enter: (route, before) => enter(item, route, before),
+    tab, kind: "split", lists: ["list", "changes"], enter: (route, before) => enter(item, route, before),
     frame: () => [searchForm(tab), section("list"), html("div", { class: "side" }, section("details"), section("versions"), section("changes"))],
     panels: Object.fromEntries(Object.entries(panels).map(([id, [, load]]) => [id, load])),
   };

@@ -12,15 +12,9 @@ const panel = (id, i) => html("div", { id: `browse-${id}`, class: "panel wide" }
 const chart = () => html("section", { class: "wide", hidden: "" },
   html("h2", {}, "Throughput ", html("small", {}, "jobs per second, in all queues")), html("div", { id: "browse-chart", class: "throughput" }));
 
-/** The buttons of one item must not stay on the screen while another item loads. @type {import("../browse.js").View["enter"]} */
+/** @type {import("../browse.js").View["enter"]} */
 function enter(route, before) {
-  if (!before) return;
-  const isOtherItem = ["name", "queue", "id", "step"].some((field) => route[field] !== before[field]);
-  for (const place of document.querySelectorAll("#browse-view .panel")) {
-    if (isOtherItem) place.replaceChildren();
-    place.classList.add("outdated");
-  }
-  if (isOtherItem || ["cursor", "at"].some((field) => route[field] !== before[field])) scrollTo(0, 0);
+  if (before && ["name", "queue", "id", "step", "cursor", "at"].some((field) => route[field] !== before[field])) scrollTo(0, 0);
 }
 
 /** @param {string} tab @param {Object<string, any>} panels @param {string[]} order On the page. @returns {import("../browse.js").View} */
