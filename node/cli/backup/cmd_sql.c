@@ -145,8 +145,9 @@ const struct ctl_command sql_command = {
                    "can change nothing. The data is fetched into TMPDIR and selected as for 'holdfast export'.\n"
                    "The main tables are keys, fields, members, versions, locks, jobs, attempts, runs, steps and "
                    "schedules. Times are in UTC, and compare with the result of datetime().\n"
-                   "In CSV, text that a spreadsheet would run as a formula gets an apostrophe before it. JSON has "
-                   "the exact text, and binary data as '{\"hex\":\"00ff\"}'.",
+                   "In CSV, text that a spreadsheet would run as a formula gets an apostrophe before it. Import the "
+                   "columns as text, or a spreadsheet turns 02138 into 2138. JSON has the exact text, and binary data "
+                   "as '{\"hex\":\"00ff\"}'.",
         .timeout = BULK_TIMEOUT_NOTE,
         .examples = "holdfast sql \"SELECT key, value FROM keys WHERE key LIKE 'config%'\"\n"
                     "holdfast sql 'SELECT queue, state, count(*) FROM jobs GROUP BY 1, 2' -o csv\n"
