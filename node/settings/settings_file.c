@@ -1,6 +1,7 @@
 /* settings_file.c - see settings_file.h */
 #include "node/settings/settings_file.h"
 #include "node/settings/secret_text.h"
+#include "store/base/utf8.h"
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -78,6 +79,31 @@ static bool unquote(struct settings_file *f, char **value)
     return true;
 }
 
+/* deploy/python/holdfast/_profile.py has the same invisible characters. */
+static const char *const lookalikes[][2] = {
+    {"a typographic quote", "\u2018\u201c"}, /* The only visible ones. */
+    {"a no-break space", "\u00a0\u2007\u202f"},
+    {"a zero-width character", "\u00ad\u200b\u200c\u200d\u2060\ufeff"},
+    {"a typographic space", "\u2000\u2001\u2002\u2003\u2004\u2005\u2006\u2008\u2009\u200a\u205f\u3000"},
+    {"a direction mark or separator", "\u200e\u200f\u2028\u2029\u202a\u202b\u202c\u202d\u202e\u2066\u2067\u2068\u2069"},
+};
+
+/* A comment after such a character is not recognized, so the character counts as the end of the value. */
+static void find_lookalike(struct settings_line *line)
+{
+    bool is_bare = line->value != NULL && closing_quote(line->value) == NULL;
+    for (const char *c = line->all; *c != '\0' && !line->has_invisible_edge; c++) {
+        uint32_t code;
+        size_t len = utf8_decode(bytes_at(c, strnlen(c, UTF8_BYTES_MAX)), &code);
+        for (size_t i = 0; len > 1 && i < sizeof lookalikes / sizeof *lookalikes; i++)
+            if (memmem(lookalikes[i][1], strlen(lookalikes[i][1]), c, len) != NULL) {
+                bool is_last = c[len] == '\0' || (strchr("#;", c[len]) != NULL && c[len + 1] == ' ');
+                line->has_invisible_edge = i > 0 && is_bare && (c == line->value || is_last);
+                snprintf(line->hint, sizeof line->hint, " (the line contains %s, U+%04X)", lookalikes[i][0], code);
+            }
+    }
+}
+
 bool settings_next(struct settings_file *f, struct settings_line *ret)
 {
     while (*f->next != '\0') {
@@ -94,6 +120,7 @@ bool settings_next(struct settings_file *f, struct settings_line *ret)
         }
         if (ret->all[0] == '\0')
             continue;
+        find_lookalike(ret);
         if (!has_sign)
             return true;
         snprintf(ret->name, sizeof ret->name, "%.*s", (int)(sign - text), text);
@@ -101,14 +128,6 @@ bool settings_next(struct settings_file *f, struct settings_line *ret)
         return unquote(f, &ret->value);
     }
     return false;
-}
-
-const char *settings_hint(const struct settings_line *line)
-{
-    if (strstr(line->all, "\u00a0") != NULL)
-        return " (the line contains a no-break space)";
-    bool has_quote = strstr(line->all, "\u201c") != NULL || strstr(line->all, "\u2018") != NULL;
-    return has_quote ? " (the line contains a typographic quote)" : "";
 }
 
 /* Every byte of a secret counts, so a file must mean what it did to version 0.3. That version removes only one byte

@@ -16,15 +16,17 @@ struct settings_line {
     char *all;      /* Without blanks around it, nor a comment. */
     char name[128]; /* "" and value NULL: it is not of that form. */
     char *value;
-    bool may_be_cut; /* An unquoted value ended at a comment that could be part of it, as in "abc #def". */
+    bool may_be_cut;         /* An unquoted value ended at a comment that could be part of it, as in "abc #def". */
+    bool has_invisible_edge; /* An unquoted value begins or ends with a character such as a no-break space. */
+    char hint[72];           /* For any error about this line: names a character that is easy to overlook, or is "". */
 };
+#define SETTINGS_INVISIBLE_EDGE                                                                                        \
+    "the value begins or ends with an invisible character: delete it, or put the whole value in quotes to keep it"
 
 /* Returns false, and sets errno and f->why, if the file cannot be read or is not text. */
 bool settings_open(struct settings_file *f, const char *path);
 /* False at the end, or at a line with something wrong in it. */
 bool settings_next(struct settings_file *f, struct settings_line *ret);
-/* Returns an addition for an error about this line if the line has a character that looks like ASCII, or else "". */
-const char *settings_hint(const struct settings_line *line);
 void settings_close(struct settings_file *f);
 
 /* A file of one line, taken as it is but for the line's end. False: why, which quotes nothing of it.

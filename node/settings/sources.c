@@ -18,6 +18,7 @@
 #define SLIP_MAX 2      /* Letters a misspelt variable is away from a setting, at most. */
 #define SLIP_NAME_MIN 5 /* In shorter names as many slips make any word of any other. */
 #define ADVICE_MAX 80
+#define INVISIBLE_EDGE SETTINGS_INVISIBLE_EDGE ". A node that has already run with this value needs the quotes"
 
 static int set_from(struct config *config, const struct config_setting *setting, const char *value, const char *where,
                     char error[CONFIG_ERROR_MAX])
@@ -106,6 +107,8 @@ static int take_line(struct file_reader *r, const struct settings_line *line)
     if (line->may_be_cut && config_setting_is_secret(setting))
         return config_fail(r->error, "%s: %s contains a # or ; that would start a comment: put the value in quotes",
                            where, setting->name);
+    if (line->has_invisible_edge && !config_setting_is_secret(setting))
+        return config_fail(r->error, "%s: %s: " INVISIBLE_EDGE, where, setting->name);
     *set_in = line->number;
     r->last = setting;
     return set_from(r->config, setting, value, where, r->error);
@@ -122,9 +125,9 @@ static int load_file(struct config *config, const char *path, char error[CONFIG_
     config->n_members = 0; /* Lines of members add up, but not to a default. */
     while (rc == 0 && settings_next(&file, &line))
         if ((rc = take_line(&r, &line)) != 0)
-            snprintf(error + strlen(error), CONFIG_ERROR_MAX - strlen(error), "%s", settings_hint(&line));
+            snprintf(error + strlen(error), CONFIG_ERROR_MAX - strlen(error), "%s", line.hint);
     if (rc == 0 && file.why[0] != '\0')
-        rc = config_fail(error, "%.300s:%u: %s", path, file.line, file.why);
+        rc = config_fail(error, "%.300s:%u: %s%s", path, file.line, file.why, line.hint);
     settings_close(&file);
     return rc;
 }
@@ -182,6 +185,22 @@ static int load_environment(struct config *config, char *const *environment, cha
     return 0;
 }
 
+/* Only the file shows whether a value is in quotes. Its syntax is close enough to that of a settings file. */
+static int check_invisible(const char *path, char error[CONFIG_ERROR_MAX])
+{
+    struct settings_file file;
+    struct settings_line line;
+    int rc = 0;
+    for (bool is_open = settings_open(&file, path); is_open && rc == 0 && settings_next(&file, &line);) {
+        const char *name = bytes_begin(bytes_of_text(line.name), "HOLDFAST_") ? strchr(line.name, '_') + 1 : "";
+        const struct config_setting *setting = config_setting_find(name, strlen(name));
+        if (line.has_invisible_edge && setting != NULL && !config_setting_is_secret(setting))
+            rc = config_fail(error, "%.200s:%u: " INVISIBLE_EDGE "%s", path, line.number, line.hint);
+    }
+    settings_close(&file);
+    return rc;
+}
+
 /* A node gets these variables from whatever starts it, so only --check reads the file. */
 static int load_env_file(struct config *config, char error[CONFIG_ERROR_MAX])
 {
@@ -197,6 +216,8 @@ static int load_env_file(struct config *config, char error[CONFIG_ERROR_MAX])
                                                  : strerror(errno));
     config->sources.has_env_file = true;
     config->sources.ignored_env_line = file.ignored_line;
+    if (check_invisible(path, error) != 0)
+        return -1;
     return load_environment(config, file.variables, why) == 0 ? 0 : config_fail(error, "%.100s: %.400s", path, why);
 }
 

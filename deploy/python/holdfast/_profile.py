@@ -3,6 +3,7 @@
 The rules are those of node/client/profile.c and client_config.c."""
 import os
 import re
+import unicodedata
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
@@ -14,6 +15,7 @@ _SYSTEM_PROFILE = "/etc/holdfast/client.conf"
 _PATHS = ("ca", "cert", "key", "password_file")
 _SETTING = re.compile(r"""\s*([^=:]*?)\s*[=:]\s*(?:[#;].*|(?:"([^"]*)"|'([^']*)'|([^\s"'#;].*?))(?:\s+[#;].*)?)?\s*""",
                       re.ASCII)
+_INVISIBLE = r"[\xa0\xad\u2000-\u200f\u2028-\u202f\u205f\u2060\u2066-\u2069\u3000\ufeff]"
 _UNITS = {"d|days?": 86400, "h|hrs?|hours?": 3600, "m|mins?|minutes?": 60, "s|secs?|seconds?": 1,
           "ms|msecs?|milliseconds?": 0.001}
 
@@ -74,6 +76,9 @@ def _read_profile(path: str) -> dict[str, str]:
             continue
         match = _SETTING.fullmatch(line)
         where = f"client profile {path}, line {number}"
+        edge = re.search(f"^{_INVISIBLE}|{_INVISIBLE}(?=$|[#;] )", match and match[4] or "")
+        if odd := edge or re.search(_INVISIBLE, line):
+            where += f" (which contains U+{ord(odd[0]):04X}, {unicodedata.name(odd[0]).lower()})"
         if not match:
             raise ValueError(f"{where}: expected 'name = value'")
         name, value = match[1].lower(), match[2] or match[3] or match[4]
@@ -82,6 +87,9 @@ def _read_profile(path: str) -> dict[str, str]:
                              "expected nodes, ca, cert, key, user or password_file")
         if not value:
             raise ValueError(f"{where}: {name} has no value")
+        if edge:
+            raise ValueError(f"{where}: the value begins or ends with an invisible character: delete it, or put the "
+                             "whole value in quotes to keep it")
         if name in values:
             raise ValueError(f"{where}: {name} is set twice")
         values[name] = os.path.join(os.path.dirname(path), value) if name in _PATHS else value

@@ -68,8 +68,9 @@ struct rewrite {
 static void write_edit(struct rewrite *w, const struct settings_edit *edit)
 {
     bool *is_written = &w->is_written[edit - w->edits];
-    if (!*is_written && edit->value != NULL)
-        fprintf(w->out, strpbrk(edit->value, " \t#;") != NULL ? "%s = \"%s\"\n" : "%s = %s\n", edit->name, edit->value);
+    if (!*is_written && edit->value != NULL) /* Each invisible character begins with one of the last four bytes. */
+        fprintf(w->out, strpbrk(edit->value, " \t#;\xc2\xe2\xe3\xef") != NULL ? "%s = \"%s\"\n" : "%s = %s\n",
+                edit->name, edit->value);
     *is_written = true;
 }
 
