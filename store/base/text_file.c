@@ -1,5 +1,6 @@
 /* text_file.c - converts wide encodings itself, because iconv() needs modules that small containers lack. */
 #include "store/base/text_file.h"
+#include "store/base/disk.h"
 #include "store/base/file.h"
 #include "store/base/utf8.h"
 #include <errno.h>
@@ -177,38 +178,23 @@ static bool decode_pem_or_text(struct buf *text, char why[TEXT_FILE_WHY_MAX])
     return true;
 }
 
-static bool read_stream(FILE *stream, size_t bytes_max, text_file_decoder *decode, struct buf *ret,
-                        char why[TEXT_FILE_WHY_MAX])
-{
-    struct buf text = {0};
-    if (file_read_stream(stream, bytes_max, &text) ? decode(&text, why) : fail_with(errno, why)) {
-        *ret = text;
-        return true;
-    }
-    int error = errno;
-    if (error == EFBIG)
-        snprintf(why, TEXT_FILE_WHY_MAX, "the file is too large (limit: %zu bytes)", bytes_max);
-    buf_release(&text);
-    errno = error;
-    return false;
-}
-
 bool text_file_read_with(const char *path, size_t bytes_max, text_file_decoder *decode, struct buf *ret,
                          char why[TEXT_FILE_WHY_MAX])
 {
-    FILE *stream = fopen(path, "re");
-    if (stream == NULL)
-        return fail_with(errno, why);
-    bool ok = read_stream(stream, bytes_max, decode, ret, why);
+    struct buf text = {0};
+    FILE *stream = path != NULL ? fopen(path, "re") : stdin;
+    bool ok = stream != NULL && file_read_stream(stream, bytes_max, &text) ? decode(&text, why) : fail_with(errno, why);
     int error = errno;
-    fclose(stream);
+    if (stream != NULL && path != NULL)
+        fclose(stream);
+    if (ok)
+        *ret = text;
+    else
+        buf_release(&text);
+    if (!ok && error == EFBIG)
+        snprintf(why, TEXT_FILE_WHY_MAX, "the file is too large (limit: %zu bytes)", bytes_max);
     errno = error;
     return ok;
-}
-
-bool text_file_read_stream(FILE *stream, size_t bytes_max, struct buf *ret, char why[TEXT_FILE_WHY_MAX])
-{
-    return read_stream(stream, bytes_max, text_file_decode, ret, why);
 }
 
 bool text_file_read(const char *path, size_t bytes_max, struct buf *ret, char why[TEXT_FILE_WHY_MAX])
@@ -220,4 +206,16 @@ char *text_file_load(const char *path, char why[TEXT_FILE_WHY_MAX])
 {
     struct buf text;
     return text_file_read_with(path, LOAD_BYTES_MAX, decode_pem_or_text, &text, why) ? text.text : NULL;
+}
+
+bool text_file_read_state(const char *path, char *ret, size_t cap)
+{
+    struct buf text = {0};
+    char why[TEXT_FILE_WHY_MAX];
+    ssize_t len = buf_reserve(&text, 4 * cap) ? disk_read_file(path, text.base, 4 * cap) : -1; /* UTF-32 fits too. */
+    text.len = len > 0 ? (size_t)len : 0;
+    bool ok = len >= 0 && text_file_decode(&text, why);
+    snprintf(ret, cap, "%s", ok ? text.text : "");
+    buf_release(&text);
+    return ok;
 }

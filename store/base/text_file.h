@@ -15,10 +15,8 @@
 
 /* Reads a file or a pipe of at most bytes_max bytes into *ret, which the caller releases after a success.
  * A failure sets errno, to EILSEQ if the file is not text, and `why`, which gives the line but not the path, and quotes
- * nothing from the file. Print it as "PATH: WHY". */
+ * nothing from the file. Print it as "PATH: WHY". A NULL path stands for standard input. */
 bool text_file_read(const char *path, size_t bytes_max, struct buf *ret, char why[TEXT_FILE_WHY_MAX]);
-/* The same for the rest of a stream, which stays open. */
-bool text_file_read_stream(FILE *stream, size_t bytes_max, struct buf *ret, char why[TEXT_FILE_WHY_MAX]);
 /* The same for bytes that have been read already. Replaces *text, which the caller releases in any case. */
 bool text_file_decode(struct buf *text, char why[TEXT_FILE_WHY_MAX]);
 
@@ -33,6 +31,10 @@ bool text_file_read_with(const char *path, size_t bytes_max, text_file_decoder *
  * other bytes, and its NUL bytes become spaces. Returns the text for the caller to free, or NULL. It is the reader for
  * raft/tls, which cannot use this module. */
 char *text_file_load(const char *path, char why[TEXT_FILE_WHY_MAX]);
+
+/* Reads a small file that a program keeps for itself and that an operator may have edited, with disk_read_file(). Stores
+ * the start of the text, which is empty on failure. Sets errno on failure, to EILSEQ if the file is not text. */
+bool text_file_read_state(const char *path, char *ret, size_t cap);
 
 /* The lines of a decoded text. Set `rest`, and zero `number`. */
 struct text_lines {

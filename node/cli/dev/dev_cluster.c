@@ -4,6 +4,7 @@
 #include "node/cli/process/stop_request.h"
 #include "node/cli/spawn/proc_stat.h"
 #include "store/base/file.h"
+#include "store/base/text_file.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -31,7 +32,7 @@ static const char *ports_path(const struct dev_cluster *c, char ret[PATH_MAX])
 static enum ctl_exit load_ports(struct dev_cluster *c)
 {
     char path[PATH_MAX], text[128], *at = text;
-    if (file_read_text(ports_path(c, path), text, sizeof text) < 0)
+    if (!text_file_read_state(ports_path(c, path), text, sizeof text) && errno != EILSEQ)
         return errno == ENOENT ? CTL_OK : ctl_say(CTL_INPUT, "cannot read %s: %s", path, strerror(errno));
     int n = 0;
     for (long port; n < DEV_SIZE_MAX * N_PORTS && (port = strtol(at, &at, 10)) > 0 && port <= UINT16_MAX; n++)

@@ -9,6 +9,7 @@
 #include "store/base/clock.h"
 #include "store/base/entropy.h"
 #include "store/base/file.h"
+#include "store/base/text_file.h"
 #include "store/codec/revision.h"
 #include "store/store_refound.h"
 #include <dirent.h>
@@ -256,7 +257,7 @@ static void read_policy(struct rebuild *b)
         return;
     if (!source->is_directory)
         copy_policy(source->path, b->policy_trouble, b->policy, sizeof b->policy);
-    else if (file_read_text(path_in(source->path, POLICY_FILE, path), b->policy, sizeof b->policy) < 0 &&
+    else if (!text_file_read_state(path_in(source->path, POLICY_FILE, path), b->policy, sizeof b->policy) &&
              errno != ENOENT)
         snprintf(b->policy_trouble, sizeof b->policy_trouble, "%.160s: %s", path, strerror(errno));
 }

@@ -173,14 +173,20 @@ static bool bundle_from_json(struct bundle *b)
     return b->ca != NULL && (id == 0 || (b->node != NULL && b->cert != NULL && b->key != NULL));
 }
 
-/* Sets *ret to NULL if the file is not JSON. The parser's message is not shown, because it may quote a secret. */
-static enum ctl_exit read_json(const char *path, const char *name, json_t **ret)
+json_t *bundle_read_json(const char *path)
 {
     char *text = file_read(path);
-    if (text == NULL && errno != EILSEQ && errno != EFBIG)
-        return ctl_say(CTL_INPUT, "cannot read %s: %s", name, strerror(errno));
-    *ret = text != NULL ? json_loads(text, 0, NULL) : NULL;
+    json_t *json = text != NULL ? json_loads(text, 0, NULL) : NULL;
+    errno = text != NULL ? EILSEQ : errno;
     free(text);
+    return json;
+}
+
+/* Sets *ret to NULL if the file is not JSON. */
+static enum ctl_exit read_json(const char *path, const char *name, json_t **ret)
+{
+    if ((*ret = bundle_read_json(path)) == NULL && errno != EILSEQ && errno != EFBIG)
+        return ctl_say(CTL_INPUT, "cannot read %s: %s", name, strerror(errno));
     json_int_t format = json_integer_value(json_object_get(*ret, FORMAT_FIELD));
     if (format > FORMAT_RECOVERY)
         return ctl_say(CTL_INPUT, "%s has format %lld, but this version of holdfast reads format %d; upgrade it", name,
@@ -212,9 +218,7 @@ enum ctl_exit bundle_read_node(struct bundle *b, const char *path)
 
 bool bundle_peek(struct bundle *b, const char *path)
 {
-    char *text = file_read(path);
-    *b = (struct bundle){.json = text != NULL ? json_loads(text, 0, NULL) : NULL};
-    free(text);
+    *b = (struct bundle){.json = bundle_read_json(path)};
     return b->json != NULL && bundle_from_json(b);
 }
 

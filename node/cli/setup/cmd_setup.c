@@ -190,7 +190,7 @@ static enum ctl_exit add(struct ctl *ctl)
 {
     struct inventory v;
     struct machine m;
-    enum ctl_exit status = inventory_open(&v, ctl->argv[1]);
+    enum ctl_exit status = journal_open(&v, ctl->argv[1]);
     if (status == CTL_OK && option_given(ctl->options, "if-not-exists") && machine_parse(ctl->argv[2], &m) == NULL &&
         machines_find(&v.roster.machines, &m) != NULL) {
         status = repeat_add(ctl, &v, machines_find(&v.roster.machines, &m));
@@ -225,7 +225,7 @@ static enum ctl_exit run_replace(struct ctl *ctl)
 {
     struct inventory v;
     struct machine *listed = NULL;
-    enum ctl_exit status = inventory_open(&v, ctl->argv[1]);
+    enum ctl_exit status = journal_open(&v, ctl->argv[1]);
     if (status != CTL_OK || (status = inventory_find(&v, ctl->argv[2], &listed)) != CTL_OK)
         return status;
     struct machine old = *listed, m = old;
@@ -252,7 +252,7 @@ static enum ctl_exit run_move(struct ctl *ctl)
 {
     struct inventory v;
     struct machine *listed = NULL, to;
-    enum ctl_exit status = inventory_open(&v, ctl->argv[1]);
+    enum ctl_exit status = journal_open(&v, ctl->argv[1]);
     if (status != CTL_OK || (status = inventory_find(&v, ctl->argv[2], &listed)) != CTL_OK ||
         (status = inventory_parse_new(&v, ctl->argv[3], listed, &to)) != CTL_OK)
         return status;
@@ -277,7 +277,7 @@ static enum ctl_exit run_remove(struct ctl *ctl)
 {
     struct inventory v;
     struct machine *listed = NULL;
-    enum ctl_exit status = inventory_open(&v, ctl->argv[1]);
+    enum ctl_exit status = journal_open(&v, ctl->argv[1]);
     if (status != CTL_OK || (status = inventory_find(&v, ctl->argv[2], &listed)) != CTL_OK)
         return status;
     if (v.roster.machines.n == 1)

@@ -52,13 +52,8 @@ bool file_exists(const char *path)
 
 char *file_read(const char *path)
 {
-    struct buf text = {0};
     char why[TEXT_FILE_WHY_MAX];
-    if (path != NULL)
-        text_file_read(path, TEXT_FILE_BYTES_MAX, &text, why);
-    else
-        text_file_read_stream(stdin, TEXT_FILE_BYTES_MAX, &text, why);
-    return text.text;
+    return text_file_load(path, why);
 }
 
 /* Ignores the ends of the last lines, which editors add and remove. */

@@ -141,14 +141,6 @@ enum ctl_exit hand_edits_save_certificate(const struct inventory *v, const struc
 
 /* ---- The list of machines ---- */
 
-static json_t *read_json(const char *path)
-{
-    char *text = file_read(path);
-    json_t *json = text != NULL ? json_loads(text, 0, NULL) : NULL;
-    free(text);
-    return json;
-}
-
 /* Also collects the names of the copied fields as the keys of `copied`. */
 static void copy_missing_fields(json_t *from, json_t *to, json_t *copied)
 {
@@ -170,31 +162,19 @@ static json_t *find_machine(const json_t *machines, const struct machine *m)
     return NULL;
 }
 
-static enum ctl_exit write_with_fields(const char *path, const json_t *json, json_t *copied)
-{
-    for (void *field = json_object_iter(copied); field != NULL; field = json_object_iter_next(copied, field))
-        ctl_say(CTL_OK, "warning: the field '%s' in %s is kept, but has no effect", json_object_iter_key(field), path);
-    char *text = json_dumps(json, JSON_INDENT(2)), *line = NULL;
-    bool is_made = text != NULL && asprintf(&line, "%s\n", text) >= 0;
-    free(text);
-    if (!is_made)
-        return ctl_say(CTL_OUTPUT, "cannot write %s: out of memory", path);
-    enum ctl_exit status = file_write(path, line, FILE_PRIVATE);
-    free(line);
-    return status;
-}
-
 enum ctl_exit hand_edits_write_roster(const struct roster *r, const char *path)
 {
-    json_t *old = read_json(path), *copied = json_object();
+    json_t *old = bundle_read_json(path), *copied = json_object();
     enum ctl_exit status = roster_write(r, path);
-    json_t *fresh = status == CTL_OK ? read_json(path) : NULL;
+    json_t *fresh = status == CTL_OK ? bundle_read_json(path) : NULL;
     copy_missing_fields(old, fresh, copied);
     for (size_t i = 0; i < r->machines.n; i++)
         copy_missing_fields(find_machine(json_object_get(old, "machines"), &r->machines.all[i]),
                             json_array_get(json_object_get(fresh, "machines"), i), copied);
+    for (void *field = json_object_iter(copied); field != NULL; field = json_object_iter_next(copied, field))
+        ctl_say(CTL_OK, "warning: the field '%s' in %s is kept, but has no effect", json_object_iter_key(field), path);
     if (json_object_size(copied) > 0)
-        status = write_with_fields(path, fresh, copied);
+        status = bundle_write_json(json_incref(fresh), path);
     json_decref(old);
     json_decref(fresh);
     json_decref(copied);

@@ -7,14 +7,28 @@
 
 #define JOURNAL_FILE "changes.json"
 
-/* A missing or corrupt file has no entries. */
+/* A missing file has no entries. Returns NULL if the file cannot be read or is not an array. */
 static json_t *load(const struct inventory *v)
 {
-    json_t *entries = json_load_file(inventory_path(v, JOURNAL_FILE).text, 0, NULL);
+    struct path path = inventory_path(v, JOURNAL_FILE);
+    json_t *entries = file_exists(path.text) ? bundle_read_json(path.text) : json_array();
     if (json_is_array(entries))
         return entries;
     json_decref(entries);
-    return json_array();
+    return NULL;
+}
+
+enum ctl_exit journal_open(struct inventory *v, const char *dir)
+{
+    enum ctl_exit status = inventory_open(v, dir);
+    json_t *entries = status == CTL_OK ? load(v) : NULL;
+    if (status == CTL_OK && entries == NULL)
+        status = ctl_say(CTL_INPUT,
+                         "%s is unreadable or corrupt, and nothing was changed; restore it from a backup, or delete "
+                         "it, which only prevents 'holdfast setup undo' of earlier changes",
+                         inventory_path(v, JOURNAL_FILE).text);
+    json_decref(entries);
+    return status;
 }
 
 static struct change change_from_json(json_t *entry)

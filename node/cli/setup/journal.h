@@ -11,6 +11,8 @@ struct change {
     bool is_recovery;             /* Only when read: `setup recover` has made such a change of every machine. */
 };
 
+/* As inventory_open(), for a command that uses the journal. A corrupt journal fails it before anything changes. */
+enum ctl_exit journal_open(struct inventory *v, const char *dir);
 /* Records the running command. `c` is NULL for `setup create`. */
 enum ctl_exit journal_append(const struct ctl *ctl, const struct inventory *v, const struct change *c);
 /* Finds the last change of the machine at this host, or of any machine if `wanted` is NULL. Returns its position, or

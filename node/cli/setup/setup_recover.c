@@ -210,7 +210,7 @@ static enum ctl_exit run_recover(struct ctl *ctl)
     struct machine *source = NULL;
     json_t *order = NULL;
     enum ctl_exit status = read_order(ctl, &order);
-    if (status == CTL_OK && (status = inventory_open(&v, ctl->argv[1])) == CTL_OK)
+    if (status == CTL_OK && (status = journal_open(&v, ctl->argv[1])) == CTL_OK)
         status = inventory_find(&v, ctl->argv[2], &source);
     if (status == CTL_OK && !live_is_off(ctl)) {
         client_profile_use(v.dir);

@@ -140,7 +140,7 @@ static enum ctl_exit run_undo(struct ctl *ctl)
     const char *fault = ctl->argc > 2 ? machine_parse(ctl->argv[2], &wanted) : NULL;
     if (fault != NULL)
         return ctl_say(CTL_USAGE, "invalid machine '%s': %s", ctl->argv[2], fault);
-    enum ctl_exit status = inventory_open(&v, ctl->argv[1]);
+    enum ctl_exit status = journal_open(&v, ctl->argv[1]);
     if (status != CTL_OK)
         return status;
     int position = journal_find(&v, ctl->argc > 2 ? &wanted : NULL, &c);

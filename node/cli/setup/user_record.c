@@ -39,7 +39,7 @@ struct path user_record_file_hash(const struct inventory *v, const char *user)
 enum ctl_exit user_record_read(const struct inventory *v, json_t **ret)
 {
     struct path path = inventory_path(v, RECORD_FILE);
-    json_t *json = json_load_file(path.text, 0, NULL), *users = json_object_get(json, "users");
+    json_t *json = bundle_read_json(path.text), *users = json_object_get(json, "users");
     bool is_valid = json_integer_value(json_object_get(json, FORMAT_FIELD)) == FORMAT && json_is_object(users);
     *ret = is_valid ? json_incref(users) : json_object();
     json_decref(json);

@@ -5,6 +5,7 @@
 #include "raft/io/io.h"
 #include "store/base/file.h"
 #include "store/store.h"
+#include "store/base/text_file.h"
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -83,12 +84,11 @@ static int say(char error[256], const char *what, const char *path)
 
 int join_load(const char *data_dir, struct join *ret, char error[256])
 {
-    char path[4200], text[JOIN_TEXT_MAX + 1];
+    char path[4200], text[JOIN_TEXT_MAX + 2];
     snprintf(path, sizeof path, "%s/" JOIN_FILE, data_dir);
-    ssize_t n = disk_read_file(path, text, sizeof text);
-    if (n < 0)
+    if (!text_file_read_state(path, text, sizeof text) && errno != EILSEQ)
         return errno == ENOENT ? 0 : say(error, "cannot read", path);
-    if (join_parse(text, (size_t)n, ret))
+    if (join_parse(text, strlen(text), ret))
         return 1;
     snprintf(error, 256, "the file %.160s is corrupt; it records the node ID and cluster of this data directory", path);
     return -1;

@@ -3,6 +3,7 @@
 #include "store/base/file.h"
 #include "store/base/hex.h"
 #include "store/store.h"
+#include "store/base/text_file.h"
 #include <errno.h>
 #include <limits.h>
 #include <stdio.h>
@@ -101,7 +102,7 @@ int protection_load(const char *data_dir, struct protection_level *ret)
 {
     char path[PATH_MAX], text[128] = "";
     snprintf(path, sizeof path, "%s/" PROTECTION_FILE, data_dir);
-    if (disk_read_file(path, text, sizeof text - 1) < 0)
+    if (!text_file_read_state(path, text, sizeof text) && errno != EILSEQ)
         return errno == ENOENT ? 0 : -1;
     if (parse(text, ret))
         return 0;

@@ -91,6 +91,45 @@ def test_profiles_passwords_and_certificates_in_every_encoding() -> None:
             holdfast.Client(profile=profile)
 
 
+def test_invisible_characters_in_settings_are_named() -> None:
+    with Cluster(1) as c:
+        node = c.nodes[0]
+        check = (*node.arguments(), "--check", "--config", c.dir + "/holdfast.conf")
+        profile = c.dir + "/client.conf"
+        for odd in "\xa0\u2007\u202f\u200b\ufeff\u3000\u200e":
+            code = f"U+{ord(odd):04X}"
+            for line in (f"NAME ={odd}x", f"NAME = x{odd} # why", f"NAME = x{odd}# why", f"NAME{odd}= x",
+                         f'NAME = "x"{odd}', f'NAME = {odd}"x"'):
+                save(check[-1], "\n" + line.replace("NAME", "data_dir"))
+                run(*check, status=1, warns=code)
+                save(profile, "nodes = n1\n" + line.replace("NAME", "user"))
+                run(HOLDFAST, "get", "k", status=2, warns=code, HOLDFAST_PROFILE=profile)
+                with raises(ValueError, code):
+                    holdfast.Client(profile=profile)
+        save(check[-1], "\ndata_dir =\xa0x")
+        run(*check, status=1, warns="holdfast.conf:2: data_dir: the value begins or ends with an invisible character")
+
+        for user, written in (("\xa0a\xa0", '"\xa0a\xa0"'), ("a\xa0#b", "a\xa0#b # \xa0")):
+            node.call("ACL", "SETUSER", user, "on", ">pw\xa0", "+@all", "~*")
+            save(profile, f"nodes = {node.address()}\nuser = {written}\npassword_file = pw")
+            save(c.dir + "/pw", "pw\xa0")
+            run(HOLDFAST, "set", "k", "v", HOLDFAST_PROFILE=profile)
+            holdfast.Client(profile=profile).close()
+            save(check[-1], f"data_dir = {written}\nrequirepass = password\xa0")
+            run(*check)
+
+
+def test_edited_files_of_a_data_directory() -> None:
+    with Cluster(1) as c:
+        node = c.nodes[0]
+        for encoding, end in ENCODINGS[1:3]:
+            node.kill()
+            save(node.dir + "/protection", "0 \n", encoding, end)
+            save(node.dir + "/predecessors", "", encoding, end)
+            node.start()
+            c.wait_ready()
+
+
 def test_a_line_break_after_a_secret_does_not_count() -> None:
     class Locked(Cluster):
         login = (PASSWORD + "\n",)

@@ -213,6 +213,23 @@ def test_create_and_add_can_be_repeated() -> None:
         s.expect_no_change(*add, "--names", "new", "--if-not-exists", status=INPUT, says="other names")
 
 
+def test_files_that_an_editor_has_saved() -> None:
+    with site() as s:
+        s.setup("create", s.host(0))
+        for i, encoding in enumerate(("utf-8-sig", "utf-16"), 1):
+            for path in (s.dir / name for name in ("changes.json", "users.json", "cluster.json")):
+                path.write_text(json.dumps(json.loads(path.read_bytes()), indent=1), encoding, newline="\r\n")
+            s.setup("add", s.host(i), "--offline")
+        s.setup("undo", "--offline")
+        s.setup("undo", "--offline")
+        expect(s.ids() == [1], "a change was forgotten: %s", s.ids())
+        for text in "", "{}", '[{"command":':
+            (s.dir / "changes.json").write_text(text)
+            for verb, *words in ("add", s.host(3)), ("replace", s.host(0)), ("undo",):
+                s.expect_no_change("setup", verb, s.dir, *words, status=INPUT, says="changes.json is unreadable")
+        s.setup("renew", "--offline")
+
+
 def test_users_and_worker_hosts() -> None:
     with site() as s:
         s.start(2)

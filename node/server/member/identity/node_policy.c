@@ -9,6 +9,7 @@
 #include "node/server/member/node_internal.h"
 #include "node/server/logging/log.h"
 #include "store/base/file.h"
+#include "store/base/text_file.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -79,7 +80,7 @@ static bool load_text(const struct node *n, const char *name, char ret[POLICY_TE
 {
     char path[NODE_PATH_BYTES];
     node_path_in(n, name, path);
-    return disk_read_file(path, ret, POLICY_TEXT_MAX - 1) >= 0 || errno == ENOENT;
+    return text_file_read_state(path, ret, POLICY_TEXT_MAX) || errno == ENOENT;
 }
 
 int node_load_policy(struct node *n, char error[256])
@@ -90,7 +91,7 @@ int node_load_policy(struct node *n, char error[256])
     snprintf(error, 256,
              "cannot read the file " INHERITED_FILE
              ": %s; give this node the quota, audit and web settings of the other members, then delete the file",
-             strerror(errno));
+             errno == EILSEQ ? "it is not text" : strerror(errno));
     return NODE_EXIT_DATA_DIR;
 }
 

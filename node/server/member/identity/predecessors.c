@@ -2,6 +2,7 @@
  * come up: their HELLO is addressed to node 0, which every receiver rejects. */
 #include "node/server/member/node_internal.h"
 #include "node/server/logging/log.h"
+#include "store/base/text_file.h"
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -15,8 +16,9 @@ static int load(struct node *n, char error[256])
     char path[NODE_PATH_BYTES], text[PREDECESSORS_TEXT_MAX + 1] = "";
     const char *rest = text;
     node_path_in(n, PREDECESSORS_FILE, path);
-    if (disk_read_file(path, text, sizeof text - 1) < 0 && errno != ENOENT) {
-        snprintf(error, 256, "cannot read %.160s: %s", path, strerror(errno));
+    if (!text_file_read_state(path, text, sizeof text) && errno != ENOENT) {
+        snprintf(error, 256, "cannot read %.160s: %s", path,
+                 errno == EILSEQ ? "it is not text; delete it" : strerror(errno));
         return NODE_EXIT_DATA_DIR;
     }
     for (int len; p->n < CONFIG_MEMBERS_MAX; rest += len, p->n++)
