@@ -132,7 +132,9 @@ static json_t *json_from_map(enum view_style style, const struct resp_value *map
     for (int64_t i = 0, n = show_pairs(map); i < n; i++) {
         const struct resp_value *pair = &map->parts[2 * i];
         if (style == VIEW_PLAIN) { /* This omits a field whose name is not UTF-8. */
-            json_object_set_new(object, pair[0].bytes, view_json_as(style, &pair[1]));
+            bool is_list = pair[1].type == RESP_ARRAY && text_is_one_of(pair[0].bytes, lists);
+            json_object_set_new(object, pair[0].bytes,
+                                is_list ? json_from_array(style, NULL, "", &pair[1]) : view_json_as(style, &pair[1]));
         } else if (add_named_field(object, map, pair[0].bytes, pair[1]) != 0) {
             json_decref(object);
             return NULL;

@@ -285,6 +285,8 @@ def test_locks_and_sessions_are_shown(node):
     sessions = read_json(node, "session", "list")
     expect(holder["session"] in [s["id"] for s in sessions], "session list: %s", sessions)
     expect(read_json(node, "session", "info", holder["session"])["id"] == holder["session"], "session info")
+    node.call("LOCK", "ACQUIRE", "second", holder["session"])
+    expect(read_json(node, "session", "info", holder["session"])["locks"] == ["job", "second"], "two locks as JSON")
     expect(read_json(node, "session", "close", holder["session"]) == {"closed": True}, "session close as json")
     expect(held.end() == LOST, "its session was closed, but the command was not ended")
     gives(node, REFUSED, "session", "info", holder["session"])
