@@ -267,7 +267,7 @@ static bool plan_next_rule(struct prefix_plan *p)
 static void leave_alone_if_final(struct key_history *h, const struct version_rule *rule, struct change *ch)
 {
     struct version newest;
-    if (!key_history_at(h, key_history_count(h) - 1, &newest) || newest.type == VALUE_NIL)
+    if (family_live(h->f, h->key) == NULL || !key_history_at(h, key_history_count(h) - 1, &newest))
         return;
     bool is_ephemeral = (newest.flags & VERSION_IS_EPHEMERAL) != 0;
     ch->is_left_alone = is_ephemeral || rule->last < 2 || (newest.flags & VERSION_HAS_VALUE) == 0;

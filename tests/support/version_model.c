@@ -642,7 +642,7 @@ static bool find_change(struct reply changes, const char *name, struct reply *re
 
 static bool is_final(const struct key *k)
 {
-    return model.now.level >= LEVEL_SIXTH && rule_of(k)->last == 1 && newest(k)->content != ABSENT;
+    return model.now.level >= LEVEL_SIXTH && rule_of(k)->last == 1 && present(k)->content != ABSENT;
 }
 
 static void diff_key(const struct key *k, const struct step_call *c, struct reply changes, struct plan *plan)
