@@ -92,11 +92,14 @@ static const char *const lookalikes[][2] = {
 static void find_lookalike(struct settings_line *line)
 {
     bool is_bare = line->value != NULL && closing_quote(line->value) == NULL;
-    for (const char *c = line->all; *c != '\0' && !line->has_invisible_edge; c++) {
-        uint32_t code;
-        size_t len = utf8_decode(bytes_at(c, strnlen(c, UTF8_BYTES_MAX)), &code);
-        for (size_t i = 0; len > 1 && i < sizeof lookalikes / sizeof *lookalikes; i++)
-            if (memmem(lookalikes[i][1], strlen(lookalikes[i][1]), c, len) != NULL) {
+    size_t len;
+    for (const char *c = line->all; *c != '\0' && !line->has_invisible_edge; c += len) {
+        uint32_t code = (uint8_t)*c; /* A byte that is not UTF-8 counts as Latin-1. */
+        uint8_t utf8[UTF8_BYTES_MAX];
+        len = utf8_decode(bytes_at(c, strnlen(c, UTF8_BYTES_MAX)), &code);
+        len += len == 0;
+        for (size_t i = 0; code > 0x7f && i < sizeof lookalikes / sizeof *lookalikes; i++)
+            if (memmem(lookalikes[i][1], strlen(lookalikes[i][1]), utf8, utf8_encode(code, utf8)) != NULL) {
                 bool is_last = c[len] == '\0' || (strchr("#;", c[len]) != NULL && c[len + 1] == ' ');
                 line->has_invisible_edge = i > 0 && is_bare && (c == line->value || is_last);
                 snprintf(line->hint, sizeof line->hint, " (the line contains %s, U+%04X)", lookalikes[i][0], code);

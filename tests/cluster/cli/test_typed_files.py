@@ -108,6 +108,11 @@ def test_invisible_characters_in_settings_are_named() -> None:
                     holdfast.Client(profile=profile)
         save(check[-1], "\ndata_dir =\xa0x")
         run(*check, status=1, warns="holdfast.conf:2: data_dir: the value begins or ends with an invisible character")
+        with open(check[-1], "w", encoding="latin-1") as file:
+            file.write("data_dir =\xa0x")
+        run(*check, status=1, warns="U+00A0")
+        save(check[-1], "data_dir = voil\xe0")  # In UTF-8, its last byte is that of a no-break space in Latin-1.
+        run(*check)
 
         for user, written in (("\xa0a\xa0", '"\xa0a\xa0"'), ("a\xa0#b", "a\xa0#b # \xa0")):
             node.call("ACL", "SETUSER", user, "on", ">pw\xa0", "+@all", "~*")
