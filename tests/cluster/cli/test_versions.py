@@ -125,7 +125,7 @@ def test_lower_limits_need_confirmation_on_a_terminal(node: SharedNode, sh: Shel
         sh("set", "f:a:k", value)
     for words in ("f: --last 2", "f: --for 1d", "f:a: --last 0", "f:a:"):
         status, said = answer_question(node, b"n\n", "versions", "keep", *words.split())
-        expect(status == NO and "instead of 500 for 90d" in said, "%s: %s", words, said)
+        expect(status == NO and "instead of --last 500 --for 90d" in said, "%s: %s", words, said)
     for words in ("f:", "f: --last 600", "f:unused: --last 0", "f: --last 5 --yes"):
         keep_unasked(*words.split())
     same(len(column(sh, "value", "f:a:k")), 5)
