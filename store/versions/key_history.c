@@ -75,11 +75,13 @@ bool key_history_is_repeat(struct key_history *h, uint64_t i)
     return is_repeat;
 }
 
-/* Without the first version of a transaction, the state before it would seem to be inside the transaction. */
-static bool begins_transaction(struct key_history *h, const struct version *v, uint64_t i)
+/* A revert needs two kinds of repeats. The last one before a change has the latest TTL. And without the first version
+ * of a transaction, the state before it would seem to be inside the transaction. */
+static bool is_needed(struct key_history *h, const struct version *v, uint64_t i)
 {
     struct version next;
-    return key_history_at(h, i + 1, &next) && (next.flags & ~v->flags & VERSION_CONTINUES) != 0;
+    return (v->ttl_ms > 0 && !key_history_is_repeat(h, i + 1)) ||
+           (key_history_at(h, i + 1, &next) && (next.flags & ~v->flags & VERSION_CONTINUES) != 0);
 }
 
 /* Moving is optional work, so it must not take a command past the limit on changes. */
@@ -90,7 +92,7 @@ bool key_history_drop_repeat(struct key_history *h, uint64_t n)
     bool is_found = false;
     for (uint64_t i = version_log_count(&h->older);
          !is_found && i < n && may_have_repeats(h) && key_history_copy_at(h, i, &copy, &v); i++) {
-        is_found = i > 0 && repeats(h, &v, i - 1) && !begins_transaction(h, &v, i);
+        is_found = i > 0 && repeats(h, &v, i - 1) && !is_needed(h, &v, i);
         if (!is_found && footprint_is_tight(h->f))
             break;
         if (!is_found)
@@ -104,11 +106,18 @@ bool key_history_drop_repeat(struct key_history *h, uint64_t n)
 
 /* ---- Changes ---- */
 
+/* A transaction that has only repeated the value so far may as well begin here. Its earlier repeat is then not needed. */
 void key_history_append(struct key_history *h, const struct version *version)
 {
-    if (key_history_count(h) > 0 && repeats(h, version, key_history_count(h) - 1))
-        h->recent.fields[LOG_REPEAT_END] = h->recent.fields[LOG_END] + 1;
-    version_log_append(&h->recent, version);
+    struct version v = *version, newest;
+    uint64_t *fields = h->recent.fields, n = key_history_count(h);
+    if (n > 0 && repeats(h, &v, n - 1)) {
+        if (fields[LOG_REPEAT_END] == fields[LOG_END] && key_history_at(h, n - 1, &newest) &&
+            (newest.flags & VERSION_CONTINUES) == 0)
+            v.flags &= ~(unsigned)VERSION_CONTINUES;
+        fields[LOG_REPEAT_END] = fields[LOG_END] + 1;
+    }
+    version_log_append(&h->recent, &v);
 }
 
 void key_history_trim(struct key_history *h, uint64_t n)

@@ -494,7 +494,7 @@ static void check_version(const struct state *s, struct reply v, bool is_baselin
 /* If a step repeats its own write, either state may have been taken for the version that remains. */
 static bool may_be_unlisted(const struct state *s)
 {
-    return s->is_repeat || (s[1].is_repeat && s[1].step == s->step && strcmp(s[1].event, s->event) == 0);
+    return s->is_repeat || (s[1].is_repeat && s[1].step == s->step);
 }
 
 /* The i-th state, or the earlier one that it repeats if the version belongs to that one. */
