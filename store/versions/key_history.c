@@ -70,7 +70,8 @@ bool key_history_is_repeat(struct key_history *h, uint64_t i)
 {
     struct version v;
     struct buf copy = {0};
-    bool is_repeat = i > 0 && may_have_repeats(h) && key_history_copy_at(h, i, &copy, &v) && repeats(h, &v, i - 1);
+    bool is_repeat =
+        i > 0 && h->f->level >= LEVEL_SIXTH && key_history_copy_at(h, i, &copy, &v) && repeats(h, &v, i - 1);
     buf_release(&copy);
     return is_repeat;
 }
