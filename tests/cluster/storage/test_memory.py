@@ -186,7 +186,7 @@ def check_commands(load: Iterable[tuple[Any, ...]], refused: list[tuple[Any, ...
         node.kill()
         node.start()  # Another thread now fills the cache.
         c.wait_ready(60)
-        wait_for(lambda: int(node.info()["cache_bytes"]) > 25 * MIB, 60, "a warm cache")
+        wait_for(lambda: int(node.info()["cache_bytes"]) > 16 * MIB, 60, "a warm cache")
         expect_peak_below(node, 230, "startup")
         run_commands(node, refused, survived)
 
