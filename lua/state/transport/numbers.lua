@@ -4,7 +4,7 @@ local compat = require "state.runtime.compat"
 local integers = require "state.runtime.integers"
 
 local tonumber = tonumber
-local find, format, gsub, lower, match = string.find, string.format, string.gsub, string.lower, string.match
+local find, format, gsub, lower, match, rep = string.find, string.format, string.gsub, string.lower, string.match, string.rep
 local max, min = math.max, math.min
 
 local INFINITY = 1 / 0
@@ -61,7 +61,7 @@ end
 ---@param digits integer
 ---@return string
 local function rounded(x, digits)
-  if ROUNDS_TIES_UP and match(format("%.60e", x), "^%-?%d%." .. ("%d"):rep(digits - 2) .. "[02468]50*e") then
+  if ROUNDS_TIES_UP and match(format("%.60e", x), "^%-?%d%." .. rep("%d", digits - 2) .. "[02468]50*e") then
     local even = gsub(format("%." .. digits + 1 .. "g", x), "5%f[e%z]", "")
     return even
   end
