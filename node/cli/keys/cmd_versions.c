@@ -41,6 +41,9 @@ static bool has_versions(const struct ctl *ctl, const char *prefix)
 static enum ctl_exit confirm_limits(const struct ctl *ctl, const char *prefix)
 {
     const struct version_limits old = version_call_limits(ctl, prefix);
+    if (old.has_failed)
+        return operator_confirm(ctl->options, "The current rules cannot be read. Risk deleting versions?", false,
+                                "changed");
     int64_t last = option_number(ctl->options, "last", old.is_own ? old.last : VERSION_LAST_DEFAULT);
     int64_t for_ms = option_number(ctl->options, "for", old.is_own ? old.for_ms : VERSION_FOR_MS_DEFAULT);
     if (old.last <= 0 || (last >= old.last && for_ms >= old.for_ms) || !has_versions(ctl, prefix))

@@ -26,7 +26,7 @@ struct version_limits version_call_limits(const struct ctl *ctl, const char *nam
             (longest == NULL || strlen(prefix) > strlen(view_text(longest, "prefix"))))
             longest = &rules->parts[i];
     }
-    struct version_limits limits = {.last = -1};
+    struct version_limits limits = {.last = -1, .has_failed = rules == NULL || rules->type != RESP_ARRAY};
     if (longest != NULL)
         limits = (struct version_limits){view_int(longest, "last"), view_int(longest, "for"),
                                          strcmp(view_text(longest, "prefix"), name) == 0};

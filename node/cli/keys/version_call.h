@@ -14,7 +14,8 @@ enum ctl_exit version_call_send(const struct ctl *ctl, bool is_write, const stru
 struct version_limits {
     int64_t last; /* -1: no rule is known. */
     int64_t for_ms;
-    bool is_own; /* The rule has exactly that prefix. */
+    bool is_own;     /* The rule has exactly that prefix. */
+    bool has_failed; /* The rules could not be read. */
 };
 /* Of the rule that covers a key or prefix. */
 struct version_limits version_call_limits(const struct ctl *ctl, const char *name);

@@ -132,6 +132,11 @@ def test_lower_limits_need_confirmation_on_a_terminal(node: SharedNode, sh: Shel
     same(answer_question(node, b"y\n", "versions", "keep", "f:", "--last", 3)[0], 0)
     sh("versions", "keep", "f:", "--last", 2)
     same(column(sh, "value", "f:a:k"), ["4", "3"])
+    with Cluster(1) as c:
+        leader = wait_level(c)
+        for words in ("VERSIONS KEEP f:", "SET f:k 1", "ACL SETUSER default -versions|rules"):
+            leader.call(*words.split())
+        same(answer_question(c, b"n\n", "versions", "keep", "f:", "--last", 1)[0], NO)
 
 
 def test_a_plan_shows_lifetimes_and_what_it_leaves_alone(node: SharedNode, sh: Shell) -> None:
