@@ -1,5 +1,5 @@
 """The earlier values of keys, and reverts to them."""
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any
 
@@ -57,9 +57,9 @@ class Change:
     version: int
     old: Any
     new: Any
-    old_ttl: float | None = None
-    new_ttl: float | None = None
-    warning: str | None = None
+    old_ttl: float | None = field(default=None, compare=False)
+    new_ttl: float | None = field(default=None, compare=False)
+    warning: str | None = field(default=None, compare=False)
 
 
 @dataclass(frozen=True)

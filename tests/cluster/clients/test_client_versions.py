@@ -98,6 +98,7 @@ def test_a_change_has_its_lifetimes(node):
         client.set("life", 2, ttl=60)
         change = client.revert("life", dry_run=True)
         same([0 < change.old_ttl <= 60 < change.new_ttl <= 3601, change.warning], [True, None])
+        same(change, holdfast.Change("life", "set", None, change.version, 2, 1))
 
 
 def test_a_revert_commits_with_its_job_or_not_at_all(node):
