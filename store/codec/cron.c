@@ -285,18 +285,15 @@ static bool parse_fields(struct bytes text, bool is_extended, struct cron *ret, 
            reject(error, "'%.*s' never matches, because none of its months has such a day", SHOWN(text));
 }
 
-bool cron_parse(struct bytes text, struct cron *ret, char error[CRON_ERROR_BYTES])
-{
-    return parse_fields(text, false, ret, error);
-}
-
 /* ---- Durations and zone prefixes ---- */
 
-/* A duration as Go writes it, such as "90s", "1h30m" or "1.5h". Feature level 4 fixed these forms. */
-static bool parse_every(struct bytes duration, struct cron *ret, char error[CRON_ERROR_BYTES])
+/* Below feature level 6, the duration must be as Go writes it, such as "90s", "1h30m" or "1.5h". */
+static bool parse_every(unsigned level, struct bytes duration, struct cron *ret, char error[CRON_ERROR_BYTES])
 {
     int64_t total_ns = duration_parse(duration, 0);
-    for (size_t i = 0; i < duration.len; i++)
+    if (level >= LEVEL_SIXTH && total_ns == DURATION_EINVALID)
+        return reject(error, "@every needs a duration, such as 90s, 1h30m or 1d, not '%.*s'", SHOWN(duration));
+    for (size_t i = 0; level < LEVEL_SIXTH && i < duration.len; i++)
         if (total_ns == DURATION_EINVALID || !contains(bytes_of_text("0123456789.hms"), (char)duration.base[i]))
             return reject(error, "@every needs a duration in h, m or s, such as 90s or 1h30m, not '%.*s'",
                           SHOWN(duration));
@@ -323,9 +320,11 @@ struct bytes cron_zone_name(struct bytes text)
     return find_zone_name(text, &name) ? name : bytes_of_text("");
 }
 
-bool cron_parse_extended(struct bytes text, struct cron *ret, char error[CRON_ERROR_BYTES])
+bool cron_parse(unsigned level, struct bytes text, struct cron *ret, char error[CRON_ERROR_BYTES])
 {
     struct bytes words[CRON_FIELDS], zone;
+    if (level < LEVEL_FOURTH)
+        return parse_fields(text, false, ret, error);
     if (find_zone_name(text, &zone)) {
         if (zone.len == 0)
             return reject(error, "the time zone is missing; expected a prefix such as CRON_TZ=Europe/Berlin");
@@ -336,8 +335,10 @@ bool cron_parse_extended(struct bytes text, struct cron *ret, char error[CRON_ER
     size_t n = split(text, words);
     if (n == 0 || !bytes_is_word(words[0], "@every"))
         return parse_fields(text, true, ret, error);
-    return n == 2 ? parse_every(words[1], ret, error)
-                  : reject(error, "@every needs one duration, such as 90s or 1h30m, not '%.*s'", SHOWN(text));
+    if (n < 2 || n > (level >= LEVEL_SIXTH ? CRON_FIELDS : 2))
+        return reject(error, "@every needs one duration, such as 90s or 1h30m, not '%.*s'", SHOWN(text));
+    size_t len = (size_t)(words[n - 1].base - words[1].base) + words[n - 1].len;
+    return parse_every(level, bytes_at(words[1].base, len), ret, error);
 }
 
 /* ---- Slots ---- */

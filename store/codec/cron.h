@@ -5,6 +5,7 @@
  * pass, and in the second pass only if `repeats` is set. */
 #pragma once
 #include "store/codec/command.h"
+#include "store/codec/level.h"
 #include "store/text/zone.h"
 
 #define CRON_BYTES_MAX 255
@@ -16,7 +17,7 @@ enum cron_field { CRON_SECOND, CRON_MINUTE, CRON_HOUR, CRON_DAY, CRON_MONTH, CRO
 struct cron {
     uint64_t values[CRON_FIELDS]; /* One bit for each value that matches. Sunday is 0. */
     bool either_day;              /* Both day fields are restricted, and a match of one is enough. */
-    /* Only cron_parse_extended() sets the rest. */
+    /* The rest needs feature level 4. */
     bool repeats;             /* The times of day are an interval, such as minutes 0-59/10 or hours 0-5. */
     uint32_t days_before_end; /* Bit n: n days before the last day of the month. */
     uint8_t last_weekdays;    /* Bit n: the last weekday n of the month. */
@@ -24,11 +25,9 @@ struct cron {
     int64_t every_s;          /* Not 0: the slots are the multiples of this period, and no field applies. */
 };
 
-/* The syntax of feature level 3. False: `error` holds the reply, with its code. An expression that matches no date is
- * rejected too. */
-bool cron_parse(struct bytes text, struct cron *ret, char error[CRON_ERROR_BYTES]);
-/* The same for feature level 4, which adds "?", "L", "#", "@every" and a prefix with the time zone. */
-bool cron_parse_extended(struct bytes text, struct cron *ret, char error[CRON_ERROR_BYTES]);
+/* False: `error` holds the reply, with its code. An expression that matches no date is rejected too. Feature level 4
+ * adds "?", "L", "#", "@every" and a prefix with the time zone. Level 6 accepts every form of duration in "@every". */
+bool cron_parse(unsigned level, struct bytes text, struct cron *ret, char error[CRON_ERROR_BYTES]);
 /* The name after a leading "CRON_TZ=" or "TZ=". It points into the text, and is empty if there is none. */
 struct bytes cron_zone_name(struct bytes text);
 /* Whether a local time that occurs twice gets only one slot. */

@@ -420,8 +420,7 @@ static bool check_schedule(const struct job_item *item, char error[JOB_ERROR_TEX
 {
     char why[CRON_ERROR_BYTES];
     int64_t ranges[2 * ITEM_RANGES_MAX];
-    if (!(item->level >= LEVEL_FOURTH ? cron_parse_extended : cron_parse)(item->text[FIELD_CRON], &(struct cron){0},
-                                                                          why))
+    if (!cron_parse(item->level, item->text[FIELD_CRON], &(struct cron){0}, why))
         return job_reject(error, "%s", strchr(why, ' ') + 1); /* Without its code. */
     struct bytes prefix = cron_zone_name(item->text[FIELD_CRON]);
     if (prefix.len > 0 && !bytes_equal(prefix, item->has[FIELD_ZONE] ? item->text[FIELD_ZONE] : bytes_of_text("UTC")))

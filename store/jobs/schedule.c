@@ -22,8 +22,7 @@ static bool parse(struct family *f, struct schedule *s, char error[CRON_ERROR_BY
     snprintf(error, CRON_ERROR_BYTES, "ERR the rule of the time zone is invalid");
     memcpy(zone, &s->fields[SCHEDULE_ZONE_RULE], ZONE_NUMS * sizeof *zone);
     memcpy(zone + ZONE_NUMS, &s->fields[SCHEDULE_ZONE_LISTED], ZONE_LISTED_MAX * sizeof *zone);
-    return zone_unpack(zone, &s->zone) && (f->level >= LEVEL_FOURTH ? cron_parse_extended : cron_parse)(
-                                              schedule_text(s, SCHEDULE_CRON), &s->cron, error);
+    return zone_unpack(zone, &s->zone) && cron_parse(f->level, schedule_text(s, SCHEDULE_CRON), &s->cron, error);
 }
 
 void schedule_set_zone(struct schedule *s, const struct zone_edition *edition)

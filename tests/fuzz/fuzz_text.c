@@ -134,8 +134,8 @@ static void check_cron(struct bytes text)
     const int64_t now_s = 1700000000;
     struct cron cron;
     char error[CRON_ERROR_BYTES];
-    bool is_classic = cron_parse(text, &cron, error);
-    if (!cron_parse_extended(text, &cron, error)) {
+    bool is_classic = cron_parse(LEVEL_THIRD, text, &cron, error);
+    if (!cron_parse(LEVEL_NEWEST, text, &cron, error)) {
         fuzz_must(!is_classic, "a stored cron expression stays valid");
         return;
     }

@@ -24,7 +24,7 @@ static void check_slots(const struct zone *zone, const char *expression, int64_t
 {
     struct cron cron;
     char error[CRON_ERROR_BYTES] = "";
-    fuzz_must(cron_parse(bytes_of_text(expression), &cron, error), error);
+    fuzz_must(cron_parse(LEVEL_THIRD, bytes_of_text(expression), &cron, error), error);
     int64_t slot_s = cron_next(&cron, zone, after_s);
     fuzz_must(slot_s > after_s && slot_s != CRON_NEVER, "a daily schedule has a next slot");
 }

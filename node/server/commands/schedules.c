@@ -11,9 +11,10 @@ static int parse_cron(struct encoding *e, struct bytes text)
 {
     struct cron cron;
     char error[CRON_ERROR_BYTES], old_error[CRON_ERROR_BYTES];
-    if (cron_parse(text, &cron, old_error))
+    if (cron_parse(LEVEL_THIRD, text, &cron, old_error))
         return 0;
-    if (cron_parse_extended(text, &cron, error) && encoding_has_level(e, LEVEL_FOURTH))
+    unsigned level = e->level > LEVEL_FOURTH ? e->level : LEVEL_FOURTH;
+    if (cron_parse(level, text, &cron, error) && encoding_has_level(e, LEVEL_FOURTH))
         return 0;
     return encode_refuse(e, "%s", e->level >= LEVEL_FOURTH ? error : old_error);
 }

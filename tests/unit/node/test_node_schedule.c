@@ -31,7 +31,7 @@ static int64_t slot_at_level(unsigned level, const char *expression, const char 
     struct zone parsed, zone;
     int64_t nums[ZONE_NUMS_MAX];
     char error[CRON_ERROR_BYTES];
-    if (!(level >= LEVEL_FOURTH ? cron_parse_extended : cron_parse)(bytes_of_text(expression), &cron, error))
+    if (!cron_parse(level, bytes_of_text(expression), &cron, error))
         fail_msg("%s: %s", expression, error);
     assert_true((level >= LEVEL_FOURTH ? zone_parse_extended : zone_parse)(rule, &parsed));
     zone_pack(&parsed, nums);
@@ -142,7 +142,7 @@ TEST_WITH(bad_extended_expressions_are_named, NULL, NULL)
     struct cron cron;
     char error[CRON_ERROR_BYTES];
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        assert_false(cron_parse_extended(bytes_of_text(cases[i][0]), &cron, error));
+        assert_false(cron_parse(LEVEL_FOURTH, bytes_of_text(cases[i][0]), &cron, error));
         assert_contains(error, cases[i][1]);
     }
 }
@@ -243,7 +243,7 @@ TEST_WITH(slots_match_a_brute_force_model, NULL, NULL)
         for (int days = 0; round % 5 != 0 && days < 366 && offset_s(begin_s + DAY_S) == offset_s(begin_s + 2 * DAY_S);
              days++)
             begin_s += DAY_S; /* Most rounds contain a change of the offset. */
-        if (cron_parse(bytes_of_text(m.text), &cron, error))
+        if (cron_parse(LEVEL_THIRD, bytes_of_text(m.text), &cron, error))
             n_slots += compare_with_model(&m, rule, begin_s);
         else
             assert_contains(error, "never matches");

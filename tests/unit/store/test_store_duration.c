@@ -88,7 +88,7 @@ TEST(the_periods_of_schedules_are_frozen)
         for (size_t rest = n, at = strlen(text); rest > 0; rest = (rest - 1) / base)
             text[at++] = alphabet[(rest - 1) % base];
         struct cron cron;
-        if (cron_parse_extended(bytes_of_text(text), &cron, error))
+        if (cron_parse(LEVEL_FIFTH, bytes_of_text(text), &cron, error))
             digest = chance_mix(digest + n) + (uint64_t)cron.every_s;
     }
     assert_int_equal(digest, 0x5fb7ab9df7878d1cu);
