@@ -14,6 +14,7 @@ struct change {
     bool differs, is_unknown;
     bool is_left_alone;                /* It has a problem that does not stop the revert of a prefix. */
     char problem[VERSIONS_TEXT_BYTES]; /* Why it cannot be reverted, or "". */
+    bool is_final;                     /* No second revert could undo it. */
     struct version to;
     int64_t left_ms; /* Of the TTL of `to`, or 0 if that is over. */
     struct buf copy; /* The bytes of `to`. */
@@ -92,6 +93,18 @@ static void find_problem(struct family *f, struct change *ch)
         snprintf(ch->problem, sizeof ch->problem, "it was an ephemeral key, which belonged to a session");
 }
 
+static bool has_problem(const struct change *ch)
+{
+    return ch->problem[0] != '\0';
+}
+
+static bool is_final(struct key_history *h, const struct version_rule *rule)
+{
+    struct version newest;
+    return family_live(h->f, h->key) != NULL && key_history_at(h, key_history_count(h) - 1, &newest) &&
+           (rule->last < 2 || (newest.flags & VERSION_IS_EPHEMERAL) != 0 || (newest.flags & VERSION_HAS_VALUE) == 0);
+}
+
 static void plan(struct key_history *h, const struct version_rule *rule, struct target target, struct change *ch)
 {
     uint64_t position;
@@ -112,11 +125,7 @@ static void plan(struct key_history *h, const struct version_rule *rule, struct 
     }
     if (ch->differs && !ch->is_unknown)
         find_problem(h->f, ch);
-}
-
-static bool has_problem(const struct change *ch)
-{
-    return ch->problem[0] != '\0';
+    ch->is_final = h->f->level >= LEVEL_SIXTH && ch->differs && !has_problem(ch) && is_final(h, rule);
 }
 
 /* ---- One key ---- */
@@ -132,6 +141,8 @@ static struct lifetime lifetime_of(struct family *f, const struct change *ch, co
     if (f->level < LEVEL_SIXTH || !ch->differs || has_problem(ch))
         return (struct lifetime){0};
     struct lifetime l = {.from_ms = version_of_row(f, row).ttl_ms};
+    if (ch->is_final)
+        l.warning = "no second revert can bring back the present state of the key";
     if (ch->to.type == VALUE_NIL)
         return l;
     l.to_ms = version_of_row(f, &(struct row){.expire_ms = expiry_after(f, ch, row).ms}).ttl_ms;
@@ -264,26 +275,17 @@ static bool plan_next_rule(struct prefix_plan *p)
 }
 
 /* Whoever reverts a prefix has not named its keys, so a second revert must be able to undo the first. */
-static void leave_alone_if_final(struct key_history *h, const struct version_rule *rule, struct change *ch)
-{
-    struct version newest;
-    if (family_live(h->f, h->key) == NULL || !key_history_at(h, key_history_count(h) - 1, &newest))
-        return;
-    bool is_ephemeral = (newest.flags & VERSION_IS_EPHEMERAL) != 0;
-    ch->is_left_alone = is_ephemeral || rule->last < 2 || (newest.flags & VERSION_HAS_VALUE) == 0;
-    if (ch->is_left_alone)
-        snprintf(ch->problem, sizeof ch->problem, "%s, so no revert could bring it back",
-                 is_ephemeral ? "it is an ephemeral key" : "no version would keep its present value");
-}
-
 static void plan_key(struct prefix_plan *p, struct bytes key)
 {
     const struct version_rule *rule = version_rule_of(p->f, key);
     p->change = (struct change){.copy = p->change.copy};
     if (key_history_open(p->f, key, &p->history) && rule != NULL)
         plan(&p->history, rule, p->target, &p->change);
-    if (p->f->level >= LEVEL_SIXTH && p->change.differs && !has_problem(&p->change))
-        leave_alone_if_final(&p->history, rule, &p->change);
+    p->change.is_left_alone = p->change.is_final;
+    if (p->change.is_left_alone)
+        snprintf(p->change.problem, sizeof p->change.problem, "%s, so no revert could bring it back",
+                 family_live(p->f, key)->ephemeral ? "it is an ephemeral key"
+                                                   : "no version would keep its present value");
 }
 
 static void plan_end(struct prefix_plan *p)

@@ -49,7 +49,8 @@ class Change:
     """The revert of one key. `action` is "set", "delete" or "none". `version` is the key's version before it.
 
     In a dry run, `problem` says why the key cannot be reverted. Without a problem, None is a missing key.
-    The TTLs of a changed key are in seconds. `warning` is set if the key lives longer than expected."""
+    The TTLs of a changed key are in seconds. `warning` is set if the key lives longer than expected, or if no second
+    revert can undo this one."""
 
     key: Key
     action: str

@@ -64,7 +64,7 @@ local REVERT_PREFIX = { if_unchanged = version_link.revision_rule("UNCHANGED"), 
 ---@field new? any the value after the revert, likewise
 ---@field old_ttl? number the seconds that a changed key had left before the revert; nil if it had no TTL
 ---@field new_ttl? number the same after the revert
----@field warning? string set if the key lives longer than expected, for example because the version's TTL has ended
+---@field warning? string set if the key lives longer than expected, or if no second revert can undo this one
 
 ---@class holdfast.PrefixRevert
 ---@field changed integer the number of reverted keys
