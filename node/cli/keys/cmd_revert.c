@@ -103,6 +103,17 @@ static enum ctl_exit revert_key(const struct ctl *ctl, struct condition conditio
 
 /* ---- A prefix ---- */
 
+/* Replaces AGO with the time of this page, because AGO names a later moment in each further request. */
+static void fix_time(struct job_call *revert, struct version_pages *p)
+{
+    if (p->page->parts[DIFF_TIME].type != RESP_INT || strcmp(revert->argv[3], "AGO") != 0)
+        return;
+    revert->argc = p->call.argc = 3;
+    job_call_text(revert, "TIME");
+    job_call_int(revert, p->page->parts[DIFF_TIME].n);
+    job_call_option(&p->call, revert->argv[3], revert->argv[4]);
+}
+
 /* Prints the difference, and fixes the request's target and condition so that a revert makes exactly those changes. */
 static enum ctl_exit preview(const struct ctl *ctl, struct job_call *revert, int64_t *ret_n_changes)
 {
@@ -115,12 +126,7 @@ static enum ctl_exit preview(const struct ctl *ctl, struct job_call *revert, int
         if (p.page->n != N_DIFF_FIELDS) {
             status = ctl_surprised();
         } else if (is_first) {
-            if (p.page->parts[DIFF_TIME].type == RESP_INT && strcmp(revert->argv[3], "AGO") == 0) {
-                revert->argc = p.call.argc = 3;
-                job_call_text(revert, "TIME");
-                job_call_int(revert, p.page->parts[DIFF_TIME].n);
-                job_call_option(&p.call, revert->argv[3], revert->argv[4]);
-            }
+            fix_time(revert, &p);
             job_call_text(revert, "UNCHANGED");
             job_call_int(revert, p.page->parts[DIFF_REVISION].n);
         }
@@ -140,6 +146,22 @@ static enum ctl_exit preview(const struct ctl *ctl, struct job_call *revert, int
     return ctl_say(CTL_OK, "keys to revert: %" PRId64, *ret_n_changes);
 }
 
+/* Counts the keys that would return without their TTL. A user may be allowed to revert without VERSIONS DIFF. */
+static enum ctl_exit count_ended_ttls(const struct ctl *ctl, struct job_call *revert, int64_t *n)
+{
+    struct version_pages p = {.cursor_word = "FROM", .ignores_errors = true};
+    enum ctl_exit status = CTL_OK;
+    job_call_init(&p.call, "VERSIONS", "DIFF", revert->argv[2]);
+    job_call_option(&p.call, revert->argv[3], revert->argv[4]);
+    while (version_pages_next(ctl, &p, &status) && p.page->n == N_DIFF_FIELDS) {
+        fix_time(revert, &p);
+        for (int64_t i = 0; i < p.items->n; i++)
+            *n += view_field(&p.items->parts[i], "warning") != NULL;
+    }
+    resp_value_free(p.page);
+    return status;
+}
+
 static enum ctl_exit report_prefix(const struct ctl *ctl, const struct resp_value *reply)
 {
     if (reply->type == RESP_NIL)
@@ -156,18 +178,22 @@ static enum ctl_exit report_prefix(const struct ctl *ctl, const struct resp_valu
 static enum ctl_exit revert_prefix(const struct ctl *ctl, struct job_call *call)
 {
     const struct command_line *o = ctl->options;
-    int64_t n_changes = 1;
+    int64_t n_changes = 1, n_ended = 0;
     enum ctl_exit status = option_given(o, "dry-run") || operator_asks(o) ? preview(ctl, call, &n_changes) : CTL_OK;
     if (status != CTL_OK || option_given(o, "dry-run"))
         return status;
     if (n_changes > 0 &&
         (status = operator_confirm(o, "Revert these keys?", option_text(o, "prefix")[0] == '\0', "reverted")) != CTL_OK)
         return status;
+    if (!operator_asks(o) && (status = count_ended_ttls(ctl, call, &n_ended)) != CTL_OK)
+        return status;
     if (option_given(o, "skip"))
         job_call_text(call, "SKIP");
     struct resp_value *reply;
     if ((status = version_call_send(ctl, true, call, &reply)) == CTL_OK)
         status = report_prefix(ctl, reply);
+    if (status == CTL_OK && n_ended > 0)
+        ctl_say(CTL_OK, "warning: keys that now never expire, because their earlier TTL had ended: %" PRId64, n_ended);
     resp_value_free(reply);
     return status;
 }
@@ -209,8 +235,8 @@ const struct ctl_command revert_command = {
                    "revert adds a version, so a second revert undoes the first. It is applied exactly once during a "
                    "failover. Collections, erased values and ephemeral keys cannot be restored.\n"
                    "--dry-run also shows each change of a TTL. If the TTL of the earlier version has ended, the key "
-                   "returns without a TTL. With --prefix, keys that a second revert could not bring back, such as "
-                   "ephemeral keys, are left alone and counted as skipped.\n"
+                   "returns without a TTL, and a warning says so. With --prefix, keys that a second revert could "
+                   "not bring back, such as ephemeral keys, are left alone and counted as skipped.\n"
                    MOMENT_HELP "\n"
                    "With --prefix on a terminal, the command prints the difference and asks for confirmation. In a "
                    "script it does not ask, but requires --yes if TEXT is empty.",

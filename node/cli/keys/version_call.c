@@ -72,6 +72,14 @@ enum ctl_exit version_call_send(const struct ctl *ctl, bool is_write, const stru
     return status;
 }
 
+/* Without the permission, this returns CTL_OK with NULL in *ret. */
+static enum ctl_exit try_read(const struct ctl *ctl, const struct job_call *call, struct resp_value **ret)
+{
+    *ret = NULL;
+    int rc = client_call(ctl->client, false, call->argc, call->argv, call->lens, ret);
+    return rc == 0 || rc == CLIENT_EDENIED ? CTL_OK : ctl_failed(ctl, rc);
+}
+
 bool version_pages_next(const struct ctl *ctl, struct version_pages *p, enum ctl_exit *status)
 {
     struct resp_value *previous = p->page;
@@ -89,9 +97,9 @@ bool version_pages_next(const struct ctl *ctl, struct version_pages *p, enum ctl
         else
             job_call_int(&p->call, previous->parts[0].n);
     }
-    *status = version_call_send(ctl, false, &p->call, &p->page);
+    *status = p->ignores_errors ? try_read(ctl, &p->call, &p->page) : version_call_send(ctl, false, &p->call, &p->page);
     resp_value_free(p->keeps_pages ? NULL : previous);
-    if (*status != CTL_OK)
+    if (*status != CTL_OK || p->page == NULL || p->page->type == RESP_ERROR)
         return false;
     p->items = p->page->type == RESP_ARRAY && p->page->n >= 2 ? &p->page->parts[p->page->n - 1] : NULL;
     if (p->items == NULL || p->items->type != RESP_ARRAY)

@@ -26,6 +26,7 @@ struct version_pages {
     const char *cursor_word;
     int argc;                 /* Of the call without its cursor. */
     bool keeps_pages;         /* The caller frees every page. */
+    bool ignores_errors;      /* An error reply ends the pages, and is not reported. */
     struct resp_value *page;  /* Begins with the cursor, and ends with `items`. */
     struct resp_value *items; /* An array of maps, whose keys have lost the namespace. */
 };

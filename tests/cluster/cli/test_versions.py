@@ -154,6 +154,19 @@ def test_a_plan_shows_lifetimes_and_what_it_leaves_alone(node: SharedNode, sh: S
     same(node.call("MGET", "t:ended", "t:loses", "t:host"), [b"on", b"on", b"up"])
 
 
+def test_a_script_is_warned_of_keys_that_return_without_their_ttl(node: SharedNode, sh: Shell) -> None:
+    sh("versions", "keep", "t:")
+    sh("set", "t:ended", "on", "--ttl", "10m")
+    revert = ("revert", "--prefix", "t:", "--to", write(sh, "t:plain", "on"))
+    node.advance(3600)
+    sh("set", "t:plain", "off")
+    same(sh(*revert, error="never expire, because their earlier TTL had ended: 1"), "reverted 2 keys\n")
+    sh("set", "t:plain", "off")
+    node.call("ACL", "SETUSER", "blind", "on", ">password", "~*", "+@all", "-versions|diff")
+    sh.env.update(HOLDFAST_USER="blind", HOLDFAST_PASSWORD="password")
+    same(sh(*revert), "reverted 1 key\n")
+
+
 def test_every_write_names_its_client(node: SharedNode, sh: Shell) -> None:
     sh("versions", "keep", "n:")
     for words in ("set n:k 1", "incr n:k", "set n:k 3 --if-value 2", "del n:k", "call SET n:k 4", "del --prefix n:",
