@@ -6,6 +6,7 @@
 #include "node/server/member/node.h"
 #include "node/settings/installed.h"
 #include "node/settings/secrets.h"
+#include "node/settings/warnings.h"
 #include "node/server/tls/trust.h"
 #include <errno.h>
 #include <fcntl.h>
@@ -223,8 +224,8 @@ int check_run(struct config *config)
         fprintf(stderr, "holdfastd: %s\n", error);
         return NODE_EXIT_USAGE;
     }
-    for (size_t i = 0; i < SECRETS_N; i++)
-        if (secrets_warning(config, i, error))
+    for (size_t i = 0; config_setting_at(i) != NULL; i++)
+        if (config_warning(config, config_setting_at(i), error))
             fprintf(stderr, "holdfastd: warning: %s\n", error);
     for (size_t i = 0; trust_warning(i) != NULL; i++)
         fprintf(stderr, "holdfastd: warning: %s\n", trust_warning(i));

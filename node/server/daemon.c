@@ -22,7 +22,7 @@
 #include "node/server/web/page.h"
 #include "node/server/reload.h"
 #include "node/settings/config.h"
-#include "node/settings/secrets.h"
+#include "node/settings/warnings.h"
 #include "node/server/supervisor.h"
 #include "node/server/tls/trust.h"
 #include "node/server/whereabouts.h"
@@ -190,8 +190,8 @@ static int start_log(const struct config *config)
     log_set_json(config->log_json);
     int rc = log_begin(config->log_file, level);
     char warning[CONFIG_ERROR_MAX];
-    for (size_t i = 0; rc == 0 && i < SECRETS_N; i++)
-        if (secrets_warning(config, i, warning))
+    for (size_t i = 0; rc == 0 && config_setting_at(i) != NULL; i++)
+        if (config_warning(config, config_setting_at(i), warning))
             log_warning("%s", warning);
     for (size_t i = 0; rc == 0 && trust_warning(i) != NULL; i++)
         log_warning("%s", trust_warning(i));

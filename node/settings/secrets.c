@@ -1,6 +1,5 @@
 /* secrets.c - a file that is named and holds no password stops the start: the node would be open otherwise. */
 #include "node/settings/secrets.h"
-#include "node/settings/secret_text.h"
 #include "node/settings/settings_file.h"
 #include <errno.h>
 #include <limits.h>
@@ -66,23 +65,6 @@ int secrets_load(struct config *config, char *const *environment, char error[CON
     const struct secret token = {"join_token", config->join_token_file, config->join_token, sizeof config->join_token,
                                  .may_be_empty = true};
     return load(password, environment, error) != 0 ? -1 : load(token, environment, error);
-}
-
-bool secrets_warning(const struct config *config, size_t i, char ret[CONFIG_ERROR_MAX])
-{
-    const char *const secrets[SECRETS_N][2] = {{"requirepass", config->requirepass},
-                                               {"join_token", config->join_token}};
-    const char *oddity = secret_oddity(secrets[i][1]);
-    if (oddity == NULL)
-        return false;
-    struct bytes trimmed = secret_trim(bytes_of_text(secrets[i][1]));
-    char rest[sizeof config->requirepass];
-    snprintf(rest, sizeof rest, "%.*s", (int)trimmed.len, (const char *)trimmed.base);
-    snprintf(ret, CONFIG_ERROR_MAX, "%s %s: %s", secrets[i][0], oddity,
-             secret_oddity(rest) != NULL
-                 ? "those characters count, so remove them unless they are intended"
-                 : "this node ignores it, but nodes of version 0.3 count it; remove it after all nodes are upgraded");
-    return true;
 }
 
 int secrets_within_reach(char error[CONFIG_ERROR_MAX])

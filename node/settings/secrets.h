@@ -6,9 +6,6 @@
 bool secrets_must_have_value(const struct config_setting *setting);
 /* Fill in those that come from files, or from systemd's credentials. 0, or -1 with a sentence. */
 int secrets_load(struct config *config, char *const *environment, char error[CONFIG_ERROR_MAX]);
-/* Returns true, with a sentence, if secret number i has a character that is easy to overlook (secret_text.h). */
-#define SECRETS_N 2
-bool secrets_warning(const struct config *config, size_t i, char ret[CONFIG_ERROR_MAX]);
 /* Credentials that cannot be looked at would count as none, and the node be open. For a start only: systemd may keep
  * them from the check behind a reload. 0, or -1 with a sentence. */
 int secrets_within_reach(char error[CONFIG_ERROR_MAX]);

@@ -88,22 +88,43 @@ static const char *const lookalikes[][2] = {
     {"a direction mark or separator", "\u200e\u200f\u2028\u2029\u202a\u202b\u202c\u202d\u202e\u2066\u2067\u2068\u2069"},
 };
 
+/* Reads the character at *text, and advances *text. Returns its row in `lookalikes`, or -1. */
+static int read_lookalike(const char **text, uint32_t *ret_code)
+{
+    uint8_t utf8[UTF8_BYTES_MAX];
+    *ret_code = (uint8_t)**text; /* A byte that is not UTF-8 counts as Latin-1. */
+    size_t len = utf8_decode(bytes_at(*text, strnlen(*text, UTF8_BYTES_MAX)), ret_code);
+    *text += len > 0 ? len : 1;
+    for (int i = 0; *ret_code > 0x7f && i < (int)(sizeof lookalikes / sizeof *lookalikes); i++)
+        if (memmem(lookalikes[i][1], strlen(lookalikes[i][1]), utf8, utf8_encode(*ret_code, utf8)) != NULL)
+            return i;
+    return -1;
+}
+
+const char *settings_edge_lookalike(const char *value, uint32_t *ret_code)
+{
+    for (const char *c = value; *c != '\0';) {
+        bool is_first = c == value;
+        int i = read_lookalike(&c, ret_code);
+        if (i >= 0 && (is_first || *c == '\0'))
+            return lookalikes[i][0];
+    }
+    return NULL;
+}
+
 /* A comment after such a character is not recognized, so the character counts as the end of the value. */
 static void find_lookalike(struct settings_line *line)
 {
     bool is_bare = line->value != NULL && closing_quote(line->value) == NULL;
-    size_t len;
-    for (const char *c = line->all; *c != '\0' && !line->has_invisible_edge; c += len) {
-        uint32_t code = (uint8_t)*c; /* A byte that is not UTF-8 counts as Latin-1. */
-        uint8_t utf8[UTF8_BYTES_MAX];
-        len = utf8_decode(bytes_at(c, strnlen(c, UTF8_BYTES_MAX)), &code);
-        len += len == 0;
-        for (size_t i = 0; code > 0x7f && i < sizeof lookalikes / sizeof *lookalikes; i++)
-            if (memmem(lookalikes[i][1], strlen(lookalikes[i][1]), utf8, utf8_encode(code, utf8)) != NULL) {
-                bool is_last = c[len] == '\0' || (strchr("#;", c[len]) != NULL && c[len + 1] == ' ');
-                line->has_invisible_edge = i > 0 && is_bare && (c == line->value || is_last);
-                snprintf(line->hint, sizeof line->hint, " (the line contains %s, U+%04X)", lookalikes[i][0], code);
-            }
+    for (const char *c = line->all; *c != '\0' && !line->has_invisible_edge;) {
+        uint32_t code;
+        bool is_first = c == line->value;
+        int i = read_lookalike(&c, &code);
+        if (i < 0)
+            continue;
+        bool is_last = *c == '\0' || (strchr("#;", *c) != NULL && c[1] == ' ');
+        line->has_invisible_edge = i > 0 && is_bare && (is_first || is_last);
+        snprintf(line->hint, sizeof line->hint, " (the line contains %s, U+%04X)", lookalikes[i][0], code);
     }
 }
 

@@ -28,6 +28,9 @@ bool settings_open(struct settings_file *f, const char *path);
 /* False at the end, or at a line with something wrong in it. */
 bool settings_next(struct settings_file *f, struct settings_line *ret);
 void settings_close(struct settings_file *f);
+/* Returns a phrase such as "a no-break space" if the value begins or ends with a character that is easy to overlook,
+ * or NULL. */
+const char *settings_edge_lookalike(const char *value, uint32_t *ret_code);
 
 /* A file of one line, taken as it is but for the line's end. False: why, which quotes nothing of it.
  * errno is then ENODATA if the file is empty or blank. */

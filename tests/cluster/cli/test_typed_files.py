@@ -1,6 +1,7 @@
 """A file means the same however an editor or a shell has saved it, and a secret the same from every source."""
 import os
 import subprocess
+import tempfile
 
 from certs import TlsCluster
 from cluster import HOLDFAST, HOLDFASTD, Cluster, expect, wait_for
@@ -121,7 +122,18 @@ def test_invisible_characters_in_settings_are_named() -> None:
             run(HOLDFAST, "set", "k", "v", HOLDFAST_PROFILE=profile)
             holdfast.Client(profile=profile).close()
             save(check[-1], f"data_dir = {written}\nrequirepass = password\xa0")
-            run(*check)
+            run(*check, warns="requirepass begins or ends with a no-break space (U+00A0)")
+
+
+def test_odd_characters_that_cannot_be_rejected_cause_a_warning() -> None:
+    with tempfile.TemporaryDirectory() as directory:
+        check = (HOLDFASTD, "--check")
+        warning = "data_dir begins or ends with "
+        run(*check, "--data-dir", directory + "/d\u200b", warns=warning + "a zero-width character (U+200B)")
+        run(*check, warns=warning + "a no-break space", HOLDFAST_DATA_DIR=directory + "/d\xa0")
+        run(*check, "--config", save(directory + "/conf", "data_dir = \u201cd\u201d"),
+            warns=warning + "a typographic quote")
+        run(*check, "--data-dir", directory + "/a\xa0voil\xe0")
 
 
 def test_edited_files_of_a_data_directory() -> None:
