@@ -8,6 +8,7 @@ import os
 import shutil
 import subprocess
 import tempfile
+import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
@@ -41,14 +42,38 @@ class Supervisor:
         self.directory = Path(tempfile.mkdtemp(prefix="holdfast-"))
         self.process: subprocess.Popen[bytes] | None = None
         self.has_files = True
+        self._is_stopped = False
+        self._starting = threading.RLock()  # A signal handler may call `stop` while `stop` runs.
+
+    def start(self, argv: Sequence[str | os.PathLike[str]], environment: Mapping[str, bytes]) -> None:
+        """Create the process, unless `stop` was called first.
+
+        Another thread does this, because a signal handler or KeyboardInterrupt inside Popen would miss the process."""
+        errors: list[Exception] = []
+
+        def create() -> None:
+            try:
+                with self._starting:
+                    if not self._is_stopped:
+                        self.process = subprocess.Popen(argv, stdin=subprocess.DEVNULL, env=environment)
+            except Exception as error:
+                errors.append(error)
+
+        thread = threading.Thread(target=create, name="holdfast-execute", daemon=True)
+        thread.start()
+        thread.join()
+        if errors:
+            raise errors[0]
 
     def stop(self) -> bool:
         """Ask for the end of the command, and return whether it still runs. Any thread may call this method."""
-        if self.process and (self.process.poll() is not None or (self.directory / "result").exists()):
+        with self._starting:
+            self._is_stopped = True
+        if not self.process or self.process.poll() is not None or (self.directory / "result").exists():
             return False
         with contextlib.suppress(OSError):
             (self.directory / "stop").touch()
-        return self.process is not None
+        return True
 
     def set_deadlines(self, deadlines: list[Deadline]) -> None:
         lines = [f"{kind} {int(end * 1000)} {math.ceil(span * 1000)}\n" for kind, end, span in deadlines
@@ -82,23 +107,26 @@ def execute(hold: Hold, command: CommandLine, *, input: str | bytes = b"", outpu
         raise Failed("execute needs the holdfast program; add its directory to PATH, or set HOLDFAST_PROGRAM to it")
     supervisor = Supervisor()
     directory = supervisor.directory
+    not_started = Lost(f"the command was not started because {hold.label} is no longer held")
     try:
         hold.supervisors.add(supervisor)
         if hold.is_over() or not hold.is_held(hold.link.settings.timeout) or hold.is_over():
-            raise Lost(f"the command was not started because {hold.label} is no longer held")
+            raise not_started
         (directory / "input").write_bytes(as_bytes(input))
         if output:
             (directory / "output").touch()
         supervisor.set_deadlines(hold.deadlines())
-        supervisor.process = subprocess.Popen(
+        supervisor.start(
             [program, "supervise", _PROTOCOL, str(os.getpid()), "--grace", f"{grace_ms}ms", directory, "--", *argv],
-            stdin=subprocess.DEVNULL, env=environment)
+            environment)
+        if not supervisor.process:
+            raise not_started
         _attend(hold, supervisor, supervisor.process)
         return _result(hold, directory, check)
     finally:
         try:
+            supervisor.stop()
             if supervisor.process:
-                supervisor.stop()
                 supervisor.process.wait()
         finally:  # After a second interrupt, the missing deadline kills the command.
             shutil.rmtree(directory, ignore_errors=True)

@@ -187,6 +187,25 @@ asyncio.run(main())"""
             process.wait(60)
 
 
+def test_a_signal_during_the_start_ends_the_command_first():
+    stalls = """
+import signal, subprocess, sys
+class StallingPopen(subprocess.Popen):
+    def __init__(self, *args, **options):
+        super().__init__(*args, **options)
+        sys.stdin.readline()
+subprocess.Popen = StallingPopen
+signal.signal(signal.SIGUSR1, lambda *_: client.close())
+"""
+    for program, signum in ((UNDER_LOCK, signal.SIGINT), (IN_JOB, signal.SIGINT), (UNDER_LOCK, signal.SIGUSR1)):
+        with Cluster(1) as c, host(c, stalls + program) as (process, pids):
+            process.send_signal(signum)
+            print(file=process.stdin, flush=True)
+            succeed(c, program)
+            expect(not any(map(is_running, pids)), "the command outlived the hold of %r", program)
+            process.wait(60)
+
+
 def test_a_canceled_task_stops_its_command_and_keeps_its_lock(node):
     async def main():
         async with client.lock("l") as lock:
