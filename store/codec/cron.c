@@ -335,9 +335,9 @@ bool cron_parse(unsigned level, struct bytes text, struct cron *ret, char error[
     size_t n = split(text, words);
     if (n == 0 || !bytes_is_word(words[0], "@every"))
         return parse_fields(text, true, ret, error);
-    if (n < 2 || n > (level >= LEVEL_SIXTH ? CRON_FIELDS : 2))
+    if (n < 2 || (n > 2 && level < LEVEL_SIXTH))
         return reject(error, "@every needs one duration, such as 90s or 1h30m, not '%.*s'", SHOWN(text));
-    size_t len = (size_t)(words[n - 1].base - words[1].base) + words[n - 1].len;
+    size_t len = n == 2 ? words[1].len : text.len - (size_t)(words[1].base - text.base);
     return parse_every(level, bytes_at(words[1].base, len), ret, error);
 }
 
