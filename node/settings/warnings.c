@@ -1,4 +1,4 @@
-/* warnings.c - these are no errors, because flags and variables have no quotes that could keep such a character. */
+/* warnings.c - these are not errors, because flags and variables have no quotes that could keep such a character. */
 #include "node/settings/warnings.h"
 #include "node/settings/config_internal.h"
 #include "node/settings/secret_text.h"

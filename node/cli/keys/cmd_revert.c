@@ -232,8 +232,9 @@ const struct ctl_command revert_command = {
     .help = {
         .summary = "Undo changes to a key, or to the keys of a prefix",
         .details = "The keys need a rule of 'holdfast versions keep'. A key that did not exist then is deleted. A "
-                   "revert adds a version, so a second revert undoes the first. It is applied exactly once during a "
-                   "failover. Collections, erased values and ephemeral keys cannot be restored.\n"
+                   "revert adds a version, so a second revert undoes the first, unless a warning says otherwise. A "
+                   "revert is applied exactly once during a failover. Collections, erased values and ephemeral keys "
+                   "cannot be restored.\n"
                    "--dry-run also shows each change of a TTL. If the TTL of the earlier version has ended, the key "
                    "returns without a TTL, and a warning says so. With --prefix, keys that a second revert could "
                    "not bring back, such as ephemeral keys, are left alone and counted as skipped.\n"
