@@ -1,5 +1,4 @@
 """Plays one case: sends its steps to the actors' drivers or to the cluster, and checks the results."""
-import contextlib
 import itertools
 import json
 import math
@@ -17,7 +16,6 @@ from replies import fields
 MANUAL_TICK_S, REAL_TICK_S = 60, 2 * PATIENCE  # No timer of a client fires within a manual tick.
 LONG_TICKS = 200  # For waits and sessions that must not expire.
 WAIT_S = 10
-WATCH_WAIT_S = 3
 
 
 class Skipped(Exception):
@@ -34,7 +32,6 @@ class Stage:
     has_manual_clock: bool
     variables: dict[str, Any]
     drivers: Drivers
-    is_distant: bool
 
 
 class Play:
@@ -206,6 +203,10 @@ class Play:
         if driver.has_replied(actor):
             reply, _ = self.reply(actor)
             raise Skipped(reply["skip"]) if "skip" in reply else self.mismatch(reply)
+        if "wait" in options and self.stage.has_manual_clock:
+            # A request that expires before its LOCK WATCH counts as canceled. The client would then queue again,
+            # because the manual clock does not advance its own.
+            wait_for(self.has_waiting_connection, WAIT_S, "a connection that waits")
 
     # ---- Steps of the cluster ----
 
@@ -224,11 +225,6 @@ class Play:
             node.call("SET", timer, "", "PX", round(seconds * 1000))
             wait_for(lambda: not node.call("EXISTS", timer), seconds + WAIT_S, "time to pass")
             return
-        if self.stage.is_distant and self.pending:
-            # A queued client may need some round trips to start its LOCK WATCH. If its request expired before that,
-            # the client would queue again, because its own clock has not advanced. A paused client never watches.
-            with contextlib.suppress(Failed):
-                wait_for(lambda: int(node.info("clients")["blocked_clients"]), WATCH_WAIT_S, "a blocked client")
         # A session that is shorter than a tick is the client's own choice. In real time, the client would renew it.
         short = [each for each in map(fields, node.call("SESSION", "LIST")) if each["ttl"] < self.tick_s * 1000]
         n_parts = math.ceil(max((seconds * 2000 / each["ttl"] for each in short), default=1))

@@ -64,7 +64,7 @@ def open_stage(release: str | None, link: Link | None = None) -> Iterator[Stage]
         set_user(cluster, "basic", "on >basic +@all -lock|extend ~*")
         deaf.bind(("127.0.0.1", 0))
         variables = {"$nowhere": "%s:%d" % deaf.getsockname(), "$too_long": "x" * (VALUE_BYTES_MAX + 1)}
-        yield Stage(cluster.wait_leader(), cluster.addresses(), level, not release, variables, drivers, bool(link))
+        yield Stage(cluster.wait_leader(), cluster.addresses(), level, not release, variables, drivers)
 
 
 def mixed_casts(case: contract.Case, position: int, level: int) -> list[Cast]:
