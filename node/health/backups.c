@@ -1,5 +1,5 @@
 /* backups.c - the newest time that any node reports counts. The nodes exchange that time
- * (node/server/member/backup/backup_time.c), so it survives the loss of the node that made the backup. */
+ * (node/server/member/peers/backup_time.c), so it survives the loss of the node that made the backup. */
 #include "node/health/backups.h"
 #include "node/client/fields.h"
 #include <inttypes.h>
