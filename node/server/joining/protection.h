@@ -43,6 +43,11 @@ struct protection {
     } peers[REPLICA_MEMBERS_MAX]; /* The connected peers that have reported. */
 };
 
+static inline unsigned protection_inherited(const struct protection_level *level)
+{
+    return level->required & ~level->own;
+}
+
 /* The node's settings have these flags. hash is that of requirepass, or empty. */
 void protection_set_own(struct protection *p, unsigned flags, const char *hash);
 /* A peer has reported. Only the flags in may_inherit can be inherited from this report. Returns true if the peer

@@ -94,6 +94,23 @@ void node_on_script_query(struct node *n,
     n->cluster.script_guard.ask_ctx = ctx;
 }
 
+bool node_scrub(struct node *n)
+{
+    struct replica_status s;
+    replica_status(n->cluster.replica, &s);
+    return !replica_replaces_state(n->cluster.replica) && scrubber_ask(&n->scrubber, s.snapshots_installed);
+}
+
+const struct scrubber *node_scrubber(const struct node *n)
+{
+    return &n->scrubber;
+}
+
+struct cluster *node_manual_clock(struct node *n)
+{
+    return n->cluster.manual.is_on ? &n->cluster : NULL;
+}
+
 void node_path_in(const struct node *n, const char *name, char path[NODE_PATH_BYTES])
 {
     snprintf(path, NODE_PATH_BYTES, "%s/%s", n->config.data_dir, name);

@@ -143,10 +143,8 @@ int node_open_links(struct node *n, char error[256]);
 void node_start_loop(struct node *n);
 void node_stop_loop(struct node *n);
 void node_observe_long_work(struct node *n); /* From now on, long work is interrupted to send heartbeats. */
+void node_report_long_iteration(struct node *n);
 void node_hurry_housekeeping(struct node *n);
-
-/* shutdown.c */
-void node_continue_drain(struct node *n);
 
 /* repair.c. The first two functions are `die` and `damaged` of struct cluster_owner. */
 void node_die(void *ctx, enum node_exit status, const char *why);

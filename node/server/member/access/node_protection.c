@@ -27,48 +27,6 @@ static const struct {
     {PROTECT_PEER_PROOF, "peer_tls or peer_secret_use = require"},
 };
 
-static unsigned inherited_by(const struct protection_level *level)
-{
-    return level->required & ~level->own;
-}
-
-/* ---- What the client side asks ---- */
-
-unsigned node_inherited(const struct node *n)
-{
-    return inherited_by(&n->access.protection.self);
-}
-
-const char *node_inherited_password(const struct node *n)
-{
-    return (node_inherited(n) & PROTECT_PASSWORD) != 0 ? n->access.protection.self.hash : NULL;
-}
-
-uint64_t node_asks_certificates_since_ms(const struct node *n)
-{
-    return n->access.asks_certificates_since_ms;
-}
-
-bool node_knows_protection(const struct node *n)
-{
-    struct user u;
-    const char *hash = node_inherited_password(n);
-    if (n->access.awaits_cluster)
-        return false;
-    return hash == NULL || *hash != '\0' || !node_user(n, bytes_of_text(USER_DEFAULT), &u) || !u.on || !u.nopass;
-}
-
-const char *node_missing_setting(const struct node *n)
-{
-    unsigned inherited = node_inherited(n);
-    if ((inherited & PROTECT_TLS_ONLY) != 0 && trust_for_clients() == NULL)
-        return "tls_cert_file";
-    if ((inherited & PROTECT_CLIENT_CERTS) != 0 && (n->access.protection.self.required & PROTECT_TLS_ONLY) != 0 &&
-        n->access.asks_certificates_since_ms == UINT64_MAX)
-        return "tls_ca_file";
-    return !n->access.awaits_cluster && !node_knows_protection(n) ? "requirepass" : NULL;
-}
-
 /* ---- Reports ---- */
 
 void node_report_protection(struct node *n, uint64_t peer)
@@ -141,7 +99,7 @@ static void relax(struct node *n, const struct replica_status *s)
 /* A password whose hash is unknown may turn out to be a user's, so it is not logged as inherited. */
 static unsigned surely_inherited_by(const struct protection_level *level)
 {
-    return inherited_by(level) & ~(level->hash[0] == '\0' ? (unsigned)PROTECT_PASSWORD : 0u);
+    return protection_inherited(level) & ~(level->hash[0] == '\0' ? (unsigned)PROTECT_PASSWORD : 0u);
 }
 
 static void log_missing_setting(struct node *n)
@@ -210,7 +168,7 @@ void node_keep_protection(struct node *n)
         return;
     }
     log_changes(surely_inherited_by(&a->applied), surely_inherited_by(self));
-    enforce(n, inherited_by(&a->applied), inherited_by(self));
+    enforce(n, protection_inherited(&a->applied), protection_inherited(self));
     a->applied = *self;
     node_keep_policy(n);
     for (size_t i = 0; i < REPLICA_MEMBERS_MAX; i++) /* A joining node has peers before it knows the members. */

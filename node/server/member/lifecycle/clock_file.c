@@ -64,8 +64,3 @@ int node_open_clock(struct node *n, char error[256])
                                             : "nothing expires until CLOCK ADVANCE moves the time");
     return 0;
 }
-
-struct cluster *node_manual_clock(struct node *n)
-{
-    return n->cluster.manual.is_on ? &n->cluster : NULL;
-}

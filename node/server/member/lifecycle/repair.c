@@ -117,15 +117,3 @@ void node_check_state(struct node *n)
         store_damage(n);
     }
 }
-
-bool node_scrub(struct node *n)
-{
-    struct replica_status s;
-    replica_status(n->cluster.replica, &s);
-    return !replica_replaces_state(n->cluster.replica) && scrubber_ask(&n->scrubber, s.snapshots_installed);
-}
-
-const struct scrubber *node_scrubber(const struct node *n)
-{
-    return &n->scrubber;
-}

@@ -21,22 +21,6 @@ void node_drain(struct node *n, void (*on_drained)(void *ctx), void *ctx)
     node_hurry_housekeeping(n);
 }
 
-void node_continue_drain(struct node *n)
-{
-    struct requests *q = n->cluster.requests;
-    bool late = uv_now(n->loop) >= n->drain_until_ms;
-    struct replica_status s;
-    replica_status(n->cluster.replica, &s);
-    if (s.role == REPLICA_LEADER && !late && replica_transfer(n->cluster.replica, 0) != REPLICA_EINVAL)
-        return; /* The transfer is in progress. EINVAL means that no other voter can take over. */
-    requests_stop(q);
-    bool begins_log = n->cluster.damaged && replica_begins_log(n->cluster.replica);
-    if ((!requests_idle(q) || begins_log) && !late)
-        return;
-    n->drained = true;
-    n->on_drained(n->drain_ctx);
-}
-
 static void on_links_closed(void *ctx)
 {
     struct node *n = ctx;

@@ -9,6 +9,8 @@
 static void on_frame(void *ctx, uint64_t peer, uint8_t kind, const uint8_t *payload, size_t len)
 {
     struct node *n = ctx;
+    if (kind == PEER_INFO && node_receive_backup_time(n, bytes_at(payload, len)))
+        return;
     if (kind == PEER_ECHO || kind == PEER_ECHOED)
         round_trips_hear(n, peer, kind, payload, len);
     else if (kind == PEER_ACCOUNT_WANTED || kind == PEER_ACCOUNT || kind == PEER_INFO_WANTED || kind == PEER_INFO)

@@ -32,8 +32,6 @@ void node_receive_query(struct node *n, uint64_t peer, uint8_t kind, struct byte
 {
     enum node_query query = kind == PEER_INFO_WANTED || kind == PEER_INFO ? NODE_QUERY_INFO : NODE_QUERY_ACCOUNT;
     const struct node_query_listener *l = &n->query_listeners[query];
-    if (kind == PEER_INFO && node_receive_backup_time(n, payload))
-        return;
     if (l->received != NULL)
         l->received(l->ctx, peer, kind == frames[query].request, payload);
 }
