@@ -81,8 +81,8 @@ function(module directory)
   list(TRANSFORM uses REPLACE / _)
   string(REPLACE / _ name hf_${directory})
   file(GLOB sources CONFIGURE_DEPENDS ${directory}/*.c)
-  # The subdirectories of these modules call each other, so they are no modules of their own.
-  if(directory MATCHES "^(store/script|node/server/member)$")
+  # The subdirectories of this module call each other, so they are no modules of their own.
+  if(directory STREQUAL store/script)
     file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${directory}/*.c)
   endif()
   list(FILTER sources EXCLUDE REGEX "/main\\.c$")

@@ -3,7 +3,7 @@
 #
 # module(DIRECTORY USES...) names the earlier modules and the libraries whose headers and symbols the directory may use.
 # Every module outside raft/ may also use store/base. The comment above a module describes it in the manual.
-# The subdirectories of store/script and of node/server/member are parts of those modules.
+# The subdirectories of store/script are parts of that module.
 
 # the base library: bytes, buffers, files, clocks, threads, hash tables, heaps, the work meter
 module(store/base)
@@ -115,10 +115,37 @@ module(node/server/joining store/codec store raft/io raft/net raft node/resp nod
 module(node/server/guards store/files store raft/io raft/log raft node/settings node/server/logging node/server/cluster
   node/server/joining lib_sockets)
 
-# this node on libuv: startup, event loop and shutdown; `identity/`, `peers/`, `backup/`, `status/`
-module(node/server/member store/text store/codec store/rows store/files store/dump store/script store raft/io raft/log
-  raft/link raft node/settings node/client node/server/logging node/server/tls node/server/events node/server/requests
-  node/server/cluster node/server/joining node/server/guards lib_uv lib_ssl)
+# this node's shared state; heartbeats during long work, time zone files
+module(node/server/member store/text store/codec store raft/link raft node/settings node/server/requests
+  node/server/cluster node/server/joining node/server/guards lib_uv)
+
+# which node of which cluster this is, its peer address, superseded clusters
+module(node/server/member/identity store/rows store raft/link raft node/settings node/server/logging node/server/tls
+  node/server/cluster node/server/joining node/server/member lib_uv lib_ssl)
+
+# the password, TLS requirements and policy that the node inherits from its cluster
+module(node/server/member/access store raft/link raft node/settings node/server/logging node/server/tls
+  node/server/cluster node/server/joining node/server/member)
+
+# making and checking snapshots; backups and exports
+module(node/server/member/backup store/files store/dump store raft node/settings node/server/logging
+  node/server/requests node/server/cluster node/server/member node/server/member/access lib_uv)
+
+# the node's links, and the frames that are not Raft's
+module(node/server/member/peers store raft/link raft node/client node/server/logging node/server/tls node/server/cluster
+  node/server/joining node/server/member node/server/member/identity node/server/member/access node/server/member/backup
+  lib_uv)
+
+# what the node reports about itself, also as a Redis Cluster or Sentinel node
+module(node/server/member/status store/codec store/rows store raft/link raft node/settings node/server/logging
+  node/server/events node/server/requests node/server/cluster node/server/guards node/server/member
+  node/server/member/identity node/server/member/access node/server/member/peers lib_uv)
+
+# this node on libuv: startup, event loop, repair and shutdown
+module(node/server/member/lifecycle store/text store/files store/script store raft/link raft node/settings
+  node/server/logging node/server/events node/server/requests node/server/cluster node/server/joining node/server/guards
+  node/server/member node/server/member/identity node/server/member/access node/server/member/backup
+  node/server/member/peers node/server/member/status lib_uv)
 
 # command lookup, permission checks, encoder helpers, reply texts
 module(node/server/dispatch store/text store/codec raft/io node/resp node/settings node/server/requests lib_ssl)
@@ -126,28 +153,30 @@ module(node/server/dispatch store/text store/codec raft/io node/resp node/settin
 # client connections: I/O, request order, transactions, slow log, logins, audit log
 module(node/server/conn store/text store/codec store/ops store raft/io raft/net raft/tls raft/link node/resp
   node/settings node/server/logging node/server/tls node/server/events node/server/requests node/server/cluster
-  node/server/member node/server/dispatch lib_uv lib_ssl lib_jansson lib_sockets)
+  node/server/member node/server/member/access node/server/member/peers node/server/member/status node/server/dispatch
+  lib_uv lib_ssl lib_jansson lib_sockets)
 
 # `INFO`, metrics, the census of queues and schedules, the HTTP server
 module(node/server/monitor store store/codec store/jobs raft/io raft/net raft/tls node/resp node/settings
   node/server/logging node/server/tls node/server/events node/server/requests node/server/cluster node/server/joining
-  node/server/guards node/server/member node/server/dispatch node/server/conn lib_uv lib_microhttpd lib_gnutls
-  lib_sockets)
+  node/server/guards node/server/member node/server/member/access node/server/member/backup node/server/member/peers
+  node/server/member/status node/server/dispatch node/server/conn lib_uv lib_microhttpd lib_gnutls lib_sockets)
 
 # one file per command group: table rows, encoders, handlers, documentation
 module(node/server/commands store/text store/codec store/types store/coordination store/ops store/script raft/io
   node/resp node/values node/settings node/server/logging node/server/events node/server/requests node/server/cluster
-  node/server/joining node/server/guards node/server/member node/server/dispatch node/server/conn node/server/monitor
-  store/dump store lib_jansson)
+  node/server/joining node/server/guards node/server/member node/server/member/identity node/server/member/backup
+  node/server/member/status node/server/dispatch node/server/conn node/server/monitor store/dump store lib_jansson)
 
 # the web UI: JSON panels and logins; HTML and scripts in `site/`
 module(node/server/web store/codec store/jobs raft/io node/resp node/client node/health node/server/requests
-  node/server/member node/server/dispatch node/server/conn node/server/monitor lib_ssl lib_jansson lib_xxhash
-  lib_sockets)
+  node/server/member node/server/member/access node/server/member/peers node/server/member/status node/server/dispatch
+  node/server/conn node/server/monitor lib_ssl lib_jansson lib_xxhash lib_sockets)
 
 # `main()` of `holdfastd`, reloading settings, systemd notifications
 module(node/server raft/io raft/net node/settings node/server/logging node/server/tls node/server/guards
-  node/server/member node/server/conn node/server/monitor node/server/commands node/server/web lib_uv lib_sockets)
+  node/server/member node/server/member/identity node/server/member/status node/server/member/lifecycle node/server/conn
+  node/server/monitor node/server/commands node/server/web lib_uv lib_sockets)
 
 # starting another program: its environment, streams and exit status; whether a process has exited
 module(node/cli/spawn)
@@ -160,7 +189,8 @@ module(node/cli/transfer store/files node/resp node/client lib_sockets)
 
 # offline recovery: choosing the best source, building a new data directory
 module(node/cli/recover store/text store/codec store/rows store/files store/salvage store raft/io raft/log raft
-  node/settings node/server/joining node/server/guards node/server/member node/server/commands node/cli/transfer lib_uv)
+  node/settings node/server/joining node/server/guards node/server/member/identity node/server/commands
+  node/cli/transfer lib_uv)
 
 # import and export of keys and jobs: backups, JSON, Redis, etcd, Consul and Sloth Runner
 module(node/cli/import store/text store/codec store/dump node/resp node/values node/settings node/client
@@ -216,9 +246,9 @@ module(node/cli node/settings node/client node/cli/bridge node/cli/base node/cli
 
 # `main()` of the full `holdfast`; installing and starting this machine's node; `recover`
 module(node/cli/full store/codec store/rows store/files store/salvage store raft/io raft/log raft/net raft node/resp
-  node/settings node/client node/health node/server/joining node/server/guards node/server/member node/cli/spawn
-  node/cli/recover node/cli/base node/cli/cluster node/cli/setup node/cli/backup node/cli lib_uv lib_jansson
-  lib_sockets)
+  node/settings node/client node/health node/server/joining node/server/guards node/server/member/identity
+  node/cli/spawn node/cli/recover node/cli/base node/cli/cluster node/cli/setup node/cli/backup node/cli lib_uv
+  lib_jansson lib_sockets)
 
 # `state.core`, the C part of the Lua client
 module(lua/native node/resp node/client lib_lua lib_jansson lib_sockets)

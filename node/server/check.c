@@ -3,7 +3,7 @@
 #include "node/server/check.h"
 #include "node/server/check_addresses.h"
 #include "node/server/logging/exit.h"
-#include "node/server/member/node.h"
+#include "node/server/member/identity/identity.h"
 #include "node/settings/installed.h"
 #include "node/settings/secrets.h"
 #include "node/settings/warnings.h"

@@ -6,6 +6,7 @@
 #include "node/server/conn/server.h"
 #include "node/server/logging/log.h"
 #include "node/server/member/node.h"
+#include "node/settings/policy.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

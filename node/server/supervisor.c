@@ -2,6 +2,7 @@
  * come from the loop, so they end when it hangs; a node that only lacks a leader is alive. */
 #include "node/server/supervisor.h"
 #include "node/server/logging/log.h"
+#include "node/server/member/status/status.h"
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>

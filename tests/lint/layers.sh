@@ -38,7 +38,7 @@ check_symbols() {
         }
         function module_of(path) {
             sub(/\/[^\/]*$/, "", path)
-            return match(path, /^(store\/script|node\/server\/member)\//) ? substr(path, 1, RLENGTH - 1) : path
+            return match(path, /^store\/script\//) ? substr(path, 1, RLENGTH - 1) : path
         }
         $3 == "U" { used[$1 " " $2] = 1; next }
         { owners[$2] = owners[$2] " " module_of($1) }
@@ -77,7 +77,7 @@ check_includes() {
         }
         function room_of(path) {
             sub(/\/[^\/]*$/, "", path)
-            return match(path, /^(store\/script|node\/server\/member)\//) ? substr(path, 1, RLENGTH - 1) : path
+            return match(path, /^store\/script\//) ? substr(path, 1, RLENGTH - 1) : path
         }
         function library_of(h) {
             if (h ~ /^sqlite3(ext)?\.h$/) return "lib_sqlite"
@@ -213,6 +213,8 @@ breach|store/base/a.c|int64_t now = clock_wall_us();
 fine|store/base/clock.c|clock_gettime(CLOCK_REALTIME, &now);
 fine|store/script/a.c|#include <lua.h>
 fine|store/script/frozen/a.c|#include "store/script/library/lib.h"
+breach|node/server/member/backup/a.c|#include "node/server/member/peers/queries.h"
+breach|node/server/member/a.c|#include "node/server/member/status/status.h"
 fine|node/server/member/peers/a.c|#include "node/server/member/backup/saver.h"
 fine|store/rows/a.c|#include <sqlite3.h>
 fine|raft/tls/a.c|#include <openssl/ssl.h>

@@ -5,6 +5,7 @@
 #include "node/server/dispatch/rules.h"
 #include "node/server/member/node.h"
 #include "node/server/member/status/onlooker.h"
+#include "node/server/member/status/status.h"
 #include "node/server/monitor/cluster_limits.h"
 #include "store/base/clock.h"
 #include "store/base/hex.h"

@@ -3,6 +3,7 @@
  * atomically. */
 #include "node/server/commands/commands_internal.h"
 #include "node/server/conn/login.h"
+#include "node/server/member/backup/backup.h"
 #include "node/server/member/node.h"
 #include "node/server/member/backup/saver.h"
 #include <errno.h>

@@ -6,6 +6,7 @@
 #include "node/server/logging/log.h"
 #include "node/server/member/node.h"
 #include "node/server/member/backup/saver.h"
+#include "node/server/member/status/status.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -4,7 +4,9 @@
 #include "node/server/cluster/cluster.h"
 #include "node/server/conn/login.h"
 #include "node/server/joining/join.h"
+#include "node/server/member/identity/identity.h"
 #include "node/server/member/node.h"
+#include "node/server/member/status/status.h"
 #include "node/settings/secret_text.h"
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,6 +1,6 @@
 /* memory.c - MEMORY: what monitoring asks a Redis for, answered as far as it means something here. */
 #include "node/server/commands/commands_internal.h"
-#include "node/server/member/node.h"
+#include "node/server/member/status/status.h"
 #include "node/settings/memory.h"
 #include <inttypes.h>
 #include <malloc.h>

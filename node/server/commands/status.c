@@ -1,6 +1,6 @@
 /* status.c - where this node stands: TIME, ROLE, WAIT, WAITAOF. */
 #include "node/server/commands/commands_internal.h"
-#include "node/server/member/node.h"
+#include "node/server/member/status/status.h"
 #include "store/base/clock.h"
 #include <inttypes.h>
 #include <stdio.h>

@@ -5,7 +5,7 @@
 #include "node/server/conn/conn_internal.h"
 #include "node/server/dispatch/table.h"
 #include "node/server/logging/log.h"
-#include "node/server/member/node.h"
+#include "node/server/member/status/status.h"
 #include <inttypes.h>
 #include <stdio.h>
 

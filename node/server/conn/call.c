@@ -3,6 +3,7 @@
 #include "node/server/conn/login.h"
 #include "node/server/dispatch/reply.h"
 #include "node/server/member/node.h"
+#include "node/server/member/status/status.h"
 #include <stdio.h>
 
 /* command: NULL if only an option or argument needs the level. */

@@ -5,6 +5,7 @@
 #include "node/server/dispatch/table.h"
 #include "node/server/logging/log.h"
 #include "node/server/member/node.h"
+#include "node/server/member/status/status.h"
 
 #define ISOLATION_TICK_MS 1000
 #define ISOLATION_STALLED_MS 2000 /* A leader that is reported as stalled has been silent for longer than this. */

@@ -8,6 +8,7 @@
 #include "node/server/dispatch/rules.h"
 #include "node/server/dispatch/server_channels.h"
 #include "node/server/logging/log.h"
+#include "node/server/member/access/access.h"
 #include "node/server/member/node.h"
 #include "store/base/little.h"
 #include <openssl/crypto.h>

@@ -2,6 +2,7 @@
 #include "node/server/conn/refused_state.h"
 #include "node/server/conn/conn_internal.h"
 #include "node/server/member/node.h"
+#include "node/server/member/status/status.h"
 #include <stdio.h>
 
 #define REFUSED_STATE_CLOSE_MS 5000

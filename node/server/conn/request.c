@@ -8,7 +8,9 @@
 #include "node/server/conn/tx_run.h"
 #include "node/server/dispatch/reply.h"
 #include "node/server/events/listeners.h"
+#include "node/server/member/access/access.h"
 #include "node/server/member/node.h"
+#include "node/server/member/status/status.h"
 #include "store/ops/op_table.h"
 #include "store/text/glob.h"
 #include <stdio.h>

@@ -5,6 +5,7 @@
 #include "node/server/events/listeners.h"
 #include "node/server/logging/exit.h"
 #include "node/server/logging/log.h"
+#include "node/server/member/access/access.h"
 #include "node/settings/memory.h"
 #include "store/base/clock.h"
 #include <assert.h>

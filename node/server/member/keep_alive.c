@@ -1,5 +1,5 @@
 /* keep_alive.c - sends heartbeats during a long iteration of the event loop, so that the leader keeps its role. */
-#include "node/server/member/node_internal.h"
+#include "node/server/member/node_state.h"
 #include "store/read_timer.h"
 
 #define BUSY_MS 50 /* An iteration that takes longer may delay heartbeats. */

@@ -1,5 +1,5 @@
-/* node.c - gives the other modules access to the parts of a node. node_internal.h lists the files that run it. */
-#include "node/server/member/node_internal.h"
+/* node.c - gives the other modules access to the parts of a node. */
+#include "node/server/member/node_state.h"
 #include <stdio.h>
 
 struct cluster *node_cluster(struct node *n)

@@ -2,6 +2,7 @@
 #include "node/server/monitor/cluster_limits.h"
 #include "node/server/conn/server.h"
 #include "node/server/member/status/onlooker.h"
+#include "node/server/member/status/status.h"
 #include <assert.h>
 
 static void add(void *ctx, const char *name, uint64_t used, uint64_t max)

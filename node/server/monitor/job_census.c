@@ -7,6 +7,7 @@
 #include "node/server/monitor/job_census.h"
 #include "node/server/conn/server.h"
 #include "node/server/logging/quote.h"
+#include "node/server/member/status/status.h"
 #include "store/base/buf.h"
 #include "store/base/hashtable.h"
 #include <assert.h>

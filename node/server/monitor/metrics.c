@@ -10,6 +10,7 @@
 #include "node/server/conn/server.h"
 #include "node/server/conn/slow.h"
 #include "node/server/dispatch/table.h"
+#include "node/server/member/backup/backup.h"
 #include "node/server/member/backup/saver.h"
 #include "node/server/monitor/info.h"
 #include "node/server/monitor/cluster_limits.h"

@@ -1,7 +1,7 @@
 /* metrics.h - what this node counts and how it fares, for machines: the numbers of INFO in Prometheus's text format,
  * and whether clients should be sent here. Loop thread. */
 #pragma once
-#include "node/server/member/node.h"
+#include "node/server/member/status/status.h"
 #include "node/resp/resp.h"
 #include "raft/io/histogram.h"
 

@@ -1,7 +1,7 @@
 /* access.c - with a reverse proxy, a request travels two hops, and both must be private. The socket shows the hop that
  * ends at this node. The header Origin, which a page cannot forge, shows the hop that begins at the browser. */
 #include "node/server/web/access.h"
-#include "node/server/member/node.h"
+#include "node/server/member/access/access.h"
 #include <arpa/inet.h>
 #include <string.h>
 #include <strings.h>

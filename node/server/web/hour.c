@@ -2,7 +2,7 @@
 #include "node/server/web/hour.h"
 #include "node/server/conn/server.h"
 #include "node/server/dispatch/table.h"
-#include "node/server/member/node.h"
+#include "node/server/member/status/status.h"
 #include "node/server/monitor/job_census.h"
 
 #define HOUR_LEAP 500000000 /* Of the revision between two samples: a restore has lifted it. */

@@ -3,6 +3,7 @@
  * and what is found goes into a later one: at once, if it is from a member that was missing. */
 #include "node/server/web/page.h"
 #include "node/server/conn/server.h"
+#include "node/server/member/status/status.h"
 #include "node/server/web/api.h"
 #include "node/server/web/hour.h"
 #include "node/server/web/locks.h"

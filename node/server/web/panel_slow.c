@@ -1,5 +1,6 @@
 /* panel_slow.c - what a member calls a command is not passed on: it only finds the row, and the name is the table's. */
 #include "node/server/dispatch/table.h"
+#include "node/server/member/status/status.h"
 #include "node/server/web/panels.h"
 
 static json_t *entry_json(uint64_t node, const struct account_slow *e)

@@ -5,6 +5,7 @@
 #include "node/server/member/peers/queries.h"
 #include "node/server/member/status/onlooker.h"
 #include "node/server/member/peers/round_trips.h"
+#include "node/server/member/status/status.h"
 #include <stdio.h>
 
 #define MEMBER_SILENCE_MS 3000

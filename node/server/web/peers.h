@@ -1,6 +1,6 @@
 /* peers.h - the members' accounts of themselves: asked for, and given, over the peer links. Loop thread. */
 #pragma once
-#include "node/server/member/node.h"
+#include "node/server/member/status/status.h"
 #include "node/server/web/account.h"
 
 struct peers;

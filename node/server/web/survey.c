@@ -6,6 +6,7 @@
 #include "node/server/web/survey.h"
 #include "node/server/conn/server.h"
 #include "node/server/member/peers/queries.h"
+#include "node/server/member/status/status.h"
 #include "node/server/monitor/info.h"
 #include "node/server/web/public_info.h"
 #include "store/base/clock.h"

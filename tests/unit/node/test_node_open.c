@@ -1,7 +1,7 @@
 /* test_node_open.c - the options that node_open() derives from the settings. The linker's --wrap replaces
  * cluster_open() with a function that records them and fails, so the node opens no socket. */
 #include "node/server/cluster/cluster.h"
-#include "node/server/member/node.h"
+#include "node/server/member/lifecycle/lifecycle.h"
 #include "node/settings/config.h"
 #include "tests/support/unit.h"
 #include <stddef.h>

@@ -6,8 +6,9 @@
  * not return when the operator removes that line again.
  *
  * tls_client_certs is passed on to protection.h, which has its own rule for when the requirement ends. */
-#include "node/server/member/node_internal.h"
 #include "node/server/logging/log.h"
+#include "node/server/member/access/access_state.h"
+#include "node/server/member/node_state.h"
 #include "store/base/file.h"
 #include "store/base/text_file.h"
 #include <errno.h>
@@ -30,7 +31,7 @@ static bool is_own(const struct node_policy *p, const struct config_setting *set
 bool node_policy_value(const struct node *n, const struct config *running, const struct config_setting *setting,
                        char ret[POLICY_VALUE_MAX])
 {
-    bool is_inherited = policy_find(n->policy.inherited, setting, ret);
+    bool is_inherited = policy_find(n->access->policy.inherited, setting, ret);
     config_format(running, setting, ret, POLICY_VALUE_MAX);
     if (setting != client_certs() || (node_inherited(n) & PROTECT_CLIENT_CERTS) == 0)
         return is_inherited;
@@ -52,14 +53,14 @@ static bool store_text(struct node *n, const char *name, const char *text, char 
     disk_sync_bans++;
     if (is_stored)
         strcpy(held, text);
-    else if (!n->policy.store_failed)
+    else if (!n->access->policy.store_failed)
         log_warning("cannot write the file %s: %s", name, strerror(errno));
     return is_stored;
 }
 
 void node_keep_policy(struct node *n)
 {
-    struct node_policy *p = &n->policy;
+    struct node_policy *p = &n->access->policy;
     const struct config_setting *setting;
     char inherited[POLICY_TEXT_MAX] = "", value[POLICY_VALUE_MAX];
     if (p->running == NULL)
@@ -72,7 +73,7 @@ void node_keep_policy(struct node *n)
         policy_add(p->enforced, setting, value);
     }
     strcpy(p->inherited, inherited);
-    p->store_failed = n->access.store_failed || !store_text(n, INHERITED_FILE, p->inherited, p->stored_inherited) ||
+    p->store_failed = n->access->store_failed || !store_text(n, INHERITED_FILE, p->inherited, p->stored_inherited) ||
                       !store_text(n, POLICY_FILE, p->enforced, p->stored_enforced);
 }
 
@@ -85,8 +86,8 @@ static bool load_text(const struct node *n, const char *name, char ret[POLICY_TE
 
 int node_load_policy(struct node *n, char error[256])
 {
-    load_text(n, POLICY_FILE, n->policy.stored_enforced); /* If it cannot be read, it is written again. */
-    if (load_text(n, INHERITED_FILE, n->policy.stored_inherited))
+    load_text(n, POLICY_FILE, n->access->policy.stored_enforced); /* If it cannot be read, it is written again. */
+    if (load_text(n, INHERITED_FILE, n->access->policy.stored_inherited))
         return 0;
     snprintf(error, 256,
              "cannot read the file " INHERITED_FILE
@@ -113,14 +114,14 @@ const char *node_unenforced_policy(struct node *n, const struct config *c)
 {
     if (cannot_check_certificates(n, c))
         return CLIENT_CERTS;
-    n->policy.lacks_audit_file = n->policy.lacks_audit_file && !can_append(c->audit_file);
-    return n->policy.lacks_audit_file ? "audit_file" : NULL;
+    n->access->policy.lacks_audit_file = n->access->policy.lacks_audit_file && !can_append(c->audit_file);
+    return n->access->policy.lacks_audit_file ? "audit_file" : NULL;
 }
 
 /* An audit file that cannot be opened does not stop the node, because its lines then go to the log. */
 static void inherit(struct node *n, const struct config_setting *setting, const char *value)
 {
-    struct node_policy *p = &n->policy;
+    struct node_policy *p = &n->access->policy;
     char why[CONFIG_ERROR_MAX];
     if (config_set(p->running, setting, value, why) != 0) {
         log_error("cannot inherit the setting %s from the cluster: %s", config_setting_name(setting), why);
@@ -138,7 +139,7 @@ static void inherit(struct node *n, const struct config_setting *setting, const 
 
 void node_inherit_policy(struct node *n, struct bytes offer)
 {
-    struct node_policy *p = &n->policy;
+    struct node_policy *p = &n->access->policy;
     const struct config_setting *setting;
     char text[POLICY_TEXT_MAX], value[POLICY_VALUE_MAX];
     if (p->running == NULL || !n->config.inherit_protection)
@@ -148,7 +149,7 @@ void node_inherit_policy(struct node *n, struct bytes offer)
         if (is_own(p, setting) || policy_find(p->inherited, setting, value) || !policy_find(text, setting, value))
             continue;
         if (setting == client_certs())
-            n->access.protection.self.required |= PROTECT_CLIENT_CERTS | PROTECT_HEIR;
+            n->access->protection.self.required |= PROTECT_CLIENT_CERTS | PROTECT_HEIR;
         else
             inherit(n, setting, value);
     }
@@ -160,10 +161,10 @@ void node_inherit_policy(struct node *n, struct bytes offer)
 
 void node_follow_settings(struct node *n, struct config *running)
 {
-    bool is_first = n->policy.running == NULL;
-    n->policy.running = running;
+    bool is_first = n->access->policy.running == NULL;
+    n->access->policy.running = running;
     if (is_first)
-        node_inherit_policy(n, bytes_of_text(n->policy.stored_inherited));
-    if (running != NULL && is_own(&n->policy, client_certs()))
-        n->access.protection.self.required &= ~(unsigned)PROTECT_HEIR;
+        node_inherit_policy(n, bytes_of_text(n->access->policy.stored_inherited));
+    if (running != NULL && is_own(&n->access->policy, client_certs()))
+        n->access->protection.self.required &= ~(unsigned)PROTECT_HEIR;
 }

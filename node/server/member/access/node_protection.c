@@ -4,8 +4,9 @@
  * A node sends its report first on each new link, so a peer has the report before any log entry. The report repeats
  * the version of the users, because a node that waits for a snapshot drops PEER_USERS. It ends with the node's
  * policy (node_policy.c). */
-#include "node/server/member/node_internal.h"
 #include "node/server/logging/log.h"
+#include "node/server/member/access/access_state.h"
+#include "node/server/member/node_state.h"
 #include "node/server/tls/trust.h"
 #include "store/base/hex.h"
 #include "store/base/little.h"
@@ -31,14 +32,14 @@ static const struct {
 
 void node_report_protection(struct node *n, uint64_t peer)
 {
-    const struct protection_level *self = &n->access.protection.self;
+    const struct protection_level *self = &n->access->protection.self;
     uint8_t report[REPORT_BYTES + POLICY_TEXT_MAX] = {0};
-    size_t policy_len = strlen(n->policy.enforced);
+    size_t policy_len = strlen(n->access->policy.enforced);
     little_put_u32(report + AT_OWN, self->own);
     little_put_u32(report + AT_REQUIRED, self->required);
     little_put_u64(report + AT_USERS, store_users_version(n->cluster.store));
     memcpy(report + AT_HASH, self->hash, strnlen(self->hash, USER_HASH_CHARS));
-    memcpy(report + REPORT_BYTES, n->policy.enforced, policy_len);
+    memcpy(report + REPORT_BYTES, n->access->policy.enforced, policy_len);
     links_send(n->links, peer, PEER_PROTECTION, report, REPORT_BYTES + policy_len, NULL, 0);
 }
 
@@ -56,7 +57,7 @@ static unsigned may_inherit(const struct node *n)
 {
     if (!n->config.inherit_protection || (n->caught_up && node_now_ms(n) >= n->began_ms + STARTUP_MS))
         return 0;
-    return n->access.is_first_startup ? PROTECT_ALL : PROTECT_PASSWORD;
+    return n->access->is_first_startup ? PROTECT_ALL : PROTECT_PASSWORD;
 }
 
 void node_hear_protection(struct node *n, uint64_t peer, struct bytes report)
@@ -66,10 +67,10 @@ void node_hear_protection(struct node *n, uint64_t peer, struct bytes report)
         return;
     if (little_u64(report.base + AT_USERS) > n->cluster.users_heard)
         n->cluster.users_heard = little_u64(report.base + AT_USERS);
-    bool is_new = protection_hear(&n->access.protection, peer, &level, may_inherit(n));
+    bool is_new = protection_hear(&n->access->protection, peer, &level, may_inherit(n));
     if (n->joined && may_inherit(n) == PROTECT_ALL)
         node_inherit_policy(n, bytes_at(report.base + REPORT_BYTES, report.len - REPORT_BYTES));
-    n->access.awaits_cluster = false;
+    n->access->awaits_cluster = false;
     node_keep_protection(n);
     node_keep_policy(n);
     if (is_new) /* It has missed any change since its link came up. */
@@ -88,12 +89,12 @@ static void relax(struct node *n, const struct replica_status *s)
 {
     uint64_t voters[REPLICA_MEMBERS_MAX];
     size_t n_voters = 0;
-    if (s->n_members == 0 || (n->joined && n->access.is_first_startup && !n->caught_up))
+    if (s->n_members == 0 || (n->joined && n->access->is_first_startup && !n->caught_up))
         return;
     for (size_t i = 0; i < s->n_members; i++)
         if (s->members[i].member.voter && s->members[i].member.id != s->id)
             voters[n_voters++] = s->members[i].member.id;
-    protection_relax(&n->access.protection, voters, n_voters);
+    protection_relax(&n->access->protection, voters, n_voters);
 }
 
 /* A password whose hash is unknown may turn out to be a user's, so it is not logged as inherited. */
@@ -105,11 +106,11 @@ static unsigned surely_inherited_by(const struct protection_level *level)
 static void log_missing_setting(struct node *n)
 {
     const char *missing = n->caught_up ? node_missing_setting(n) : NULL;
-    if (missing != NULL && missing != n->access.logged_missing)
+    if (missing != NULL && missing != n->access->logged_missing)
         log_error("this node rejects all clients: the cluster requires %s, which is not set on this node; set it and "
                   "restart the node",
                   missing);
-    n->access.logged_missing = missing;
+    n->access->logged_missing = missing;
 }
 
 static void log_changes(unsigned before, unsigned now)
@@ -127,10 +128,10 @@ static void log_changes(unsigned before, unsigned now)
 /* A node that dials without a proof cannot require one: after a restart of all nodes, none could connect. */
 static void enforce(struct node *n, unsigned before, unsigned now)
 {
-    const struct protection_level *self = &n->access.protection.self;
+    const struct protection_level *self = &n->access->protection.self;
     if (((before ^ now) & PROTECT_CLIENT_CERTS) != 0) {
         bool asks = trust_ask_clients((self->required & PROTECT_CLIENT_CERTS) != 0);
-        n->access.asks_certificates_since_ms = asks ? node_now_ms(n) : UINT64_MAX;
+        n->access->asks_certificates_since_ms = asks ? node_now_ms(n) : UINT64_MAX;
     }
     if (((before ^ now) & PROTECT_PEER_PROOF) != 0 &&
         (trust_peer_tls() >= STEP_SEND || trust_peer_secret() >= STEP_SEND))
@@ -140,7 +141,7 @@ static void enforce(struct node *n, unsigned before, unsigned now)
 /* If the write fails, for example on a full disk, the next call writes a new file. */
 static void store_if_changed(struct node *n)
 {
-    struct node_access *a = &n->access;
+    struct node_access *a = n->access;
     if (same_requirements(&a->protection.self, &a->stored))
         return;
     /* Security settings rarely change, and must be durable before this node reports them to its peers. */
@@ -156,7 +157,7 @@ static void store_if_changed(struct node *n)
 
 void node_keep_protection(struct node *n)
 {
-    struct node_access *a = &n->access;
+    struct node_access *a = n->access;
     const struct protection_level *self = &a->protection.self;
     struct replica_status s;
     replica_status(n->cluster.replica, &s);
@@ -184,14 +185,14 @@ void node_set_access(struct node *n, struct config *running, const char *hash)
                    (c->tls_client_certs ? PROTECT_CLIENT_CERTS : 0u) | (c->metrics_tls ? PROTECT_METRICS_TLS : 0u) |
                    (requires_proof ? PROTECT_PEER_PROOF : 0u);
     node_follow_settings(n, running);
-    protection_set_own(&n->access.protection, own, strlen(hash) == USER_HASH_CHARS ? hash : "");
+    protection_set_own(&n->access->protection, own, strlen(hash) == USER_HASH_CHARS ? hash : "");
     node_keep_protection(n);
     node_keep_policy(n);
 }
 
 int node_load_protection(struct node *n, char error[256])
 {
-    struct node_access *a = &n->access;
+    struct node_access *a = n->access;
     if (protection_load(n->config.data_dir, &a->stored) != 0 && n->config.inherit_protection) {
         snprintf(error, 256,
                  "cannot read the file " PROTECTION_FILE

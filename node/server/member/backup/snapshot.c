@@ -1,25 +1,29 @@
 /* snapshot.c - snapshots, made and judged on libuv's threads, one after another: a large one takes minutes.
  * And the moment at which a backup is copied. */
-#include "node/server/member/node_internal.h"
 #include "node/server/logging/log.h"
+#include "node/server/member/access/access_state.h"
+#include "node/server/member/backup/backup.h"
+#include "node/server/member/node_state.h"
 #include <string.h>
 
 static void make_work(uv_work_t *work)
 {
     struct node *n = work->data;
+    struct node_backups *b = n->backups;
     char path[NODE_PATH_BYTES];
     node_path_in(n, REPLICA_SNAPSHOT_FILE, path);
-    struct snapshot_pace pace = {n->config.snapshot_bytes_per_s, n->config.disk_reserve_bytes, &n->stop_work};
-    n->work_rc = snapshot_make(n->config.data_dir, path, &pace, n->work_error, &n->made);
+    struct snapshot_pace pace = {n->config.snapshot_bytes_per_s, n->config.disk_reserve_bytes, &b->stop_work};
+    b->work_rc = snapshot_make(n->config.data_dir, path, &pace, b->work_error, &b->made);
 }
 
 static void check_work(uv_work_t *work)
 {
     struct node *n = work->data;
+    struct node_backups *b = n->backups;
     char path[NODE_PATH_BYTES];
     node_path_in(n, STORE_INCOMING, path);
-    struct snapshot_pace pace = {.stop = &n->stop_work};
-    n->work_rc = snapshot_check(path, n->cluster_id, &pace, n->work_error, &n->made);
+    struct snapshot_pace pace = {.stop = &b->stop_work};
+    b->work_rc = snapshot_check(path, n->cluster_id, &pace, b->work_error, &b->made);
 }
 
 static int begin_work(struct node *n, enum node_work what);
@@ -27,9 +31,9 @@ static int begin_work(struct node *n, enum node_work what);
 /* One that came whole while another one was made. Before what was made is taken in: that may want the next made. */
 static void check_next(struct node *n)
 {
-    if (n->check_waits && begin_work(n, WORK_CHECKING) != 0)
+    if (n->backups->check_waits && begin_work(n, WORK_CHECKING) != 0)
         cluster_snapshot_checked(&n->cluster, false);
-    n->check_waits = false;
+    n->backups->check_waits = false;
 }
 
 /* Raft continues after the entry that the sender announced, so the file must end with exactly that entry. */
@@ -38,7 +42,7 @@ static bool is_as_announced(struct node *n, const struct snapshot_info *file)
     struct log_id announced = replica_snapshot_announced(n->cluster.replica);
     if (file->applied == announced.index && file->applied_term == announced.term)
         return true;
-    snprintf(n->work_error, sizeof n->work_error,
+    snprintf(n->backups->work_error, sizeof n->backups->work_error,
              "the file is at index %llu of term %llu, but its sender announced index %llu of term %llu",
              (unsigned long long)file->applied, (unsigned long long)file->applied_term,
              (unsigned long long)announced.index, (unsigned long long)announced.term);
@@ -48,20 +52,21 @@ static bool is_as_announced(struct node *n, const struct snapshot_info *file)
 static void work_done(uv_work_t *work, int status)
 {
     struct node *n = work->data;
-    enum node_work was = n->working;
-    struct snapshot_info made = n->made;
-    bool ok = status == 0 && n->work_rc == 0;
-    n->working = WORK_NONE;
+    struct node_backups *b = n->backups;
+    enum node_work was = b->working;
+    struct snapshot_info made = b->made;
+    bool ok = status == 0 && b->work_rc == 0;
+    b->working = WORK_NONE;
     if (n->closing)
         return;
-    if (was == WORK_MAKING && n->work_rc == STORE_ECORRUPT)
-        cluster_condemn(&n->cluster, n->work_error);
+    if (was == WORK_MAKING && b->work_rc == STORE_ECORRUPT)
+        cluster_condemn(&n->cluster, b->work_error);
     if (ok && was == WORK_CHECKING)
         ok = is_as_announced(n, &made);
     if (!ok)
-        log_error("cannot %s snapshot: %s", was == WORK_MAKING ? "create a" : "accept the received", n->work_error);
-    char error[sizeof n->work_error]; /* The next work overwrites the original. */
-    memcpy(error, n->work_error, sizeof error);
+        log_error("cannot %s snapshot: %s", was == WORK_MAKING ? "create a" : "accept the received", b->work_error);
+    char error[sizeof b->work_error]; /* The next work overwrites the original. */
+    memcpy(error, b->work_error, sizeof error);
     check_next(n);
     if (was == WORK_MAKING)
         cluster_snapshot_made(&n->cluster, ok ? NULL : error, &made);
@@ -71,12 +76,13 @@ static void work_done(uv_work_t *work, int status)
 
 static int begin_work(struct node *n, enum node_work what)
 {
-    if (n->working != WORK_NONE)
+    struct node_backups *b = n->backups;
+    if (b->working != WORK_NONE)
         return -1;
-    n->work.data = n;
-    if (uv_queue_work(n->loop, &n->work, what == WORK_MAKING ? make_work : check_work, work_done) != 0)
+    b->work.data = n;
+    if (uv_queue_work(n->loop, &b->work, what == WORK_MAKING ? make_work : check_work, work_done) != 0)
         return -1;
-    n->working = what;
+    b->working = what;
     return 0;
 }
 
@@ -88,26 +94,27 @@ int node_make_snapshot(void *ctx)
 int node_check_snapshot(void *ctx)
 {
     struct node *n = ctx;
-    n->check_waits = n->working == WORK_MAKING;
-    return n->check_waits ? 0 : begin_work(n, WORK_CHECKING);
+    struct node_backups *b = n->backups;
+    b->check_waits = b->working == WORK_MAKING;
+    return b->check_waits ? 0 : begin_work(n, WORK_CHECKING);
 }
 
 /* ---- Backups: the table of saver.h ---- */
 
 struct saver *node_saver(struct node *n)
 {
-    return &n->saver;
+    return &n->backups->saver;
 }
 
 struct saver *node_exporter(struct node *n)
 {
-    struct saver *s = &n->exporter;
+    struct saver *s = &n->backups->exporter;
     struct user u;
     if (s->state == SAVER_IDLE)
         return s;
     if (!node_user(n, bytes_of_text(s->user), &u) || !u.on || u.narrowed != s->narrowed)
         saver_abort(s, "NOPERM the export was discarded, because the user has lost a permission");
-    else if (n->saver.state != SAVER_IDLE)
+    else if (n->backups->saver.state != SAVER_IDLE)
         saver_abort(s, "INPROGRESS the export was discarded for a backup; retry when the backup has finished");
     else if (node_now_ms(n) >= s->began_ms + SAVER_EXPORT_MS_MAX)
         saver_abort(s, "ERR the export was discarded, because it took too long (limit: 1 hour)");
@@ -141,7 +148,7 @@ static void flush_for_backup(struct node *n, struct saver *s)
 {
     struct store *store = n->cluster.store;
     if (store_durable(store) >= s->awaited)
-        saver_copy(s, n->policy.enforced);
+        saver_copy(s, n->access->policy.enforced);
     else if (store_lacks_space(store))
         saver_fail(s, "the disk is full");
     else
@@ -158,7 +165,7 @@ static void tick_saver(struct node *n, struct saver *s)
                                   : "this node is waiting for a snapshot from another node");
     else if (s->state != SAVER_FLUSHING)
         confirm(n, s, node_now_ms(n));
-    bool has_turn = s == &n->exporter || n->exporter.state == SAVER_IDLE;
+    bool has_turn = s == &n->backups->exporter || n->backups->exporter.state == SAVER_IDLE;
     if (s->state == SAVER_FLUSHING && has_turn && !replica_replaces_state(n->cluster.replica))
         flush_for_backup(n, s);
 }
@@ -166,5 +173,5 @@ static void tick_saver(struct node *n, struct saver *s)
 void node_tick_saver(struct node *n)
 {
     tick_saver(n, node_exporter(n));
-    tick_saver(n, &n->saver);
+    tick_saver(n, &n->backups->saver);
 }

@@ -1,8 +1,9 @@
 /* identity.c - which node of which cluster this is, and where it is found. A new directory gets its identity from
  * the settings or, with join, from the cluster, and keeps it. */
-#include "node/server/member/node_internal.h"
-#include "node/server/logging/log.h"
+#include "node/server/member/identity/identity.h"
 #include "node/server/joining/bootstrap.h"
+#include "node/server/logging/log.h"
+#include "node/server/member/node_state.h"
 #include "node/server/tls/trust.h"
 #include "store/base/file.h"
 #include "store/base/hex.h"

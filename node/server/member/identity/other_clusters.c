@@ -1,6 +1,7 @@
 /* other_clusters.c - what a node does about nodes that have another cluster ID. */
-#include "node/server/member/node_internal.h"
 #include "node/server/logging/log.h"
+#include "node/server/member/identity/identity.h"
+#include "node/server/member/node_state.h"
 #include "store/base/file.h"
 #include "store/base/generation.h"
 #include <errno.h>

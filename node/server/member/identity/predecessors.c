@@ -1,7 +1,9 @@
 /* predecessors.c - old and new members may share IDs, so the old ones get a set of links of their own. These links never
  * come up: their HELLO is addressed to node 0, which every receiver rejects. */
-#include "node/server/member/node_internal.h"
+#include "node/server/member/identity/predecessors.h"
 #include "node/server/logging/log.h"
+#include "node/server/member/identity/identity.h"
+#include "node/server/member/node_state.h"
 #include "store/base/text_file.h"
 #include <errno.h>
 #include <inttypes.h>
@@ -12,7 +14,7 @@
 
 static int load(struct node *n, char error[256])
 {
-    struct predecessors *p = &n->predecessors;
+    struct predecessors *p = n->predecessors;
     char path[NODE_PATH_BYTES], text[PREDECESSORS_TEXT_MAX + 1] = "";
     const char *rest = text;
     node_path_in(n, PREDECESSORS_FILE, path);
@@ -41,7 +43,7 @@ static void introduce(void *ctx, struct frame_greeting *g)
 static void on_refused(void *ctx, uint64_t peer, const struct frame_greeting *g)
 {
     struct node *n = ctx;
-    struct predecessors *p = &n->predecessors;
+    struct predecessors *p = n->predecessors;
     for (size_t i = 0; i < p->n; i++)
         if (p->members[i].id == peer && memcmp(g->cluster_id, n->cluster_id, sizeof n->cluster_id) == 0)
             p->members[i].address[0] = '\0';
@@ -66,11 +68,11 @@ int predecessors_open(struct node *n, const struct links_options *peers, char er
                               .on_refused = on_refused,
                               .on_log = on_log};
     int rc = load(n, error);
-    if (rc != 0 || n->predecessors.n == 0)
+    if (rc != 0 || n->predecessors->n == 0)
         return rc;
     memcpy(o.cluster_id, n->cluster_id, sizeof o.cluster_id);
     log_info("dialing the members of the superseded cluster, which the file " PREDECESSORS_FILE " lists, to stop them");
-    return links_open(&o, error, &n->predecessors.links) == 0 ? 0 : NODE_EXIT_INTERNAL;
+    return links_open(&o, error, &n->predecessors->links) == 0 ? 0 : NODE_EXIT_INTERNAL;
 }
 
 static bool is_held_by_member(struct node *n, const char *address)
@@ -85,7 +87,7 @@ static bool is_held_by_member(struct node *n, const char *address)
 
 void predecessors_dial(struct node *n)
 {
-    const struct predecessors *p = &n->predecessors;
+    const struct predecessors *p = n->predecessors;
     for (const struct config_member *m = p->members; p->links != NULL && m < p->members + p->n; m++)
         links_peer(p->links, m->id, m->address[0] == '\0' || is_held_by_member(n, m->address) ? NULL : m->address);
 }
@@ -98,7 +100,7 @@ static void on_closed(void *ctx)
 
 void predecessors_close(struct node *n)
 {
-    links_close(n->predecessors.links, on_closed, &n->predecessors);
-    while (n->predecessors.links != NULL)
+    links_close(n->predecessors->links, on_closed, n->predecessors);
+    while (n->predecessors->links != NULL)
         uv_run(n->loop, UV_RUN_ONCE);
 }

@@ -1,6 +1,6 @@
 /* clock_file.c - starts the manual clock (manual_clock.h). The log has the replicated clock, and a file has the offset
  * of the Unix time, so both continue after a restart. A start on the real clock deletes the file. */
-#include "node/server/member/node_internal.h"
+#include "node/server/member/lifecycle/steps.h"
 #include "node/server/logging/log.h"
 #include "store/base/clock.h"
 #include "store/base/file.h"

@@ -1,7 +1,9 @@
 /* cluster_owner.c - opens the node's struct cluster: derives its options from the settings, and provides the
  * callbacks by which it reaches the real machine. The simulator has its own version of both. */
-#include "node/server/member/node_internal.h"
 #include "node/server/logging/log.h"
+#include "node/server/member/access/access_state.h"
+#include "node/server/member/backup/backup.h"
+#include "node/server/member/lifecycle/steps.h"
 #include "node/server/member/zone_files.h"
 #include "node/settings/memory.h"
 #include "store/base/clock.h"

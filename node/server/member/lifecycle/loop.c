@@ -9,8 +9,15 @@
  *
  * To flush is to hand the requests that have arrived to Raft or to the leader. libuv runs the handles of one kind in
  * the reverse order of their start, so the links must open before the node's handles start. */
-#include "node/server/member/node_internal.h"
 #include "node/server/logging/log.h"
+#include "node/server/member/access/access_state.h"
+#include "node/server/member/backup/backup.h"
+#include "node/server/member/identity/identity.h"
+#include "node/server/member/identity/predecessors.h"
+#include "node/server/member/lifecycle/steps.h"
+#include "node/server/member/peers/backup_time.h"
+#include "node/server/member/peers/round_trips.h"
+#include "node/server/member/status/progress.h"
 
 #define HOUSEKEEPING_MS 100
 
@@ -99,7 +106,7 @@ static void on_housekeeping(uv_timer_t *h)
     node_watch_disk_space(n);
     node_keep_users_mark(n);
     node_keep_protection(n);
-    if (n->policy.store_failed)
+    if (n->access->policy.store_failed)
         node_keep_policy(n);
     round_trips_ask(n);
     node_ask_backup_time(n);

@@ -3,7 +3,7 @@
  * A read, a scrub or a comparison with the other nodes finds the corruption. The node then shuts down, quarantines the
  * state file, restarts and gets a snapshot from another node. The file DAMAGE_FILE records each step, because the
  * process does not outlive them. */
-#include "node/server/member/node_internal.h"
+#include "node/server/member/lifecycle/steps.h"
 #include "node/server/guards/exit_now.h"
 #include "node/server/logging/log.h"
 #include "store/base/clock.h"

@@ -1,8 +1,10 @@
 /* shutdown.c - a clean shutdown has two phases. The node drains: it transfers leadership and finishes the requests in
  * flight, for at most request_timeout_ms. The daemon then closes the server, and finally the node. */
-#include "node/server/member/node_internal.h"
 #include "node/server/events/history_file.h"
 #include "node/server/logging/log.h"
+#include "node/server/member/backup/backup.h"
+#include "node/server/member/identity/predecessors.h"
+#include "node/server/member/lifecycle/steps.h"
 #include "store/base/clock.h"
 #include <stdlib.h>
 
@@ -40,9 +42,9 @@ void node_close(struct node *n)
     struct replica *replica = n->cluster.replica;
     n->closing = true;
     clock_wall_override(NULL, NULL);
-    atomic_store(&n->stop_work, true);
-    saver_end(&n->saver, true);
-    saver_end(&n->exporter, true);
+    atomic_store(&n->backups->stop_work, true);
+    saver_end(&n->backups->saver, true);
+    saver_end(&n->backups->exporter, true);
     scrubber_end(&n->scrubber);
     if (n->io != NULL)
         io_uv_set_links(n->io, NULL);
@@ -52,7 +54,7 @@ void node_close(struct node *n)
     if (n->serves)
         node_stop_loop(n);
     predecessors_close(n);
-    while (n->links != NULL || n->working != WORK_NONE || (replica != NULL && replica_busy(replica)))
+    while (n->links != NULL || n->backups->working != WORK_NONE || (replica != NULL && replica_busy(replica)))
         uv_run(n->loop, UV_RUN_ONCE);
     bool damaged = n->cluster.damaged;
     if (n->serves && !damaged && !replica_awaits_state(replica))

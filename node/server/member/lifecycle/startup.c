@@ -1,10 +1,16 @@
 /* startup.c - opens a node step by step: the data directory, the identity, the state and the log, the watchdogs and
  * the links. If a step fails, node_close() undoes the earlier ones. */
-#include "node/server/member/node_internal.h"
 #include "node/server/events/history_file.h"
 #include "node/server/guards/exit_now.h"
 #include "node/server/joining/bootstrap.h"
 #include "node/server/logging/log.h"
+#include "node/server/member/access/access_state.h"
+#include "node/server/member/backup/backup.h"
+#include "node/server/member/identity/identity.h"
+#include "node/server/member/identity/predecessors.h"
+#include "node/server/member/lifecycle/steps.h"
+#include "node/server/member/peers/peers.h"
+#include "node/server/member/status/progress.h"
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -62,10 +68,31 @@ static int open_apply_watch(struct node *n, const struct node_clients *clients, 
     return 0;
 }
 
+/* One block holds the node and the state of each subdirectory. The node comes first, so free() of it frees all. */
+static struct node *allocate_node(void)
+{
+    struct {
+        struct node node;
+        struct predecessors predecessors;
+        struct node_access access;
+        struct node_backups backups;
+        struct node_peers peers;
+        struct node_progress progress;
+    } *block = calloc(1, sizeof *block);
+    if (block == NULL)
+        return NULL;
+    block->node.predecessors = &block->predecessors;
+    block->node.access = &block->access;
+    block->node.backups = &block->backups;
+    block->node.peers = &block->peers;
+    block->node.progress = &block->progress;
+    return &block->node;
+}
+
 int node_open(uv_loop_t *loop, const struct config *config, const struct node_clients *clients, char error[256],
               struct node **ret)
 {
-    struct node *n = calloc(1, sizeof *n);
+    struct node *n = allocate_node();
     snprintf(error, 256, "out of memory");
     if (n == NULL)
         return NODE_EXIT_INTERNAL;
@@ -104,9 +131,9 @@ int node_open(uv_loop_t *loop, const struct config *config, const struct node_cl
     io_uv_set_links(n->io, n->links);
     history_load(&n->cluster.listeners.history, n->config.data_dir, store_hash(n->cluster.store));
     n->serves = true;
-    n->began_ms = n->woke_ms = n->watch.lost_ms = uv_now(loop);
-    saver_init(&n->saver, &n->config, n->cluster.start);
-    saver_init(&n->exporter, &n->config, n->cluster.start);
+    n->began_ms = n->woke_ms = n->progress->watch.lost_ms = uv_now(loop);
+    saver_init(&n->backups->saver, &n->config, n->cluster.start);
+    saver_init(&n->backups->exporter, &n->config, n->cluster.start);
     scrubber_init(&n->scrubber, n->config.data_dir, n->cluster_id, n->config.scrub_interval_s, n->began_ms);
     node_start_loop(n);
     *ret = n;

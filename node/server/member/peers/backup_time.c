@@ -4,7 +4,9 @@
  *
  * The request is the INFO_WANTED frame of the web UI, which version 0.3 also answers, with a reserved ticket. */
 #include "node/client/fields.h"
-#include "node/server/member/node_internal.h"
+#include "node/server/member/backup/backup.h"
+#include "node/server/member/node_state.h"
+#include "node/server/member/peers/peers.h"
 #include "store/base/little.h"
 #include <stdlib.h>
 #include <string.h>
@@ -16,7 +18,7 @@
 void node_ask_backup_time(struct node *n)
 {
     static const uint8_t ticket[TICKET_BYTES];
-    struct backup_time *b = &n->backup_time;
+    struct backup_time *b = &n->peers->backup_time;
     struct replica_status s;
     uint64_t now_ms = node_now_ms(n), linked = 0;
     if (now_ms - b->checked_ms < ASK_NEW_LINK_MS)
@@ -43,7 +45,7 @@ bool node_receive_backup_time(struct node *n, struct bytes payload)
         return false;
     char *info = strndup((const char *)payload.base + TICKET_BYTES, payload.len - TICKET_BYTES);
     if (info != NULL && fields_number(info, "last_backup_time", &at_s))
-        saver_learn(&n->saver, at_s);
+        saver_learn(&n->backups->saver, at_s);
     free(info);
     return true;
 }

@@ -1,13 +1,14 @@
 /* client_frames.c - these frames share the links with Raft, so they are dropped before they could fill a link's queue.
  * A node without a state sends none, because a peer that is heard from counts as healthy. */
 #include "node/server/member/peers/client_frames.h"
-#include "node/server/member/node_internal.h"
+#include "node/server/member/node_state.h"
+#include "node/server/member/peers/peers.h"
 
 #define BACKLOG_BYTES_MAX ((size_t)16 << 20)
 
 void node_on_client_frames(struct node *n, struct node_client_frames listener)
 {
-    n->client_frames = listener;
+    n->peers->client_frames = listener;
 }
 
 size_t node_client_peers(const struct node *n, uint64_t ret[NODE_MEMBERS_MAX])
@@ -43,7 +44,7 @@ void node_answer_clients(struct node *n, uint64_t peer, struct bytes frame)
 
 void node_receive_client_frame(struct node *n, uint64_t peer, uint8_t kind, struct bytes frame)
 {
-    const struct node_client_frames *l = &n->client_frames;
+    const struct node_client_frames *l = &n->peers->client_frames;
     if (l->ctx != NULL)
         (kind == PEER_CLIENTS_QUERY ? l->query : l->answer)(l->ctx, peer, frame);
 }

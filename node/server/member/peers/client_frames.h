@@ -16,3 +16,5 @@ void node_on_client_frames(struct node *n, struct node_client_frames listener);
 size_t node_client_peers(const struct node *n, uint64_t ret[NODE_MEMBERS_MAX]);
 void node_query_clients(struct node *n, uint64_t peer, struct bytes frame);
 void node_answer_clients(struct node *n, uint64_t peer, struct bytes frame);
+/* Passes a frame that has arrived to the listener. */
+void node_receive_client_frame(struct node *n, uint64_t peer, uint8_t kind, struct bytes frame);

@@ -1,7 +1,11 @@
 /* peer_events.c - opens the links to the other nodes and handles their events: handshakes, frames and lost
  * connections. Frames go to the replica, except those of the side channels in this directory. */
-#include "node/server/member/node_internal.h"
 #include "node/server/logging/log.h"
+#include "node/server/member/access/access_state.h"
+#include "node/server/member/identity/identity.h"
+#include "node/server/member/identity/predecessors.h"
+#include "node/server/member/node_state.h"
+#include "node/server/member/peers/peers.h"
 #include "node/server/tls/trust.h"
 #include <stdio.h>
 #include <string.h>
@@ -44,9 +48,9 @@ static void on_down(void *ctx, uint64_t peer, const char *why)
 {
     struct node *n = ctx;
     (void)why; /* The links have logged the reason with the peer's address. */
-    protection_forget(&n->access.protection, peer);
-    if (n->client_frames.down != NULL)
-        n->client_frames.down(n->client_frames.ctx, peer);
+    protection_forget(&n->access->protection, peer);
+    if (n->peers->client_frames.down != NULL)
+        n->peers->client_frames.down(n->peers->client_frames.ctx, peer);
     replica_link(n->cluster.replica, peer, false);
 }
 
@@ -97,11 +101,11 @@ static unsigned judge(void *ctx, const struct frame_greeting *g, char why[FRAME_
     struct node *n = ctx;
     unsigned code = is_too_old(n, g, why) ? FRAME_REFUSED_VERSION : replica_judge(n->cluster.replica, g, why);
     if (has_other_identity(n, g))
-        refused_peers_note_foreign(&n->refused_peers, g->from, why, uv_now(n->loop));
+        refused_peers_note_foreign(&n->peers->refused, g->from, why, uv_now(n->loop));
     else if (code != 0)
-        refused_peers_note(&n->refused_peers, g->from, why, uv_now(n->loop));
+        refused_peers_note(&n->peers->refused, g->from, why, uv_now(n->loop));
     else
-        refused_peers_forget(&n->refused_peers, g->from);
+        refused_peers_forget(&n->peers->refused, g->from);
     return code;
 }
 
@@ -111,7 +115,7 @@ static void on_refused(void *ctx, uint64_t peer, const struct frame_greeting *g)
     if (g->code == FRAME_REFUSED_AWAITED)
         node_exit_if_bootstrapping(n);
     if (has_other_identity(n, g))
-        refused_peers_note_foreign(&n->refused_peers, peer, g->text, uv_now(n->loop));
+        refused_peers_note_foreign(&n->peers->refused, peer, g->text, uv_now(n->loop));
     replica_refused(n->cluster.replica, peer, g);
 }
 

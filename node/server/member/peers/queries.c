@@ -1,5 +1,6 @@
 /* queries.c - a node without a state sends nothing, because a peer that sends frames counts as healthy. */
-#include "node/server/member/node_internal.h"
+#include "node/server/member/node_state.h"
+#include "node/server/member/peers/peers.h"
 
 static const struct {
     uint8_t request, reply;
@@ -11,7 +12,7 @@ static const struct {
 
 void node_on_query(struct node *n, enum node_query query, struct node_query_listener listener)
 {
-    n->query_listeners[query] = listener;
+    n->peers->query_listeners[query] = listener;
 }
 
 bool node_peer_is_untelling(const struct node *n, uint64_t peer)
@@ -31,7 +32,7 @@ bool node_send_query(struct node *n, enum node_query query, uint64_t peer, bool 
 void node_receive_query(struct node *n, uint64_t peer, uint8_t kind, struct bytes payload)
 {
     enum node_query query = kind == PEER_INFO_WANTED || kind == PEER_INFO ? NODE_QUERY_INFO : NODE_QUERY_ACCOUNT;
-    const struct node_query_listener *l = &n->query_listeners[query];
+    const struct node_query_listener *l = &n->peers->query_listeners[query];
     if (l->received != NULL)
         l->received(l->ctx, peer, kind == frames[query].request, payload);
 }

@@ -16,3 +16,5 @@ void node_on_query(struct node *n, enum node_query query, struct node_query_list
 bool node_send_query(struct node *n, enum node_query query, uint64_t peer, bool is_request, struct bytes payload);
 /* Is the peer linked, and of a version that has no accounts? */
 bool node_peer_is_untelling(const struct node *n, uint64_t peer);
+/* Passes a frame that has arrived to its listener. */
+void node_receive_query(struct node *n, uint64_t peer, uint8_t kind, struct bytes payload);

@@ -1,6 +1,7 @@
 /* round_trips.c - the frame carries the asker's start and clock and comes back as it is, so nothing is kept of what is
  * under way. A node without its state is as good as down, and neither asks nor answers. */
-#include "node/server/member/node_internal.h"
+#include "node/server/member/node_state.h"
+#include "node/server/member/peers/peers.h"
 #include "store/base/little.h"
 
 #define ROUND_TRIPS_EVERY_MS 1000
@@ -42,7 +43,7 @@ void round_trips_pad(struct node *n, uint64_t peer)
 
 static void ask(struct node *n, uint64_t peer)
 {
-    struct round_trip *t = &n->round_trips.last[place_of(&n->round_trips, peer)];
+    struct round_trip *t = &n->peers->round_trips.last[place_of(&n->peers->round_trips, peer)];
     uint8_t frame[ECHO_BYTES];
     if (t->peer != peer)
         *t = (struct round_trip){.peer = peer, .at_ms = uv_now(n->loop)};
@@ -50,18 +51,18 @@ static void ask(struct node *n, uint64_t peer)
     little_put_u64(frame, n->cluster.start);
     little_put_u64(frame + 8, now_us());
     replica_send(n->cluster.replica, peer, PEER_ECHO, frame, sizeof frame, NULL, 0);
-    if (n->round_trips.rounds % PADDING_EVERY_ROUNDS == 0)
+    if (n->peers->round_trips.rounds % PADDING_EVERY_ROUNDS == 0)
         round_trips_pad(n, peer);
 }
 
 void round_trips_ask(struct node *n)
 {
     struct replica_status s;
-    if (uv_now(n->loop) - n->round_trips.asked_ms < ROUND_TRIPS_EVERY_MS)
+    if (uv_now(n->loop) - n->peers->round_trips.asked_ms < ROUND_TRIPS_EVERY_MS)
         return;
-    n->round_trips.asked_ms = uv_now(n->loop);
+    n->peers->round_trips.asked_ms = uv_now(n->loop);
     replica_status(n->cluster.replica, &s);
-    n->round_trips.rounds++;
+    n->peers->round_trips.rounds++;
     for (size_t i = 0; i < s.n_members; i++) {
         uint64_t id = s.members[i].member.id;
         if (id != s.id && round_trips_reach(n, id))
@@ -71,7 +72,7 @@ void round_trips_ask(struct node *n)
 
 void round_trips_hear(struct node *n, uint64_t peer, uint8_t kind, const uint8_t *payload, size_t len)
 {
-    struct round_trips *r = &n->round_trips;
+    struct round_trips *r = &n->peers->round_trips;
     if (len != ECHO_BYTES || replica_awaits_state(n->cluster.replica))
         return;
     uint64_t sent_us = little_u64(payload + 8), back_us = now_us();
@@ -83,12 +84,12 @@ void round_trips_hear(struct node *n, uint64_t peer, uint8_t kind, const uint8_t
 
 uint64_t round_trips_us(const struct node *n, uint64_t peer)
 {
-    const struct round_trip *t = &n->round_trips.last[place_of(&n->round_trips, peer)];
+    const struct round_trip *t = &n->peers->round_trips.last[place_of(&n->peers->round_trips, peer)];
     return t->peer == peer && uv_now(n->loop) - t->at_ms < ROUND_TRIPS_KEPT_MS ? t->us : 0;
 }
 
 bool round_trips_stalled(const struct node *n, uint64_t peer)
 {
-    const struct round_trip *t = &n->round_trips.last[place_of(&n->round_trips, peer)];
+    const struct round_trip *t = &n->peers->round_trips.last[place_of(&n->peers->round_trips, peer)];
     return round_trips_reach(n, peer) && t->peer == peer && t->unanswered > ROUND_TRIPS_UNANSWERED_MAX;
 }

@@ -2,7 +2,7 @@
  * and its replicas. Every node serves every command, so nobody is ever sent away; this only tells where the way is
  * shortest. Loop thread. */
 #pragma once
-#include "node/server/member/node.h"
+#include "node/server/member/status/status.h"
 
 #define FACADE_SLOTS 16384
 #define FACADE_ID_MAX 64

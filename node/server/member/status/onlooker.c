@@ -1,10 +1,11 @@
 /* onlooker.c - damage that an onlooker comes upon is dealt with as if a client's read had. */
 #include "node/server/member/status/onlooker.h"
-#include "node/server/member/node_internal.h"
+#include "node/server/member/node_state.h"
+#include "node/server/member/status/progress.h"
 
 const struct leaders *node_leaders(const struct node *n)
 {
-    return &n->leaders;
+    return &n->progress->leaders;
 }
 
 static bool has_state(const struct node *n)

@@ -1,5 +1,9 @@
 /* status.c - collects what a node knows about itself and the other members, for INFO, the metrics and the web UI. */
-#include "node/server/member/node_internal.h"
+#include "node/server/member/access/access.h"
+#include "node/server/member/identity/identity.h"
+#include "node/server/member/node_state.h"
+#include "node/server/member/peers/peers.h"
+#include "node/server/member/status/progress.h"
 #include "store/store_usage.h"
 #include <errno.h>
 #include <stdio.h>
@@ -81,7 +85,7 @@ void node_status(const struct node *n, struct node_status *ret)
     store_cluster_hex(n->cluster_id, ret->cluster_id);
     snprintf(ret->peer_address, sizeof ret->peer_address, "%s", node_own_place(n));
     ret->caught_up = n->caught_up;
-    ret->awaited_voter = n->awaited_voter;
+    ret->awaited_voter = n->progress->awaited_voter;
     ret->missing_setting = node_missing_setting(n);
     ret->isolated = n->is_isolated;
     ret->draining = n->draining;
@@ -96,11 +100,11 @@ void node_status(const struct node *n, struct node_status *ret)
     ret->damaged = n->cluster.damaged;
     ret->damage = n->damage;
     ret->apply_failure = *apply_watch_failure(n->apply_watch);
-    ret->leader_changes = n->leaders.changes;
-    ret->leaderless_ms = ret->leader == 0 ? uv_now(n->loop) - n->watch.lost_ms : 0;
+    ret->leader_changes = n->progress->leaders.changes;
+    ret->leaderless_ms = ret->leader == 0 ? uv_now(n->loop) - n->progress->watch.lost_ms : 0;
     ret->files_restored = restored_files_recent(&n->restored);
     ret->snapshot_failure = cluster_snapshot_failure(&n->cluster);
-    ret->refused_peers = &n->refused_peers;
+    ret->refused_peers = &n->peers->refused;
     for (; ret->n_members < ret->raft.n_members && ret->n_members < NODE_MEMBERS_MAX; ret->n_members++)
         member_status(n, &ret->raft, ret->n_members, &ret->members[ret->n_members]);
 }
@@ -108,7 +112,7 @@ void node_status(const struct node *n, struct node_status *ret)
 uint64_t node_level_holder(const struct node *n)
 {
     /* The entry that raised the level may be among the last few that a node lacks when it counts as caught up. */
-    if (!n->caught_up || store_applied(n->cluster.store) < n->caught_up_index)
+    if (!n->caught_up || store_applied(n->cluster.store) < n->progress->caught_up_index)
         return 0;
     return levels_holder(&n->cluster.levels, node_level(n), node_now_ms(n));
 }
