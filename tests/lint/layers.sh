@@ -1,6 +1,8 @@
 #!/usr/bin/env bash
 # layers.sh [BUILD_DIR] - check that each module uses only what deploy/modules.cmake allows: in its #include lines, and
-# with BUILD_DIR also in the symbols of its object files. Prints each violation, and exits with 1 if there is one.
+# with BUILD_DIR also in the symbols of its object files. The symbols also reveal cycles of calls between the files of
+# one module (file_cycles.py). Prints each violation, and exits with 1 if there is one.
+# layers.sh --list-cycles BUILD_DIR prints the current cycles in the format of known_cycles.txt.
 # layers.sh --self-test plants violations in a scratch tree, and fails unless exactly those are reported.
 set -euo pipefail
 top=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
@@ -22,38 +24,49 @@ check_order() {
         END { exit bad }' <<<"$1"
 }
 
-# check_symbols BUILD_DIR - includes alone would miss a function that a lower header declares and a higher module
-# defines. Object files that are left over from moved or deleted sources are ignored.
-check_symbols() {
+# list_symbols BUILD_DIR - prints "MODULE SOURCE SYMBOL TYPE" for each external symbol. Object files that are left over
+# from a deleted source, or from the library that a source was in before, are ignored.
+list_symbols() {
     local object source
     find "$1/CMakeFiles" -name '*.c.o' | sort | while read -r object; do
         source=${object##*.dir/}
         [[ ! $source =~ ^(store|raft|node|lua)/ || ! -e ${source%.o} ]] || printf '%s\0' "$object"
-    done | xargs -0 -r nm --extern-only --portability --print-file-name | sed -E 's|.*\.dir/||; s|\.o: | |' |
-        MODULES=$modules awk '
+    done | xargs -0 -r nm --extern-only --portability --print-file-name |
+        sed -E 's|.*/([^/]*)\.dir/|\1 |; s|\.o: | |' | awk '
+        {
+            module = $2 ~ /^store\/script\// ? "store/script" : substr($2, 1, match($2, /\/[^\/]*$/) - 1)
+            library = "hf_" module
+            gsub("/", "_", library)
+        }
+        $1 == library || $1 !~ /^hf_/ { print module, $2, $3, $4; found = 1 }
+        END { if (!found) { print "layers.sh: the build directory has no object files" >"/dev/stderr"; exit 1 } }'
+}
+
+# check_symbols <SYMBOLS - includes alone would miss a function that a lower header declares and a higher module
+# defines.
+check_symbols() {
+    MODULES=$modules awk '
         BEGIN {
             split(ENVIRON["MODULES"], rows, "\n")
             for (r in rows)
                 for (i = split(rows[r], c, " "); i > 0; i--) may[c[1], c[i]] = 1
         }
-        function module_of(path) {
-            sub(/\/[^\/]*$/, "", path)
-            return match(path, /^store\/script\//) ? substr(path, 1, RLENGTH - 1) : path
-        }
-        $3 == "U" { used[$1 " " $2] = 1; next }
-        { owners[$2] = owners[$2] " " module_of($1) }
+        $4 == "U" { used[$0] = 1; next }
+        { owners[$3] = owners[$3] " " $1 }
         END {
-            if (NR == 0) { print "layers.sh: the build directory has no object files"; exit 1 }
             for (use in used) {
                 split(use, u, " ")
-                allowed = !(u[2] in owners)
+                allowed = !(u[3] in owners)
                 if (!allowed)
-                    for (i = split(owners[u[2]], c, " "); i > 0; i--) allowed += may[module_of(u[1]), c[i]]
-                if (!allowed) { print u[1] ": " module_of(u[1]) "/ may not use " u[2] " of " c[1] "/"; bad = 1 }
+                    for (i = split(owners[u[3]], c, " "); i > 0; i--) allowed += may[u[1], c[i]]
+                if (!allowed) { print u[2] ": " u[1] "/ may not use " u[3] " of " c[1] "/"; bad = 1 }
             }
             exit bad
         }'
 }
+
+# file_cycles [--list] <SYMBOLS
+file_cycles() { /usr/bin/python3 "$top/tests/lint/file_cycles.py" "$@"; }
 
 # A header of one of our rooms may be included only by the path from the top of the tree; a system header must be in
 # this list or belong to a library that the room is allowed.
@@ -128,12 +141,16 @@ check_names() {
 }
 
 check_tree() {
-    local bad=0
+    local bad=0 symbols
     cd "$1"
     check_order "$modules" || bad=1
     check_includes || bad=1
     check_names || bad=1
-    [ -z "${2:-}" ] || check_symbols "$2" || bad=1
+    if [ -n "${2:-}" ]; then
+        symbols=$(list_symbols "$2") || return 1
+        check_symbols <<<"$symbols" || bad=1
+        file_cycles <<<"$symbols" || bad=1
+    fi
     return "$bad"
 }
 
@@ -153,6 +170,44 @@ links() (
     done
     check_tree . build >/dev/null
 )
+
+# expect_cycles REPORT KNOWN NAME=BODY... - compiles each function NAME in a file raft/NAME.c. With KNOWN as the list of
+# known cycles, the check must fail and print REPORT, or pass if REPORT is empty. A REPORT may span lines.
+expect_cycles() (
+    local report=$1 known=$2 function name output status=0
+    shift 2
+    cd "$(mktemp -d -p "$scratch")" && mkdir -p build/CMakeFiles/hf_raft.dir/raft || exit
+    plant tests/lint/known_cycles.txt "$known"
+    plant all.h 'void a(void), b(void), c(void), d(void); extern void (*hook)(void);'
+    for function in "$@"; do
+        name=${function%%=*}
+        plant "raft/$name.c" "void $name(void) { ${function#*=} }"
+        cc -O2 -include all.h -c "raft/$name.c" -o "build/CMakeFiles/hf_raft.dir/raft/$name.c.o" || exit
+    done
+    output=$(check_tree . build | tr -s ' \n' ' ') || status=1
+    if [ -z "$report" ]; then [ $status -eq 0 ]; else [[ $status -eq 1 && $output == *"$report"* ]]; fi && exit
+    echo "layers.sh: self-test: expected '$report' for $* and the known cycles '$known', but got '$output'"
+    exit 1
+)
+
+self_test_cycles() {
+    local failed=0 ab='raft/a.c uses b of raft/b.c' ba='raft/b.c uses a of raft/a.c' ca='raft/c.c uses a of raft/a.c'
+    expect_cycles '' '' 'a=b(); c();' 'b=c();' 'c=/* a() */ (void)"a()";' || failed=1
+    expect_cycles "$ab raft/b.c uses c of raft/c.c $ca" '' 'a=b();' 'b=c();' 'c=a();' || failed=1
+    expect_cycles "$ab $ba" '' 'a=b();' 'b=hook = a;' || failed=1
+    expect_cycles "$ab $ba" '' 'a=b();' 'b=if (0) a();' || failed=1
+    # Of two cycles, the shorter one is reported.
+    expect_cycles 'calls: raft/b.c uses c of raft/c.c raft/c.c uses b' '' 'a=b();' 'b=c();' 'c=a(); b();' || failed=1
+    expect_cycles '' 'raft: a.c b.c' 'a=b();' 'b=a();' 'c=a();' || failed=1
+    # A file joins a known cycle, and two known cycles merge.
+    expect_cycles "$ca" 'raft: a.c b.c' 'a=b();' 'b=a(); c();' 'c=a();' || failed=1
+    expect_cycles "$ca" 'raft: a.c b.c raft: c.c d.c' 'a=b(); c();' 'b=a();' 'c=a(); d();' 'd=c();' || failed=1
+    # Stale entries.
+    expect_cycles 'no cycle includes raft/c.c' 'raft: a.c b.c c.c' 'a=b();' 'b=a();' 'c=a();' || failed=1
+    expect_cycles 'no cycle includes raft/gone.c' 'raft: a.c b.c gone.c' 'a=b();' 'b=a();' || failed=1
+    expect_cycles 'has split' 'raft: a.c b.c c.c d.c' 'a=b();' 'b=a();' 'c=d();' 'd=c();' || failed=1
+    return $failed
+}
 
 # Each line: what is planted, and whether it must be reported.
 self_test() {
@@ -233,11 +288,17 @@ CASES
         echo "layers.sh: self-test: expected a report for the symbol of a higher module, and only for that"
         failed=1
     fi
+    self_test_cycles || failed=1
     [ $failed -eq 0 ] && echo "layers.sh: every planted breach was caught"
     return $failed
 }
 
 case ${1:-} in
 --self-test) self_test ;;
+--list-cycles)
+    build=$(realpath "${2:?name the build directory}")
+    cd "$top"
+    list_symbols "$build" | file_cycles --list
+    ;;
 *) check_tree "$top" "${1:+$(realpath "$1")}" ;;
 esac
