@@ -3,30 +3,11 @@
 #include "raft/tls/tls_internal.h"
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
-#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 
 #define PEER_SUITES "TLS_AES_128_GCM_SHA256:TLS_CHACHA20_POLY1305_SHA256" /* A pre-shared key is for one hash. */
 #define NODE_DIGITS_MAX 10
-
-int tls_fail(char why[TLS_WHY_MAX], const char *format, ...)
-{
-    va_list args;
-    va_start(args, format);
-    vsnprintf(why, TLS_WHY_MAX, format, args);
-    va_end(args);
-    return -1;
-}
-
-const char *tls_reason(void)
-{
-    unsigned long error = ERR_peek_error();
-    const char *text =
-        ERR_SYSTEM_ERROR(error) ? strerrordesc_np(ERR_GET_REASON(error)) : ERR_reason_error_string(error);
-    ERR_clear_error();
-    return text != NULL ? text : "out of memory";
-}
 
 /* ---- What a certificate says ---- */
 

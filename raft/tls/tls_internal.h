@@ -14,11 +14,12 @@ struct tls_context {
     tls_reader *read;
 };
 
-/* context.c */
+/* errors.c */
 int tls_fail(char why[TLS_WHY_MAX], const char *format, ...) __attribute__((format(printf, 2, 3))); /* Returns -1. */
 /* The first of OpenSSL's complaints on this thread; all are forgotten. */
 const char *tls_reason(void);
-/* 0: it names no node, or several. NULL is fine. */
+
+/* context.c. 0: it names no node, or several. NULL is fine. */
 uint64_t tls_node_of(const X509 *cert);
 
 /* pem.c: each reads a file with x->read, and returns false with a reason. */
