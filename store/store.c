@@ -14,9 +14,10 @@
 #include "store/base/buf.h"
 #include "store/store_internal.h"
 #include "store/ops/blocking_ops.h"
+#include "store/jobs/job_dispatch.h"
 #include "store/jobs/job_holds.h"
+#include "store/jobs/job_owners.h"
 #include "store/jobs/job_time.h"
-#include "store/jobs/jobs.h"
 #include "store/jobs/workflow_gaps.h"
 #include "store/jobs/workflow_locks.h"
 #include "store/coordination/lock.h"
@@ -294,7 +295,8 @@ static const struct family_hooks hooks = {.wakeup_note = wakeup_note,
                                           .versions_timer = versions_timer,
                                           .jobs_supply = jobs_supply,
                                           .blocking_zset_supply = blocking_zset_supply,
-                                          .blocking_group_supply = blocking_group_supply};
+                                          .blocking_group_supply = blocking_group_supply,
+                                          .job_owner = &job_owners};
 
 /* NULL below feature level 5, and if memory runs out. */
 static struct versions *loaded_versions(struct store *s)

@@ -3,7 +3,7 @@
 #include "store/context/parts.h"
 #include "store/coordination/lock.h"
 #include "store/coordination/session.h"
-#include "store/jobs/jobs.h"
+#include "store/jobs/job_dispatch.h"
 #include "store/rows/rows_copy.h"
 #include "store/store_internal.h"
 #include "store/types/value_invariants.h"

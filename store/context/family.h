@@ -75,6 +75,7 @@ struct family_hooks {
     uint64_t (*jobs_supply)(struct family *f, struct bytes topic);
     uint64_t (*blocking_zset_supply)(struct family *f, struct bytes key);
     uint64_t (*blocking_group_supply)(struct family *f, struct bytes key, struct bytes group);
+    const struct job_owner *job_owner;
 };
 
 /* The state of a read whose scripts may turn out to need the log (store/trial.h). */

@@ -10,7 +10,8 @@
 #include "store/text/number.h"
 #include "store/text/score.h"
 #include "store/types/hash.h"
-#include "store/jobs/job_export.h"
+#include "store/jobs/export_all.h"
+#include "store/jobs/job_owners.h"
 #include "store/jobs/job_queue.h"
 #include "store/types/list.h"
 #include "store/types/set.h"
@@ -359,6 +360,7 @@ static int count_all(struct dump *d)
 
 static int visit_rows(struct dump *d, struct meta *m, int (*visit)(struct dump *d))
 {
+    static const struct family_hooks hooks = {.job_owner = &job_owners}; /* An export reads the run of a job. */
     struct family *f = &d->family;
     *f = (struct family){.databases = &m->databases,
                          .level = (unsigned)m->level,
@@ -366,6 +368,7 @@ static int visit_rows(struct dump *d, struct meta *m, int (*visit)(struct dump *
                          .clock_ms = m->clock_ms,
                          .now_ms = m->clock_ms,
                          .keeps = &d->keeps,
+                         .hooks = &hooks,
                          .out = &d->out};
     int rc = rows_open(d->db, DUMP_CACHE_BYTES, m->totals, &f->rows);
     if (rc == 0)

@@ -1,4 +1,4 @@
-/* job_export.h - all queues, workflows and schedules of a state that does not change, as items (job_items.h). */
+/* job_export.h - builds the items (job_items.h) that describe queues, workflows and schedules in an export. */
 #pragma once
 #include "store/codec/job_items.h"
 #include "store/jobs/jobs.h"
@@ -15,11 +15,6 @@ struct job_export {
     struct outcome_buf texts;
     size_t text_at[ITEM_FIELDS];
 };
-
-/* A failure shows in the rows, or in f->out->failed. */
-void job_export_all(struct job_export *e);
-
-/* ---- For the module of each kind ---- */
 
 void job_export_begin(struct job_export *e, enum item_kind kind, struct bytes name);
 void job_export_number(struct job_export *e, enum item_field field, int64_t n);

@@ -6,8 +6,8 @@
  * attempt. The turn replaces a smaller sequence number in the ready list, so the group goes behind all that wait. */
 #include "store/jobs/job_groups.h"
 #include "store/base/little.h"
+#include "store/jobs/job_owner.h"
 #include "store/jobs/job_queue_keys.h"
-#include "store/jobs/workflow_job.h"
 
 bool job_groups_is_ordered(const struct job_queue *q, const struct job *job)
 {
@@ -23,7 +23,7 @@ bool job_groups_will_hold(struct job_queue *q, const struct job *job, enum job_s
         return false;
     bool may_continue = (job->flags & JOB_IS_RUN) && job->start_limit_ms == 0; /* A start timeout fails the run. */
     return to == JOB_DELAYED || (to == JOB_WAITING && q->f->level >= LEVEL_FIFTH) ||
-           (to == JOB_DEAD && may_continue && (from == JOB_STATES || workflow_job_is_unfinished(q, job)));
+           (to == JOB_DEAD && may_continue && (from == JOB_STATES || job_owner(q)->work_of(q, job).is_unfinished));
 }
 
 static int64_t count_active(struct job_queue *q, struct bytes group)

@@ -1,10 +1,9 @@
 /* job_holds.c - one shared tree. A key is the session and the token. A value is u8 kind, u8 length of the id, the id
  * and the name. */
 #include "store/jobs/job_holds.h"
+#include "store/context/invariants.h"
 #include "store/coordination/session.h"
 #include "store/jobs/job_tree.h"
-#include "store/jobs/queue_ops.h"
-#include "store/jobs/workflow_rules.h"
 
 #define HOLDS "holds"
 #define SESSION_BYTES 8
@@ -59,8 +58,7 @@ void job_holds_remove(struct family *f, uint64_t session, uint64_t token)
     job_tree_close_shared(&t, HOLDS);
 }
 
-/* Copies the value of the session's oldest hold, and removes that hold. False: there is none. */
-static bool pop(struct family *f, uint64_t session, struct job_key *ret)
+bool job_holds_pop(struct family *f, uint64_t session, struct job_hold *ret)
 {
     struct job_tree t;
     struct job_key key;
@@ -71,28 +69,13 @@ static bool pop(struct family *f, uint64_t session, struct job_key *ret)
         return false;
     const uint8_t *at = entry.key.base + SESSION_BYTES;
     uint64_t token = job_key_take_number(&at, 8);
-    ret->len = 0;
-    job_key_add(ret, entry.value);
+    struct bytes id = bytes_at(entry.value.base + 2, entry.value.base[1]);
+    ret->kind = (enum job_kind)entry.value.base[0];
+    job_name_set(&ret->id, id);
+    job_key_set(&ret->name, bytes_at(id.base + id.len, entry.value.len - 2 - id.len));
     btree_delete(&t.tree, hold_key(session, token, &key));
     job_tree_close_shared(&t, HOLDS);
     return true;
-}
-
-void job_holds_drop_session(struct family *f, uint64_t session, struct bytes worker)
-{
-    struct job_key hold;
-    if (rows_total(f->rows, SPACE_JOBS).count == 0)
-        return;
-    f->lost_worker = worker;
-    while (!f->out->failed && !rows_failed(f->rows) && pop(f, session, &hold)) {
-        struct bytes id = bytes_at(hold.base + 2, hold.base[1]);
-        struct bytes name = bytes_at(id.base + id.len, hold.len - 2 - id.len);
-        if (hold.base[0] == JOB_KIND_QUEUE)
-            queue_worker_lost(f, name, id);
-        else
-            workflow_worker_lost(f, name);
-    }
-    f->lost_worker = (struct bytes){0};
 }
 
 struct bytes job_holds_worker(struct family *f, uint64_t session, struct job_name *ret)
@@ -100,4 +83,17 @@ struct bytes job_holds_worker(struct family *f, uint64_t session, struct job_nam
     struct bytes name = session_name(f, session);
     job_name_set(ret, name.len > 0 ? name : f->lost_worker);
     return job_name_bytes(ret);
+}
+
+void jobs_check_hold(struct invariants *c, uint64_t session, uint64_t token, enum job_kind kind, struct bytes name,
+                     struct bytes id)
+{
+    struct job_key value;
+    int64_t ttl_ms;
+    invariant(c, token != 0 && session_version(c->f->rows, session, &ttl_ms) != 0,
+              "jobs: a worker has a token and a session");
+    job_key_begin(&value, (uint8_t)kind);
+    job_key_add_counted(&value, id);
+    job_key_add(&value, name);
+    c->balances[BALANCE_JOB_HOLDS] += fact_hash(session, token, job_key_bytes(&value));
 }

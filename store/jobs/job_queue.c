@@ -18,6 +18,7 @@
  *               't', at_ms, token                    nothing: an attempt has begun that counts against the rate
  *               'u', unique key                      ID of the waiting, delayed or dead job
  *
+ * job_queue_entries.c finds jobs and stores their texts. This file changes their states.
  * job_groups.c maintains the entries of groups, job_batches.c those of batches, and queue_rate.c those of the rate. */
 #include "store/jobs/job_queue.h"
 #include "store/base/little.h"
@@ -25,15 +26,10 @@
 #include "store/jobs/job_groups.h"
 #include "store/jobs/job_holds.h"
 #include "store/jobs/job_ids.h"
+#include "store/jobs/job_owner.h"
 #include "store/jobs/job_queue_keys.h"
-#include "store/jobs/job_record.h"
 #include "store/jobs/queue_rate.h"
-#include "store/jobs/queue_sweep.h"
-#include "store/jobs/schedule_jobs.h"
 #include "store/jobs/start_timeouts.h"
-#include "store/jobs/workflow_fanout.h"
-#include "store/jobs/workflow_job.h"
-#include "store/jobs/workflow_rules.h"
 #include <assert.h>
 
 #define DAY_MS (24ll * 3600 * 1000)
@@ -41,8 +37,7 @@
 #define RECORD_BYTES_MIN (QUEUE_RECORD_TREES_AT + REFS_BYTES)
 #define RECORD_BYTES_AT_LEVEL_4 ((size_t)QUEUE_TURNS * 8 + REFS_BYTES)
 #define RECORD_BYTES_MAX ((size_t)QUEUE_FIELDS * 8 + REFS_BYTES)
-#define WORK_NEW_ROW (50 * WORK_A_US) /* A long entry gets a new row, which may first be looked up on disk. */
-#define REMOVAL_STEP_MS 1000          /* Removal times are rounded up to this, so that one entry removes many jobs. */
+#define REMOVAL_STEP_MS 1000 /* Removal times are rounded up to this, so that one entry removes many jobs. */
 
 static const int64_t defaults[QUEUE_FIELDS] = {
     [QUEUE_ATTEMPTS] = 3,
@@ -87,26 +82,6 @@ bool job_queue_open(struct family *f, struct bytes name, struct job_queue *ret)
     return ret->exists;
 }
 
-static bool create(struct job_queue *q)
-{
-    job_names_add(q->f, JOB_KIND_QUEUE, q->name);
-    queue_sweep_start(q->f);
-    for (size_t i = 0; i < QUEUE_TREES; i++)
-        job_tree_create(q->f, &q->trees[i]);
-    q->exists = true;
-    return true;
-}
-
-bool job_queue_create(struct job_queue *q)
-{
-    return q->exists || (job_names_allow(q->f, JOB_KIND_QUEUE, job_queues_max(q->f)) && create(q));
-}
-
-bool job_queue_create_again(struct job_queue *q)
-{
-    return job_names_count(q->f, JOB_KIND_QUEUE) < job_queues_max(q->f) && create(q);
-}
-
 void job_queue_close(struct job_queue *q)
 {
     uint8_t value[RECORD_BYTES_MAX];
@@ -142,144 +117,6 @@ bool job_queue_has_settings(const struct job_queue *q)
     return memcmp(q->fields + QUEUE_ATTEMPTS, defaults + QUEUE_ATTEMPTS, len) != 0;
 }
 
-void job_queue_delete(struct job_queue *q)
-{
-    struct job job;
-    for (struct job_cursor at = {0}; job_queue_seek(q, JOB_ACTIVE, at, &job);) {
-        job_holds_remove(q->f, job.session, job.token);
-        workflow_job_ended(q->f, job.token);
-        at = (struct job_cursor){job.at_ms, job.sequence + 1};
-    }
-    for (size_t i = 0; i < QUEUE_TREES; i++)
-        job_tree_discard(&q->trees[i]);
-    jobs_delete_record(q->f, JOB_KIND_QUEUE, q->name);
-    job_names_remove(q->f, JOB_KIND_QUEUE, q->name);
-    if (q->f->level < LEVEL_FOURTH || !job_queue_is_unused(q)) /* Otherwise nothing changes for its waiters. */
-        jobs_wake_all(q->f);
-}
-
-/* ---- Jobs and their texts ---- */
-
-bool job_queue_find(struct job_queue *q, struct bytes id, struct job *ret)
-{
-    struct job_key key;
-    struct btree_entry entry;
-    job_name_set(&ret->id, id); /* First, because the ID may be borrowed. */
-    if (!btree_get(queue_tree(q, TREE_JOBS), job_text_key(job_name_bytes(&ret->id), 0, &key), &entry))
-        return false;
-    job_record_decode(entry.value, ret);
-    return true;
-}
-
-bool job_queue_find_unique(struct job_queue *q, struct bytes unique, struct job *ret)
-{
-    struct job_key key;
-    struct btree_entry entry;
-    return btree_get(queue_tree(q, TREE_REST), named_key(KEY_UNIQUE, unique, &key), &entry) &&
-           job_queue_find(q, entry.value, ret);
-}
-
-static void put_entry(struct job_queue *q, struct bytes key, struct bytes value)
-{
-    if (btree_is_long(key.len, value.len))
-        work_add(&q->f->work, WORK_NEW_ROW);
-    btree_put(queue_tree(q, TREE_JOBS), key, value, NULL);
-}
-
-void job_queue_store(struct job_queue *q, const struct job *job)
-{
-    struct job_key key, value;
-    put_entry(q, job_text_key(job_name_bytes(&job->id), 0, &key), job_record_encode(job, &value));
-}
-
-bool job_queue_text(struct job_queue *q, const struct job *job, enum job_text which, struct bytes *ret)
-{
-    struct job_key key;
-    struct btree_entry entry;
-    bool found = btree_get(queue_tree(q, TREE_JOBS), job_text_key(job_name_bytes(&job->id), which, &key), &entry);
-    *ret = found ? entry.value : bytes_of_text("");
-    return found;
-}
-
-void job_queue_set_text(struct job_queue *q, const struct job *job, enum job_text which, struct bytes text)
-{
-    struct job_key key;
-    put_entry(q, job_text_key(job_name_bytes(&job->id), which, &key), text);
-}
-
-void job_queue_clear_text(struct job_queue *q, const struct job *job, enum job_text which)
-{
-    struct job_key key;
-    btree_delete(queue_tree(q, TREE_JOBS), job_text_key(job_name_bytes(&job->id), which, &key));
-}
-
-/* ---- The index of each state ---- */
-
-static enum queue_tree tree_of_state(enum job_state state)
-{
-    return state == JOB_WAITING ? TREE_WAITING : state == JOB_ACTIVE ? TREE_LIVE : TREE_REST;
-}
-
-/* The job whose ID is the first value at or after `from`, among the keys with the same first prefix_len bytes. */
-static bool seek(struct job_queue *q, enum queue_tree which, struct bytes from, size_t prefix_len, struct job *ret)
-{
-    struct btree_entry entry;
-    return job_tree_seek(&q->trees[which], bytes_at(from.base, prefix_len), from, &entry, NULL) &&
-           job_queue_find(q, entry.value, ret);
-}
-
-bool job_queue_seek(struct job_queue *q, enum job_state state, struct job_cursor from, struct job *ret)
-{
-    struct job_key key;
-    return seek(q, tree_of_state(state), state_key(state, from, &key), 1, ret);
-}
-
-static bool seek_before(struct job_queue *q, enum job_state state, struct job_cursor before, struct job *ret)
-{
-    struct job_key key;
-    struct btree_entry entry;
-    struct btree *t = queue_tree(q, tree_of_state(state));
-    uint64_t rank = btree_rank(t, state_key(state, before, &key), NULL);
-    return rank > 0 && btree_at(t, rank - 1, &entry) && entry.key.base[0] == state &&
-           job_queue_find(q, entry.value, ret);
-}
-
-bool job_queue_seek_back(struct job_queue *q, enum job_state state, struct job_cursor before, struct job *ret)
-{
-    const struct job_cursor end = {INT64_MAX, UINT64_MAX}, first_kept = {JOB_KEPT_FOR_BATCH, 0};
-    bool is_start = before.at_ms == 0 && before.sequence == 0;
-    if (!job_state_is_finished(state))
-        return seek_before(q, state, is_start ? end : before, ret);
-    bool is_among_kept = before.at_ms >= JOB_KEPT_FOR_BATCH;
-    if (!is_among_kept && seek_before(q, state, is_start ? first_kept : before, ret))
-        return true;
-    return seek_before(q, state, is_among_kept ? before : end, ret) && ret->at_ms >= JOB_KEPT_FOR_BATCH;
-}
-
-int64_t job_queue_count_kept(struct job_queue *q, enum job_state state)
-{
-    const uint8_t first = (uint8_t)state;
-    struct job_key key;
-    struct btree *t = queue_tree(q, TREE_REST);
-    if (q->f->level < LEVEL_FOURTH || !job_state_is_finished(state))
-        return 0;
-    uint64_t rank = btree_rank(t, state_key(state, (struct job_cursor){JOB_KEPT_FOR_BATCH, 0}, &key), NULL);
-    return (int64_t)(btree_rank_after_prefix(t, bytes_at(&first, 1)) - rank);
-}
-
-bool job_queue_seek_newest(struct job_queue *q, enum job_state state, uint64_t n_newer, struct job *ret)
-{
-    const uint8_t first = (uint8_t)state;
-    struct btree *t = queue_tree(q, tree_of_state(state));
-    struct btree_entry entry;
-    n_newer += (uint64_t)job_queue_count_kept(q, state);
-    return n_newer < (uint64_t)q->fields[state] &&
-           btree_at(t, btree_rank_after_prefix(t, bytes_at(&first, 1)) - 1 - n_newer, &entry) &&
-           job_queue_find(q, entry.value, ret);
-}
-
-/* ---- Settings, and the next job ---- */
-
 void job_queue_configure(struct job_queue *q, enum queue_field setting, int64_t value)
 {
     int64_t old = q->fields[setting];
@@ -290,26 +127,20 @@ void job_queue_configure(struct job_queue *q, enum queue_field setting, int64_t 
         q->due_ms = jobs_after_ms(q->f, 0);
 }
 
-static int64_t smaller(int64_t a, int64_t b)
+void job_queue_delete(struct job_queue *q)
 {
-    return a < b ? a : b;
-}
-
-uint64_t job_queue_available(const struct job_queue *q)
-{
-    const int64_t *n = q->fields;
-    int64_t groups = n[QUEUE_READY_GROUPS] - (n[QUEUE_UNGROUPED] > 0);
-    int64_t ready = smaller(n[JOB_WAITING], n[QUEUE_UNGROUPED] + groups * n[QUEUE_PER_GROUP]);
-    int64_t free_slots = n[QUEUE_CONCURRENCY] - n[JOB_ACTIVE];
-    if (n[QUEUE_RATE] > 0)
-        free_slots = smaller(free_slots, n[QUEUE_RATE] - n[QUEUE_RECENT_STARTS]);
-    return n[QUEUE_PAUSED] != 0 || free_slots <= 0 ? 0 : (uint64_t)smaller(ready, free_slots);
-}
-
-bool job_queue_next(struct job_queue *q, struct job *ret)
-{
-    const uint8_t first = KEY_READY;
-    return job_queue_available(q) > 0 && seek(q, TREE_LIVE, bytes_at(&first, 1), 1, ret);
+    struct job job;
+    for (struct job_cursor at = {0}; job_queue_seek(q, JOB_ACTIVE, at, &job);) {
+        job_holds_remove(q->f, job.session, job.token);
+        job_owner(q)->attempt_ended(q->f, job.token);
+        at = (struct job_cursor){job.at_ms, job.sequence + 1};
+    }
+    for (size_t i = 0; i < QUEUE_TREES; i++)
+        job_tree_discard(&q->trees[i]);
+    jobs_delete_record(q->f, JOB_KIND_QUEUE, q->name);
+    job_names_remove(q->f, JOB_KIND_QUEUE, q->name);
+    if (q->f->level < LEVEL_FOURTH || !job_queue_is_unused(q)) /* Otherwise nothing changes for its waiters. */
+        jobs_wake_all(q->f);
 }
 
 /* ---- Changes of state ---- */
@@ -319,7 +150,7 @@ int64_t job_queue_removal_ms(struct job_queue *q, enum job_state state, int64_t 
     int64_t n_over = q->fields[state] - q->fields[state == JOB_DEAD ? QUEUE_KEEP_DEAD_COUNT : QUEUE_KEEP_COUNT];
     bool is_surplus = n_over > 0 && n_over > job_queue_count_kept(q, state);
     int64_t keep_ms = is_surplus ? 0 : q->fields[state == JOB_DEAD ? QUEUE_KEEP_DEAD_MS : QUEUE_KEEP_MS];
-    int64_t ms = smaller(finished_ms, ROW_NO_EXPIRY - 2 * JOB_MS_MAX);
+    int64_t latest_ms = ROW_NO_EXPIRY - 2 * JOB_MS_MAX, ms = finished_ms < latest_ms ? finished_ms : latest_ms;
     ms += keep_ms > JOB_KEPT_MS_MIN ? keep_ms : JOB_KEPT_MS_MIN;
     return (ms + REMOVAL_STEP_MS - 1) / REMOVAL_STEP_MS * REMOVAL_STEP_MS;
 }
@@ -345,7 +176,7 @@ static void leave_state(struct job_queue *q, const struct job *job)
         start_timeouts_remove(q, job);
     } else if (job->state == JOB_ACTIVE) {
         job_holds_remove(q->f, job->session, job->token);
-        workflow_job_ended(q->f, job->token);
+        job_owner(q)->attempt_ended(q->f, job->token);
         wake_job(q, job, job->token);
     }
 }
@@ -366,10 +197,10 @@ static void enter_state(struct job_queue *q, const struct job *job)
         btree_put(queue_tree(q, TREE_WAITING), order_key(job, &key), id, NULL);
         start_timeouts_add(q, job);
     } else if (job_state_is_finished(job->state)) {
-        q->due_ms = smaller(q->due_ms, job_queue_removal_ms(q, job->state, job->at_ms));
+        job_queue_lower_timer(q, job_queue_removal_ms(q, job->state, job->at_ms));
         wake_job(q, job, 0);
     } else {
-        q->due_ms = smaller(q->due_ms, job->at_ms);
+        job_queue_lower_timer(q, job->at_ms);
     }
     if (job->state == JOB_ACTIVE)
         job_holds_add(q->f, job->session, job->token, JOB_KIND_QUEUE, q->name, id);
@@ -436,10 +267,7 @@ void job_queue_move(struct job_queue *q, struct job *job, enum job_state state, 
     if (job_state_is_finished(from))
         start_timeouts_arm(q, job);
     change_state(q, job, from, state, at_ms);
-    if (job->flags & JOB_IS_RUN)
-        workflow_job_changed(q, job, from);
-    if (job->flags & JOB_IS_ITEM)
-        workflow_fanout_job_changed(q, job, from);
+    job_owner(q)->moved(q, job, from);
 }
 
 void job_queue_postpone(struct job_queue *q, struct job *job, int64_t at_ms)
@@ -461,8 +289,8 @@ void job_queue_requeue(struct job_queue *q, struct job *job, int64_t delay_ms)
         job_queue_finish(q, job, JOB_CANCELED);
     else
         job_queue_move(q, job, delay_ms > 0 ? JOB_DELAYED : JOB_WAITING, jobs_after_ms(q->f, delay_ms));
-    if (was_active && (job->flags & JOB_IS_RUN))
-        workflow_job_requeued(q, job);
+    if (was_active)
+        job_owner(q)->requeued(q, job);
 }
 
 void job_queue_finish(struct job_queue *q, struct job *job, enum job_state state)
@@ -476,8 +304,6 @@ void job_queue_finish(struct job_queue *q, struct job *job, enum job_state state
     q->fields[QUEUE_TOTAL_DEAD] += state == JOB_DEAD;
     job->finished_ms = jobs_time_ms(q->f);
     job_queue_move(q, job, state, jobs_after_ms(q->f, 0));
-    if (state == JOB_DONE && q->f->level >= LEVEL_FOURTH)
-        schedule_job_done(q, job);
 }
 
 void job_queue_remove(struct job_queue *q, const struct job *job)

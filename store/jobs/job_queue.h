@@ -27,27 +27,16 @@ static inline bool job_state_is_finished(enum job_state state)
     return state >= JOB_DONE;
 }
 
-/* A copy of an ID, or of the name of a group or a batch. */
-struct job_name {
-    uint8_t len;
-    uint8_t base[JOB_ID_BYTES_MAX];
-};
-void job_name_set(struct job_name *name, struct bytes text);
-static inline struct bytes job_name_bytes(const struct job_name *name)
-{
-    return bytes_at(name->base, name->len);
-}
-
 /* Stored. A job has flags only from feature level 4. */
 enum job_flag {
     JOB_HAS_HISTORY = 1 << 0,
     /* It has begun, and keeps its place in its group while it is not active: see job_groups_will_hold(). */
     JOB_HOLDS_GROUP = 1 << 1,
     JOB_HAS_RUN = 1 << 2,    /* It has started the run that JOB_RUN names. */
-    JOB_IS_RUN = 1 << 3,     /* That run is of a defined workflow, and decides the job's state (workflow_job.h). */
-    JOB_IS_ITEM = 1 << 4,    /* Of the map that JOB_PARENT refers to (workflow_fanout.h). */
+    JOB_IS_RUN = 1 << 3,     /* That run is of a defined workflow, and decides the job's state. */
+    JOB_IS_ITEM = 1 << 4,    /* Of the map that JOB_PARENT refers to (job_links.h). */
     JOB_IS_ALONE = 1 << 5,   /* Its group is its unique key. It fills that group, whatever the limit is. */
-    JOB_IS_ORDERED = 1 << 6, /* Level 5. It is treated as in an ordered queue: see workflow_job_mark(). */
+    JOB_IS_ORDERED = 1 << 6, /* Level 5. It is treated as in an ordered queue. */
 };
 
 struct job {
@@ -95,7 +84,7 @@ enum job_text {
     JOB_HISTORY,
     JOB_RUN,
     JOB_PARENT,
-    JOB_AUTHOR, /* workflow_events.h */
+    JOB_AUTHOR, /* job_author.h */
     JOB_TEXTS
 };
 

@@ -3,6 +3,7 @@
 #include "store/base/little.h"
 #include "store/context/invariants.h"
 #include "store/jobs/job_groups.h"
+#include "store/jobs/job_holds.h"
 #include "store/jobs/job_queue_keys.h"
 #include "store/jobs/job_record.h"
 

@@ -25,6 +25,11 @@ static inline struct btree *queue_tree(struct job_queue *q, enum queue_tree whic
     return &q->trees[which].tree;
 }
 
+static inline enum queue_tree tree_of_state(enum job_state state)
+{
+    return state == JOB_WAITING ? TREE_WAITING : state == JOB_ACTIVE ? TREE_LIVE : TREE_REST;
+}
+
 /* `which` is an enum job_text, or 0 for the job itself. */
 static inline struct bytes job_text_key(struct bytes id, unsigned which, struct job_key *ret)
 {

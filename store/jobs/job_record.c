@@ -12,14 +12,6 @@ const char *job_state_name(enum job_state state)
     return names[state];
 }
 
-void job_name_set(struct job_name *name, struct bytes text)
-{
-    assert(text.len <= sizeof name->base);
-    name->len = (uint8_t)text.len;
-    if (text.len > 0)
-        memmove(name->base, text.base, text.len);
-}
-
 struct bytes job_record_encode(const struct job *job, struct job_key *ret)
 {
     job_key_begin(ret, (uint8_t)job->state);

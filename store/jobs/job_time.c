@@ -2,27 +2,24 @@
  * is 1 once the leader has set the offset. While its timer runs, the name of the next schedule to visit follows. */
 #include "store/jobs/job_time.h"
 #include "store/base/little.h"
-#include "store/jobs/schedule.h"
 #include <assert.h>
 
 #define HEAD_BYTES 17
-#define VISITS_A_TIMER 200
 
-struct job_time {
-    int64_t offset_ms, first_step_ms;
-    bool is_confirmed;
-};
-
-static const struct row *load(struct family *f, struct job_time *ret)
+bool job_time_load(struct family *f, struct job_time *ret)
 {
     const struct row *row = jobs_record(f, JOB_KIND_SHARED, bytes_of_text(JOB_TIME_RECORD));
     *ret = (struct job_time){0};
-    if (row != NULL)
-        *ret = (struct job_time){(int64_t)little_u64(row->value), (int64_t)little_u64(row->value + 8), row->value[16]};
-    return row;
+    if (row == NULL)
+        return false;
+    ret->offset_ms = (int64_t)little_u64(row->value);
+    ret->first_step_ms = (int64_t)little_u64(row->value + 8);
+    ret->is_confirmed = row->value[16];
+    ret->next_name = bytes_at(row->value + HEAD_BYTES, row->value_len - HEAD_BYTES);
+    return true;
 }
 
-static void store(struct family *f, const struct job_time *t, struct bytes next_name)
+void job_time_store(struct family *f, const struct job_time *t, struct bytes next_name)
 {
     uint8_t value[HEAD_BYTES + SCHEDULE_NAME_BYTES_MAX];
     assert(next_name.len <= SCHEDULE_NAME_BYTES_MAX);
@@ -30,8 +27,8 @@ static void store(struct family *f, const struct job_time *t, struct bytes next_
     little_put_u64(value + 8, (uint64_t)t->first_step_ms);
     value[16] = t->is_confirmed;
     memcpy(value + HEAD_BYTES, next_name.base, next_name.len);
-    jobs_put_record(f, JOB_KIND_SHARED, bytes_of_text(JOB_TIME_RECORD), bytes_at(value, HEAD_BYTES + next_name.len),
-                    next_name.len > 0 ? jobs_after_ms(f, 0) : ROW_NO_EXPIRY);
+    jobs_write_record(f, JOB_KIND_SHARED, bytes_of_text(JOB_TIME_RECORD), bytes_at(value, HEAD_BYTES + next_name.len),
+                      next_name.len > 0 ? jobs_after_ms(f, 0) : ROW_NO_EXPIRY);
 }
 
 static int64_t clamp(int64_t ms)
@@ -54,22 +51,22 @@ static int64_t wall_ms_of_command(const struct family *f)
 int64_t jobs_time_ms(struct family *f)
 {
     struct job_time t;
-    return load(f, &t) == NULL ? wall_ms_of_command(f) : clamp(clock_of(f->now_ms) + t.offset_ms);
+    return !job_time_load(f, &t) ? wall_ms_of_command(f) : clamp(clock_of(f->now_ms) + t.offset_ms);
 }
 
 void job_time_start(struct family *f)
 {
     struct job_time t;
-    if (load(f, &t) != NULL)
+    if (job_time_load(f, &t))
         return;
     t.offset_ms = wall_ms_of_command(f) - clock_of(f->clock_ms);
-    store(f, &t, bytes_of_text(""));
+    job_time_store(f, &t, bytes_of_text(""));
 }
 
 bool job_time_offset(struct family *f, int64_t *ret_ms)
 {
     struct job_time t;
-    load(f, &t);
+    job_time_load(f, &t);
     *ret_ms = t.offset_ms;
     return t.is_confirmed;
 }
@@ -83,7 +80,7 @@ bool job_time_is_provisional(struct family *f)
 int64_t job_time_confirmed_ms(struct family *f, int64_t provisional_ms)
 {
     struct job_time t;
-    load(f, &t);
+    job_time_load(f, &t);
     return clamp(provisional_ms + t.first_step_ms);
 }
 
@@ -92,56 +89,3 @@ int64_t job_time_timer_ms(struct family *f, int64_t unix_ms)
     int64_t left_ms = unix_ms - jobs_time_ms(f);
     return jobs_after_ms(f, left_ms > 0 ? left_ms : 0);
 }
-
-/* ---- Corrections ---- */
-
-/* Copies the name of the first schedule that is not less than `from`, which may point into *ret. Empty: none. */
-static struct bytes seek_schedule(struct family *f, struct bytes from, struct job_key *ret)
-{
-    return job_names_seek(f, JOB_KIND_SCHEDULE, from, ret) ? job_key_bytes(ret) : bytes_of_text("");
-}
-
-static void visit_schedules(struct family *f, const struct job_time *t, struct bytes from)
-{
-    struct job_key key;
-    struct bytes name = seek_schedule(f, from, &key);
-    for (int i = 0; i < VISITS_A_TIMER && name.len > 0; i++) {
-        schedule_retime(f, name);
-        job_key_add_number(&key, 0, 1); /* The least name after it. */
-        name = seek_schedule(f, job_key_bytes(&key), &key);
-    }
-    store(f, t, name);
-}
-
-static void job_time_op_set(struct family *f, const struct command *c)
-{
-    struct job_time t;
-    int64_t offset_ms = c->nums[0];
-    if (f->level < LEVEL_THIRD || offset_ms < -JOB_TIME_MS_MAX || offset_ms > JOB_TIME_MS_MAX) {
-        family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
-        return;
-    }
-    /* If the time began in an earlier term, the step may be an outage, and the provisional readings were right. */
-    if (load(f, &t) != NULL && !t.is_confirmed && c->nums[1] == 0)
-        t.first_step_ms = offset_ms - t.offset_ms;
-    t.offset_ms = offset_ms;
-    t.is_confirmed = true;
-    store(f, &t, bytes_of_text(""));
-    visit_schedules(f, &t, bytes_of_text(""));
-    outcome_ok(f->out);
-}
-
-void job_time_timer(struct family *f)
-{
-    struct job_time t;
-    struct job_key from = {0};
-    const struct row *row = load(f, &t);
-    assert(row != NULL);
-    job_key_add(&from, bytes_at(row->value + HEAD_BYTES, row->value_len - HEAD_BYTES));
-    visit_schedules(f, &t, job_key_bytes(&from));
-}
-
-const struct op_row job_time_ops[] = {
-    {OP_JOBS_TIME, job_time_op_set, 0, 0, 2, ANY_KIND, TRAIT_ALONE},
-    {0},
-};

@@ -10,6 +10,17 @@
 #define JOB_TIME_RECORD "time"
 #define JOB_TIME_MS_MAX (CALENDAR_END_S * 1000 - 1)
 
+struct job_time {
+    int64_t offset_ms, first_step_ms;
+    bool is_confirmed;
+    struct bytes next_name; /* The schedule at which a correction continues. Borrowed from the row. */
+};
+
+/* False: the time has not been started. */
+bool job_time_load(struct family *f, struct job_time *ret);
+/* Unless next_name is empty, the record's timer expires now, so that the correction continues. */
+void job_time_store(struct family *f, const struct job_time *t, struct bytes next_name);
+
 /* Starts the time from the running command, unless it has been started. Invalidates borrowed rows. */
 void job_time_start(struct family *f);
 /* False: the time has not been started, or is provisional. */
@@ -19,6 +30,3 @@ bool job_time_is_provisional(struct family *f);
 int64_t job_time_confirmed_ms(struct family *f, int64_t provisional_ms);
 /* The timer of a record that is to expire at this Unix time. */
 int64_t job_time_timer_ms(struct family *f, int64_t unix_ms);
-
-/* The timer of the shared record, which moves the timers of the schedules after a correction. */
-void job_time_timer(struct family *f);

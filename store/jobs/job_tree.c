@@ -5,7 +5,6 @@
 #include "store/base/little.h"
 #include "store/context/btree_parts.h"
 #include "store/coordination/users.h"
-#include "store/jobs/workflow.h"
 #include <assert.h>
 
 #define ROOT 1
@@ -95,6 +94,12 @@ void job_key_add(struct job_key *k, struct bytes text)
     k->len += text.len;
 }
 
+void job_key_set(struct job_key *k, struct bytes text)
+{
+    k->len = 0;
+    job_key_add(k, text);
+}
+
 void job_key_add_counted(struct job_key *k, struct bytes text)
 {
     assert(text.len <= UINT8_MAX);
@@ -108,6 +113,14 @@ uint64_t job_key_take_number(const uint8_t **at, unsigned bytes)
     while (bytes-- > 0)
         n = n << 8 | *(*at)++;
     return n;
+}
+
+void job_name_set(struct job_name *name, struct bytes text)
+{
+    assert(text.len <= sizeof name->base);
+    name->len = (uint8_t)text.len;
+    if (text.len > 0)
+        memmove(name->base, text.base, text.len);
 }
 
 /* ---- Names ---- */
@@ -144,10 +157,12 @@ enum holding job_names_holding(enum job_kind kind)
         return HOLDING_SCHEDULES;
     case JOB_KIND_CLAIM:
         return HOLDING_PERIOD_CLAIMS;
+    case JOB_KIND_RUNNING_RUN:
+        return HOLDING_RUNNING_RUNS;
+    case JOB_KIND_PENDING_RUN:
+        return HOLDING_PENDING_RUNS;
     default:
-        return kind == workflows_names_kind(WORKFLOW_RUNNING)   ? HOLDING_RUNNING_RUNS
-               : kind == workflows_names_kind(WORKFLOW_PENDING) ? HOLDING_PENDING_RUNS
-                                                                : HOLDING_NONE;
+        return HOLDING_NONE;
     }
 }
 

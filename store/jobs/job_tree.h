@@ -41,6 +41,8 @@ struct job_key {
 void job_key_begin(struct job_key *k, uint8_t first);
 void job_key_add_number(struct job_key *k, uint64_t n, unsigned bytes);
 void job_key_add(struct job_key *k, struct bytes text);
+/* Replaces the key with a copy of the text. */
+void job_key_set(struct job_key *k, struct bytes text);
 /* A length byte, and then the text. */
 void job_key_add_counted(struct job_key *k, struct bytes text);
 static inline struct bytes job_key_bytes(const struct job_key *k)
@@ -49,6 +51,17 @@ static inline struct bytes job_key_bytes(const struct job_key *k)
 }
 /* Reads a number, and advances *at. */
 uint64_t job_key_take_number(const uint8_t **at, unsigned bytes);
+
+/* A copy of an ID, or of the name of a group or a batch. */
+struct job_name {
+    uint8_t len;
+    uint8_t base[JOB_ID_BYTES_MAX];
+};
+void job_name_set(struct job_name *name, struct bytes text);
+static inline struct bytes job_name_bytes(const struct job_name *name)
+{
+    return bytes_at(name->base, name->len);
+}
 
 /* ---- The names of all queues, all workflows or all schedules ---- */
 

@@ -1,88 +1,29 @@
-/* jobs.c - SPACE_JOBS has three forms of keys:
- *
- *     u64 0, u8 kind, name    a record
- *     u64 id, u64 number      a part of a tree (parts.c); an id is never 0
- *     u64 id                  a deleted subtree that is being freed (btree_parts.c)
- *
- * A topic is encoded as u8 kind, u64 number, u16 length of the name, the name, the detail. */
+/* jobs.c - a topic is encoded as u8 kind, u64 number, u16 length of the name, the name, the detail. */
 #include "store/jobs/jobs.h"
 #include "store/base/little.h"
-#include "store/context/btree_parts.h"
-#include "store/jobs/job_import.h"
-#include "store/jobs/job_time.h"
-#include "store/jobs/job_tree.h"
-#include "store/jobs/period_claims.h"
-#include "store/jobs/queue_ops.h"
-#include "store/jobs/queue_sweep.h"
-#include "store/jobs/schedule.h"
 #include "store/coordination/wakeup.h"
-#include "store/jobs/workflow_ops.h"
-#include "store/jobs/workflow_rules.h"
+#include "store/jobs/job_time.h"
 #include <assert.h>
 #include <stdarg.h>
 #include <stdio.h>
 
-#define RECORD_HEAD_BYTES 9
-#define RECORD_KEY_BYTES_MAX (RECORD_HEAD_BYTES + JOB_NAME_BYTES_MAX)
-#define TRASH_KEY_BYTES 8
 #define TOPIC_HEAD_BYTES 11
 #define TOPIC_BYTES_MAX (TOPIC_HEAD_BYTES + JOB_NAME_BYTES_MAX + JOB_ID_BYTES_MAX)
 #define REFUSAL_BYTES_MAX 2048
 #define OUTAGE_GRACE_MS_MIN 5000 /* A new leader does not know for how long its predecessor rejected writes. */
 #define OUTAGE_GRACE_MS_MAX 60000
 #define UTF8_CONTINUES(byte) (((byte) & 0xc0) == 0x80)
-#define DUE_WORK_MAX (5000 * WORK_A_US) /* After so much, the other timers of an entry are left for the next one. */
 
 /* ---- Records ---- */
 
-static struct bytes record_key(enum job_kind kind, struct bytes name, uint8_t key[RECORD_KEY_BYTES_MAX])
-{
-    assert(name.len > 0 && name.len <= JOB_NAME_BYTES_MAX);
-    little_put_u64(key, 0);
-    key[RECORD_HEAD_BYTES - 1] = (uint8_t)kind;
-    memcpy(key + RECORD_HEAD_BYTES, name.base, name.len);
-    return bytes_at(key, RECORD_HEAD_BYTES + name.len);
-}
-
-static const struct row *row_of(struct family *f, struct bytes key)
-{
-    const struct row *row = rows_get_in(f->rows, SPACE_JOBS, key.base, key.len);
-    work_add(&f->work, WORK_PART_READ + (row == NULL ? 0 : row->value_len) / WORK_PART_BYTES_A_UNIT);
-    return row;
-}
-
-const struct row *jobs_record(struct family *f, enum job_kind kind, struct bytes name)
-{
-    uint8_t key[RECORD_KEY_BYTES_MAX];
-    return row_of(f, record_key(kind, name, key));
-}
-
 void jobs_put_record(struct family *f, enum job_kind kind, struct bytes name, struct bytes value, int64_t due_ms)
 {
-    uint8_t buffer[RECORD_KEY_BYTES_MAX];
-    struct bytes key = record_key(kind, name, buffer);
-    family_put_in(f, SPACE_JOBS, key, row_of(f, key), VALUE_RAW, value, (struct expiry){.ms = due_ms});
+    jobs_write_record(f, kind, name, value, due_ms);
     if (kind != JOB_KIND_SHARED)
         job_time_start(f);
 }
 
-void jobs_delete_record(struct family *f, enum job_kind kind, struct bytes name)
-{
-    uint8_t buffer[RECORD_KEY_BYTES_MAX];
-    struct bytes key = record_key(kind, name, buffer);
-    family_delete_in(f, SPACE_JOBS, key, row_of(f, key));
-}
-
 /* ---- Timers ---- */
-
-void jobs_expire_timer(struct family *f, enum job_kind kind, struct bytes name)
-{
-    uint8_t buffer[RECORD_KEY_BYTES_MAX];
-    struct bytes key = record_key(kind, name, buffer);
-    const struct row *row = row_of(f, key);
-    if (row != NULL && !family_row_due(f, row))
-        family_set_expiry_in(f, SPACE_JOBS, key, row, (struct expiry){.ms = jobs_after_ms(f, 0)});
-}
 
 int64_t jobs_backoff_ms(int64_t first_ms, int64_t max_ms, uint32_t n)
 {
@@ -90,22 +31,6 @@ int64_t jobs_backoff_ms(int64_t first_ms, int64_t max_ms, uint32_t n)
     for (uint32_t i = 1; i < n && ms > 0 && ms < max_ms; i++)
         ms = 2 * ms < max_ms ? 2 * ms : max_ms;
     return ms;
-}
-
-enum due_kind jobs_due_kind(struct bytes key)
-{
-    switch (key.len < RECORD_HEAD_BYTES ? 0 : key.base[RECORD_HEAD_BYTES - 1]) {
-    case JOB_KIND_QUEUE:
-        return DUE_QUEUES;
-    case JOB_KIND_WORKFLOW:
-        return DUE_WORKFLOWS;
-    case JOB_KIND_SCHEDULE:
-    case JOB_KIND_SHARED:
-    case JOB_KIND_STAGE:
-        return DUE_SCHEDULES;
-    default:
-        return DUE_CLEANUP;
-    }
 }
 
 int64_t jobs_deadline_after_outage(struct family *f, uint64_t token)
@@ -118,68 +43,6 @@ int64_t jobs_deadline_after_outage(struct family *f, uint64_t token)
     int64_t grace_ms = c->nums[1] < OUTAGE_GRACE_MS_MAX ? c->nums[1] : OUTAGE_GRACE_MS_MAX;
     grace_ms = grace_ms > OUTAGE_GRACE_MS_MIN ? grace_ms : OUTAGE_GRACE_MS_MIN;
     return ago_ms < grace_ms ? jobs_after_ms(f, grace_ms - ago_ms) : 0;
-}
-
-static void run_timer(struct family *f, struct bytes key, const struct row *row)
-{
-    if (key.len == TRASH_KEY_BYTES) {
-        btree_parts_collect(f, key, family_value(row));
-        return;
-    }
-    struct bytes name = bytes_at(key.base + RECORD_HEAD_BYTES, key.len - RECORD_HEAD_BYTES);
-    enum job_kind kind = (enum job_kind)key.base[RECORD_HEAD_BYTES - 1];
-    const struct caller caller = f->caller;
-    const struct user_name user = job_names_user(f, kind, name);
-    f->caller.name = user_name_bytes(&user);
-    switch (kind) {
-    case JOB_KIND_SESSION_KILL:
-        session_kill_timer(f, name);
-        break;
-    case JOB_KIND_STAGE:
-        job_import_timer(f);
-        break;
-    case JOB_KIND_QUEUE:
-        queue_timer(f, name);
-        break;
-    case JOB_KIND_WORKFLOW:
-        workflow_timer(f, name);
-        break;
-    case JOB_KIND_SCHEDULE_PAYLOAD:
-        break;
-    case JOB_KIND_SCHEDULE:
-        schedule_timer(f, name);
-        break;
-    case JOB_KIND_CLAIM:
-        period_claim_timer(f, name);
-        break;
-    case JOB_KIND_SHARED: /* No other shared record has a timer. */
-        if (bytes_equal(name, bytes_of_text(QUEUE_SWEEP_RECORD)))
-            queue_sweep_timer(f);
-        else
-            job_time_timer(f);
-        break;
-    default:
-        f->hooks->versions_timer(f, key);
-    }
-    f->caller = caller;
-}
-
-/* OP_JOBS_DUE. A module should return after about a thousand items, with its timer still expired. */
-static void jobs_op_due(struct family *f, const struct command *c)
-{
-    uint64_t before = f->work.done;
-    int64_t n = 0;
-    for (uint32_t i = 0; i < c->n_args; i++) {
-        const struct row *row = row_of(f, c->args[i]);
-        if (row != NULL && family_row_due(f, row) && f->work.done - before < DUE_WORK_MAX) {
-            run_timer(f, c->args[i], row);
-            row = row_of(f, c->args[i]);
-            n++;
-        }
-        if (row != NULL)
-            family_note_in(f, SPACE_JOBS, c->args[i], row->expire_ms);
-    }
-    outcome_int(f->out, n);
 }
 
 /* ---- Commands ---- */
@@ -344,25 +207,3 @@ void jobs_each_waiter(struct family *f, struct job_topic topic, void (*each)(voi
     uint8_t buffer[TOPIC_BYTES_MAX];
     wakeup_each_of_topic(f, topic_encode(topic, buffer), each, ctx);
 }
-
-uint64_t jobs_supply(struct family *f, struct bytes encoded)
-{
-    struct job_topic topic = jobs_topic_decode(encoded);
-    switch (topic.kind) {
-    case TOPIC_TAKE:
-    case TOPIC_TAKE_OR_EMPTY:
-    case TOPIC_JOB:
-    case TOPIC_BATCH:
-        return queue_supply(f, topic);
-    case TOPIC_WORKFLOW_START:
-    case TOPIC_WORKFLOW_STEP:
-    case TOPIC_WORKFLOW_END:
-        return workflow_supply(f, topic);
-    }
-    return WAKEUP_EVERYBODY;
-}
-
-const struct op_row jobs_ops[] = {
-    {OP_JOBS_DUE, jobs_op_due, 1, ARGS_ANY, 0, ANY_KIND, TRAIT_ALONE},
-    {0},
-};

@@ -5,39 +5,17 @@
  * which calls the record's module. Nothing is deleted by that alone. */
 #pragma once
 #include "store/codec/job_args.h"
-#include "store/context/family.h"
-#include "store/coordination/session_kill.h"
-#include "store/rows/due.h"
+#include "store/jobs/job_rows.h"
 
 #define JOB_ARGS 0, ARGS_ANY, JOB_NUMS, ANY_KIND /* For a struct op_row. jobs_read_args() checks the args. */
 
 /* For "%.*s". */
 #define SHOW(bytes) (int)(bytes).len, (const char *)(bytes).base
 
-/* Stored in the keys of rows. workflow.c uses capital letters in the tree of names. */
-enum job_kind {
-    JOB_KIND_QUEUE = 'q',
-    JOB_KIND_WORKFLOW = 'w',
-    JOB_KIND_SCHEDULE = 's',
-    JOB_KIND_SCHEDULE_PAYLOAD = 'p',
-    JOB_KIND_CLAIM = 'c',
-    JOB_KIND_SHARED = 'x',
-    JOB_KIND_SESSION_KILL = SESSION_KILL_ROW,
-    JOB_KIND_STAGE = 'i', /* Of an import. */
-};
-
-/* The queue for the timer of a row of SPACE_JOBS. */
-enum due_kind jobs_due_kind(struct bytes key);
-
 /* ---- Records ---- */
 
-/* NULL: there is none. A record whose timer has expired is returned, too. */
-const struct row *jobs_record(struct family *f, enum job_kind kind, struct bytes name);
 /* due_ms: when to call the module, on the replicated clock, or ROW_NO_EXPIRY. `name` must not point into a row. */
 void jobs_put_record(struct family *f, enum job_kind kind, struct bytes name, struct bytes value, int64_t due_ms);
-void jobs_delete_record(struct family *f, enum job_kind kind, struct bytes name);
-/* Lets the timer of a record expire now, if the record exists. */
-void jobs_expire_timer(struct family *f, enum job_kind kind, struct bytes name);
 /* The replicated clock after so many ms. */
 static inline int64_t jobs_after_ms(const struct family *f, int64_t ms)
 {
@@ -117,13 +95,3 @@ void jobs_each_waiter(struct family *f, struct job_topic topic, void (*each)(voi
                       void *ctx);
 /* The topic in a key of a waiter. */
 struct job_topic jobs_topic_decode(struct bytes encoded);
-/* For wakeup.c: how many waiters of the encoded topic can continue; WAKEUP_EVERYBODY if all. */
-uint64_t jobs_supply(struct family *f, struct bytes topic);
-
-/* ---- Invariants (invariants.h) ---- */
-
-/* Checks a row of SPACE_JOBS. */
-void jobs_check_invariants(struct invariants *c, const struct row *row);
-/* Checks that the session exists and has this hold. The arguments are those of job_holds_add(). */
-void jobs_check_hold(struct invariants *c, uint64_t session, uint64_t token, enum job_kind kind, struct bytes name,
-                     struct bytes id);

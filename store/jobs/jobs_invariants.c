@@ -3,6 +3,7 @@
 #include "store/context/invariants.h"
 #include "store/context/version_rules.h"
 #include "store/coordination/session.h"
+#include "store/jobs/job_dispatch.h"
 #include "store/jobs/job_import.h"
 #include "store/jobs/workflow_gaps.h"
 
@@ -10,19 +11,6 @@ static const char *const shared_trees[BALANCES] = {[BALANCE_JOB_NAMES] = "names"
                                                    [BALANCE_JOB_HOLDS] = "holds",
                                                    [BALANCE_WORKFLOW_CHANGES] = "workflow-changes",
                                                    [BALANCE_WORKFLOW_TIES] = "workflow-ties"};
-
-void jobs_check_hold(struct invariants *c, uint64_t session, uint64_t token, enum job_kind kind, struct bytes name,
-                     struct bytes id)
-{
-    struct job_key value;
-    int64_t ttl_ms;
-    invariant(c, token != 0 && session_version(c->f->rows, session, &ttl_ms) != 0,
-              "jobs: a worker has a token and a session");
-    job_key_begin(&value, (uint8_t)kind);
-    job_key_add_counted(&value, id);
-    job_key_add(&value, name);
-    c->balances[BALANCE_JOB_HOLDS] += fact_hash(session, token, job_key_bytes(&value));
-}
 
 static uint64_t holding_hash(enum holding kind, struct bytes user, struct bytes item)
 {
@@ -98,7 +86,7 @@ static void check_record(struct invariants *c, enum job_kind kind, struct bytes 
             check_shared_tree(c, which);
 }
 
-/* jobs.c describes the three forms of keys. A part is checked with its tree. */
+/* job_rows.c describes the three forms of keys. A part is checked with its tree. */
 void jobs_check_invariants(struct invariants *c, const struct row *row)
 {
     bool is_record = little_u64(row->key) == 0, is_trash = row->key_len == 8;

@@ -1,15 +1,11 @@
 /* queue_ops.c - the commands that put jobs and manage a queue. Each checks everything before its first change. */
 #include "store/jobs/queue_ops.h"
 #include "store/jobs/empty_batches.h"
+#include "store/jobs/job_author.h"
 #include "store/jobs/job_groups.h"
+#include "store/jobs/job_owner.h"
 #include "store/jobs/queue_rate.h"
-#include "store/jobs/queue_roster.h"
-#include "store/jobs/queue_scan.h"
-#include "store/jobs/workflow_ending.h"
-#include "store/jobs/workflow_job.h"
-#include "store/jobs/workflow_ops.h"
 
-#define DELETED_HOLDS_MAX 2000
 #define BUSY_GROUPS_MAX (2 * QUEUE_ACTIVE_MAX) /* That a change of PERGROUP visits. */
 
 bool queue_demand(struct job_queue *q)
@@ -90,7 +86,7 @@ static void replace_payload(struct job_queue *q, struct job *job, const struct j
     else
         job_queue_requeue(q, job, delay_ms);
     job_queue_set_text(q, job, JOB_PAYLOAD, a->text[ARG_PAYLOAD]);
-    workflow_events_note_put(q, job, VIA_QUEUE, true);
+    job_author_note(q, job, VIA_QUEUE, true);
     job_queue_close(q);
 }
 
@@ -124,7 +120,7 @@ static void queue_op_put(struct family *f, const struct command *c)
     } else if (queue_demand_room(&q, 1)) {
         queue_describe_job(f, &a, &job);
         job_queue_add(&q, &job, a.text[ARG_PAYLOAD]);
-        workflow_events_note_put(&q, &job, VIA_QUEUE, true);
+        job_author_note(&q, &job, VIA_QUEUE, true);
         job_queue_close(&q);
         reply_put(f, &job, true);
     }
@@ -168,7 +164,7 @@ static void queue_op_put_many(struct family *f, const struct command *c)
         job.id.len = 0;
         job.payload_type = (enum value_type)value_type_from_name(a.rest[i].base, a.rest[i].len);
         job_queue_add(&q, &job, a.rest[i + 1]);
-        workflow_events_note_put(&q, &job, VIA_QUEUE, true);
+        job_author_note(&q, &job, VIA_QUEUE, true);
         outcome_bulk(f->out, job.id.base, job.id.len);
     }
     job_queue_close(&q);
@@ -176,62 +172,12 @@ static void queue_op_put_many(struct family *f, const struct command *c)
 
 /* ---- Managing jobs ---- */
 
-static void queue_op_cancel(struct family *f, const struct command *c)
+const char *queue_admit_revival(struct job_queue *q, const struct job *job)
 {
-    struct job_args a;
-    struct job_queue q;
-    struct job job;
-    if (!jobs_read_args(f, c, &a) || !queue_demand_job(f, &a, &q, &job))
-        return;
-    struct job_key name;
-    struct workflow run;
-    if ((job.flags & JOB_IS_RUN) && workflow_job_open_run(&q, &job, &name, &run)) {
-        workflow_reply_to_cancel(&run, false, VIA_QUEUE);
-        return;
-    }
-    outcome_int(f->out, !job_state_is_finished(job.state));
-    if (job_state_is_finished(job.state))
-        return;
-    workflow_events_add_for_job(&q, &job, RUN_CANCELED);
-    job_queue_finish(&q, &job, JOB_CANCELED);
-    job_queue_close(&q);
-}
-
-/* Cancels an unfinished job as QUEUE CANCEL does. False: its run was ending already. */
-static bool cancel_open_job(struct job_queue *q, struct job *job)
-{
-    struct job_key name;
-    struct workflow run;
-    if (!(job->flags & JOB_IS_RUN) || !workflow_job_open_run(q, job, &name, &run)) {
-        workflow_events_add_for_job(q, job, RUN_CANCELED);
-        job_queue_finish(q, job, JOB_CANCELED);
-        return true;
-    }
-    job_queue_close(q); /* The run changes its job. */
-    bool has_changed = workflow_cancel(&run, false, VIA_QUEUE);
-    job_queue_open(q->f, q->name, q);
-    return has_changed;
-}
-
-static void queue_op_cancel_many(struct family *f, const struct command *c)
-{
-    struct job_args a;
-    struct job_queue q;
-    struct job job;
-    struct queue_scan scan;
-    int64_t n_canceled = 0;
-    if (!jobs_read_args(f, c, &a) || !queue_scan_begin(f, &a, (enum job_state)a.number[ARG_OPEN_STATE], &q, &scan))
-        return;
-    int64_t count = a.has[ARG_COUNT] ? a.number[ARG_COUNT] : JOB_PAGE_MAX;
-    uint64_t work_max = f->work.done + JOBS_PAGE_WORK;
-    while (n_canceled < count && f->work.done < work_max && queue_scan_next(&q, &scan, &job))
-        if (queue_scan_covers(&scan, &job) && queue_job_is_selected(&q, &job, &a))
-            n_canceled += cancel_open_job(&q, &job);
-    if (n_canceled > 0)
-        job_queue_close(&q);
-    outcome_map(f->out, 2);
-    queue_scan_reply_cursor(f, &scan);
-    jobs_reply_int(f, "canceled", n_canceled);
+    struct job other;
+    if (job->unique.len > 0 && job->state != JOB_DEAD && job_queue_find_unique(q, job_name_bytes(&job->unique), &other))
+        return "another job with the same unique key is waiting, delayed or dead";
+    return job_owner(q)->admit_revival(q, job);
 }
 
 static void queue_op_remove(struct family *f, const struct command *c)
@@ -246,7 +192,7 @@ static void queue_op_remove(struct family *f, const struct command *c)
                     SHOW(q.name), job_state_name(job.state));
         return;
     }
-    if (workflow_job_is_needed(&q, &job)) {
+    if (job_owner_needs(&q, &job)) {
         jobs_refuse(f, "REFUSED job '%.*s' of queue '%.*s' is the run of a defined workflow; use WORKFLOW DELETE",
                     SHOW(job.id), SHOW(q.name));
         return;
@@ -329,69 +275,12 @@ static void queue_op_config(struct family *f, const struct command *c)
     outcome_ok(f->out);
 }
 
-/* Each hold is ended in the same entry, whereas the other jobs are freed incrementally. */
-static bool has_too_many_holds(struct job_queue *q)
-{
-    struct job job;
-    struct job_key workflow;
-    uint64_t n = 0;
-    for (struct job_cursor at = {0}; n <= DELETED_HOLDS_MAX && job_queue_seek(q, JOB_ACTIVE, at, &job);) {
-        n += 1 + workflows_of_job(q->f, job.token, &workflow);
-        at = (struct job_cursor){job.at_ms, job.sequence + 1};
-    }
-    return n > DELETED_HOLDS_MAX;
-}
-
-/* Replaces the queue with an empty one that has the same settings. */
-static void delete_all_but_settings(struct job_queue *q)
-{
-    struct job_queue next;
-    job_queue_delete(q);
-    job_queue_open(q->f, q->name, &next);
-    if (!job_queue_create_again(&next))
-        return;
-    for (enum queue_field setting = QUEUE_ATTEMPTS; setting < QUEUE_SETTINGS_END; setting++)
-        next.fields[setting] = q->fields[setting];
-    next.fields[QUEUE_WORKER] = q->fields[QUEUE_WORKER];
-    job_queue_close(&next);
-}
-
-static void queue_op_delete(struct family *f, const struct command *c)
-{
-    struct job_args a;
-    struct job_queue q;
-    if (!jobs_read_args(f, c, &a))
-        return;
-    bool exists = job_queue_open(f, a.text[ARG_NAME], &q);
-    if (job_queue_unfinished(&q) > 0 && !a.has[ARG_FORCE]) {
-        jobs_refuse(f, "REFUSED queue '%.*s' has %lld unfinished jobs; use FORCE to delete them too", SHOW(q.name),
-                    (long long)job_queue_unfinished(&q));
-        return;
-    }
-    if (has_too_many_holds(&q)) {
-        jobs_refuse(f,
-                    "REFUSED queue '%.*s' has too many active jobs and workflows to be deleted (limit: %d); pause the "
-                    "queue, and cancel the jobs or wait for them",
-                    SHOW(q.name), DELETED_HOLDS_MAX);
-        return;
-    }
-    if (f->level >= LEVEL_FIFTH && job_queue_has_settings(&q) && queue_roster_has_workers(&q))
-        delete_all_but_settings(&q);
-    else if (exists)
-        job_queue_delete(&q);
-    outcome_int(f->out, exists);
-}
-
 const struct op_row queue_ops[] = {
     {OP_QUEUE_PUT, queue_op_put, JOB_ARGS, TRAIT_AUTHOR | TRAIT_ALL_OR_NOTHING},
     {OP_QUEUE_PUTMANY, queue_op_put_many, JOB_ARGS, TRAIT_AUTHOR | TRAIT_ALL_OR_NOTHING | TRAIT_HEAVY},
-    {OP_QUEUE_CANCEL, queue_op_cancel, JOB_ARGS, TRAIT_AUTHOR | TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
-    {OP_QUEUE_CANCELMANY, queue_op_cancel_many, JOB_ARGS,
-     TRAIT_AUTHOR | TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE | TRAIT_HEAVY},
     {OP_QUEUE_REMOVE, queue_op_remove, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
     {OP_QUEUE_PAUSE, queue_op_pause, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
     {OP_QUEUE_RESUME, queue_op_pause, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
     {OP_QUEUE_CONFIG, queue_op_config, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE | TRAIT_HEAVY},
-    {OP_QUEUE_DELETE, queue_op_delete, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE | TRAIT_HEAVY},
     {0},
 };

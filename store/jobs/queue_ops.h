@@ -3,6 +3,8 @@
 #include "store/jobs/attempt_history.h"
 #include "store/jobs/job_queue.h"
 
+#define JOB_RESTORED_REASON "the attempt was ended by a restore or recovery, and may have run"
+
 /* queue_ops.c: for producers and operators. */
 /* A job with the options of QUEUE PUT, ready for job_queue_add(). */
 void queue_describe_job(struct family *f, const struct job_args *a, struct job *ret);
@@ -12,12 +14,8 @@ bool queue_demand(struct job_queue *q);
 bool queue_demand_job(struct family *f, const struct job_args *a, struct job_queue *ret_queue, struct job *ret);
 /* False: QUEUEFULL or REFUSED has been replied. */
 bool queue_demand_room(struct job_queue *q, uint32_t n);
-
-/* queue_failure_ops.c: for dead jobs. */
-/* The last check before queue_revive(). Returns NULL, or why the dead or canceled job must not run again. */
+/* The last check before a dead or canceled job runs again. Returns NULL, or why the job must not. */
 const char *queue_admit_revival(struct job_queue *q, const struct job *job);
-/* Gives a dead or canceled job all its attempts again. */
-void queue_revive(struct job_queue *q, struct job *job);
 
 /* queue_worker_ops.c: for workers, and the other ways in which an attempt ends. */
 void queue_worker_lost(struct family *f, struct bytes name, struct bytes id);

@@ -1,14 +1,13 @@
 /* queue_read_ops.c - the commands that describe queues, jobs and batches, or wait for them. */
-#include "store/text/number.h"
-#include "store/jobs/empty_batches.h"
-#include "store/jobs/job_batches.h"
-#include "store/jobs/queue_ops.h"
-#include "store/jobs/queue_scan.h"
-#include "store/jobs/workflow_fanout.h"
-#include "store/jobs/workflow_job.h"
 #include "store/coordination/session.h"
 #include "store/coordination/users.h"
 #include "store/coordination/wakeup.h"
+#include "store/jobs/empty_batches.h"
+#include "store/jobs/job_batches.h"
+#include "store/jobs/job_links.h"
+#include "store/jobs/queue_ops.h"
+#include "store/jobs/queue_scan.h"
+#include "store/text/number.h"
 #include <stdio.h>
 
 #define PAGE_DEFAULT 100
@@ -77,8 +76,8 @@ static void reply_job(struct job_queue *q, const struct job *job, bool is_brief,
     struct bytes history;
     struct job_key run;
     struct map_link parent;
-    bool has_run = workflow_job_run_name(q, job, &run) && users_caller_sees(f, job_key_bytes(&run));
-    bool has_parent = workflow_fanout_link(q, job, &parent) && users_caller_sees(f, job_key_bytes(&parent.run));
+    bool has_run = job_links_run(q, job, &run) && users_caller_sees(f, job_key_bytes(&run));
+    bool has_parent = job_links_parent(q, job, &parent) && users_caller_sees(f, job_key_bytes(&parent.run));
     outcome_map(f->out, (is_brief ? 16 : 20) + has_run + has_parent + (job->unique.len > 0) + with_history);
     reply_attempt(q, job);
     jobs_reply_text(f, "state", bytes_of_text(job_state_name(job->state)));

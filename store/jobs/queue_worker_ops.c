@@ -1,28 +1,28 @@
 /* queue_worker_ops.c - the attempts of a job: how one begins, and each way in which it ends. The token of an attempt is
  * a new revision, so tokens only grow, and a worker that has lost its job can no longer change it. */
 #include "store/base/little.h"
+#include "store/coordination/session.h"
 #include "store/jobs/empty_batches.h"
 #include "store/jobs/job_batches.h"
 #include "store/jobs/job_holds.h"
-#include "store/jobs/queue_copy.h"
+#include "store/jobs/job_links.h"
+#include "store/jobs/job_owner.h"
 #include "store/jobs/queue_ops.h"
 #include "store/jobs/queue_rate.h"
 #include "store/jobs/queue_roster.h"
 #include "store/jobs/start_timeouts.h"
-#include "store/coordination/session.h"
-#include "store/jobs/workflow_fanout.h"
-#include "store/jobs/workflow_job.h"
+#include <stdio.h>
 #include <xxhash.h>
 
 #define KEPT_STEP_MS 1000 /* So that one entry examines many jobs that are kept for their batch. */
 #define HELD_BACK_MS 1000
 #define HELD_BACK_MAX 100 /* In one take. A blocked worker is woken again if jobs remain. */
 
-/* Delays the items that must not begin, until their maps have withdrawn them. */
+/* Delays the jobs that must not begin, until their owners have withdrawn them. */
 static bool find_next(struct job_queue *q, struct job *ret)
 {
     for (int n = 0; n < HELD_BACK_MAX && job_queue_next(q, ret); n++) {
-        if (!workflow_fanout_holds_back(q, ret))
+        if (!job_owner(q)->holds_back(q, ret))
             return true;
         job_queue_requeue(q, ret, HELD_BACK_MS);
         job_queue_close(q);
@@ -216,7 +216,7 @@ static void fail_attempt(struct job_queue *q, struct job *job, struct past_attem
     q->fields[QUEUE_TOTAL_FAILED]++;
     record_failure(q, job, attempt);
     if (attempt.outcome == ATTEMPT_LOST)
-        workflow_job_excuse(q, job);
+        job_owner(q)->worker_lost(q, job);
     if (delay_ms < 0 || job->attempt >= queue_attempts_of(q, job))
         job_queue_finish(q, job, JOB_DEAD);
     else
@@ -232,7 +232,7 @@ static void queue_op_fail(struct family *f, const struct command *c)
         return;
     int64_t delay_ms = a.has[ARG_DELAY] ? a.number[ARG_DELAY] : backoff_ms(&q, &job);
     const struct past_attempt attempt = {ATTEMPT_FAILED, .error = a.text[ARG_REASON], .trace = a.text[ARG_TRACE]};
-    bool is_final = a.has[ARG_DEAD] || workflow_fanout_is_bad_result(&q, &job, attempt.error);
+    bool is_final = a.has[ARG_DEAD] || job_links_is_bad_result(&q, &job, attempt.error);
     fail_attempt(&q, &job, attempt, is_final ? -1 : delay_ms);
     job_queue_close(&q);
     outcome_simple(f->out, job_state_name(job.state));
@@ -292,7 +292,7 @@ static void time_out(struct job_queue *q, struct job *job)
 
 static void retire(struct job_queue *q, struct job *job)
 {
-    int64_t keep_ms = workflow_job_is_needed(q, job) ? WORKFLOW_RECHECK_MS : job_batches_keep_ms(q, job);
+    int64_t keep_ms = job_owner_needs(q, job) ? JOB_OWNER_RECHECK_MS : job_batches_keep_ms(q, job);
     if (keep_ms == 0) {
         job_queue_remove(q, job);
         return;
@@ -333,6 +333,24 @@ static void expire_state(struct job_queue *q, enum job_state state, int64_t from
     }
 }
 
+/* Makes the jobs dead whose start deadline has passed, and lowers the timer to the next deadline. */
+static void expire_start_timeouts(struct job_queue *q)
+{
+    struct job job;
+    char reason[96];
+    for (unsigned n = 0; start_timeouts_next(q, &job); n++) {
+        int64_t due_ms = job.at_ms + job.start_limit_ms;
+        if (due_ms > jobs_after_ms(q->f, 0) || n == QUEUE_TIMER_JOBS_MAX) {
+            job_queue_lower_timer(q, due_ms);
+            return;
+        }
+        snprintf(reason, sizeof reason, "no worker took the job within its start timeout of %lld ms",
+                 (long long)job.start_limit_ms);
+        job_queue_set_text(q, &job, JOB_ERROR, bytes_of_text(reason));
+        job_queue_finish(q, &job, JOB_DEAD);
+    }
+}
+
 void queue_timer(struct family *f, struct bytes name)
 {
     struct job_queue q;
@@ -345,7 +363,7 @@ void queue_timer(struct family *f, struct bytes name)
             expire_state(&q, state, JOB_KEPT_FOR_BATCH);
     }
     if (f->level >= LEVEL_FIFTH) {
-        start_timeouts_expire(&q);
+        expire_start_timeouts(&q);
         empty_batches_expire(&q);
     }
     queue_rate_expire(&q);

@@ -1,4 +1,4 @@
-/* schedule_copy.h - a schedule or a claim of SCHEDULE DUE as one item, and back. job_export.c and job_import.c call
+/* schedule_copy.h - a schedule or a claim of SCHEDULE DUE as one item, and back. export_all.c and job_import.c call
  * these. */
 #pragma once
 #include "store/jobs/job_export.h"

@@ -1,7 +1,7 @@
 /* schedule_jobs.c - a job has no reference to its schedule, which is found from the job's ID. */
 #include "store/jobs/schedule_jobs.h"
-#include "store/jobs/workflow_events.h"
-#include "store/jobs/workflow_job.h"
+#include "store/jobs/job_author.h"
+#include "store/jobs/job_owner.h"
 #include "store/text/calendar.h"
 #include <stdio.h>
 
@@ -69,8 +69,9 @@ static bool is_unfinished(const struct schedule *s, struct job_queue *q, struct 
         return false;
     schedule_job_id(s, which, &id);
     return job_queue_find(q, job_name_bytes(&id), job) &&
-           (!job_state_is_finished(job->state) || ((job->flags & JOB_IS_RUN) && workflow_job_is_unfinished(q, job)) ||
-            (q->f->level >= LEVEL_FIFTH && job->state == JOB_DEAD && workflow_job_has_stopped(q, job)));
+           (!job_state_is_finished(job->state) ||
+            ((job->flags & JOB_IS_RUN) && job_owner(q)->work_of(q, job).is_unfinished) ||
+            (q->f->level >= LEVEL_FIFTH && job->state == JOB_DEAD && job_owner(q)->work_of(q, job).has_stopped));
 }
 
 static bool find_unfinished(const struct schedule *s, struct job_queue *q, struct job *ret)
@@ -132,7 +133,7 @@ enum schedule_obstacle schedule_put_job(const struct schedule *s, struct job_que
     if (!job_queue_create(q))
         return OBSTACLE_TOO_MANY_QUEUES;
     job_queue_add(q, &job, family_kept_copy(q->f, KEEP_SCHEDULE_PAYLOAD, schedule_payload(q->f, s->name)));
-    workflow_events_note_put(q, &job, VIA_SCHEDULE, which.run != 0);
+    job_author_note(q, &job, VIA_SCHEDULE, which.run != 0);
     job_queue_close(q);
     return OBSTACLE_NONE;
 }

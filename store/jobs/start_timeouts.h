@@ -7,5 +7,5 @@ void start_timeouts_arm(struct job_queue *q, struct job *job);
 /* The job has become waiting, or ceases to be. */
 void start_timeouts_add(struct job_queue *q, const struct job *job);
 void start_timeouts_remove(struct job_queue *q, const struct job *job);
-/* Makes the jobs dead whose deadline has passed, and lowers the queue's timer to the next deadline. */
-void start_timeouts_expire(struct job_queue *q);
+/* The waiting job with the earliest deadline. False: no waiting job has one. */
+bool start_timeouts_next(struct job_queue *q, struct job *ret);

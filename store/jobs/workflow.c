@@ -33,7 +33,8 @@ enum { SIGNAL_HAS_PAYLOAD = 1, SIGNAL_HAS_SENDER = 2 };
 
 enum job_kind workflows_names_kind(enum workflow_state state)
 {
-    return (enum job_kind)('A' + state);
+    static_assert(JOB_KIND_PENDING_RUN + WORKFLOW_RUNNING == JOB_KIND_RUNNING_RUN, "the kinds follow the states");
+    return (enum job_kind)(JOB_KIND_PENDING_RUN + state);
 }
 
 uint64_t workflows_count(struct family *f, enum workflow_state state)

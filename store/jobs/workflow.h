@@ -23,8 +23,6 @@
 #define WORKFLOW_KEEP_MS_DEFAULT (30ll * 86400 * 1000)
 #define WORKFLOW_PENDING_MS_DEFAULT (86400ll * 1000)
 
-#define WORKFLOW_RECHECK_MS 3600000 /* How often retention examines a run or a job that another one still needs. */
-
 /* The numbers of these four enums are stored. */
 enum workflow_state {
     WORKFLOW_PENDING,

@@ -1,6 +1,7 @@
 /* workflow_copy.c - sessions are not copied, so a run that had a worker is interrupted when it is imported, exactly as
  * if the worker's session had ended. */
 #include "store/jobs/workflow_copy.h"
+#include "store/jobs/job_links.h"
 #include "store/jobs/workflow_ending.h"
 #include "store/jobs/workflow_job.h"
 #include "store/jobs/workflow_locks.h"

@@ -1,4 +1,4 @@
-/* workflow_copy.h - a run of a workflow as items, and back. job_export.c and job_import.c call these. */
+/* workflow_copy.h - a run of a workflow as items, and back. export_all.c and job_import.c call these. */
 #pragma once
 #include "store/jobs/job_export.h"
 #include "store/jobs/job_import.h"

@@ -3,6 +3,7 @@
  * step can follow, because an undo step must not overlap the work that it undoes. A map that is itself an undo step
  * tries all its items, and stops only if the run is canceled by force. */
 #include "store/jobs/workflow_fanout.h"
+#include "store/jobs/job_links.h"
 #include "store/jobs/queue_ops.h"
 #include "store/jobs/workflow_ending.h"
 #include "store/jobs/workflow_gaps.h"
@@ -68,20 +69,11 @@ static bool is_item_of(const struct workflow_map *map, const struct map_item *it
 
 /* ---- A job has changed ---- */
 
-bool workflow_fanout_link(struct job_queue *q, const struct job *job, struct map_link *ret)
-{
-    struct bytes text;
-    if (!(job->flags & JOB_IS_ITEM) || !job_queue_text(q, job, JOB_PARENT, &text))
-        return false;
-    map_link_decode(text, ret);
-    return true;
-}
-
 /* False: the job's map has finished, or has been rewound or deleted. The run borrows its name from `link`. */
 static bool find_item(struct job_queue *q, const struct job *job, struct map_link *link, struct fanout *m,
                       struct map_item *item)
 {
-    return workflow_fanout_link(q, job, link) && fanout_open(q->f, job_key_bytes(&link->run), m) &&
+    return job_links_parent(q, job, link) && fanout_open(q->f, job_key_bytes(&link->run), m) &&
            m->step.position == link->position && workflow_map_item(&m->w, &m->map, link->index, item) &&
            is_item_of(&m->map, item, q->name, &job->id);
 }
@@ -129,11 +121,6 @@ static void record_effects(struct fanout *m, struct map_item *item, struct job_q
     }
 }
 
-bool workflow_fanout_is_bad_result(const struct job_queue *q, const struct job *job, struct bytes reason)
-{
-    return q->f->level >= LEVEL_FIFTH && (job->flags & JOB_IS_ITEM) && bytes_begin(reason, "BADRESULT ");
-}
-
 /* The job's work has succeeded, so it must not be undone. A job with a single attempt is repeated only by a person. */
 static void stop_at_bad_result(struct fanout *m, struct map_item *item, struct bytes reason, bool may_repeat)
 {
@@ -163,7 +150,7 @@ static void record_outcome(struct fanout *m, struct map_item *item, struct job_q
     } else if (!has_stopped_child(q, job)) {
         job_queue_text(q, job, JOB_ERROR, &text);
         text = family_kept_copy(q->f, KEEP_JOB_TEXT, text);
-        if (workflow_fanout_is_bad_result(q, job, text) && !is_stopping(m))
+        if (job_links_is_bad_result(q, job, text) && !is_stopping(m))
             stop_at_bad_result(m, item, text, queue_attempts_of(q, job) > 1);
         else
             fail_item(m, item, MAP_ITEM_FAILED, text);

@@ -17,12 +17,8 @@ bool workflow_fanout_needs_child(struct workflow *child);
 
 /* ---- For the queues. The job's parent must not be open. ---- */
 
-/* False: the job is not an item. */
-bool workflow_fanout_link(struct job_queue *q, const struct job *job, struct map_link *ret);
 void workflow_fanout_job_changed(struct job_queue *q, const struct job *job, enum job_state from);
 /* Is this waiting job an item of a strict run's map that is stopping or paused? Lets the map's timer expire if so. */
 bool workflow_fanout_holds_back(struct job_queue *q, const struct job *job);
-/* Has the job of an item failed only because its result cannot be stored? That stops the run, and is not retried. */
-bool workflow_fanout_is_bad_result(const struct job_queue *q, const struct job *job, struct bytes reason);
 /* NULL if the map can take this dead or canceled job back; otherwise the reason. */
 const char *workflow_fanout_admit_revival(struct job_queue *q, const struct job *job);

@@ -1,5 +1,6 @@
 /* workflow_gaps.c - a free lock has no row, so a shared tree maps its name to the run that has left it. */
 #include "store/jobs/workflow_gaps.h"
+#include "store/jobs/job_links.h"
 #include "store/jobs/workflow_locks.h"
 #include "store/jobs/workflow_map.h"
 

@@ -1,6 +1,7 @@
 /* workflow_invariants.c - checks a run: its steps, its signals, its timer and its hold. An import can combine most
  * states of a run and of its last step, so few combinations are ruled out. */
 #include "store/context/invariants.h"
+#include "store/jobs/job_holds.h"
 #include "store/jobs/queue_ops.h"
 #include "store/jobs/workflow_locks.h"
 #include "store/jobs/workflow_map.h"

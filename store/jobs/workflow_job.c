@@ -2,6 +2,8 @@
  * been deleted or replaced, so each use of a reference checks it. */
 #include "store/jobs/workflow_job.h"
 #include "store/jobs/job_groups.h"
+#include "store/jobs/job_links.h"
+#include "store/jobs/job_owner.h"
 #include "store/jobs/queue_ops.h"
 #include "store/jobs/schedule_jobs.h"
 #include "store/jobs/workflow_ending.h"
@@ -298,20 +300,10 @@ void workflow_job_put(struct workflow *w, struct job_queue *q, struct job *job)
 
 /* ---- From the job to its run ---- */
 
-bool workflow_job_run_name(struct job_queue *q, const struct job *job, struct job_key *ret)
-{
-    struct bytes name;
-    if (!(job->flags & JOB_HAS_RUN) || !job_queue_text(q, job, JOB_RUN, &name))
-        return false;
-    ret->len = 0;
-    job_key_add(ret, name);
-    return true;
-}
-
 /* Several jobs may have started a run that is not defined. */
 bool workflow_job_open_run(struct job_queue *q, const struct job *job, struct job_key *name, struct workflow *ret)
 {
-    return workflow_job_run_name(q, job, name) && workflow_open(q->f, job_key_bytes(name), ret) &&
+    return job_links_run(q, job, name) && workflow_open(q->f, job_key_bytes(name), ret) &&
            ret->run.is_defined == ((job->flags & JOB_IS_RUN) != 0) &&
            (!ret->run.is_defined || workflow_job_is_tied(ret, q->name, job));
 }
@@ -341,7 +333,7 @@ void workflow_job_requeued(struct job_queue *q, struct job *job)
 {
     struct job_key name;
     struct workflow w;
-    if (workflow_job_open_run(q, job, &name, &w) && workflow_state_is_outcome(w.run.state))
+    if ((job->flags & JOB_IS_RUN) && workflow_job_open_run(q, job, &name, &w) && workflow_state_is_outcome(w.run.state))
         follow(&w, q, job);
 }
 
@@ -389,32 +381,16 @@ bool workflow_job_is_final(struct job_queue *q, const struct job *job)
     return q->f->level >= LEVEL_SIXTH && workflow_job_open_run(q, job, &name, &w) && workflow_is_final(&w);
 }
 
-bool workflow_job_is_needed(struct job_queue *q, const struct job *job)
+struct job_work workflow_job_work(struct job_queue *q, const struct job *job)
 {
     struct job_key name;
     struct workflow w;
-    return (job->flags & JOB_IS_RUN) && job->state != JOB_DONE && workflow_job_open_run(q, job, &name, &w);
-}
-
-bool workflow_job_is_unfinished(struct job_queue *q, const struct job *job)
-{
-    struct job_key name;
-    struct workflow w;
-    return workflow_job_open_run(q, job, &name, &w) && !workflow_state_is_finished(w.run.state);
-}
-
-bool workflow_job_has_stopped(struct job_queue *q, const struct job *job)
-{
-    struct job_key name;
-    struct workflow w;
-    return workflow_job_open_run(q, job, &name, &w) && w.run.state == WORKFLOW_STOPPED;
-}
-
-bool workflow_job_has_begun(struct job_queue *q, const struct job *job)
-{
-    struct job_key name;
-    struct workflow w;
-    return workflow_job_open_run(q, job, &name, &w) && w.run.starts > 0;
+    if (!workflow_job_open_run(q, job, &name, &w))
+        return (struct job_work){0};
+    return (struct job_work){.exists = true,
+                             .has_begun = w.run.starts > 0,
+                             .is_unfinished = !workflow_state_is_finished(w.run.state),
+                             .has_stopped = w.run.state == WORKFLOW_STOPPED};
 }
 
 bool workflow_job_needs_position(struct job_queue *q, const struct job *job)

@@ -8,6 +8,7 @@
  *     running                            active
  *     done, failed or stopped, canceled  done, dead, canceled */
 #pragma once
+#include "store/jobs/job_owner.h"
 #include "store/jobs/workflow.h"
 
 /* ---- For a closed run, while no queue is open ---- */
@@ -49,13 +50,12 @@ void workflow_job_mark(struct workflow *w, struct job_queue *q, struct job *job)
 
 /* ---- For the queues. The job's run must not be open. ---- */
 
-/* False: the job has started no run. */
-bool workflow_job_run_name(struct job_queue *q, const struct job *job, struct job_key *ret);
-/* Opens that run, which borrows `name`. False: there is none. */
+/* Opens the run that the job has started, which borrows `name`. False: there is none. */
 bool workflow_job_open_run(struct job_queue *q, const struct job *job, struct job_key *name, struct workflow *ret);
+struct job_work workflow_job_work(struct job_queue *q, const struct job *job);
 /* A job with JOB_IS_RUN has changed. */
 void workflow_job_changed(struct job_queue *q, const struct job *job, enum job_state from);
-/* Such a job was active, and is to be taken again. Finishes it instead if the run has got an outcome by that. */
+/* A job was active, and is to be taken again. Finishes it instead if its defined run has got an outcome by that. */
 void workflow_job_requeued(struct job_queue *q, struct job *job);
 /* The job's worker is lost. Lowers job->attempt if the job cannot be the reason. */
 void workflow_job_excuse(struct job_queue *q, struct job *job);
@@ -65,11 +65,5 @@ void workflow_job_catch_up(struct job_queue *q, struct job *job, struct bytes ru
 /* Has the job's run stopped for another reason than a bug, or was it canceled? */
 bool workflow_job_is_halted(struct job_queue *q, const struct job *job);
 bool workflow_job_is_final(struct job_queue *q, const struct job *job);
-/* Is this finished job that of a defined run that can be retried? */
-bool workflow_job_is_needed(struct job_queue *q, const struct job *job);
-bool workflow_job_is_unfinished(struct job_queue *q, const struct job *job);
-bool workflow_job_has_stopped(struct job_queue *q, const struct job *job);
-/* Has the job a run that a worker has started? */
-bool workflow_job_has_begun(struct job_queue *q, const struct job *job);
 /* Has the job's run failed, and can only FROMSTEP retry it? */
 bool workflow_job_needs_position(struct job_queue *q, const struct job *job);

@@ -3,8 +3,8 @@
  *     b4 position of the step, b8 token (0: not requested), b1 the run has recorded the grant */
 #include "store/jobs/workflow_locks.h"
 #include "store/coordination/lock_runs.h"
+#include "store/jobs/job_links.h"
 #include "store/jobs/workflow_ending.h"
-#include "store/jobs/workflow_fanout.h"
 #include "store/jobs/workflow_gaps.h"
 #include "store/jobs/workflow_job.h"
 #include "store/jobs/workflow_rules.h"
@@ -151,8 +151,8 @@ static bool find_waiting_run(struct workflow *w, struct map_link *ret)
         return true;
     }
     return workflow_job_find(w, &q, &job) &&
-           ((workflow_job_run_name(&q, &job, &ret->run) && !bytes_equal(job_key_bytes(&ret->run), w->name)) ||
-            workflow_fanout_link(&q, &job, ret));
+           ((job_links_run(&q, &job, &ret->run) && !bytes_equal(job_key_bytes(&ret->run), w->name)) ||
+            job_links_parent(&q, &job, ret));
 }
 
 static bool is_needed_by_ancestor(struct workflow *w, struct bytes name)

@@ -18,24 +18,6 @@ const char *map_item_state_name(enum map_item_state state)
     return names[state];
 }
 
-struct bytes map_link_encode(const struct map_link *link, struct job_key *ret)
-{
-    ret->len = 0;
-    job_key_add_number(ret, link->position, 4);
-    job_key_add_number(ret, link->index, 4);
-    job_key_add(ret, job_key_bytes(&link->run));
-    return job_key_bytes(ret);
-}
-
-void map_link_decode(struct bytes text, struct map_link *ret)
-{
-    const uint8_t *at = text.base;
-    ret->position = (uint32_t)job_key_take_number(&at, 4);
-    ret->index = (uint32_t)job_key_take_number(&at, 4);
-    ret->run.len = 0;
-    job_key_add(&ret->run, bytes_at(at, text.len - 8));
-}
-
 /* ---- The map ---- */
 
 static uint32_t take_u32(const uint8_t **at)

@@ -41,14 +41,6 @@ struct map_item {
 };
 enum map_item_text { MAP_PAYLOAD = 2, MAP_OUTCOME /* The result or the error. */ };
 
-/* Refers from a job or a child run to its item. */
-struct map_link {
-    uint32_t position, index;
-    struct job_key run;
-};
-struct bytes map_link_encode(const struct map_link *link, struct job_key *ret);
-void map_link_decode(struct bytes text, struct map_link *ret);
-
 /* False: the step at that position is not a map. */
 bool workflow_map_load(struct workflow *w, uint32_t position, struct workflow_map *ret);
 /* The caller of each function below that changes a map must store it. */

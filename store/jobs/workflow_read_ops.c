@@ -3,6 +3,7 @@
 #include "store/coordination/users.h"
 #include "store/coordination/wakeup.h"
 #include "store/jobs/attempt_history.h"
+#include "store/jobs/job_links.h"
 #include "store/jobs/workflow_deadlocks.h"
 #include "store/jobs/workflow_ending.h"
 #include "store/jobs/workflow_gaps.h"

@@ -2,6 +2,7 @@
  * arrive whether or not a worker holds the run. */
 #include "store/jobs/workflow_rules.h"
 #include "store/jobs/job_holds.h"
+#include "store/jobs/job_owner.h"
 #include "store/jobs/workflow_ending.h"
 #include "store/jobs/workflow_fanout.h"
 #include "store/jobs/workflow_gaps.h"
@@ -274,7 +275,7 @@ static void retire(struct workflow *w)
 {
     if (w->f->level >= LEVEL_FOURTH && (workflow_job_needs_run(w) || workflow_fanout_needs_child(w))) {
         w->run.is_overdue = true;
-        w->run.removal_ms = jobs_after_ms(w->f, WORKFLOW_RECHECK_MS);
+        w->run.removal_ms = jobs_after_ms(w->f, JOB_OWNER_RECHECK_MS);
         workflow_close(w);
         return;
     }

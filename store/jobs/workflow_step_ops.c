@@ -5,7 +5,6 @@
  * that was interrupted then stays unfinished while others run, until the worker reaches it. */
 #include "store/jobs/job_groups.h"
 #include "store/jobs/queue_ops.h"
-#include "store/jobs/workflow_ending.h"
 #include "store/jobs/workflow_fanout.h"
 #include "store/jobs/workflow_gaps.h"
 #include "store/jobs/workflow_job.h"

@@ -1,0 +1,115 @@
+/* job_dispatch.c - passes timers, wake-ups and the ends of sessions to the queue, workflow or schedule that they
+ * concern. */
+#include "store/jobs/job_dispatch.h"
+#include "store/context/btree_parts.h"
+#include "store/coordination/wakeup.h"
+#include "store/jobs/job_holds.h"
+#include "store/jobs/job_import.h"
+#include "store/jobs/period_claims.h"
+#include "store/jobs/queue_ops.h"
+#include "store/jobs/queue_sweep.h"
+#include "store/jobs/schedule.h"
+#include "store/jobs/time_corrections.h"
+#include "store/jobs/workflow_ops.h"
+#include "store/jobs/workflow_rules.h"
+
+#define DUE_WORK_MAX (5000 * WORK_A_US) /* After so much, the other timers of an entry are left for the next one. */
+
+static void run_timer(struct family *f, struct bytes key, const struct row *row)
+{
+    if (key.len == JOB_TRASH_KEY_BYTES) {
+        btree_parts_collect(f, key, family_value(row));
+        return;
+    }
+    struct bytes name = bytes_at(key.base + JOB_RECORD_HEAD_BYTES, key.len - JOB_RECORD_HEAD_BYTES);
+    enum job_kind kind = (enum job_kind)key.base[JOB_RECORD_HEAD_BYTES - 1];
+    const struct caller caller = f->caller;
+    const struct user_name user = job_names_user(f, kind, name);
+    f->caller.name = user_name_bytes(&user);
+    switch (kind) {
+    case JOB_KIND_SESSION_KILL:
+        session_kill_timer(f, name);
+        break;
+    case JOB_KIND_STAGE:
+        job_import_timer(f);
+        break;
+    case JOB_KIND_QUEUE:
+        queue_timer(f, name);
+        break;
+    case JOB_KIND_WORKFLOW:
+        workflow_timer(f, name);
+        break;
+    case JOB_KIND_SCHEDULE_PAYLOAD:
+        break;
+    case JOB_KIND_SCHEDULE:
+        schedule_timer(f, name);
+        break;
+    case JOB_KIND_CLAIM:
+        period_claim_timer(f, name);
+        break;
+    case JOB_KIND_SHARED: /* No other shared record has a timer. */
+        if (bytes_equal(name, bytes_of_text(QUEUE_SWEEP_RECORD)))
+            queue_sweep_timer(f);
+        else
+            job_time_timer(f);
+        break;
+    default:
+        f->hooks->versions_timer(f, key);
+    }
+    f->caller = caller;
+}
+
+/* OP_JOBS_DUE. A module should return after about a thousand items, with its timer still expired. */
+static void jobs_op_due(struct family *f, const struct command *c)
+{
+    uint64_t before = f->work.done;
+    int64_t n = 0;
+    for (uint32_t i = 0; i < c->n_args; i++) {
+        const struct row *row = jobs_row(f, c->args[i]);
+        if (row != NULL && family_row_due(f, row) && f->work.done - before < DUE_WORK_MAX) {
+            run_timer(f, c->args[i], row);
+            row = jobs_row(f, c->args[i]);
+            n++;
+        }
+        if (row != NULL)
+            family_note_in(f, SPACE_JOBS, c->args[i], row->expire_ms);
+    }
+    outcome_int(f->out, n);
+}
+
+uint64_t jobs_supply(struct family *f, struct bytes encoded)
+{
+    struct job_topic topic = jobs_topic_decode(encoded);
+    switch (topic.kind) {
+    case TOPIC_TAKE:
+    case TOPIC_TAKE_OR_EMPTY:
+    case TOPIC_JOB:
+    case TOPIC_BATCH:
+        return queue_supply(f, topic);
+    case TOPIC_WORKFLOW_START:
+    case TOPIC_WORKFLOW_STEP:
+    case TOPIC_WORKFLOW_END:
+        return workflow_supply(f, topic);
+    }
+    return WAKEUP_EVERYBODY;
+}
+
+void job_holds_drop_session(struct family *f, uint64_t session, struct bytes worker)
+{
+    struct job_hold hold;
+    if (rows_total(f->rows, SPACE_JOBS).count == 0)
+        return;
+    f->lost_worker = worker;
+    while (!f->out->failed && !rows_failed(f->rows) && job_holds_pop(f, session, &hold)) {
+        if (hold.kind == JOB_KIND_QUEUE)
+            queue_worker_lost(f, job_key_bytes(&hold.name), job_name_bytes(&hold.id));
+        else
+            workflow_worker_lost(f, job_key_bytes(&hold.name));
+    }
+    f->lost_worker = (struct bytes){0};
+}
+
+const struct op_row jobs_ops[] = {
+    {OP_JOBS_DUE, jobs_op_due, 1, ARGS_ANY, 0, ANY_KIND, TRAIT_ALONE},
+    {0},
+};
