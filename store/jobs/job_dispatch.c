@@ -11,7 +11,7 @@
 #include "store/jobs/schedule.h"
 #include "store/jobs/time_corrections.h"
 #include "store/jobs/workflow_ops.h"
-#include "store/jobs/workflow_rules.h"
+#include "store/jobs/workflow_timer.h"
 
 #define DUE_WORK_MAX (5000 * WORK_A_US) /* After so much, the other timers of an entry are left for the next one. */
 

@@ -3,7 +3,7 @@
 #include "store/jobs/schedule_jobs.h"
 #include "store/jobs/workflow_fanout.h"
 #include "store/jobs/workflow_job.h"
-#include "store/jobs/workflow_rules.h"
+#include "store/jobs/workflow_ops.h"
 
 static const char *admit_revival(struct job_queue *q, const struct job *job)
 {

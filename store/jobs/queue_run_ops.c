@@ -3,7 +3,6 @@
 #include "store/jobs/queue_ops.h"
 #include "store/jobs/queue_roster.h"
 #include "store/jobs/queue_scan.h"
-#include "store/jobs/workflow_ending.h"
 #include "store/jobs/workflow_job.h"
 #include "store/jobs/workflow_ops.h"
 

@@ -7,7 +7,7 @@
  *                         IDLE      cancel--> CANCELED'
  *
  * This module stores a run and keeps its indexes, its timer and its session's hold up to date. The rules for changing a
- * run are in workflow_ops.h. To copy a run, open it and read `run`, each step, each text and each signal. To recreate
+ * run are in workflow_rules.h. To copy a run, open it and read `run`, each step, each text and each signal. To recreate
  * it, create it, set `run` to any state but RUNNING, put the rest in the same order, and close it.
  *
  * struct workflow is large and refers to itself: declare it without an initializer, and never copy it. A run that was
@@ -72,7 +72,7 @@ enum workflow_text {
     WORKFLOW_INPUT,
     WORKFLOW_CAUSE,  /* The error with which the run will fail once it has ended. */
     WORKFLOW_PARENT, /* struct map_link of a child run. */
-    WORKFLOW_LOCKS,  /* workflow_locks.c */
+    WORKFLOW_LOCKS,  /* needed_locks.c */
     WORKFLOW_GROUP,  /* Of a defined run's job, for the job that replaces a deleted one. Level 5. */
     WORKFLOW_EVENTS, /* workflow_events.h */
     WORKFLOW_SENDER, /* The event that has ended a wait. */
@@ -210,8 +210,14 @@ static inline bool workflow_is_held(const struct workflow *w, uint64_t token)
 bool workflow_open(struct family *f, struct bytes name, struct workflow *ret);
 /* Sets created_ms and the default keep_ms. False: the cluster has too many runs. Does nothing if the run exists. */
 bool workflow_create(struct workflow *w);
+/* The indexes agree with the run now. */
+void workflow_note_indexed(struct workflow *w);
+
+/* workflow_store.c */
 /* Writes the run, and wakes its waiters after the command. The caller sets changed_ms. */
 void workflow_close(struct workflow *w);
+/* Closes a run that has changed now. */
+void workflow_save(struct workflow *w);
 /* When the run must next be examined, on the replicated clock. */
 int64_t workflow_timer_ms(struct workflow *w);
 /* For a salvage: only writes the run, with the revision that it has. */
@@ -235,7 +241,8 @@ void workflow_find_next_undo(struct workflow *w, uint32_t position);
 /* Replaces a step, or appends it if its position is n_steps + 1. A new step becomes the current one, unless it only
  * records an undo step, a patch or an unlock. */
 void workflow_put_step(struct workflow *w, const struct workflow_step *step);
-/* Deletes the step at that position and all later ones, with their texts and items. */
+/* Deletes the step at that position and all later ones, with their texts and items. Call
+ * workflow_locks_rebuild() first. */
 void workflow_delete_steps(struct workflow *w, uint32_t position);
 
 /* The texts of a step, or those of the run at position 0. A missing result is nil. */
@@ -243,6 +250,7 @@ bool workflow_text(struct workflow *w, uint32_t position, enum workflow_text whi
 void workflow_set_text(struct workflow *w, uint32_t position, enum workflow_text which, struct bytes text);
 void workflow_clear_text(struct workflow *w, uint32_t position, enum workflow_text which);
 
+/* workflow_signals.c */
 /* The stored signals, from index 0, by name and then in order of arrival. False: there are no more. */
 bool workflow_signal_at(struct workflow *w, uint32_t index, struct workflow_signal *ret);
 void workflow_add_signal(struct workflow *w, const struct workflow_signal *signal);
@@ -263,7 +271,7 @@ uint64_t workflow_count_keys(struct workflow *w, enum workflow_key first);
 /* Checks an existing run (invariants.h). */
 void workflow_check_invariants(struct invariants *c, struct bytes name);
 
-/* ---- All runs. Each call costs O(log n). job_names_reply() lists them by name. ---- */
+/* ---- All runs (workflow_store.c). Each call costs O(log n). job_names_reply() lists them by name. ---- */
 
 uint64_t workflows_count(struct family *f, enum workflow_state state);
 /* The kind under which job_tree.h lists the names of the runs in one state. JOB_KIND_WORKFLOW lists all. */

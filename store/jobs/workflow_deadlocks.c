@@ -1,6 +1,8 @@
 /* workflow_deadlocks.c - a depth-first search from one run. Its budget also ends a cycle that does not contain that run. */
 #include "store/jobs/workflow_deadlocks.h"
 #include "store/coordination/lock_rows.h"
+#include "store/jobs/job_links.h"
+#include "store/jobs/needed_locks.h"
 #include "store/jobs/workflow_job.h"
 #include "store/jobs/workflow_locks.h"
 #include "store/jobs/workflow_map.h"
@@ -45,4 +47,57 @@ bool workflow_is_deadlocked(struct workflow *w)
 {
     struct job_key holder;
     return find_holder(w, &holder) && leads_to(w, job_key_bytes(&holder), &(int){RUNS_EXAMINED_MAX});
+}
+
+/* ---- Before a run asks for a lock ---- */
+
+/* The run that waits for this one: through a map, or because it shares the job and has started this run. */
+static bool find_waiting_run(struct workflow *w, struct map_link *ret)
+{
+    struct bytes text;
+    struct job_queue q;
+    struct job job;
+    if (workflow_text(w, 0, WORKFLOW_PARENT, &text)) {
+        map_link_decode(text, ret);
+        return true;
+    }
+    return workflow_job_find(w, &q, &job) &&
+           ((job_links_run(&q, &job, &ret->run) && !bytes_equal(job_key_bytes(&ret->run), w->name)) ||
+            job_links_parent(&q, &job, ret));
+}
+
+static bool is_needed_by_ancestor(struct workflow *w, struct bytes name)
+{
+    struct workflow ancestor;
+    struct map_link link;
+    struct job_key ancestor_name;
+    for (unsigned n = 0; n < WORKFLOW_ANCESTORS_MAX && find_waiting_run(w, &link); n++, w = &ancestor) {
+        ancestor_name = link.run;
+        if (workflow_open(w->f, job_key_bytes(&ancestor_name), &ancestor) &&
+            needed_locks_find(&ancestor, name, &(struct workflow_step){0}))
+            return !workflow_state_is_finished(ancestor.run.state);
+    }
+    return false;
+}
+
+bool workflow_demand_new_lock(struct workflow *w, struct bytes name)
+{
+    struct needed_locks locks;
+    needed_locks_load(w, &locks);
+    if (w->name.len > LOCK_OWNER_BYTES_MAX)
+        jobs_refuse(w->f, "TOOLARGE the name of the run has %zu bytes (limit for a run that takes a lock: %d)",
+                    w->name.len, LOCK_OWNER_BYTES_MAX);
+    else if (locks.n == WORKFLOW_LOCKS_MAX)
+        jobs_refuse(w->f, "REFUSED workflow '%.*s' holds too many locks (limit: %d)", SHOW(w->name),
+                    WORKFLOW_LOCKS_MAX);
+    else if (needed_locks_find(w, name, &(struct workflow_step){0}))
+        jobs_refuse(w->f, "REFUSED workflow '%.*s' already holds lock '%.*s'", SHOW(w->name), SHOW(name));
+    else if (is_needed_by_ancestor(w, name))
+        jobs_refuse(w->f,
+                    "REFUSED workflow '%.*s' would wait forever for lock '%.*s', because a run that waits for it holds "
+                    "that lock; take the lock only in the parent",
+                    SHOW(w->name), SHOW(name));
+    else
+        return lock_run_demand_room(w->f, name);
+    return false;
 }

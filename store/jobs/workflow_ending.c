@@ -1,22 +1,10 @@
 /* workflow_ending.c - the cause of a failure is a text of its own, because each start clears the run's error. */
 #include "store/jobs/workflow_ending.h"
-#include "store/jobs/workflow_fanout.h"
 #include "store/jobs/workflow_gaps.h"
-#include "store/jobs/workflow_job.h"
 #include "store/jobs/workflow_locks.h"
+#include "store/jobs/workflow_map.h"
 #include "store/jobs/workflow_rules.h"
 #include <stdio.h>
-
-#define CANCELED_REASON "the workflow was canceled"
-#define LATE_STEP_REASON "the run ended while its worker may have been in a step that was not recorded yet"
-#define DEADLINE_REASON "the run exceeded its deadline"
-
-bool workflow_may_cut_short(struct workflow *w)
-{
-    return w->run.skips_undo || (w->run.next_undo == 0 && !w->run.has_locks &&
-                                 !(w->run.is_defined && workflow_text(w, 0, WORKFLOW_PARENT, &(struct bytes){0})) &&
-                                 !workflow_job_is_in_order(w));
-}
 
 static void finish(struct workflow *w)
 {
@@ -85,19 +73,18 @@ void workflow_settle(struct workflow *w)
     }
 }
 
-static bool is_mapping(struct workflow *w, struct workflow_step *ret)
+bool workflow_is_mapping(struct workflow *w, struct workflow_step *ret)
 {
     return w->f->level >= LEVEL_FOURTH && workflow_current_step(w, ret) && ret->state == STEP_MAPPING;
 }
 
-/* The map stops when its timer next expires. */
-static void begin_ending(struct workflow *w, enum workflow_state state)
+void workflow_begin_ending(struct workflow *w, enum workflow_state state)
 {
     struct workflow_step step;
     struct workflow_map map;
     if (!workflow_is_ending(w))
         w->run.ending = state;
-    if (is_mapping(w, &step) && workflow_map_load(w, step.position, &map)) {
+    if (workflow_is_mapping(w, &step) && workflow_map_load(w, step.position, &map)) {
         step.due_ms = map.check_ms = jobs_after_ms(w->f, 0);
         map.awaits_queue = false;
         workflow_put_step(w, &step);
@@ -110,77 +97,12 @@ static void begin_ending(struct workflow *w, enum workflow_state state)
 void workflow_fail(struct workflow *w, struct bytes reason)
 {
     struct workflow_step step;
-    if (w->run.next_undo == 0 && !is_mapping(w, &step) && !workflow_is_ending(w)) {
+    if (w->run.next_undo == 0 && !workflow_is_mapping(w, &step) && !workflow_is_ending(w)) {
         workflow_set_text(w, 0, WORKFLOW_ERROR, jobs_truncate_reason(reason));
         workflow_leave(w, WORKFLOW_FAILED);
         return;
     }
     if (!workflow_is_ending(w))
         workflow_set_text(w, 0, WORKFLOW_CAUSE, jobs_truncate_reason(reason));
-    begin_ending(w, WORKFLOW_FAILED);
-}
-
-/* Without the note, a person would conclude that the next step of a strict run has not begun. */
-static void cut_short(struct workflow *w, struct bytes reason)
-{
-    struct workflow_step step;
-    if (w->run.is_strict && w->run.state == WORKFLOW_RUNNING &&
-        (!workflow_current_step(w, &step) || workflow_step_is_finished(&step)))
-        workflow_record_attempt(w, NULL, (struct past_attempt){ATTEMPT_LOST, .error = bytes_of_text(LATE_STEP_REASON)});
-    workflow_interrupt(w, reason);
-}
-
-static void cancel(struct workflow *w, bool is_forced)
-{
-    struct workflow_step step;
-    if (workflow_may_cut_short(w) && !is_mapping(w, &step) && !workflow_is_ending(w)) {
-        cut_short(w, bytes_of_text(CANCELED_REASON));
-        workflow_clear_text(w, 0, WORKFLOW_ERROR);
-        workflow_leave(w, WORKFLOW_CANCELED);
-        return;
-    }
-    w->run.skips_undo = is_forced;
-    if (is_forced)
-        workflow_interrupt(w, bytes_of_text(CANCELED_REASON));
-    if (w->run.state != WORKFLOW_RUNNING)
-        workflow_leave(w, WORKFLOW_IDLE);
-    begin_ending(w, WORKFLOW_CANCELED);
-}
-
-bool workflow_request_cancel(struct workflow *w, bool is_forced, enum run_via via)
-{
-    if (workflow_state_is_finished(w->run.state) || (workflow_is_ending(w) && (!is_forced || w->run.skips_undo)))
-        return false;
-    struct run_event event = run_event_now(w->f, RUN_CANCELED, via);
-    event.detail = bytes_of_text(is_forced ? "force" : "");
-    workflow_events_put(w, &event);
-    cancel(w, is_forced);
-    workflow_save(w);
-    workflow_job_wake(w, workflow_is_ending(w) && workflow_will_undo(w));
-    return true;
-}
-
-void workflow_exceed_deadline(struct workflow *w)
-{
-    struct bytes reason = bytes_of_text(DEADLINE_REASON);
-    struct workflow_step step;
-    workflow_events_add(w, RUN_EXPIRED, VIA_DEADLINE);
-    if (workflow_may_cut_short(w) && !is_mapping(w, &step)) {
-        cut_short(w, reason);
-        workflow_fail(w, reason);
-    } else {
-        workflow_set_text(w, 0, WORKFLOW_CAUSE, reason);
-        begin_ending(w, WORKFLOW_FAILED);
-    }
-    workflow_save(w);
-    workflow_job_wake(w, false);
-}
-
-bool workflow_cancel(struct workflow *w, bool is_forced, enum run_via via)
-{
-    if (!workflow_request_cancel(w, is_forced, via))
-        return false;
-    if (workflow_is_ending(w))
-        workflow_fanout_advance(w->f, w->name);
-    return true;
+    workflow_begin_ending(w, WORKFLOW_FAILED);
 }

@@ -5,10 +5,13 @@
 #include "store/jobs/workflow_fanout.h"
 #include "store/jobs/job_links.h"
 #include "store/jobs/queue_ops.h"
+#include "store/jobs/workflow_cancel.h"
 #include "store/jobs/workflow_ending.h"
+#include "store/jobs/workflow_events.h"
 #include "store/jobs/workflow_gaps.h"
 #include "store/jobs/workflow_job.h"
 #include "store/jobs/workflow_locks.h"
+#include "store/jobs/workflow_retry.h"
 #include "store/jobs/workflow_rules.h"
 #include <stdio.h>
 

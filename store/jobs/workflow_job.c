@@ -9,6 +9,7 @@
 #include "store/jobs/workflow_ending.h"
 #include "store/jobs/workflow_gaps.h"
 #include "store/jobs/workflow_locks.h"
+#include "store/jobs/workflow_retry.h"
 #include "store/jobs/workflow_rules.h"
 #include "store/text/number.h"
 
@@ -108,11 +109,37 @@ void workflow_job_follow(struct workflow *w)
         follow_closed(w);
 }
 
+/* A run is about to suspend that job. The steps in which it is nested begin again later, and count no interruption.
+ * True: one of them will not begin again because its run is ending, so the job must not wait. */
+static bool suspend_tied_runs(struct family *f, uint64_t job_token)
+{
+    bool is_ending = false;
+    struct job_key name;
+    struct workflow w;
+    struct workflow_step step;
+    for (unsigned n = 0; n < WORKFLOWS_PER_JOB_MAX && workflows_of_job(f, job_token, &name) > 0; n++) {
+        if (!workflow_open(f, job_key_bytes(&name), &w))
+            break; /* A read has failed, and the store stops. */
+        bool is_in_step = workflow_current_step(&w, &step) && step.state == STEP_RUNNING;
+        is_ending = is_ending || (is_in_step && workflow_is_ending(&w) && step.kind != STEP_KIND_UNDO);
+        if (is_in_step && step.stops_if_interrupted) {
+            workflow_interrupt(&w, bytes_of_text("a workflow inside the step has suspended the job"));
+        } else {
+            if (is_in_step)
+                workflow_move_step(&w, &step, STEP_READY, ROW_NO_EXPIRY);
+            workflow_leave(&w, WORKFLOW_IDLE);
+        }
+        workflow_settle(&w);
+        workflow_save(&w);
+    }
+    return is_ending;
+}
+
 void workflow_job_suspend(struct workflow *w, uint64_t job_token)
 {
     struct job_queue q;
     struct job job;
-    bool is_needed_now = w->f->level >= LEVEL_FOURTH && job_token != 0 && workflow_job_suspended(w->f, job_token);
+    bool is_needed_now = w->f->level >= LEVEL_FOURTH && job_token != 0 && suspend_tied_runs(w->f, job_token);
     if (w->run.is_defined) {
         follow_closed(w);
         return;
@@ -188,26 +215,6 @@ void workflow_job_untie(struct workflow *w)
         (blocked_for_ms(w) == 0 && !must_request_lock(w)))
         return;
     job_queue_move(&q, &job, JOB_DELAYED, latest_ms);
-    job_queue_close(&q);
-}
-
-void workflow_job_drop(struct workflow *w, bool was_under_way)
-{
-    struct job_queue q;
-    struct job job;
-    struct job_key name;
-    struct workflow outer;
-    if ((!was_under_way && !w->run.is_defined) || !workflow_job_find(w, &q, &job) ||
-        (!w->run.is_defined && job_state_is_finished(job.state)))
-        return;
-    if (!w->run.is_defined && (job.flags & JOB_IS_RUN) && workflow_job_open_run(&q, &job, &name, &outer)) {
-        workflow_cancel(&outer, false, VIA_QUEUE);
-        return;
-    }
-    if (was_under_way || !job_state_is_finished(job.state))
-        job_queue_finish(&q, &job, JOB_CANCELED);
-    if (w->run.is_defined)
-        job_queue_remove(&q, &job);
     job_queue_close(&q);
 }
 

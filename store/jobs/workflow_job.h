@@ -24,8 +24,6 @@ void workflow_job_suspend(struct workflow *w, uint64_t job_token);
 bool workflow_job_wake(struct workflow *w, bool revives);
 /* Before a start replaces the run's job. Nothing would wake that job if it is suspended, so its delay is shortened. */
 void workflow_job_untie(struct workflow *w);
-/* After a run is deleted. The job of an unfinished run would otherwise start a new run, which repeats every step. */
-void workflow_job_drop(struct workflow *w, bool was_under_way);
 /* May the run's job still be retried? The run must then outlive its retention. */
 bool workflow_job_needs_run(struct workflow *w);
 /* Is it a defined run for which the later runs of its group wait? */

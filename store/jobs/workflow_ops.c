@@ -3,10 +3,12 @@
 #include "store/jobs/workflow_ops.h"
 #include "store/coordination/users.h"
 #include "store/jobs/queue_ops.h"
+#include "store/jobs/workflow_cancel.h"
 #include "store/jobs/workflow_ending.h"
 #include "store/jobs/workflow_fanout.h"
 #include "store/jobs/workflow_gaps.h"
 #include "store/jobs/workflow_job.h"
+#include "store/jobs/workflow_retry.h"
 #include "store/jobs/workflow_rules.h"
 
 bool workflow_demand(struct family *f, const struct job_args *a, struct workflow *ret)
@@ -122,6 +124,15 @@ static void workflow_op_signal(struct family *f, const struct command *c)
 
 static bool demand_job(struct workflow *w);
 
+bool workflow_cancel(struct workflow *w, bool is_forced, enum run_via via)
+{
+    if (!workflow_request_cancel(w, is_forced, via))
+        return false;
+    if (workflow_is_ending(w))
+        workflow_fanout_advance(w->f, w->name);
+    return true;
+}
+
 /* The undo steps of a stopped run need its job again. */
 void workflow_reply_to_cancel(struct workflow *w, bool is_forced, enum run_via via)
 {
@@ -138,6 +149,26 @@ static void workflow_op_cancel(struct family *f, const struct command *c)
     if (!jobs_read_args(f, c, &a) || !workflow_demand(f, &a, &w))
         return;
     workflow_reply_to_cancel(&w, a.has[ARG_FORCE], VIA_COMMAND);
+}
+
+void workflow_drop_job(struct workflow *w, bool was_under_way)
+{
+    struct job_queue q;
+    struct job job;
+    struct job_key name;
+    struct workflow outer;
+    if ((!was_under_way && !w->run.is_defined) || !workflow_job_find(w, &q, &job) ||
+        (!w->run.is_defined && job_state_is_finished(job.state)))
+        return;
+    if (!w->run.is_defined && (job.flags & JOB_IS_RUN) && workflow_job_open_run(&q, &job, &name, &outer)) {
+        workflow_cancel(&outer, false, VIA_QUEUE);
+        return;
+    }
+    if (was_under_way || !job_state_is_finished(job.state))
+        job_queue_finish(&q, &job, JOB_CANCELED);
+    if (w->run.is_defined)
+        job_queue_remove(&q, &job);
+    job_queue_close(&q);
 }
 
 /* Cancels the jobs of a map that is about to be deleted, and opens the run again. */
@@ -165,7 +196,7 @@ static void workflow_op_delete(struct family *f, const struct command *c)
     abandon_map(&w);
     if (exists)
         workflow_delete(&w);
-    workflow_job_drop(&w, is_under_way);
+    workflow_drop_job(&w, is_under_way);
     outcome_int(f->out, exists);
 }
 

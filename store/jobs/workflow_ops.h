@@ -13,15 +13,10 @@ bool workflow_demand_tie(struct workflow *w);
 bool workflow_demand_running(struct workflow *w, const struct workflow_step *step);
 /* Records the result of the running step, and closes the run. */
 void workflow_reply_to_complete(struct workflow *w, struct workflow_step *step, const struct job_args *a);
-
-/* workflow_step_ops.c: beginning steps. */
-/* May a step be added at this position, or the run finish there? False: the error has been replied. */
-bool workflow_demand_next(struct workflow *w, uint32_t position, bool is_named);
-/* For a worker that does anything but the next undo step. */
-void workflow_refuse_ending(struct workflow *w);
-/* `instead` and `name` describe what the worker does at the position of that step. */
-void workflow_refuse_mismatch(struct workflow *w, const struct workflow_step *step, const char *instead,
-                              struct bytes name);
+/* The worker's session has ended. */
+void workflow_worker_lost(struct family *f, struct bytes name);
+/* An attempt of a job has ended. Interrupts the runs that are tied to it. Does not open the job's queue. */
+void workflow_job_ended(struct family *f, uint64_t job_token);
 
 /* workflow_ops.c: for everybody else. */
 /* Opens the run. False: NOTFOUND has been replied. */
@@ -30,6 +25,10 @@ bool workflow_demand(struct family *f, const struct job_args *a, struct workflow
 bool workflow_demand_room(struct workflow *w);
 /* Creates the run unless it exists. False: the error has been replied. */
 bool workflow_demand_creation(struct workflow *w);
+/* workflow_request_cancel(), which also cancels the jobs of a map now. */
+bool workflow_cancel(struct workflow *w, bool is_forced, enum run_via via);
+/* After a run is deleted. The job of an unfinished run would otherwise start a new run, which repeats every step. */
+void workflow_drop_job(struct workflow *w, bool was_under_way);
 /* Cancels an open run, and closes it. No queue may be open for writing. */
 void workflow_reply_to_cancel(struct workflow *w, bool is_forced, enum run_via via);
 

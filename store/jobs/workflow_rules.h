@@ -4,11 +4,11 @@
 #include "store/jobs/attempt_history.h"
 #include "store/jobs/workflow.h"
 
-/* Closes a run that has changed now. */
-void workflow_save(struct workflow *w);
 /* Stores the RESULT or PAYLOAD of a command, if it has one, as the result at that position. Returns its type. */
 enum value_type workflow_set_result(struct workflow *w, uint32_t position, const struct job_args *a);
 
+/* For a state that is not finished. */
+void workflow_move_step(struct workflow *w, struct workflow_step *step, enum workflow_step_state state, int64_t due_ms);
 void workflow_finish_step(struct workflow *w, struct workflow_step *step, enum workflow_step_state state);
 /* Ends the running attempt. A negative delay makes the step fail whatever its attempts. */
 void workflow_fail_attempt(struct workflow *w, struct workflow_step *step, struct past_attempt attempt,
@@ -25,24 +25,5 @@ void workflow_leave(struct workflow *w, enum workflow_state state);
 void workflow_set_deadline(struct workflow *w, const struct job_args *a);
 /* Takes the run from its worker. The run becomes IDLE, or STOPPED if its step must not simply be repeated. */
 void workflow_interrupt(struct workflow *w, struct bytes reason);
-/* Deletes the step at that position and all later ones, none of which is a map with open items. The run becomes IDLE. */
-void workflow_rewind(struct workflow *w, uint32_t position);
-/* The position of the first undo step if any undo step has begun; otherwise 0. Reads every step. */
-uint32_t workflow_undone_from(struct workflow *w);
-/* For a run that has been undone: the last step that has committed writes which no undo step can have reversed;
- * otherwise 0. A person must then choose where the run continues. The undo step of a map reverses only that map. Any
- * other undo step may have reversed all later steps. */
-uint32_t workflow_retry_repeats_writes(struct workflow *w);
-/* Lets the current step begin again, as WORKFLOW RETRY does for a run with an outcome. */
-void workflow_start_over(struct workflow *w, struct workflow_step *step);
-/* Makes a stopped, failed or canceled run IDLE, or STOPPED if that would repeat writes. Does nothing to a strict
- * run that must not continue. Feature level 4. */
-void workflow_retry(struct workflow *w);
-
-void workflow_timer(struct family *f, struct bytes name);
-void workflow_worker_lost(struct family *f, struct bytes name);
-/* An attempt of a job has ended. Interrupts the runs that are tied to it. Does not open the job's queue. */
-void workflow_job_ended(struct family *f, uint64_t job_token);
-/* A run is about to suspend that job. The steps in which it is nested begin again later, and count no interruption.
- * True: one of them will not begin again because its run is ending, so the job must not wait. */
-bool workflow_job_suspended(struct family *f, uint64_t job_token);
+/* Ends the running attempt at its timeout, and takes the run from its worker. */
+void workflow_time_out_step(struct workflow *w, struct workflow_step *step);

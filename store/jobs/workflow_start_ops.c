@@ -6,6 +6,7 @@
 #include "store/jobs/queue_ops.h"
 #include "store/jobs/workflow_job.h"
 #include "store/jobs/workflow_ops.h"
+#include "store/jobs/workflow_retry.h"
 #include "store/jobs/workflow_rules.h"
 #include <stdio.h>
 

@@ -1,10 +1,11 @@
-/* workflow_step_ops.c - the commands with which a worker begins a step, or learns its recorded outcome. Each checks
- * everything before its first change.
+/* workflow_step_ops.c - the commands with which a worker begins a step, learns its recorded outcome, or finishes the run
+ * after its last step. Each checks everything before its first change.
  *
  * A worker may reach named steps in another order than the worker before it, as in a loop over a hash table. The step
  * that was interrupted then stays unfinished while others run, until the worker reaches it. */
 #include "store/jobs/job_groups.h"
 #include "store/jobs/queue_ops.h"
+#include "store/jobs/workflow_deadlocks.h"
 #include "store/jobs/workflow_fanout.h"
 #include "store/jobs/workflow_gaps.h"
 #include "store/jobs/workflow_job.h"
@@ -29,7 +30,8 @@ static bool demand_switch(struct workflow *w, uint32_t position, bool is_named)
     return false;
 }
 
-bool workflow_demand_next(struct workflow *w, uint32_t position, bool is_named)
+/* May a step be added at this position, or the run finish there? */
+static bool demand_next(struct workflow *w, uint32_t position, bool is_named)
 {
     if (position <= w->run.n_steps + 1)
         return demand_switch(w, w->run.current, is_named) &&
@@ -47,14 +49,16 @@ static bool demand_room_for_step(struct workflow *w)
     return w->run.n_steps < WORKFLOW_STEPS_MAX;
 }
 
-void workflow_refuse_ending(struct workflow *w)
+/* For a worker that does anything but the next undo step. */
+static void refuse_ending(struct workflow *w)
 {
     jobs_refuse(w->f, "STEPMISMATCH workflow '%.*s' is ending, so its worker can only run the undo step at position %u",
                 SHOW(w->name), w->run.next_undo);
 }
 
-void workflow_refuse_mismatch(struct workflow *w, const struct workflow_step *step, const char *instead,
-                              struct bytes name)
+/* `instead` and `name` describe what the worker does at the position of that step. */
+static void refuse_mismatch(struct workflow *w, const struct workflow_step *step, const char *instead,
+                            struct bytes name)
 {
     jobs_refuse(w->f,
                 "STEPMISMATCH step %u of workflow '%.*s' is recorded as %s '%.*s', but the worker now %s%s%.*s%s; run "
@@ -119,7 +123,7 @@ static bool find_step(struct family *f, const struct command *c, enum workflow_s
         (bytes_equal(job_name_bytes(&r->step.name), r->name) &&
          (r->step.kind == kind || (r->step.kind == STEP_KIND_UNDO && !r->step.has_items && kind == STEP_KIND_STEP))))
         return true;
-    workflow_refuse_mismatch(&r->w, &r->step, verbs[kind], r->name);
+    refuse_mismatch(&r->w, &r->step, verbs[kind], r->name);
     return false;
 }
 
@@ -148,7 +152,7 @@ static bool admit(struct request *r)
     if (!r->is_new && workflow_step_is_finished(&r->step) && r->step.state != STEP_REGISTERED)
         return true;
     if (is_undo && !workflow_is_ending(w)) {
-        workflow_refuse_mismatch(w, &r->step, r->kind == STEP_KIND_UNDO ? "undoes" : "runs step", r->name);
+        refuse_mismatch(w, &r->step, r->kind == STEP_KIND_UNDO ? "undoes" : "runs step", r->name);
         return false;
     }
     bool is_current = !r->is_new && r->step.position == w->run.current;
@@ -160,7 +164,7 @@ static bool admit(struct request *r)
         return false;
     }
     if (workflow_is_ending(w) && !(is_undo && r->step.position == w->run.next_undo) && !is_under_way) {
-        workflow_refuse_ending(w);
+        refuse_ending(w);
         return false;
     }
     if (is_current)
@@ -171,7 +175,7 @@ static bool admit(struct request *r)
         wait_or_suspend(r);
         return false;
     }
-    return r->is_new ? workflow_demand_next(w, r->position, is_named) : demand_switch(w, w->run.current, true);
+    return r->is_new ? demand_next(w, r->position, is_named) : demand_switch(w, w->run.current, true);
 }
 
 static void add_step(struct request *r)
@@ -258,7 +262,7 @@ static void workflow_op_record(struct family *f, const struct command *c)
     if (!find_step(f, c, c->op == OP_WORKFLOW_PATCH ? STEP_KIND_PATCH : STEP_KIND_UNDO, &r))
         return;
     if (r.is_new && workflow_is_ending(&r.w)) {
-        workflow_refuse_ending(&r.w);
+        refuse_ending(&r.w);
         return;
     }
     if (r.is_new) {
@@ -282,7 +286,7 @@ static void workflow_op_lock(struct family *f, const struct command *c)
         workflow_locks_reuse(&r.w, &kept, &r.step);
         workflow_save(&r.w);
     } else if (r.is_new || r.step.state == STEP_READY) {
-        if (!workflow_locks_demand_new(&r.w, r.name))
+        if (!workflow_demand_new_lock(&r.w, r.name))
             return;
         if (r.is_new)
             add_step(&r);
@@ -308,7 +312,7 @@ static void workflow_op_unlock(struct family *f, const struct command *c)
     if (!r.is_new) {
         workflow_reply_step(&r.w, &r.step);
     } else if (workflow_is_ending(&r.w)) {
-        workflow_refuse_ending(&r.w);
+        refuse_ending(&r.w);
     } else if (!workflow_find_step(&r.w, STEP_KIND_LOCK, r.name, r.a.text[ARG_KEY], &lock) ||
                !workflow_step_has_succeeded(&lock)) {
         jobs_refuse(f, "REFUSED workflow '%.*s' does not hold lock '%.*s'%s", SHOW(r.w.name), SHOW(r.name),
@@ -441,6 +445,32 @@ static void workflow_op_map(struct family *f, const struct command *c)
     reply_step(&r);
 }
 
+/* ---- After the last step ---- */
+
+static void workflow_op_finish(struct family *f, const struct command *c)
+{
+    struct job_args a;
+    struct workflow w;
+    struct workflow_step step;
+    if (!workflow_demand_held(f, c, &a, &w))
+        return;
+    uint32_t next = (uint32_t)a.number[ARG_STEPS] + 1;
+    if (workflow_is_ending(&w)) {
+        refuse_ending(&w);
+    } else if (workflow_step(&w, next, &step)) {
+        refuse_mismatch(&w, &step, "finishes before it", bytes_of_text(""));
+    } else if (f->level >= LEVEL_FOURTH && workflow_unfinished_step(&w, &step) &&
+               (step.is_named || step.position != w.run.current)) {
+        refuse_mismatch(&w, &step, "finishes without it", bytes_of_text(""));
+    } else if (demand_next(&w, next, false)) {
+        w.run.result_type = workflow_set_result(&w, 0, &a);
+        workflow_leave(&w, WORKFLOW_DONE);
+        workflow_save(&w);
+        workflow_job_follow(&w);
+        outcome_ok(f->out);
+    }
+}
+
 const struct op_row workflow_step_ops[] = {
     {OP_WORKFLOW_STEP, workflow_op_step, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_ANSWERS_VALUES},
     {OP_WORKFLOW_SLEEP, workflow_op_step, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_ANSWERS_VALUES},
@@ -450,5 +480,6 @@ const struct op_row workflow_step_ops[] = {
     {OP_WORKFLOW_PATCH, workflow_op_record, JOB_ARGS, TRAIT_ALL_OR_NOTHING},
     {OP_WORKFLOW_LOCK, workflow_op_lock, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_ANSWERS_VALUES},
     {OP_WORKFLOW_UNLOCK, workflow_op_unlock, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
+    {OP_WORKFLOW_FINISH, workflow_op_finish, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
     {0},
 };

@@ -1,5 +1,5 @@
-/* workflow_worker_ops.c - the commands with which a worker ends a step or its hold. Each checks everything before its
- * first change. */
+/* workflow_worker_ops.c - the commands with which a worker ends a step or its hold, and the other ways in which a hold
+ * ends. Each command checks everything before its first change. */
 #include "store/jobs/workflow_ending.h"
 #include "store/jobs/workflow_job.h"
 #include "store/jobs/workflow_locks.h"
@@ -127,30 +127,6 @@ static void workflow_op_fail(struct family *f, const struct command *c)
 
 /* ---- Ending the hold ---- */
 
-static void workflow_op_finish(struct family *f, const struct command *c)
-{
-    struct job_args a;
-    struct workflow w;
-    struct workflow_step step;
-    if (!workflow_demand_held(f, c, &a, &w))
-        return;
-    uint32_t next = (uint32_t)a.number[ARG_STEPS] + 1;
-    if (workflow_is_ending(&w)) {
-        workflow_refuse_ending(&w);
-    } else if (workflow_step(&w, next, &step)) {
-        workflow_refuse_mismatch(&w, &step, "finishes before it", bytes_of_text(""));
-    } else if (f->level >= LEVEL_FOURTH && workflow_unfinished_step(&w, &step) &&
-               (step.is_named || step.position != w.run.current)) {
-        workflow_refuse_mismatch(&w, &step, "finishes without it", bytes_of_text(""));
-    } else if (workflow_demand_next(&w, next, false)) {
-        w.run.result_type = workflow_set_result(&w, 0, &a);
-        workflow_leave(&w, WORKFLOW_DONE);
-        workflow_save(&w);
-        workflow_job_follow(&w);
-        outcome_ok(f->out);
-    }
-}
-
 /* A step that must not simply be repeated leaves the decision to a person. A run that is ending has no use for the result
  * of its last ordinary step. */
 static void stop_run(struct workflow *w, const struct job_args *a)
@@ -235,11 +211,34 @@ static void workflow_op_release(struct family *f, const struct command *c)
     outcome_ok(f->out);
 }
 
+/* ---- The cluster ends the hold ---- */
+
+static void lose(struct family *f, struct bytes name, const char *reason)
+{
+    struct workflow w;
+    if (!workflow_open(f, name, &w))
+        return; /* A read has failed, and the store stops. */
+    workflow_interrupt(&w, bytes_of_text(reason));
+    workflow_settle(&w);
+    workflow_save(&w);
+}
+
+void workflow_worker_lost(struct family *f, struct bytes name)
+{
+    lose(f, name, "the worker's session ended");
+}
+
+void workflow_job_ended(struct family *f, uint64_t job_token)
+{
+    struct job_key name;
+    for (unsigned n = 0; n < WORKFLOWS_PER_JOB_MAX && workflows_of_job(f, job_token, &name) > 0; n++)
+        lose(f, job_key_bytes(&name), "the worker lost its job");
+}
+
 const struct op_row workflow_worker_ops[] = {
     {OP_WORKFLOW_CHECKPOINT, workflow_op_checkpoint, JOB_ARGS, TRAIT_ALL_OR_NOTHING},
     {OP_WORKFLOW_COMPLETE, workflow_op_complete, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
     {OP_WORKFLOW_FAIL, workflow_op_fail, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
-    {OP_WORKFLOW_FINISH, workflow_op_finish, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
     {OP_WORKFLOW_ABORT, workflow_op_abort, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
     {OP_WORKFLOW_RELEASE, workflow_op_release, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
     {0},
