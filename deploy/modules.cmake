@@ -29,34 +29,48 @@ module(store/types store/text store/codec store/rows store/context lib_xxhash)
 # sessions, locks, wait queues and users
 module(store/coordination store/text store/codec store/rows store/context store/types lib_xxhash)
 
-# job queues, workflows and schedules
-module(store/jobs store/text store/codec store/rows store/context store/coordination lib_xxhash)
+# named records with timers and trees; the cluster's Unix time
+module(store/records store/text store/codec store/rows store/context store/coordination)
+
+# job queues
+module(store/queues store/text store/codec store/rows store/context store/coordination store/records lib_xxhash)
+
+# schedules
+module(store/schedules store/text store/codec store/context store/coordination store/records store/queues)
+
+# workflows
+module(store/workflows store/text store/codec store/rows store/context store/coordination store/records store/queues
+  store/schedules lib_xxhash)
+
+# across queues, schedules and workflows: dispatch, export, import
+module(store/jobs store/text store/codec store/rows store/context store/coordination store/records store/queues
+  store/schedules store/workflows lib_xxhash)
 
 # the versions of keys: retention, reading the past, reverts
-module(store/versions store/text store/codec store/rows store/context store/coordination store/jobs)
+module(store/versions store/text store/codec store/rows store/context store/coordination store/records)
 
 # the bytes under each prefix, and the users' quotas
-module(store/usage store/codec store/rows store/context store/coordination store/jobs)
+module(store/usage store/codec store/rows store/context store/coordination store/records store/queues)
 
 # the ops on keys, and the table of all ops
-module(store/ops store/text store/codec store/rows store/context store/types store/coordination store/jobs
-  store/versions lib_xxhash)
+module(store/ops store/text store/codec store/rows store/context store/types store/coordination store/records
+  store/queues store/schedules store/workflows store/jobs store/versions lib_xxhash)
 
 # reading the keys, scripts, jobs and users of a backup; the part that one user may read
 module(store/dump store/text store/codec store/rows store/files store/context store/types store/coordination
-  store/jobs store/versions store/ops lib_sqlite)
+  store/records store/queues store/jobs store/versions store/ops lib_sqlite)
 
 # rebuilding a corrupt state file from the intact rows of several copies
-module(store/salvage store/codec store/rows store/files store/context store/coordination store/jobs store/versions
-  lib_sqlite lib_xxhash)
+module(store/salvage store/codec store/rows store/files store/context store/coordination store/records store/queues
+  store/workflows store/versions lib_sqlite lib_xxhash)
 
 # Lua scripts inside the state machine
 module(store/script store/text store/codec store/rows store/context store/coordination store/ops lib_lua lib_ssl
   lib_xxhash)
 
 # the public interface of the state machine: open, apply, read
-module(store store/text store/codec store/rows store/files store/context store/types store/coordination store/jobs
-  store/versions store/usage store/ops store/script lib_xxhash)
+module(store store/text store/codec store/rows store/files store/context store/types store/coordination store/records
+  store/queues store/schedules store/workflows store/jobs store/versions store/usage store/ops store/script lib_xxhash)
 
 # the interface to disk, network, clock and randomness; checksums, histograms
 module(raft/io)
@@ -104,8 +118,8 @@ module(node/server/events store/text store/codec store/rows store raft/io)
 module(node/server/requests store/codec store/coordination store/ops store raft/io raft node/server/events)
 
 # applying entries, the replicated clock, membership requests, feature levels
-module(node/server/cluster store/text store/codec store/files store/jobs store/script store raft/io raft/log raft
-  node/server/logging node/server/events node/server/requests lib_ssl)
+module(node/server/cluster store/text store/codec store/files store/records store/schedules store/jobs store/script
+  store raft/io raft/log raft node/server/logging node/server/events node/server/requests lib_ssl)
 
 # joining or bootstrapping a cluster, and the security settings that a node inherits
 module(node/server/joining store/codec store raft/io raft/net raft node/resp node/settings node/client
@@ -157,10 +171,11 @@ module(node/server/conn store/text store/codec store/ops store raft/io raft/net 
   lib_uv lib_ssl lib_jansson lib_sockets)
 
 # `INFO`, metrics, the census of queues and schedules, the HTTP server
-module(node/server/monitor store store/codec store/jobs raft/io raft/net raft/tls node/resp node/settings
-  node/server/logging node/server/tls node/server/events node/server/requests node/server/cluster node/server/joining
-  node/server/guards node/server/member node/server/member/access node/server/member/backup node/server/member/peers
-  node/server/member/status node/server/dispatch node/server/conn lib_uv lib_microhttpd lib_gnutls lib_sockets)
+module(node/server/monitor store store/codec store/queues store/workflows store/jobs raft/io raft/net raft/tls node/resp
+  node/settings node/server/logging node/server/tls node/server/events node/server/requests node/server/cluster
+  node/server/joining node/server/guards node/server/member node/server/member/access node/server/member/backup
+  node/server/member/peers node/server/member/status node/server/dispatch node/server/conn lib_uv lib_microhttpd
+  lib_gnutls lib_sockets)
 
 # one file per command group: table rows, encoders, handlers, documentation
 module(node/server/commands store/text store/codec store/types store/coordination store/ops store/script raft/io
@@ -169,9 +184,9 @@ module(node/server/commands store/text store/codec store/types store/coordinatio
   node/server/member/status node/server/dispatch node/server/conn node/server/monitor store/dump store lib_jansson)
 
 # the web UI: JSON panels and logins; HTML and scripts in `site/`
-module(node/server/web store/codec store/jobs raft/io node/resp node/client node/health node/server/requests
-  node/server/member node/server/member/access node/server/member/peers node/server/member/status node/server/dispatch
-  node/server/conn node/server/monitor lib_ssl lib_jansson lib_xxhash lib_sockets)
+module(node/server/web store/codec store/queues store/workflows store/jobs raft/io node/resp node/client node/health
+  node/server/requests node/server/member node/server/member/access node/server/member/peers node/server/member/status
+  node/server/dispatch node/server/conn node/server/monitor lib_ssl lib_jansson lib_xxhash lib_sockets)
 
 # `main()` of `holdfastd`, reloading settings, systemd notifications
 module(node/server raft/io raft/net node/settings node/server/logging node/server/tls node/server/guards

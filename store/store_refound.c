@@ -9,10 +9,10 @@
 #include "store/coordination/session.h"
 #include "store/coordination/users.h"
 #include "store/coordination/waiter.h"
-#include "store/jobs/job_holds.h"
-#include "store/jobs/schedule.h"
-#include "store/jobs/workflow_job.h"
-#include "store/jobs/workflow_locks.h"
+#include "store/records/job_holds.h"
+#include "store/schedules/schedule.h"
+#include "store/workflows/workflow_job.h"
+#include "store/workflows/workflow_locks.h"
 #include "store/text/number.h"
 
 struct farewell {

@@ -3,7 +3,7 @@
 #include "store/store_usage.h"
 #include "store/coordination/holdings.h"
 #include "store/coordination/users.h"
-#include "store/jobs/jobs.h"
+#include "store/records/jobs.h"
 #include "store/store_internal.h"
 
 #define STEP_ROWS 2000

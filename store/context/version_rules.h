@@ -7,7 +7,7 @@
 #include "store/codec/version.h"
 #include "store/context/family.h"
 
-/* The rows of versions are records of SPACE_JOBS (store/jobs/jobs.h), with these kinds. */
+/* The rows of versions are records of SPACE_JOBS (store/records/jobs.h), with these kinds. */
 enum version_row {
     VERSION_ROW_RULES = 'r',
     VERSION_ROW_SWEEP = 'e',

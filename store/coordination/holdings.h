@@ -20,7 +20,7 @@ enum holding {
     HOLDING_KINDS
 };
 
-#define HOLDINGS_RECORD "holdings" /* The name of the shared tree (store/jobs/job_tree.h). */
+#define HOLDINGS_RECORD "holdings" /* The name of the shared tree (store/records/job_tree.h). */
 
 struct user_name {
     size_t len;

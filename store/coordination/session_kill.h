@@ -2,7 +2,7 @@
 #pragma once
 #include "store/context/family.h"
 
-#define SESSION_KILL_ROW 'k' /* The kind of its records in SPACE_JOBS (store/jobs/job_rows.h). */
+#define SESSION_KILL_ROW 'k' /* The kind of its records in SPACE_JOBS (store/records/job_rows.h). */
 
 /* Begins to end the sessions that a user of this name has now. Later sessions are not affected. */
 void session_kill_begin(struct family *f, struct bytes user);

@@ -12,7 +12,7 @@
 #include "store/types/hash.h"
 #include "store/jobs/export_all.h"
 #include "store/jobs/job_owners.h"
-#include "store/jobs/job_queue.h"
+#include "store/queues/job_queue.h"
 #include "store/types/list.h"
 #include "store/types/set.h"
 #include "store/ops/stream_ops.h"

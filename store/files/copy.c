@@ -76,7 +76,7 @@ static int read_cluster_id(sqlite3 *db, uint8_t ret[STORE_CLUSTER_ID_BYTES])
     return rc;
 }
 
-/* The key of a record is a u64 0, the letter of its kind, and its name (store/jobs/job_rows.c). */
+/* The key of a record is a u64 0, the letter of its kind, and its name (store/records/job_rows.c). */
 static int count_records(sqlite3 *db, char kind, int64_t *ret)
 {
     char sql[160];

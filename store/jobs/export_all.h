@@ -1,6 +1,6 @@
 /* export_all.h - all queues, workflows and schedules of a state that does not change, as items (job_items.h). */
 #pragma once
-#include "store/jobs/job_export.h"
+#include "store/records/job_export.h"
 
 /* A failure shows in the rows, or in f->out->failed. */
 void job_export_all(struct job_export *e);

@@ -3,15 +3,15 @@
 #include "store/jobs/job_dispatch.h"
 #include "store/context/btree_parts.h"
 #include "store/coordination/wakeup.h"
-#include "store/jobs/job_holds.h"
 #include "store/jobs/job_import.h"
-#include "store/jobs/period_claims.h"
-#include "store/jobs/queue_ops.h"
-#include "store/jobs/queue_sweep.h"
-#include "store/jobs/schedule.h"
-#include "store/jobs/time_corrections.h"
-#include "store/jobs/workflow_ops.h"
-#include "store/jobs/workflow_timer.h"
+#include "store/queues/queue_ops.h"
+#include "store/queues/queue_sweep.h"
+#include "store/records/job_holds.h"
+#include "store/schedules/period_claims.h"
+#include "store/schedules/schedule.h"
+#include "store/schedules/time_corrections.h"
+#include "store/workflows/workflow_ops.h"
+#include "store/workflows/workflow_timer.h"
 
 #define DUE_WORK_MAX (5000 * WORK_A_US) /* After so much, the other timers of an entry are left for the next one. */
 

@@ -1,6 +1,6 @@
 /* job_dispatch.h - the entry points through which the rest of the store reaches queues, workflows and schedules. */
 #pragma once
-#include "store/jobs/jobs.h"
+#include "store/records/jobs.h"
 
 /* For wakeup.c: how many waiters of the encoded topic can continue; WAKEUP_EVERYBODY if all. */
 uint64_t jobs_supply(struct family *f, struct bytes topic);

@@ -4,7 +4,7 @@
  * The head comes last and gives them their name, so each queue or workflow appears atomically. */
 #pragma once
 #include "store/codec/job_items.h"
-#include "store/jobs/job_queue.h"
+#include "store/queues/job_queue.h"
 
 #define IMPORT_STAGED_MS 600000 /* Staged parts are discarded if no command continues them for so long. */
 

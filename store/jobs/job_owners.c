@@ -1,9 +1,9 @@
 /* job_owners.c - a job may have several owners. The order in which they are called is replicated behavior. */
 #include "store/jobs/job_owners.h"
-#include "store/jobs/schedule_jobs.h"
-#include "store/jobs/workflow_fanout.h"
-#include "store/jobs/workflow_job.h"
-#include "store/jobs/workflow_ops.h"
+#include "store/schedules/schedule_jobs.h"
+#include "store/workflows/workflow_fanout.h"
+#include "store/workflows/workflow_job.h"
+#include "store/workflows/workflow_ops.h"
 
 static const char *admit_revival(struct job_queue *q, const struct job *job)
 {

@@ -1,6 +1,6 @@
 /* job_owners.h - workflows and schedules as the owners of jobs. */
 #pragma once
-#include "store/jobs/job_owner.h"
+#include "store/queues/job_owner.h"
 
 /* For struct family_hooks. */
 extern const struct job_owner job_owners;

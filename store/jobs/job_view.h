@@ -2,8 +2,8 @@
  * payloads and results. These functions only read, and no command calls them, so they are not replicated behavior.
  * store_inspect() provides the family. */
 #pragma once
-#include "store/jobs/schedule.h"
-#include "store/jobs/workflow.h"
+#include "store/schedules/schedule.h"
+#include "store/workflows/workflow.h"
 
 #define JOB_VIEW_ERROR_BYTES 256 /* A longer reason is truncated. */
 #define JOB_VIEW_STEPS_MAX 20

@@ -5,7 +5,7 @@
 #include "store/coordination/session.h"
 #include "store/jobs/job_dispatch.h"
 #include "store/jobs/job_import.h"
-#include "store/jobs/workflow_gaps.h"
+#include "store/workflows/workflow_gaps.h"
 
 static const char *const shared_trees[BALANCES] = {[BALANCE_JOB_NAMES] = "names",
                                                    [BALANCE_JOB_HOLDS] = "holds",

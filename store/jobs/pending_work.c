@@ -6,8 +6,8 @@
 #include "store/coordination/lock_rows.h"
 #include "store/coordination/session.h"
 #include "store/coordination/waiter.h"
-#include "store/jobs/job_holds.h"
 #include "store/jobs/job_view.h"
+#include "store/records/job_holds.h"
 #include "store/text/number.h"
 
 #define NEVER_MS (JOB_MS_MAX / 2) /* The job of a run that waits without a timeout is delayed for longer. */

@@ -4,7 +4,7 @@
  * the family. They visit all sessions, locks, queues, schedules and unfinished runs, so they are only for tests. */
 #pragma once
 #include "store/base/buf.h"
-#include "store/jobs/jobs.h"
+#include "store/records/jobs.h"
 
 struct pending_work {
     struct bytes connected; /* The caller sets this: the u64 IDs of the sessions whose clients are connected. */

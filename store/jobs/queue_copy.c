@@ -1,16 +1,16 @@
 /* queue_copy.c - jobs are exported in their order of arrival, and get new sequence numbers when they are imported.
  * Sessions are not copied, so the attempt of an active job ends. The attempt counts, because it may have run. */
 #include "store/jobs/queue_copy.h"
-#include "store/jobs/empty_batches.h"
-#include "store/jobs/job_batches.h"
-#include "store/jobs/job_groups.h"
-#include "store/jobs/job_holds.h"
-#include "store/jobs/job_ids.h"
-#include "store/jobs/queue_ops.h"
-#include "store/jobs/queue_rate.h"
 #include "store/jobs/workflow_copy.h"
-#include "store/jobs/workflow_events.h"
-#include "store/jobs/workflow_job.h"
+#include "store/queues/empty_batches.h"
+#include "store/queues/job_batches.h"
+#include "store/queues/job_groups.h"
+#include "store/queues/job_ids.h"
+#include "store/queues/queue_ops.h"
+#include "store/queues/queue_rate.h"
+#include "store/records/job_holds.h"
+#include "store/workflows/workflow_events.h"
+#include "store/workflows/workflow_job.h"
 #include <stdlib.h>
 
 #define STAGED_PER_GROUP 1 /* The limit under which the ready list of a stage is built. */

@@ -1,10 +1,10 @@
 /* queue_run_ops.c - the QUEUE commands that also act on the runs of jobs: they cancel or retry jobs, or delete a queue.
  * Each checks everything before its first change. */
-#include "store/jobs/queue_ops.h"
-#include "store/jobs/queue_roster.h"
-#include "store/jobs/queue_scan.h"
-#include "store/jobs/workflow_job.h"
-#include "store/jobs/workflow_ops.h"
+#include "store/queues/queue_ops.h"
+#include "store/queues/queue_roster.h"
+#include "store/queues/queue_scan.h"
+#include "store/workflows/workflow_job.h"
+#include "store/workflows/workflow_ops.h"
 
 #define DELETED_HOLDS_MAX 2000
 

@@ -1,8 +1,8 @@
 /* schedule_copy.c - a copy keeps its place among the slots. The slots that pass between the export and the import are
  * therefore missed, as in an outage, and no slot runs twice. */
 #include "store/jobs/schedule_copy.h"
-#include "store/jobs/period_claims.h"
-#include "store/jobs/schedule.h"
+#include "store/schedules/period_claims.h"
+#include "store/schedules/schedule.h"
 #include <stdio.h>
 
 #define RANGE_BYTES_MAX 32

@@ -1,8 +1,8 @@
 /* schedule_copy.h - a schedule or a claim of SCHEDULE DUE as one item, and back. export_all.c and job_import.c call
  * these. */
 #pragma once
-#include "store/jobs/job_export.h"
 #include "store/jobs/job_import.h"
+#include "store/records/job_export.h"
 
 bool schedule_export(struct job_export *e, struct bytes name);
 bool schedule_import(struct family *f, const struct job_stage *unused, const struct job_item *item);

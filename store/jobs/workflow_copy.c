@@ -1,13 +1,13 @@
 /* workflow_copy.c - sessions are not copied, so a run that had a worker is interrupted when it is imported, exactly as
  * if the worker's session had ended. */
 #include "store/jobs/workflow_copy.h"
-#include "store/jobs/job_links.h"
-#include "store/jobs/workflow_ending.h"
-#include "store/jobs/workflow_job.h"
-#include "store/jobs/workflow_locks.h"
-#include "store/jobs/workflow_map.h"
-#include "store/jobs/workflow_ops.h"
-#include "store/jobs/workflow_rules.h"
+#include "store/queues/job_links.h"
+#include "store/workflows/workflow_ending.h"
+#include "store/workflows/workflow_job.h"
+#include "store/workflows/workflow_locks.h"
+#include "store/workflows/workflow_map.h"
+#include "store/workflows/workflow_ops.h"
+#include "store/workflows/workflow_rules.h"
 
 #define MAP_PAUSE_MS 10000 /* An import writes the queues after the runs. */
 #define MAP_CHECK_MS 60000

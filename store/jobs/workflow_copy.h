@@ -1,7 +1,7 @@
 /* workflow_copy.h - a run of a workflow as items, and back. export_all.c and job_import.c call these. */
 #pragma once
-#include "store/jobs/job_export.h"
 #include "store/jobs/job_import.h"
+#include "store/records/job_export.h"
 
 bool workflow_export(struct job_export *e, struct bytes name);
 bool workflow_import_part(struct family *f, struct job_stage *stage, const struct job_item *part);

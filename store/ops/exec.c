@@ -10,7 +10,7 @@
 #include "store/base/little.h"
 #include "store/text/number.h"
 #include "store/ops/cost.h"
-#include "store/jobs/jobs.h"
+#include "store/records/jobs.h"
 #include "store/ops/op_table.h"
 #include "store/context/savepoint.h"
 

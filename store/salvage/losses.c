@@ -10,7 +10,7 @@
 #include "store/context/parts.h"
 #include "store/coordination/session.h"
 #include "store/coordination/session_row.h"
-#include "store/jobs/jobs.h"
+#include "store/records/jobs.h"
 #include "store/rows/rows_internal.h"
 #include "store/salvage/scan.h"
 #include <stdlib.h>

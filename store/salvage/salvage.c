@@ -11,7 +11,7 @@
 #include "store/base/buf.h"
 #include "store/context/parts.h"
 #include "store/files/copy.h"
-#include "store/jobs/jobs.h"
+#include "store/records/jobs.h"
 #include "store/rows/rows_internal.h"
 #include "store/salvage/lost_jobs.h"
 #include "store/salvage/scan.h"

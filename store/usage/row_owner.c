@@ -3,7 +3,7 @@
 #include "store/base/little.h"
 #include "store/context/row_queue.h"
 #include "store/context/version_rules.h"
-#include "store/jobs/job_queue.h"
+#include "store/queues/job_queue.h"
 
 #define PART_KEY_BYTES 16
 #define RECORD_HEAD_BYTES 9

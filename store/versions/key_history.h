@@ -2,7 +2,7 @@
  *
  * From feature level 6, a version is a repeat if it has the value of the one before, and both or neither have a TTL. */
 #pragma once
-#include "store/jobs/job_tree.h"
+#include "store/records/job_tree.h"
 #include "store/versions/version_log.h"
 
 #define HISTORY_BYTES_MAX (32u << 20) /* Of the pages of one key. Its last two pages always stay. */

@@ -2,7 +2,7 @@
  * sweep's row holds the u8 database, the u8 length of the prefix, the prefix, and the next key. */
 #include "store/versions/retention.h"
 #include "store/context/version_notes.h"
-#include "store/jobs/job_time.h"
+#include "store/records/job_time.h"
 
 #define NOTES_KEPT_BYTES_MAX (64u << 10)
 #define SWEEP_WORK_MAX (5000 * WORK_A_US)

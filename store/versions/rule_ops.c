@@ -1,6 +1,6 @@
 /* rule_ops.c - VERSIONS KEEP, STOP and RULES. */
 #include "store/coordination/users.h"
-#include "store/jobs/job_time.h"
+#include "store/records/job_time.h"
 #include "store/versions/past_state.h"
 #include "store/versions/retention.h"
 

@@ -1,6 +1,6 @@
 /* version_model.c - see version_model.h. Replies are followed where the contract leaves a choice. */
 #include "tests/support/version_model.h"
-#include "store/jobs/jobs.h"
+#include "store/records/jobs.h"
 #include "store/store_internal.h"
 #include "tests/support/store_read.h"
 #include <assert.h>

@@ -6,7 +6,7 @@
  * time. The advance therefore queues a no-op behind them, and waits for it. A last no-op makes the new time durable. */
 #include "node/server/cluster/cluster_internal.h"
 #include "node/server/requests/request.h"
-#include "store/jobs/job_time.h"
+#include "store/records/job_time.h"
 
 #define START_MS 1000 /* Some records use 0 to mean "never". */
 

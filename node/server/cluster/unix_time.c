@@ -1,4 +1,4 @@
-/* unix_time.c - the leader keeps the cluster's Unix time (store/jobs/job_time.h) close to the voters' wall clocks.
+/* unix_time.c - the leader keeps the cluster's Unix time (store/records/job_time.h) close to the voters' wall clocks.
  *
  * Once the state has job records, the leader reads the wall clocks every second, and proposes a new offset if
  * wall_clocks.h calls for one. The replicated clock stalls while all nodes are down, so the time may be far behind when

@@ -1,5 +1,5 @@
 /* wall_clocks.h - what a leader knows of the voters' wall clocks, and the offset of the cluster's Unix time
- * (store/jobs/job_time.h) that follows from them. An offset is a wall clock minus the replicated clock.
+ * (store/records/job_time.h) that follows from them. An offset is a wall clock minus the replicated clock.
  *
  * The time moves forward only as far as a majority of the voters is ahead of it, and back only as far as a majority is
  * behind it. If all voters reply, that is their median. A minority of wrong clocks cannot move it. */

@@ -1,8 +1,8 @@
 /* zone_watch.c - a walk visits a bounded number of schedules for each tick, and proposes at most one entry for them. If
  * that entry is lost, the next walk finds the differences again. */
 #include "node/server/cluster/cluster_internal.h"
-#include "store/jobs/job_time.h"
-#include "store/jobs/schedule_zone.h"
+#include "store/records/job_time.h"
+#include "store/schedules/schedule_zone.h"
 #include "store/store_inspect.h"
 #include <stdio.h>
 #include <stdlib.h>

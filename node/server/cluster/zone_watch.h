@@ -1,5 +1,5 @@
 /* zone_watch.h - the leader compares the time zones of the schedules with its zone database every few seconds, and
- * proposes the differences (store/jobs/schedule_zone.h). Loop thread. */
+ * proposes the differences (store/schedules/schedule_zone.h). Loop thread. */
 #pragma once
 #include "store/codec/job_args.h"
 #include "store/text/zone.h"

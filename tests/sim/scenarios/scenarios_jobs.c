@@ -1,6 +1,6 @@
 /* scenarios_jobs.c - scenarios with jobs and queues. */
 #include "tests/sim/scenarios/scenarios_internal.h"
-#include "store/jobs/job_queue.h"
+#include "store/queues/job_queue.h"
 #include "tests/sim/checks.h"
 #include "tests/sim/clients.h"
 #include "tests/sim/net.h"

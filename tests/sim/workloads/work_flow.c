@@ -11,7 +11,7 @@
  *   - QUEUE CANCELMANY cancels exactly the jobs that QUEUE JOBS finds with the same SEARCH, in either order;
  *   - a pending batch has all its jobs, although the queue keeps no others;
  *   - after the faults, the workers finish all jobs. */
-#include "store/jobs/attempt_history.h"
+#include "store/records/attempt_history.h"
 #include "tests/sim/workloads/workers.h"
 
 #define PRODUCERS 5

@@ -1,9 +1,9 @@
 /* test_node_invariants.c - store_check_invariants() names the invariant that a corruption violates. Each test corrupts
  * a store that has every structure, and takes the corruption back. */
 #include "tests/support/job_words.h"
-#include "store/jobs/job_holds.h"
-#include "store/jobs/job_queue_keys.h"
-#include "store/jobs/workflow.h"
+#include "store/records/job_holds.h"
+#include "store/queues/job_queue_keys.h"
+#include "store/workflows/workflow.h"
 #include "store/rows/rows_copy.h"
 #include "tests/support/unit.h"
 #include "tests/support/user_rows.h"

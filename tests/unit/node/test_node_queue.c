@@ -1,8 +1,8 @@
 /* test_node_queue.c - job queues behave like a model made of an array, fence their workers, wake those that wait, commit
  * effects only with a completion, and leave no row behind. HOLDFAST_SEED replays a run. */
 #include "tests/support/job_words.h"
-#include "store/jobs/job_holds.h"
-#include "store/jobs/job_queue.h"
+#include "store/records/job_holds.h"
+#include "store/queues/job_queue.h"
 #include "tests/support/unit.h"
 
 #define MODEL_JOBS 700

@@ -1,8 +1,8 @@
 /* test_node_queue_failures.c - the history of a job, errors by cause, retries in bulk, and the results that a batch
  * keeps from retention. HOLDFAST_SEED replays a run. */
 #include "tests/support/job_words.h"
-#include "store/jobs/attempt_history.h"
-#include "store/jobs/error_cause.h"
+#include "store/records/attempt_history.h"
+#include "store/queues/error_cause.h"
 #include "store/text/glob.h"
 #include "tests/support/unit.h"
 

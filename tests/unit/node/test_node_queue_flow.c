@@ -1,7 +1,7 @@
 /* test_node_queue_flow.c - rates, fair and ordered groups, unique jobs and jitter behave like a model made of an array,
  * in every combination. Also tests QUEUE TAKEANY. HOLDFAST_SEED replays a run. */
 #include "tests/support/job_words.h"
-#include "store/jobs/job_queue.h"
+#include "store/queues/job_queue.h"
 #include "tests/support/unit.h"
 
 #define MODEL_JOBS 500

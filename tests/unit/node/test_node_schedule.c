@@ -4,8 +4,8 @@
 #include "node/server/cluster/wall_clocks.h"
 #include "node/server/member/zone_files.h"
 #include "store/text/calendar.h"
-#include "store/jobs/period_claims.h"
-#include "store/jobs/schedule_zone.h"
+#include "store/schedules/period_claims.h"
+#include "store/schedules/schedule_zone.h"
 #include "store/store_internal.h"
 #include "tests/support/unit.h"
 #include <time.h>

@@ -1,7 +1,7 @@
 /* test_node_workflow.c - workflows record their steps, fence their workers, keep their deadlines without a worker, wake
  * those that wait, follow their jobs, and leave no row behind. */
 #include "tests/support/job_words.h"
-#include "store/jobs/workflow.h"
+#include "store/workflows/workflow.h"
 #include "tests/support/unit.h"
 
 static long long start(struct coord *f, long long session)

@@ -1,6 +1,6 @@
 /* test_node_workflow_defined.c - defined runs, named steps, undo steps and signal IDs, and what feature level 4
  * corrects where runs and jobs meet. */
-#include "store/jobs/workflow.h"
+#include "store/workflows/workflow.h"
 #include "tests/support/workflow_words.h"
 #include "tests/support/unit.h"
 

@@ -1,5 +1,0 @@
-/* workflow_timer.h - what happens when the timer of a run's record expires. */
-#pragma once
-#include "store/jobs/jobs.h"
-
-void workflow_timer(struct family *f, struct bytes name);

@@ -1,0 +1,46 @@
+/* job_ids.c - a shared record marks a cluster that has reclaimed or replaced a queue. A restore needs no mark, because
+ * it raises the revision to REVISION_LEAP or more. That also covers backups of levels without jobs. */
+#include "store/queues/job_ids.h"
+#include "store/codec/revision.h"
+#include "store/text/number.h"
+
+#define RECORD bytes_of_text(JOB_IDS_RECORD)
+#define AUTO_ID_MAX (1ll << 53) /* No queue counts that far by itself. */
+
+static bool uses_revision(struct family *f)
+{
+    return f->level >= LEVEL_FOURTH &&
+           (*f->revision >= REVISION_LEAP || jobs_record(f, JOB_KIND_SHARED, RECORD) != NULL);
+}
+
+/* Both counters grow with each job, so their maximum does too. */
+void job_ids_generate(struct job_queue *q, struct job *job)
+{
+    uint64_t n = job->sequence;
+    if (uses_revision(q->f) && ++*q->f->revision > n)
+        n = *q->f->revision;
+    job_name_set(&job->id, bytes_of_text(JOB_AUTO_ID_PREFIX));
+    job->id.len += (uint8_t)number_write_int((char *)job->id.base + job->id.len, (int64_t)n);
+}
+
+void job_ids_reserve(struct job_queue *q, struct bytes id)
+{
+    size_t len = strlen(JOB_AUTO_ID_PREFIX);
+    int64_t n;
+    if (!bytes_begin(id, JOB_AUTO_ID_PREFIX) || !number_read_int(id.base + len, id.len - len, &n) || n > AUTO_ID_MAX)
+        return;
+    if (n > q->fields[QUEUE_SEQUENCE] && !(uses_revision(q->f) && (uint64_t)n <= *q->f->revision))
+        q->fields[QUEUE_SEQUENCE] = n - 1;
+}
+
+void job_ids_retire(struct job_queue *q)
+{
+    struct family *f = q->f;
+    int64_t sequence = q->fields[QUEUE_SEQUENCE];
+    if (f->level < LEVEL_FOURTH || sequence == 0)
+        return;
+    if ((uint64_t)sequence > *f->revision && sequence <= STAGED_REVISION_MAX)
+        *f->revision = (uint64_t)sequence;
+    if (!uses_revision(f))
+        jobs_put_record(f, JOB_KIND_SHARED, RECORD, bytes_of_text("1"), ROW_NO_EXPIRY);
+}

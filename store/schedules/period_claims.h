@@ -1,0 +1,19 @@
+/* period_claims.h - SCHEDULE DUE. Each name has a record of the latest period that a caller has claimed. The record is
+ * deleted by its timer. The names are listed under JOB_KIND_CLAIM (job_tree.h). */
+#pragma once
+#include "store/records/jobs.h"
+
+#define PERIOD_CLAIMS_MAX 100000
+
+struct period_claim {
+    int64_t start_ms; /* The Unix time at which the period begins. */
+    int64_t keep_ms;  /* How much longer the record is kept. */
+};
+
+/* False: there is none. */
+bool period_claim_load(struct family *f, struct bytes name, struct period_claim *ret);
+/* Creates or replaces a claim, as in an import. False: the claim is invalid or there are too many, nothing has
+ * changed, and the error has been replied. */
+bool period_claim_restore(struct family *f, struct bytes name, const struct period_claim *claim);
+
+void period_claim_timer(struct family *f, struct bytes name);

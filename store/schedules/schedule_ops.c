@@ -1,0 +1,311 @@
+/* schedule_ops.c - the subcommands of SCHEDULE, except DUE. */
+#include "store/coordination/users.h"
+#include "store/queues/queue_ops.h"
+#include "store/schedules/schedule_jobs.h"
+#include "store/schedules/schedule_zone.h"
+
+#define NUM_RELEASE (JOB_NUMS + ZONE_NUMS) /* From feature level 4, SET has the release and some single changes. */
+
+/* ---- Changes ---- */
+
+static void read_definition(const struct command *c, const struct job_args *a, struct schedule *ret)
+{
+    static const enum job_arg texts[SCHEDULE_TEXTS] = {[SCHEDULE_CRON] = ARG_CRON,
+                                                       [SCHEDULE_QUEUE] = ARG_TARGET_QUEUE,
+                                                       [SCHEDULE_ZONE] = ARG_ZONE,
+                                                       [SCHEDULE_GROUP] = ARG_GROUP,
+                                                       [SCHEDULE_BATCH] = ARG_BATCH};
+    *ret = (struct schedule){.name = a->text[ARG_NAME],
+                             .fields = {
+                                 [SCHEDULE_MISSED] = a->number[ARG_MISSED],
+                                 [SCHEDULE_NO_OVERLAP] = a->has[ARG_NOOVERLAP],
+                                 [SCHEDULE_PAYLOAD_TYPE] = a->number[ARG_TYPE],
+                                 [SCHEDULE_DELAY_MS] = a->number[ARG_DELAY],
+                                 [SCHEDULE_PRIORITY] = a->number[ARG_PRIORITY],
+                                 [SCHEDULE_ATTEMPTS] = a->number[ARG_ATTEMPTS],
+                                 [SCHEDULE_TIMEOUT_MS] = a->has[ARG_TIMEOUT] ? a->number[ARG_TIMEOUT] : -1,
+                             }};
+    memcpy(&ret->fields[SCHEDULE_ZONE_RULE], &c->nums[JOB_NUMS], ZONE_NUMS * sizeof *c->nums);
+    for (size_t i = 0; i < SCHEDULE_TEXTS; i++)
+        job_key_add(&ret->texts[i], a->text[texts[i]]);
+    struct bytes prefix = cron_zone_name(a->text[ARG_CRON]);
+    if (!a->has[ARG_ZONE])
+        job_key_add(&ret->texts[SCHEDULE_ZONE], prefix.len > 0 ? prefix : bytes_of_text("UTC"));
+}
+
+static bool has_same_slots(const struct schedule *a, const struct schedule *b)
+{
+    return bytes_equal(schedule_text(a, SCHEDULE_CRON), schedule_text(b, SCHEDULE_CRON)) &&
+           memcmp(&a->fields[SCHEDULE_ZONE_RULE], &b->fields[SCHEDULE_ZONE_RULE], ZONE_NUMS * sizeof *a->fields) == 0 &&
+           memcmp(&a->fields[SCHEDULE_ZONE_LISTED], &b->fields[SCHEDULE_ZONE_LISTED],
+                  ZONE_LISTED_MAX * sizeof *a->fields) == 0;
+}
+
+static bool has_same_definition(const struct schedule *a, const struct schedule *b)
+{
+    for (enum schedule_text which = 0; which < SCHEDULE_TEXTS; which++)
+        if (!bytes_equal(schedule_text(a, which), schedule_text(b, which)))
+            return false;
+    return memcmp(a->fields, b->fields, SCHEDULE_DEFINITION_FIELDS * sizeof *a->fields) == 0;
+}
+
+/* False: the receiving node could not read the zone. */
+static bool read_edition(const struct command *c, struct zone_edition *ret)
+{
+    int64_t nums[ZONE_NUMS_MAX] = {0};
+    memcpy(nums, &c->nums[JOB_NUMS], ZONE_NUMS * sizeof *nums);
+    for (size_t i = NUM_RELEASE + 1; i < c->n_nums; i++)
+        nums[ZONE_NUMS + i - (NUM_RELEASE + 1)] = c->nums[i];
+    ret->release = c->n_nums > NUM_RELEASE ? c->nums[NUM_RELEASE] : 0;
+    return ret->release >= 0 && ret->release <= ZONE_RELEASE_MAX && zone_unpack(nums, &ret->zone);
+}
+
+/* From feature level 4, only the zone's name belongs to the definition. A schedule that has the zone already keeps its
+ * offsets, unless the receiving node has a later release. `old` may be NULL. False: the error has been replied. */
+static bool choose_zone(struct family *f, const struct command *c, struct schedule *old, struct schedule *s)
+{
+    struct zone_edition edition;
+    struct bytes name = schedule_text(s, SCHEDULE_ZONE);
+    bool is_found = read_edition(c, &edition);
+    if (old != NULL && bytes_equal(name, schedule_text(old, SCHEDULE_ZONE))) {
+        if (is_found && edition.release > old->fields[SCHEDULE_ZONE_RELEASE] && schedule_zone_is_stale(old, &edition)) {
+            schedule_zone_follow(old, &edition);
+            schedule_store(f, old);
+        }
+        edition = (struct zone_edition){old->zone, old->fields[SCHEDULE_ZONE_RELEASE]};
+    } else if (!is_found) {
+        jobs_refuse(f,
+                    "ERR unknown time zone '%.*s'; expected a name such as Europe/Berlin from the server's zone "
+                    "database (package tzdata)",
+                    SHOW(name));
+        return false;
+    }
+    schedule_set_zone(s, &edition);
+    return true;
+}
+
+static void schedule_op_set(struct family *f, const struct command *c)
+{
+    struct job_args a;
+    struct schedule old, s;
+    if (!jobs_read_args(f, c, &a))
+        return;
+    read_definition(c, &a, &s);
+    bool exists = schedule_load(f, s.name, &old);
+    if (f->level >= LEVEL_FOURTH && !choose_zone(f, c, exists ? &old : NULL, &s))
+        return;
+    if (exists && has_same_definition(&old, &s) && bytes_equal(schedule_payload(f, s.name), a.text[ARG_PAYLOAD])) {
+        outcome_int(f->out, 0);
+        return;
+    }
+    for (size_t i = SCHEDULE_DEFINITION_FIELDS; exists && i < SCHEDULE_ZONE_RELEASE; i++)
+        s.fields[i] = old.fields[i];
+    if (exists && f->level >= LEVEL_FOURTH)
+        schedule_keep_former_queue(f, &old, &s);
+    if (!exists || !has_same_slots(&old, &s))
+        schedule_begin_now(f, &s);
+    if (schedule_define(f, &s, a.text[ARG_PAYLOAD]))
+        outcome_int(f->out, 1);
+}
+
+/* Reads the arguments, and loads the schedule that they name. False: the error has been replied. */
+static bool demand_schedule(struct family *f, const struct command *c, struct schedule *ret)
+{
+    struct job_args a;
+    if (!jobs_read_args(f, c, &a))
+        return false;
+    if (schedule_load(f, a.text[ARG_NAME], ret))
+        return true;
+    jobs_refuse(f, "NOTFOUND there is no schedule '%.*s'", SHOW(a.text[ARG_NAME]));
+    return false;
+}
+
+/* The command does not name the queue, so the receiving node cannot check the permission to write it. */
+static bool may_run(const struct schedule *s, struct job_queue *q)
+{
+    struct family *f = q->f;
+    struct job job;
+    bool overlaps = schedule_overlaps(s, q, &job);
+    if (!users_caller_may(f, 'W', &q->name))
+        jobs_refuse(f, "NOPERM the user may not write '%.*s', the queue of schedule '%.*s'", SHOW(q->name),
+                    SHOW(s->name));
+    else if (overlaps && job.state == JOB_DEAD)
+        jobs_refuse(
+            f,
+            "REFUSED schedule '%.*s' allows no overlap, and the workflow of its job '%.*s' has stopped; retry or "
+            "cancel that workflow",
+            SHOW(s->name), SHOW(job.id));
+    else if (overlaps)
+        jobs_refuse(f,
+                    "REFUSED schedule '%.*s' allows no overlap, and its job '%.*s' is %s; wait for that job, or cancel "
+                    "it and wait until its worker has stopped",
+                    SHOW(s->name), SHOW(job.id), job_state_name(job.state));
+    else if (job_queue_unfinished(q) >= q->fields[QUEUE_MAX_JOBS])
+        jobs_refuse(f, "QUEUEFULL queue '%.*s' of schedule '%.*s' is full (limit: %lld); add workers or raise MAXJOBS",
+                    SHOW(q->name), SHOW(s->name), (long long)q->fields[QUEUE_MAX_JOBS]);
+    else
+        return queue_demand(q);
+    return false;
+}
+
+static void schedule_op_run(struct family *f, const struct command *c)
+{
+    struct schedule s;
+    struct job_queue q;
+    struct job_name id;
+    if (!demand_schedule(f, c, &s))
+        return;
+    job_queue_open(f, schedule_text(&s, SCHEDULE_QUEUE), &q);
+    if (!may_run(&s, &q))
+        return;
+    struct schedule_job which = {.at_s = jobs_time_ms(f) / 1000, .run = s.fields[SCHEDULE_RUNS]};
+    do { /* A deleted schedule of the same name may have used the ID in this second. */
+        which.run++;
+        schedule_job_id(&s, which, &id);
+    } while (job_queue_find(&q, job_name_bytes(&id), &(struct job){0}));
+    schedule_put_job(&s, &q, which);
+    s.fields[SCHEDULE_RUNS] = s.fields[SCHEDULE_EXTRA_RUN] = which.run;
+    s.fields[SCHEDULE_EXTRA_S] = which.at_s;
+    schedule_store_state(f, &s);
+    outcome_bulk(f->out, id.base, id.len);
+}
+
+static void schedule_op_pause(struct family *f, const struct command *c)
+{
+    struct schedule s;
+    if (!demand_schedule(f, c, &s))
+        return;
+    int64_t paused = c->op == OP_SCHEDULE_PAUSE;
+    outcome_int(f->out, s.fields[SCHEDULE_PAUSED] != paused);
+    if (s.fields[SCHEDULE_PAUSED] == paused)
+        return;
+    s.fields[SCHEDULE_PAUSED] = paused;
+    schedule_begin_now(f, &s);
+    schedule_store(f, &s);
+}
+
+static void schedule_op_delete(struct family *f, const struct command *c)
+{
+    struct job_args a;
+    if (!jobs_read_args(f, c, &a))
+        return;
+    bool exists = jobs_record(f, JOB_KIND_SCHEDULE, a.text[ARG_NAME]) != NULL;
+    if (exists)
+        schedule_delete(f, a.text[ARG_NAME]);
+    outcome_int(f->out, exists);
+}
+
+/* ---- Reads ---- */
+
+#define DEFINITION_PAIRS 6
+#define STATE_PAIRS 9
+#define OPTION_PAIRS 6
+#define SUCCESS_PAIRS 2
+#define PAYLOAD_PAIRS 2
+
+static void reply_definition(struct family *f, const struct schedule *s)
+{
+    static const char *const policies[] = {[MISSED_LAST] = "last", [MISSED_ALL] = "all", [MISSED_SKIP] = "skip"};
+    jobs_reply_text(f, "name", s->name);
+    jobs_reply_text(f, "cron", schedule_text(s, SCHEDULE_CRON));
+    jobs_reply_text(f, "queue", schedule_text(s, SCHEDULE_QUEUE));
+    jobs_reply_text(f, "zone", schedule_text(s, SCHEDULE_ZONE));
+    jobs_reply_text(f, "missed", bytes_of_text(policies[s->fields[SCHEDULE_MISSED]]));
+    jobs_reply_int(f, "overlap", !s->fields[SCHEDULE_NO_OVERLAP]);
+}
+
+static void reply_state(struct family *f, const struct schedule *s)
+{
+    static const char *const obstacles[] = {
+        [OBSTACLE_NONE] = "",
+        [OBSTACLE_QUEUE_FULL] = "the queue is full; add workers or raise its MAXJOBS",
+        [OBSTACLE_TOO_MANY_QUEUES] = "cannot create the queue: the cluster has too many queues",
+    };
+    struct job_name last_job = {0};
+    int64_t next_s = s->fields[SCHEDULE_PAUSED] ? CRON_NEVER : schedule_next_s(f, s, s->fields[SCHEDULE_CURSOR_S]);
+    if (s->fields[SCHEDULE_LAST_S] != 0)
+        schedule_job_id(s, (struct schedule_job){.at_s = s->fields[SCHEDULE_LAST_S]}, &last_job);
+    jobs_reply_int(f, "paused", s->fields[SCHEDULE_PAUSED]);
+    jobs_reply_int_or_nil(f, "next-at", next_s == CRON_NEVER ? 0 : next_s * 1000);
+    jobs_reply_int_or_nil(f, "last-at", s->fields[SCHEDULE_LAST_S] * 1000);
+    jobs_reply_text_or_nil(f, "last-job", job_name_bytes(&last_job));
+    jobs_reply_int(f, "total-put", s->fields[SCHEDULE_TOTAL_PUT]);
+    jobs_reply_int(f, "total-missed", s->fields[SCHEDULE_TOTAL_MISSED]);
+    jobs_reply_int(f, "total-overlapped", s->fields[SCHEDULE_TOTAL_OVERLAPPED]);
+    jobs_reply_int_or_nil(f, "skipped-at", s->fields[SCHEDULE_SKIPPED_S] * 1000);
+    jobs_reply_text_or_nil(f, "error", bytes_of_text(obstacles[s->fields[SCHEDULE_OBSTACLE]]));
+}
+
+static void reply_options(struct family *f, const struct schedule *s)
+{
+    jobs_reply_int(f, "delay", s->fields[SCHEDULE_DELAY_MS]);
+    jobs_reply_int(f, "priority", s->fields[SCHEDULE_PRIORITY]);
+    jobs_reply_text_or_nil(f, "group", schedule_text(s, SCHEDULE_GROUP));
+    jobs_reply_text_or_nil(f, "batch", schedule_text(s, SCHEDULE_BATCH));
+    jobs_reply_int_or_nil(f, "attempts", s->fields[SCHEDULE_ATTEMPTS]);
+    jobs_reply_name(f, "timeout");
+    if (s->fields[SCHEDULE_TIMEOUT_MS] < 0)
+        outcome_nil(f->out);
+    else
+        outcome_int(f->out, s->fields[SCHEDULE_TIMEOUT_MS]);
+}
+
+static bool reply_schedule(struct family *f, struct bytes name, const struct job_args *a)
+{
+    struct schedule s;
+    if (!schedule_load(f, name, &s))
+        return false;
+    bool has_successes = f->level >= LEVEL_FOURTH;
+    const struct user_name user = job_names_user(f, JOB_KIND_SCHEDULE, name);
+    outcome_map(f->out, (user.len > 0) + DEFINITION_PAIRS + STATE_PAIRS + OPTION_PAIRS +
+                            (has_successes ? SUCCESS_PAIRS : 0) + (a->has[ARG_BRIEF] ? 0 : PAYLOAD_PAIRS));
+    reply_definition(f, &s);
+    reply_state(f, &s);
+    reply_options(f, &s);
+    if (user.len > 0)
+        jobs_reply_text(f, "user", user_name_bytes(&user));
+    if (!a->has[ARG_BRIEF]) {
+        jobs_reply_text(f, "payload", schedule_payload(f, name));
+        jobs_reply_text(f, "type", bytes_of_text(value_type_name((int)s.fields[SCHEDULE_PAYLOAD_TYPE])));
+    }
+    if (has_successes) {
+        jobs_reply_int_or_nil(f, "succeeded-at", s.fields[SCHEDULE_SUCCESS_S] * 1000);
+        jobs_reply_int_or_nil(f, "overdue-at", schedule_overdue_s(f, &s) * 1000);
+    }
+    return true;
+}
+
+static void schedule_op_get(struct family *f, const struct command *c)
+{
+    struct job_args a;
+    if (jobs_read_args(f, c, &a) && !reply_schedule(f, a.text[ARG_NAME], &a))
+        outcome_nil(f->out);
+}
+
+static void schedule_op_list(struct family *f, const struct command *c)
+{
+    struct job_args a;
+    if (!jobs_read_args(f, c, &a))
+        return;
+    a.has[ARG_BRIEF] = true;
+    job_names_reply(f, JOB_KIND_SCHEDULE, &a, reply_schedule);
+}
+
+static void schedule_op_now(struct family *f, const struct command *c)
+{
+    (void)c;
+    outcome_int(f->out, jobs_time_ms(f));
+}
+
+const struct op_row schedule_ops[] = {
+    {OP_SCHEDULE_SET, schedule_op_set, 0, ARGS_ANY, JOB_NUMS + ZONE_NUMS, ANY_KIND, TRAIT_ALL_OR_NOTHING},
+    {OP_SCHEDULE_PAUSE, schedule_op_pause, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
+    {OP_SCHEDULE_RESUME, schedule_op_pause, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
+    {OP_SCHEDULE_DELETE, schedule_op_delete, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
+    {OP_SCHEDULE_RUN, schedule_op_run, JOB_ARGS, TRAIT_AUTHOR | TRAIT_ALL_OR_NOTHING},
+    {OP_SCHEDULE_ZONE, schedule_zone_op, 3, 3, 1, ANY_KIND, TRAIT_ALONE | TRAIT_NO_USER | TRAIT_FREES_SPACE},
+    {OP_SCHEDULE_GET, schedule_op_get, JOB_ARGS, TRAIT_READS},
+    {OP_SCHEDULE_LIST, schedule_op_list, JOB_ARGS, TRAIT_READS},
+    {OP_SCHEDULE_NOW, schedule_op_now, JOB_ARGS, TRAIT_READS},
+    {0},
+};

@@ -1,0 +1,108 @@
+/* workflow_ending.c - the cause of a failure is a text of its own, because each start clears the run's error. */
+#include "store/workflows/workflow_ending.h"
+#include "store/workflows/workflow_gaps.h"
+#include "store/workflows/workflow_locks.h"
+#include "store/workflows/workflow_map.h"
+#include "store/workflows/workflow_rules.h"
+#include <stdio.h>
+
+static void finish(struct workflow *w)
+{
+    struct bytes cause;
+    enum workflow_state state = w->run.ending;
+    if (workflow_text(w, 0, WORKFLOW_CAUSE, &cause))
+        workflow_set_text(w, 0, WORKFLOW_ERROR, family_kept_copy(w->f, KEEP_JOB_TEXT, cause));
+    else
+        workflow_clear_text(w, 0, WORKFLOW_ERROR);
+    workflow_clear_text(w, 0, WORKFLOW_CAUSE);
+    w->run.ending = WORKFLOW_PENDING;
+    w->run.skips_undo = false;
+    workflow_leave(w, state);
+}
+
+static void stop_at(struct workflow *w, const struct workflow_step *undo)
+{
+    char text[JOB_ID_BYTES_MAX + JOBS_ERROR_BYTES_MAX + 32];
+    struct bytes error;
+    workflow_text(w, undo->position, WORKFLOW_ERROR, &error);
+    snprintf(text, sizeof text, "undo step '%.*s' failed: %.*s", SHOW(undo->name), SHOW(error));
+    workflow_set_text(w, 0, WORKFLOW_ERROR, jobs_truncate_reason(bytes_of_text(text)));
+    workflow_leave(w, WORKFLOW_STOPPED);
+}
+
+/* A run that has stopped does not request its lock again. */
+static void stop_at_gap(struct workflow *w)
+{
+    char text[2 * JOB_ID_BYTES_MAX + 160];
+    struct workflow_step lock, undo;
+    if (!workflow_gaps_forbid(w, &lock))
+        return;
+    if (w->run.next_undo > lock.position && workflow_step(w, w->run.next_undo, &undo))
+        snprintf(text, sizeof text,
+                 "undo step '%.*s' cannot run, because lock '%.*s' was broken and has had another holder; skip that "
+                 "step, or cancel the run by force",
+                 SHOW(undo.name), SHOW(lock.name));
+    else
+        snprintf(text, sizeof text,
+                 "the child runs cannot be undone, because lock '%.*s' was broken and has had another holder; cancel "
+                 "the run by force",
+                 SHOW(lock.name));
+    workflow_interrupt(w, bytes_of_text(text));
+    workflow_set_text(w, 0, WORKFLOW_ERROR, bytes_of_text(text));
+    workflow_leave(w, WORKFLOW_STOPPED);
+}
+
+void workflow_settle(struct workflow *w)
+{
+    struct workflow_step step = {.state = STEP_DONE};
+    if (!workflow_is_ending(w))
+        return;
+    stop_at_gap(w);
+    workflow_current_step(w, &step);
+    if (step.state == STEP_RUNNING || step.state == STEP_MAPPING)
+        return;
+    if (!workflow_will_undo(w)) {
+        finish(w);
+    } else if (step.kind == STEP_KIND_UNDO && step.state != STEP_REGISTERED) {
+        if (step.state == STEP_FAILED)
+            stop_at(w, &step);
+    } else if (w->run.state != WORKFLOW_STOPPED) {
+        if (workflow_step_blocks(&step) && !workflow_step_regains_lock(&step))
+            workflow_finish_step(w, &step, STEP_CANCELED);
+        workflow_leave(w, WORKFLOW_IDLE);
+    }
+}
+
+bool workflow_is_mapping(struct workflow *w, struct workflow_step *ret)
+{
+    return w->f->level >= LEVEL_FOURTH && workflow_current_step(w, ret) && ret->state == STEP_MAPPING;
+}
+
+void workflow_begin_ending(struct workflow *w, enum workflow_state state)
+{
+    struct workflow_step step;
+    struct workflow_map map;
+    if (!workflow_is_ending(w))
+        w->run.ending = state;
+    if (workflow_is_mapping(w, &step) && workflow_map_load(w, step.position, &map)) {
+        step.due_ms = map.check_ms = jobs_after_ms(w->f, 0);
+        map.awaits_queue = false;
+        workflow_put_step(w, &step);
+        workflow_map_store(w, &map);
+        workflow_leave(w, WORKFLOW_IDLE);
+    }
+    workflow_settle(w);
+}
+
+void workflow_fail(struct workflow *w, struct bytes reason)
+{
+    struct workflow_step step;
+    if (w->run.next_undo == 0 && !workflow_is_mapping(w, &step) && !workflow_is_ending(w)) {
+        workflow_set_text(w, 0, WORKFLOW_ERROR, jobs_truncate_reason(reason));
+        workflow_leave(w, WORKFLOW_FAILED);
+        return;
+    }
+    if (!workflow_is_ending(w))
+        workflow_set_text(w, 0, WORKFLOW_CAUSE, jobs_truncate_reason(reason));
+    workflow_begin_ending(w, WORKFLOW_FAILED);
+}

@@ -1,0 +1,76 @@
+/* workflow_gaps.c - a free lock has no row, so a shared tree maps its name to the run that has left it. */
+#include "store/workflows/workflow_gaps.h"
+#include "store/queues/job_links.h"
+#include "store/workflows/workflow_locks.h"
+#include "store/workflows/workflow_map.h"
+
+/* Empty: the lock has had another holder since any run has left it. */
+static struct bytes last_holder(struct family *f, struct bytes lock)
+{
+    struct job_tree t;
+    struct btree_entry entry;
+    if (jobs_record(f, JOB_KIND_SHARED, bytes_of_text(WORKFLOW_GAPS_TREE)) == NULL)
+        return bytes_of_text("");
+    job_tree_open_shared(f, WORKFLOW_GAPS_TREE, false, &t);
+    return btree_get(&t.tree, lock, &entry) ? entry.value : bytes_of_text("");
+}
+
+void workflow_gaps_set_last_holder(struct family *f, struct bytes lock, struct bytes run)
+{
+    struct job_tree t;
+    if (f->level < LEVEL_SIXTH || (run.len == 0 && last_holder(f, lock).len == 0))
+        return;
+    job_tree_open_shared(f, WORKFLOW_GAPS_TREE, true, &t);
+    if (run.len > 0)
+        btree_put(&t.tree, lock, run, NULL);
+    else
+        btree_delete(&t.tree, lock);
+    job_tree_close_shared(&t, WORKFLOW_GAPS_TREE);
+}
+
+bool workflow_gaps_is_taken(struct workflow *w, const struct workflow_step *lock)
+{
+    return !bytes_equal(last_holder(w->f, job_name_bytes(&lock->name)), w->name);
+}
+
+void workflow_gaps_forget(struct workflow *w, uint32_t position)
+{
+    struct workflow_step lock = {.position = position - 1};
+    while (w->f->level >= LEVEL_SIXTH && workflow_locks_next_lost(w, &lock))
+        if (!workflow_gaps_is_taken(w, &lock))
+            workflow_gaps_set_last_holder(w->f, job_name_bytes(&lock.name), bytes_of_text(""));
+}
+
+/* Child runs may have undo steps of their own. */
+static bool has_undo_under(struct workflow *w, const struct workflow_step *lock)
+{
+    struct workflow_map map;
+    bool has_children = workflow_map_load(w, w->run.current, &map) && map.starts_runs && map.counts[MAP_ITEM_OPEN] > 0;
+    return !w->run.skips_undo && (w->run.next_undo > lock->position || has_children);
+}
+
+bool workflow_gaps_forbid(struct workflow *w, struct workflow_step *ret)
+{
+    for (ret->position = 0; w->run.is_strict && workflow_locks_next_lost(w, ret);)
+        if (workflow_step_regains_lock(ret) &&
+            (!workflow_is_ending(w) || (workflow_gaps_is_taken(w, ret) && has_undo_under(w, ret))))
+            return true;
+    return false;
+}
+
+bool workflow_gaps_above(struct workflow *w)
+{
+    struct workflow ancestor;
+    struct map_link link;
+    struct bytes text;
+    if (!w->run.is_strict || w->run.skips_undo)
+        return false;
+    for (unsigned n = 0; n < WORKFLOW_ANCESTORS_MAX && workflow_text(w, 0, WORKFLOW_PARENT, &text); n++) {
+        map_link_decode(text, &link);
+        workflow_open(w->f, job_key_bytes(&link.run), &ancestor);
+        w = &ancestor;
+        if (workflow_locks_next_lost(w, &(struct workflow_step){0}))
+            return true;
+    }
+    return false;
+}

@@ -1,0 +1,5 @@
+/* workflow_timer.h - what happens when the timer of a run's record expires. */
+#pragma once
+#include "store/records/jobs.h"
+
+void workflow_timer(struct family *f, struct bytes name);
