@@ -1,6 +1,7 @@
 /* dry_run.c - an undo log restores the rows, and a copy restores the rest of the replicated state. The index of
  * deadlines, the listeners and the scans of keys never see a dry run. */
 #include "store/dry_run.h"
+#include "store/recording.h"
 #include "store/rows/undo.h"
 #include "store/store_internal.h"
 #include <assert.h>
@@ -67,7 +68,10 @@ static int run(struct store *s, struct bytes batch, struct recording *recording)
         return rc;
     assert(h.level <= store_level(s));
     s->dry_run->outcomes.len = 0;
-    return store_run_batch(s, batch, &h, recording, &s->dry_run->outcomes, &judged);
+    rc = store_run_batch(s, batch, &h, recording, &s->dry_run->outcomes, &judged);
+    if (rc == 0 && recording != NULL)
+        recording_end(recording, h.n);
+    return rc;
 }
 
 int store_dry_run_replay(struct store *s, struct bytes batch)
@@ -82,14 +86,9 @@ int store_dry_run_record(struct store *s, struct bytes batch, size_t bytes_max, 
     assert(store_dry_run_may_continue(s));
     buf_append(ret, batch.base, BATCH_HEADER_BYTES);
     int rc = run(s, batch, &recording);
-    if (rc != 0)
-        return rc;
-    if (!recording.is_complete) /* The commands that did not run must not run later either. */
-        effects_add_cut(ret);
-    if (ret->failed)
+    if (rc == 0 && ret->failed)
         return store_fail(s, STORE_ENOMEM, "out of memory while running a script");
-    batch_set_count(ret->base, recording.n + !recording.is_complete);
-    return 0;
+    return rc;
 }
 
 bool store_dry_run_may_continue(const struct store *s)

@@ -27,6 +27,7 @@
 #include "store/coordination/users.h"
 #include "store/coordination/wakeup.h"
 #include "store/script/script.h"
+#include "store/store_origins.h"
 #include "store/trial.h"
 #include "store/versions/retention.h"
 #include <assert.h>
@@ -230,58 +231,6 @@ const uint8_t *store_configuration(const struct store *s, size_t *ret_len, uint6
     *ret_len = s->conf_len;
     *ret_index = s->conf_index;
     return s->conf;
-}
-
-/* ---- origins ---- */
-
-/* As many as the cluster ever had nodes: a walk is short. */
-struct origin *store_find_origin(const struct store *s, uint64_t node)
-{
-    for (size_t i = 0; i < s->n_origins; i++)
-        if (s->origins[i].node == node)
-            return &s->origins[i];
-    return NULL;
-}
-
-void store_origin(const struct store *s, uint64_t node, uint64_t *ret_start, uint64_t *ret_seq)
-{
-    const struct origin *o = store_find_origin(s, node);
-    *ret_start = o == NULL ? 0 : o->start;
-    *ret_seq = o == NULL ? 0 : o->seq;
-}
-
-uint64_t store_origin_highest(const struct store *s)
-{
-    uint64_t highest = 0;
-    for (size_t i = 0; i < s->n_origins; i++)
-        if (s->origins[i].node > highest && s->origins[i].node != ORIGIN_SCRIPT_TIME)
-            highest = s->origins[i].node;
-    return highest;
-}
-
-static struct origin *origin_add(struct store *s, uint64_t node)
-{
-    if (!vec_reserve(&s->origins, &s->origins_cap, s->n_origins + 1))
-        return NULL;
-    s->origins[s->n_origins] = (struct origin){.node = node};
-    return &s->origins[s->n_origins++];
-}
-
-int store_set_origin(struct store *s, const struct origin *to)
-{
-    struct origin *o = store_find_origin(s, to->node);
-    if (o == NULL && (o = origin_add(s, to->node)) == NULL)
-        return STORE_ENOMEM;
-    *o = *to;
-    return 0;
-}
-
-struct script_time *store_follow_script_time(const struct store *s, struct script_time *t)
-{
-    const struct origin *o = store_find_origin(s, ORIGIN_SCRIPT_TIME);
-    if (o != NULL)
-        script_time_follow(t, &(struct script_time){.last_us = o->seq, .offset_us = (int64_t)o->start});
-    return t;
 }
 
 /* ---- entries ---- */

@@ -1,13 +1,22 @@
 /* store_batch.c - runs the commands of one batch, for store_apply() and for dry runs.
- * Both must decide alike where the batch is cut short, although a dry run sees scripts and the log has their effects. */
+ * Both must decide alike where the batch is cut short, although a dry run sees scripts and the log has their effects.
+ *
+ * Each command passes through three states. The function of a state returns the next one.
+ *
+ *     BETWEEN --decode_next--> DECODED --prepare--> PREPARED --run_prepared--> BETWEEN
+ *        `--> COMPLETE            `--> CUT_BEFORE      `--> CUT_AFTER, REJECTED
+ *
+ * Any of them may lead to FAILED. end_batch() acts on the final state. */
 #include "store/apply_mark.h"
-#include "store/codec/batch_time.h"
 #include "store/base/little.h"
+#include "store/codec/batch_time.h"
 #include "store/codec/feed.h"
 #include "store/context/footprint.h"
 #include "store/coordination/users.h"
 #include "store/ops/op_table.h"
+#include "store/recording.h"
 #include "store/store_internal.h"
+#include "store/store_origins.h"
 #include "store/store_usage.h"
 #include <assert.h>
 #include <inttypes.h>
@@ -17,8 +26,44 @@
 #define STORE_PAUSE_MS_A_BUDGET 20 /* which lasts about as long as the entry did. */
 #define STORE_PAUSE_MS_MAX 500
 #define STORE_ENTRY_BYTES_MAX (16u << 20) /* A batch is cut when its footprints and replies exceed its size by this. */
-#define CUT_COMMAND_BYTES 20              /* effects_add_cut() */
-#define EFFECTS_HEAD_BYTES 128            /* More than OP_EFFECTS adds to its arguments. */
+
+enum batch_state {
+    BATCH_BETWEEN,    /* All commands so far have run. */
+    BATCH_DECODED,    /* The next command is in s->command. */
+    BATCH_PREPARED,   /* It may run, and its scripts are replaced by placeholders. */
+    BATCH_COMPLETE,   /* No command is left. */
+    BATCH_CUT_BEFORE, /* The command must wait: for the pause, for room in an entry, or for a new dry run. */
+    BATCH_CUT_AFTER,  /* The command has used up the batch's work budget or bytes. */
+    BATCH_REJECTED,   /* A script of a dry run has got a temporary error (effects_reject()). */
+    BATCH_FAILED,     /* The store stops, and the apply mark names the command. */
+    BATCH_STATES
+};
+
+static const bool transitions[BATCH_STATES][BATCH_STATES] = {
+    [BATCH_BETWEEN] = {[BATCH_DECODED] = true, [BATCH_COMPLETE] = true, [BATCH_FAILED] = true},
+    [BATCH_DECODED] = {[BATCH_PREPARED] = true, [BATCH_CUT_BEFORE] = true, [BATCH_FAILED] = true},
+    [BATCH_PREPARED] =
+        {[BATCH_BETWEEN] = true, [BATCH_CUT_AFTER] = true, [BATCH_REJECTED] = true, [BATCH_FAILED] = true},
+};
+
+/* A batch that is being run. */
+struct batch_run {
+    enum batch_state state;
+    const struct batch_header *header;
+    struct family family;
+    struct recording *recording; /* NULL unless this is a new batch in a dry run. */
+    bool has_budget, is_paused;
+    size_t bytes;     /* The footprints, replies and effects so far. */
+    size_t bytes_max; /* Grows with each command by its length, unless the command has scripts. */
+
+    uint32_t position;          /* Of the current command, from 1. */
+    struct bytes command;       /* As it is encoded. */
+    uint64_t command_work;      /* After it has run. */
+    struct bytes rest;          /* The commands after it. */
+    struct bytes original_rest; /* The same in the batch that the entry was made from, if this node is its origin. */
+};
+
+/* ---- Checking a batch ---- */
 
 static int fail_entry(struct store *s, int rc, const char *what)
 {
@@ -57,60 +102,66 @@ int store_check_batch(struct store *s, uint64_t index, struct bytes batch, struc
     return fail_entry(s, rc, what);
 }
 
-static enum store_applied judge(const struct store *s, const struct batch_header *h)
+/* ---- One command ---- */
+
+static struct bytes take_bytes(struct bytes *from, size_t len)
 {
-    uint64_t start, seq;
-    if (h->node == 0)
-        return STORE_APPLIED;
-    store_origin(s, h->node, &start, &seq);
-    if (h->start < start)
-        return STORE_OUT_OF_ORDER;
-    if (h->start > start)
-        return h->seq == 1 ? STORE_APPLIED : STORE_OUT_OF_ORDER;
-    if (h->seq <= seq)
-        return STORE_DUPLICATE;
-    return h->seq == seq + 1 ? STORE_APPLIED : STORE_OUT_OF_ORDER;
+    struct bytes taken = bytes_at(from->base, len);
+    *from = bytes_at(from->base + len, from->len - len);
+    return taken;
 }
 
-static int origin_advance(struct store *s, const struct batch_header *h)
+/* An entry has its commands at the positions that they had in the origin's batch. Empty: there is no such batch here. */
+static struct bytes take_original(struct bytes *rest)
 {
-    const struct origin o = {.node = h->node, .start = h->start, .seq = h->seq, .changed = true};
-    return h->node == 0 ? 0 : store_set_origin(s, &o);
+    return rest->len == 0 ? (struct bytes){0} : take_bytes(rest, command_span(rest->base, rest->len));
 }
 
-/* The rest of the batch is not run. Neither are the origin's batches that are already in flight, which would overtake
- * that rest: their sequence numbers now count as used. */
-static void cut_batch(struct store *s, const struct batch_header *h, uint64_t last_work, struct outcome_buf *out)
+static enum batch_state decode_next(struct store *s, struct batch_run *b)
 {
-    if (h->node == 0)
-        return;
-    uint8_t detail[8];
-    little_put_u64(detail, last_work);
-    outcome_refusal(out, REFUSAL_BATCH_CUT, detail, sizeof detail);
-    store_find_origin(s, h->node)->seq += BATCH_CUT_SKIP;
+    size_t used;
+    if (b->position == b->header->n)
+        return BATCH_COMPLETE;
+    if (b->position++ % STORE_PREFETCH == 0)
+        store_prefetch(s, b->rest.base, b->rest.len);
+    int rc = command_decode(b->rest.base, b->rest.len, &s->command, &used);
+    if (rc != 0) {
+        fail_entry(s, store_err_from_command(rc), "a batch changed while it was applied");
+        return BATCH_FAILED;
+    }
+    b->command = take_bytes(&b->rest, used);
+    s->effects.original = take_original(&b->original_rest);
+    return BATCH_DECODED;
 }
 
-/* The leader's own batches have no sequence numbers. So the record of origin 0 is free to hold the end of the pause
- * after a heavy entry, which is thereby flushed, sent in snapshots and compared like the rest of the state. */
-static uint64_t heavy_pause_end_ms(const struct store *s)
+/* Errors: COMMAND_ENOMEM; COMMAND_EMALFORMED: the batch must be cut. */
+static int prepare_scripts(struct store *s, struct batch_run *b)
 {
-    const struct origin *o = store_find_origin(s, 0);
-    return o == NULL ? 0 : o->seq;
+    struct family *f = &b->family;
+    if (b->recording == NULL)
+        return effects_begin_replay(&s->effects, s->revision, f->level, &s->command);
+    if (s->command.op == OP_EFFECTS)
+        return COMMAND_EMALFORMED;
+    s->effects.quota_room = store_write_room(s, user_stamp_author(s->command.stamp).user);
+    int rc = effects_begin_recording(f, b->command, recording_room(b->recording), &s->command);
+    return rc != 0 ? rc : script_reject_blocked(f, &s->command);
 }
 
-static int begin_heavy_pause(struct store *s, uint64_t budgets_used)
+static enum batch_state prepare(struct store *s, struct batch_run *b)
 {
-    uint64_t ms = budgets_used * STORE_PAUSE_MS_A_BUDGET;
-    const struct origin o = {.seq = s->clock_ms + (ms < STORE_PAUSE_MS_MAX ? ms : STORE_PAUSE_MS_MAX), .changed = true};
-    return budgets_used < STORE_PAUSE_BUDGETS ? 0 : store_set_origin(s, &o);
-}
-
-/* The replay estimate assumes a microsecond for each command. Work beyond that counts as further commands. */
-static void note_replay_work(struct store *s, const struct batch_header *h, uint64_t work)
-{
-    uint64_t us = work / WORK_A_US;
-    if (us > h->n)
-        lag_add(&s->lag, us - h->n < UINT32_MAX ? (uint32_t)(us - h->n) : UINT32_MAX, 0);
+    struct family *f = &b->family;
+    bool has_script = f->level >= LEVEL_FOURTH && (s->command.op == OP_EFFECTS || effects_has_script(b->command));
+    f->effects = has_script ? &s->effects : NULL;
+    if (b->is_paused && (has_script || op_may_be_heavy(op_inside(b->command.base, b->command.len))))
+        return BATCH_CUT_BEFORE;
+    if (b->recording != NULL && b->command.len > recording_room(b->recording))
+        return BATCH_CUT_BEFORE;
+    int rc = has_script ? prepare_scripts(s, b) : 0;
+    if (rc == COMMAND_ENOMEM) {
+        f->out->failed = true;
+        return BATCH_FAILED;
+    }
+    return rc == 0 ? BATCH_PREPARED : BATCH_CUT_BEFORE;
 }
 
 static void set_feed_position(struct family *f, uint32_t position)
@@ -148,102 +199,123 @@ static uint64_t run_command(struct store *s, struct family *f, uint32_t position
     return f->work.done - before;
 }
 
-/* A batch that is being run. */
-struct batch_run {
-    const struct batch_header *header;
-    struct family family;
-    struct recording *recording; /* NULL unless this is a new batch in a dry run. */
-    bool has_budget, is_paused;
-    size_t bytes;     /* The footprints, replies and effects so far. */
-    size_t bytes_max; /* Grows with each command by its length, unless the command has scripts. */
-};
-
-/* Leaves the command to run in s->command. Errors: COMMAND_ENOMEM; COMMAND_EMALFORMED: cut the batch here. */
-static int prepare_command(struct store *s, struct batch_run *b, struct bytes command)
-{
-    struct family *f = &b->family;
-    const struct recording *r = b->recording;
-    size_t room = r != NULL ? r->bytes_max - CUT_COMMAND_BYTES - r->entry->len : SIZE_MAX;
-    bool has_script = f->level >= LEVEL_FOURTH && (s->command.op == OP_EFFECTS || effects_has_script(command));
-    f->effects = has_script ? &s->effects : NULL;
-    if (b->is_paused && (has_script || op_may_be_heavy(op_inside(command.base, command.len))))
-        return COMMAND_EMALFORMED;
-    if (command.len > room)
-        return COMMAND_EMALFORMED;
-    if (!has_script)
-        return 0;
-    if (r == NULL)
-        return effects_begin_replay(f->effects, s->revision, f->level, &s->command);
-    if (s->command.op == OP_EFFECTS)
-        return COMMAND_EMALFORMED;
-    f->effects->quota_room = store_write_room(s, user_stamp_author(s->command.stamp).user);
-    int rc = effects_begin_recording(f, command, room, &s->command);
-    return rc != 0 ? rc : script_reject_blocked(f, &s->command);
-}
-
 /* Returns the length of the command in the log. */
-static size_t record_command(struct store *s, struct batch_run *b, struct bytes command)
+static size_t record(struct store *s, struct batch_run *b)
 {
-    struct recording *r = b->recording;
-    if (r == NULL)
-        return command.len;
-    size_t at = r->entry->len;
-    if (b->family.effects != NULL)
-        effects_end_recording(b->family.effects, &s->command, r->entry);
-    else
-        command_append(r->entry, command);
-    r->is_complete = ++r->n == b->header->n;
-    return r->entry->len - at;
+    if (b->recording == NULL)
+        return b->command.len;
+    return recording_add(b->recording, b->family.effects, &s->command, b->command);
 }
 
-static int save_script_time(struct store *s, const struct script_time *t)
-{
-    const struct origin o = {
-        .node = ORIGIN_SCRIPT_TIME, .start = (uint64_t)t->offset_us, .seq = t->last_us, .changed = true};
-    return t->last_us == 0 ? 0 : store_set_origin(s, &o);
-}
-
-/* The undo log of a dry run takes back even a half-done command, so it is enough to reject the command. */
-static void reject_without_memory(struct store *s, struct batch_run *b)
-{
-    struct effects *e = &s->effects;
-    struct buf *entry = b->recording->entry;
-    bool has_failed = b->family.out->failed || e->recorded.failed;
-    if (entry->failed || (!has_failed && buf_reserve(entry, e->command.len + e->recorded.len + EFFECTS_HEAD_BYTES)))
-        return;
-    b->family.out->failed = entry->failed = false;
-    buf_release(&e->recorded);
-    s->ready.lists.len = s->ready.wakeups.len = 0;
-    e->rejection = SCRIPT_ERROR_NO_MEMORY;
-}
-
-/* Runs s->command, which was decoded from `command`. False: the batch ends here. */
-static bool run_next(struct store *s, struct batch_run *b, uint32_t position, struct bytes command)
+static void run_with_scripts(struct store *s, struct batch_run *b)
 {
     struct family *f = &b->family;
-    int rc = prepare_command(s, b, command);
-    f->out->failed = f->out->failed || rc == COMMAND_ENOMEM;
-    if (rc != 0) {
-        cut_batch(s, b->header, 0, f->out);
-        return false;
-    }
-    apply_mark_command(s->mark, position, b->header->node, &s->command);
-    store_report_mark(s);
-    uint64_t work = run_command(s, f, position, f->effects != NULL ? f->effects->command_len : command.len, &b->bytes);
-    if (f->effects != NULL && b->recording != NULL && f->effects->n_scripts > 0)
-        reject_without_memory(s, b);
-    if (f->effects != NULL && save_script_time(s, &f->effects->time) != 0)
+    b->command_work = run_command(s, f, b->position, s->effects.command_len, &b->bytes);
+    if (b->recording != NULL)
+        recording_reject_without_memory(b->recording, f);
+    if (store_save_script_time(s, &s->effects.time) != 0)
         f->out->failed = true;
-    if (f->out->failed || rows_failed(s->rows))
-        return false; /* The store stops, and the mark names this command. */
-    *(f->effects != NULL ? &b->bytes : &b->bytes_max) += record_command(s, b, command);
-    if (s->effects.rejection != NULL)
-        return false;
+}
+
+static bool is_over_budget(const struct batch_run *b)
+{
+    const struct family *f = &b->family;
     bool is_too_large = f->level >= LEVEL_FOURTH && b->bytes > b->bytes_max;
-    if (!b->has_budget || (f->work.done <= b->header->work_budget && !is_too_large))
-        return true;
-    cut_batch(s, b->header, work, f->out);
-    return false;
+    return b->has_budget && (f->work.done > b->header->work_budget || is_too_large);
+}
+
+static enum batch_state run_prepared(struct store *s, struct batch_run *b)
+{
+    struct family *f = &b->family;
+    bool has_script = f->effects != NULL;
+    apply_mark_command(s->mark, b->position, b->header->node, &s->command);
+    store_report_mark(s);
+    if (has_script)
+        run_with_scripts(s, b);
+    else
+        b->command_work = run_command(s, f, b->position, b->command.len, &b->bytes);
+    if (f->out->failed || rows_failed(s->rows))
+        return BATCH_FAILED;
+    if (has_script)
+        b->bytes += record(s, b);
+    else
+        b->bytes_max += record(s, b);
+    if (s->effects.rejection != NULL)
+        return BATCH_REJECTED;
+    return is_over_budget(b) ? BATCH_CUT_AFTER : BATCH_BETWEEN;
+}
+
+/* ---- The whole batch ---- */
+
+static void enter(struct batch_run *b, enum batch_state to)
+{
+    assert(transitions[b->state][to]);
+    assert(to != BATCH_REJECTED || b->recording != NULL);
+    b->state = to;
+}
+
+static void run_commands(struct store *s, struct batch_run *b)
+{
+    while (b->state == BATCH_BETWEEN) {
+        enter(b, decode_next(s, b));
+        if (b->state == BATCH_DECODED)
+            enter(b, prepare(s, b));
+        if (b->state == BATCH_PREPARED)
+            enter(b, run_prepared(s, b));
+    }
+}
+
+/* The rest of the batch does not run. Neither do the origin's batches in flight, which would overtake that rest. */
+static void cut(struct store *s, struct batch_run *b)
+{
+    if (b->header->node == 0)
+        return;
+    uint8_t detail[8];
+    little_put_u64(detail, b->state == BATCH_CUT_AFTER ? b->command_work : 0);
+    outcome_refusal(b->family.out, REFUSAL_BATCH_CUT, detail, sizeof detail);
+    store_skip_batches_in_flight(s, b->header->node);
+}
+
+static int pause_if_heavy(struct store *s, uint64_t budgets_used)
+{
+    uint64_t ms = budgets_used * STORE_PAUSE_MS_A_BUDGET;
+    if (budgets_used < STORE_PAUSE_BUDGETS)
+        return 0;
+    return store_begin_pause(s, ms < STORE_PAUSE_MS_MAX ? ms : STORE_PAUSE_MS_MAX);
+}
+
+/* The replay estimate assumes a microsecond for each command. Work beyond that counts as further commands. */
+static void note_replay_work(struct store *s, const struct batch_header *h, uint64_t work)
+{
+    uint64_t us = work / WORK_A_US;
+    if (us > h->n)
+        lag_add(&s->lag, us - h->n < UINT32_MAX ? (uint32_t)(us - h->n) : UINT32_MAX, 0);
+}
+
+static int fail_for_hash_seed(struct store *s)
+{
+    char what[SCHEMA_ERROR_BYTES];
+    snprintf(what, sizeof what,
+             "log entry %" PRIu64 " has a script of feature level %u, and this node cannot set the hash seed of its "
+             "Lua library; install the previous release of Lua 5.4 until the node has applied feature level 4",
+             s->applied + 1, store_level(s));
+    return fail_entry(s, STORE_EVERSION, what);
+}
+
+static int end_batch(struct store *s, struct batch_run *b)
+{
+    struct family *f = &b->family;
+    if (f->lacks_hash_seed)
+        return fail_for_hash_seed(s);
+    if (b->state == BATCH_FAILED)
+        return store_check_run(s, f->out);
+    if (b->state == BATCH_CUT_BEFORE || b->state == BATCH_CUT_AFTER)
+        cut(s, b);
+    if (b->has_budget && pause_if_heavy(s, f->work.done / b->header->work_budget) != 0)
+        f->out->failed = true;
+    if (s->dry_run == NULL)
+        note_replay_work(s, b->header, f->work.done);
+    return store_check_run(s, f->out);
 }
 
 static struct family family_of_batch(struct store *s, const struct batch_header *h, struct outcome_buf *out)
@@ -266,78 +338,46 @@ static struct family family_of_batch(struct store *s, const struct batch_header 
     return f;
 }
 
-static int fail_for_hash_seed(struct store *s)
+static struct bytes commands_of(struct bytes batch)
 {
-    char what[SCHEMA_ERROR_BYTES];
-    snprintf(what, sizeof what,
-             "log entry %" PRIu64 " has a script of feature level %u, and this node cannot set the hash seed of its "
-             "Lua library; install the previous release of Lua 5.4 until the node has applied feature level 4",
-             s->applied + 1, store_level(s));
-    return fail_entry(s, STORE_EVERSION, what);
-}
-
-/* An entry has its commands at the positions that they had in the origin's batch. Empty: there is no such batch here. */
-static struct bytes next_original(const struct store *s, size_t *at)
-{
-    if (*at >= s->original.len)
+    if (batch.len <= BATCH_HEADER_BYTES)
         return (struct bytes){0};
-    struct bytes command =
-        bytes_at(s->original.base + *at, command_span(s->original.base + *at, s->original.len - *at));
-    *at += command.len;
-    return command;
-}
-
-static int run_commands(struct store *s, struct batch_run *b, struct bytes batch)
-{
-    const struct batch_header *h = b->header;
-    struct family *f = &b->family;
-    b->has_budget = h->work_budget != 0 && h->node != 0 && f->level >= LEVEL_THIRD;
-    b->is_paused = b->has_budget && s->clock_ms < heavy_pause_end_ms(s);
-    size_t at = BATCH_HEADER_BYTES, original_at = BATCH_HEADER_BYTES, used;
-    for (uint32_t i = 0; i < h->n; i++, at += used) {
-        s->effects.original = next_original(s, &original_at);
-        if (i % STORE_PREFETCH == 0)
-            store_prefetch(s, batch.base + at, batch.len - at);
-        int rc = command_decode(batch.base + at, batch.len - at, &s->command, &used);
-        if (rc != 0)
-            return fail_entry(s, store_err_from_command(rc), "a batch changed while it was applied");
-        if (!run_next(s, b, i + 1, bytes_at(batch.base + at, used)))
-            break;
-    }
-    if (f->lacks_hash_seed)
-        return fail_for_hash_seed(s);
-    if (b->has_budget && begin_heavy_pause(s, f->work.done / h->work_budget) != 0)
-        f->out->failed = true;
-    if (s->dry_run == NULL)
-        note_replay_work(s, h, f->work.done);
-    return store_check_run(s, f->out);
+    return bytes_at(batch.base + BATCH_HEADER_BYTES, batch.len - BATCH_HEADER_BYTES);
 }
 
 int store_run_batch(struct store *s, struct bytes batch, const struct batch_header *h, struct recording *recording,
                     struct outcome_buf *out, enum store_applied *ret)
 {
-    uint64_t start, seq;
     assert(s->fatal == 0);
     if (h->clock_ms > s->clock_ms)
         s->clock_ms = h->clock_ms;
     s->effects.script_work = 0;
     s->effects.has_omitted = false;
-    *ret = judge(s, h);
+    *ret = store_order_of_batch(s, h);
     if (*ret != STORE_APPLIED)
         return 0;
-    store_origin(s, h->node, &start, &seq);
-    if (origin_advance(s, h) != 0)
+    bool has_restarted = store_origin_has_restarted(s, h);
+    if (store_advance_origin(s, h) != 0)
         return store_fail(s, STORE_ENOMEM, "out of memory while applying an entry");
-    struct batch_run b = {
-        .header = h, .family = family_of_batch(s, h, out), .recording = recording, .bytes_max = STORE_ENTRY_BYTES_MAX};
+    bool has_budget = h->work_budget != 0 && h->node != 0 && store_level(s) >= LEVEL_THIRD;
+    struct batch_run b = {.state = BATCH_BETWEEN,
+                          .header = h,
+                          .family = family_of_batch(s, h, out),
+                          .recording = recording,
+                          .has_budget = has_budget,
+                          .is_paused = has_budget && store_is_paused(s),
+                          .bytes_max = STORE_ENTRY_BYTES_MAX,
+                          .rest = commands_of(batch),
+                          .original_rest = commands_of(s->original)};
     if (recording != NULL) {
         const struct script_node *node = s->script_node;
         b.family.script_time = store_follow_script_time(s, &s->dry_run_time);
         b.family.wall_us = node != NULL && node->wall_us != NULL ? node->wall_us(node->ctx) : 0;
     }
-    if (start != 0 && h->start > start) { /* The first batch since its node has restarted. */
+    if (has_restarted) {
         wait_drop_node(&b.family, h->node, h->start);
         wait_serve(&b.family);
     }
-    return run_commands(s, &b, batch);
+    run_commands(s, &b);
+    return end_batch(s, &b);
 }

@@ -168,27 +168,12 @@ int store_check_run(struct store *s, const struct outcome_buf *out);
 
 /* store_batch.c */
 int store_err_from_command(int rc);
-/* The log entry that a dry run writes for a batch. */
-struct recording {
-    struct buf *entry;
-    size_t bytes_max;
-    uint32_t n;       /* Commands in the entry. */
-    bool is_complete; /* It has all commands of the batch. */
-};
+struct recording;
 /* Decodes the header, and checks every command. `index` is for the error message. */
 int store_check_batch(struct store *s, uint64_t index, struct bytes batch, struct batch_header *ret);
 /* Advances the clock, and runs a checked batch unless it is a duplicate or out of order. `recording` may be NULL. */
 int store_run_batch(struct store *s, struct bytes batch, const struct batch_header *h, struct recording *recording,
                     struct outcome_buf *out, enum store_applied *ret);
-
-/* The record of this origin, which is no node, holds the replicated struct script_time. */
-#define ORIGIN_SCRIPT_TIME UINT64_MAX
-/* Makes t continue from the replicated time of scripts, and returns t. */
-struct script_time *store_follow_script_time(const struct store *s, struct script_time *t);
-/* NULL: the node has never written. */
-struct origin *store_find_origin(const struct store *s, uint64_t node);
-/* Note the last batch of an origin. Errors: STORE_ENOMEM. */
-int store_set_origin(struct store *s, const struct origin *o);
 
 /* Remember the first failure: from now on nothing is applied, flushed or read. Returns that first one. */
 int store_fail(struct store *s, int rc, const char *what);

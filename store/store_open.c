@@ -2,6 +2,7 @@
  * the place of the state file: a crash at any point leaves either state, whole. */
 #include "store/base/disk.h"
 #include "store/store_internal.h"
+#include "store/store_origins.h"
 #include "store/rows/recall.h"
 #include <assert.h>
 #include <errno.h>
