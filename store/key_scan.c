@@ -47,7 +47,7 @@ struct key_scan {
 
 struct scan_slice {
     struct key_scan *scan;
-    struct family family;
+    struct op_context context;
     uint64_t work;
     bool has_rows, paused;
 };
@@ -114,24 +114,24 @@ static void save_key(void *ctx, const struct row *old)
 static void start_keys(struct scan_slice *slice)
 {
     struct key_scan *scan = slice->scan;
-    struct family *f = &slice->family;
+    struct op_context *cx = &slice->context;
     scan->revision = store_revision(scan->store);
     scan->clock_ms = store_clock_ms(scan->store);
-    scan->observer = (struct rows_observer){.space = f->keys, .changing = save_key, .ctx = scan};
-    rows_observe(f->rows, &scan->observer);
-    scan->out.bound = FAMILY_REPLY_BYTES_MAX;
+    scan->observer = (struct rows_observer){.space = cx->keys, .changing = save_key, .ctx = scan};
+    rows_observe(cx->rows, &scan->observer);
+    scan->out.bound = OP_REPLY_BYTES_MAX;
     outcome_array(&scan->out, 0);
-    if (f->caller.rights.len > 0 && !buf_append(&scan->rights, f->caller.rights.base, f->caller.rights.len))
+    if (cx->caller.rights.len > 0 && !buf_append(&scan->rights, cx->caller.rights.base, cx->caller.rights.len))
         scan->out.failed = true;
-    bool uses_index = key_prefix_open(f, scan->command.args[0], &scan->prefix) &&
-                      scan->prefix.n_keys <= rows_total(f->rows, f->keys).count / INDEX_SHARE_MAX;
+    bool uses_index = key_prefix_open(cx, scan->command.args[0], &scan->prefix) &&
+                      scan->prefix.n_keys <= rows_total(cx->rows, cx->keys).count / INDEX_SHARE_MAX;
     scan->phase = uses_index ? SCAN_INDEX : SCAN_WALK;
 }
 
 static void match(struct scan_slice *slice, struct bytes key)
 {
     struct key_scan *scan = slice->scan;
-    if (!family_matches(&slice->family, scan->command.args[0], key) || !users_caller_lists(&slice->family, key))
+    if (!op_matches(&slice->context, scan->command.args[0], key) || !users_caller_lists(&slice->context, key))
         return;
     outcome_bulk(&scan->out, key.base, key.len);
     scan->n_keys++;
@@ -141,15 +141,15 @@ static void match_saved(struct scan_slice *slice)
 {
     struct key_scan *scan = slice->scan;
     for (; scan->unmatched != NULL; scan->unmatched = scan->unmatched->next) {
-        if (!family_step(&slice->family, 0))
+        if (!op_step(&slice->context, 0))
             break;
-        if (slice->family.work.done >= slice->work)
+        if (slice->context.work.done >= slice->work)
             return;
-        work_add(&slice->family.work, WORK_ROW_WALKED);
+        work_add(&slice->context.work, WORK_ROW_WALKED);
         match(slice, scan->unmatched->key);
     }
     outcome_array_recount(&scan->out, 0, scan->n_keys);
-    family_reject_incomplete(&slice->family, 0);
+    op_reject_incomplete(&slice->context, 0);
     scan->phase = SCAN_DONE;
 }
 
@@ -161,16 +161,16 @@ static bool visit_row(struct scan_slice *slice, const struct row *row)
     struct bytes key = bytes_at(row->key, row->key_len);
     slice->has_rows = true;
     if (scan->phase == SCAN_COLLECT)
-        work_add(&slice->family.work, listing_offer(&scan->listing, key));
+        work_add(&slice->context.work, listing_offer(&scan->listing, key));
     else if (is_pending(scan, row))
         match(slice, key);
     /* The value may have come from the disk. */
-    return family_step(&slice->family, WORK_ROW_WALKED + row->value_len / WORK_BYTES_A_UNIT);
+    return op_step(&slice->context, WORK_ROW_WALKED + row->value_len / WORK_BYTES_A_UNIT);
 }
 
 static bool is_used_up(const struct scan_slice *slice)
 {
-    return slice->has_rows && (slice->family.work.done >= slice->work || slice->family.work.is_late);
+    return slice->has_rows && (slice->context.work.done >= slice->work || slice->context.work.is_late);
 }
 
 static bool walk_row(void *ctx, const struct row *row)
@@ -195,14 +195,14 @@ static bool walk_name(void *ctx, struct bytes name)
         scan->out.failed = scan->out.failed || !slice->paused;
         return false;
     }
-    const struct row *row = rows_get_in(slice->family.rows, scan->observer.space, name.base, name.len);
+    const struct row *row = rows_get_in(slice->context.rows, scan->observer.space, name.base, name.len);
     return row != NULL && visit_row(slice, row); /* The row is missing only if it cannot be read. */
 }
 
 static void walk_keys(struct scan_slice *slice)
 {
     struct key_scan *scan = slice->scan;
-    struct rows *rows = slice->family.rows;
+    struct rows *rows = slice->context.rows;
     if (scan->phase == SCAN_INDEX)
         name_tree_walk(rows_key_index(rows, scan->observer.space), prefix_of(scan), next_name(scan), walk_name, slice);
     else
@@ -224,15 +224,15 @@ static void offer_created(void *ctx, struct bytes key)
 static void start_listing(struct scan_slice *slice)
 {
     struct key_scan *scan = slice->scan;
-    struct family *f = &slice->family;
-    if (key_prefix_index(f) != NULL || !listing_is_valid(&scan->command)) {
-        family_run(f, &scan->command);
+    struct op_context *cx = &slice->context;
+    if (key_prefix_index(cx) != NULL || !listing_is_valid(&scan->command)) {
+        op_run(cx, &scan->command);
         scan->phase = SCAN_DONE;
         return;
     }
     scan->listing.command = &scan->command;
-    scan->observer = (struct rows_observer){.space = f->keys, .created = offer_created, .ctx = scan};
-    rows_observe(f->rows, &scan->observer);
+    scan->observer = (struct rows_observer){.space = cx->keys, .created = offer_created, .ctx = scan};
+    rows_observe(cx->rows, &scan->observer);
     scan->phase = SCAN_COLLECT;
 }
 
@@ -240,15 +240,15 @@ static void start_listing(struct scan_slice *slice)
 static void collect(struct scan_slice *slice)
 {
     struct key_scan *scan = slice->scan;
-    struct family *f = &slice->family;
-    rows_walk_in(f->rows, scan->observer.space, scan->cursor, walk_row, slice);
+    struct op_context *cx = &slice->context;
+    rows_walk_in(cx->rows, scan->observer.space, scan->cursor, walk_row, slice);
     if (slice->paused)
         return;
     rows_unobserve(&scan->observer);
-    scan->out.bound = FAMILY_REPLY_BYTES_MAX;
-    if (users_admit(f, &scan->command))
-        listing_reply(&scan->listing, f);
-    family_reject_incomplete(f, 0);
+    scan->out.bound = OP_REPLY_BYTES_MAX;
+    if (users_admit(cx, &scan->command))
+        listing_reply(&scan->listing, cx);
+    op_reject_incomplete(cx, 0);
     scan->phase = SCAN_DONE;
 }
 
@@ -266,16 +266,16 @@ static void reset(struct key_scan *scan)
     *scan = (struct key_scan){.store = scan->store, .command = scan->command, .phase = SCAN_START};
 }
 
-static bool must_restart(const struct key_scan *scan, const struct family *f)
+static bool must_restart(const struct key_scan *scan, const struct op_context *cx)
 {
     bool was_cleared = scan->observer.rows == NULL;
     switch (scan->phase) {
     case SCAN_WALK:
         return was_cleared;
     case SCAN_INDEX:
-        return was_cleared || rows_key_index(f->rows, scan->observer.space) == NULL;
+        return was_cleared || rows_key_index(cx->rows, scan->observer.space) == NULL;
     case SCAN_COLLECT: /* SWAPDB gives the database another space. */
-        return was_cleared || f->keys != scan->observer.space || key_prefix_index(f) != NULL;
+        return was_cleared || cx->keys != scan->observer.space || key_prefix_index(cx) != NULL;
     default:
         return false;
     }
@@ -284,7 +284,7 @@ static bool must_restart(const struct key_scan *scan, const struct family *f)
 static void start(struct scan_slice *slice)
 {
     struct key_scan *scan = slice->scan;
-    if (!users_admit(&slice->family, &scan->command))
+    if (!users_admit(&slice->context, &scan->command))
         scan->phase = SCAN_DONE;
     else if (scan->command.op == OP_KEYS)
         start_keys(slice);
@@ -313,16 +313,16 @@ int key_scan_step(struct key_scan *scan, uint64_t work, uint64_t now_ms, const s
     struct store *s = scan->store;
     if (s->fatal != 0)
         return s->fatal;
-    struct scan_slice slice = {.scan = scan, .family = store_family(s, &scan->out, now_ms), .work = work};
-    slice.family.work.limit = WORK_COMMAND_MAX; /* A slice is at least one key, and one match may be very slow. */
-    read_timer_watch_work(s, &slice.family.work);
-    family_enter(&slice.family, scan->command.database);
-    if (must_restart(scan, &slice.family))
+    struct scan_slice slice = {.scan = scan, .context = store_context(s, &scan->out, now_ms), .work = work};
+    slice.context.work.limit = WORK_COMMAND_MAX; /* A slice is at least one key, and one match may be very slow. */
+    read_timer_watch_work(s, &slice.context.work);
+    op_enter_database(&slice.context, scan->command.database);
+    if (must_restart(scan, &slice.context))
         reset(scan);
     if (scan->phase == SCAN_START)
         start(&slice);
     else
-        slice.family.caller.rights = buf_bytes(&scan->rights);
+        slice.context.caller.rights = buf_bytes(&scan->rights);
     if (scan->phase == SCAN_WALK || scan->phase == SCAN_INDEX)
         walk_keys(&slice);
     if (scan->phase == SCAN_SAVED)

@@ -10,16 +10,16 @@ size_t recording_room(const struct recording *r)
 }
 
 /* The undo log of a dry run takes back even a half-done command, so it is enough to reject the command. */
-void recording_reject_without_memory(struct recording *r, struct family *f)
+void recording_reject_without_memory(struct recording *r, struct op_context *cx)
 {
-    struct effects *e = f->effects;
-    bool has_failed = f->out->failed || e->recorded.failed;
+    struct effects *e = cx->effects;
+    bool has_failed = cx->out->failed || e->recorded.failed;
     size_t bytes = e->command.len + e->recorded.len + EFFECTS_HEAD_BYTES;
     if (e->n_scripts == 0 || r->entry->failed || (!has_failed && buf_reserve(r->entry, bytes)))
         return;
-    f->out->failed = r->entry->failed = false;
+    cx->out->failed = r->entry->failed = false;
     buf_release(&e->recorded);
-    f->ready->lists.len = f->ready->wakeups.len = 0;
+    cx->ready->lists.len = cx->ready->wakeups.len = 0;
     e->rejection = SCRIPT_ERROR_NO_MEMORY;
 }
 

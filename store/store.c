@@ -167,9 +167,9 @@ bool store_has_jobs(const struct store *s)
 bool store_time_offset(struct store *s, int64_t *ret_ms)
 {
     struct outcome_buf unused = {0};
-    struct family f = store_family(s, &unused, s->clock_ms);
-    f.work.observer.progress = NULL; /* No command is running. */
-    return job_time_offset(&f, ret_ms);
+    struct op_context cx = store_context(s, &unused, s->clock_ms);
+    cx.work.observer.progress = NULL; /* No command is running. */
+    return job_time_offset(&cx, ret_ms);
 }
 
 size_t store_cache_bytes(const struct store *s)
@@ -235,17 +235,17 @@ const uint8_t *store_configuration(const struct store *s, size_t *ret_len, uint6
 
 /* ---- entries ---- */
 
-static const struct family_hooks hooks = {.wakeup_note = wakeup_note,
-                                          .job_holds_drop_session = job_holds_drop_session,
-                                          .job_holds_count = job_holds_count,
-                                          .workflow_lock_changed = workflow_lock_changed,
-                                          .workflow_gaps_set_last_holder = workflow_gaps_set_last_holder,
-                                          .versions_record = versions_record,
-                                          .versions_timer = versions_timer,
-                                          .jobs_supply = jobs_supply,
-                                          .blocking_zset_supply = blocking_zset_supply,
-                                          .blocking_group_supply = blocking_group_supply,
-                                          .job_owner = &job_owners};
+static const struct op_hooks hooks = {.wakeup_note = wakeup_note,
+                                      .job_holds_drop_session = job_holds_drop_session,
+                                      .job_holds_count = job_holds_count,
+                                      .workflow_lock_changed = workflow_lock_changed,
+                                      .workflow_gaps_set_last_holder = workflow_gaps_set_last_holder,
+                                      .versions_record = versions_record,
+                                      .versions_timer = versions_timer,
+                                      .jobs_supply = jobs_supply,
+                                      .blocking_zset_supply = blocking_zset_supply,
+                                      .blocking_group_supply = blocking_group_supply,
+                                      .job_owner = &job_owners};
 
 /* NULL below feature level 5, and if memory runs out. */
 static struct versions *loaded_versions(struct store *s)
@@ -264,31 +264,31 @@ bool store_keeps_versions(struct store *s, unsigned database, const struct bytes
     return v != NULL && (key == NULL ? v->n_rules > 0 : version_rules_may_cover(v, database, *key));
 }
 
-struct family store_family(struct store *s, struct outcome_buf *out, uint64_t now_ms)
+struct op_context store_context(struct store *s, struct outcome_buf *out, uint64_t now_ms)
 {
-    return (struct family){.rows = s->rows,
-                           .databases = &s->databases,
-                           .level = store_level(s),
-                           .identity = s->identity.value,
-                           .keys = space_of_database(s->databases, 0),
-                           .due = s->dry_run == NULL ? s->due : NULL,
-                           .revision = &s->revision,
-                           .entry_revision = s->revision,
-                           .clock_ms = s->clock_ms,
-                           .now_ms = now_ms,
-                           .expired_total = &s->expired_total,
-                           .value_bytes_max = BATCH_VALUE_BYTES_MAX,
-                           .change_bytes_max = BATCH_CHANGE_BYTES_MAX,
-                           .work = {.observer = s->work_observer},
-                           .keeps = &s->keeps,
-                           .ops = op_table,
-                           .hooks = &hooks,
-                           .versions = loaded_versions(s),
-                           .scripts = &script_ops,
-                           .script_cache = &s->script_cache,
-                           .host = s->script_host,
-                           .script_node = s->script_node,
-                           .out = out};
+    return (struct op_context){.rows = s->rows,
+                               .databases = &s->databases,
+                               .level = store_level(s),
+                               .identity = s->identity.value,
+                               .keys = space_of_database(s->databases, 0),
+                               .due = s->dry_run == NULL ? s->due : NULL,
+                               .revision = &s->revision,
+                               .entry_revision = s->revision,
+                               .clock_ms = s->clock_ms,
+                               .now_ms = now_ms,
+                               .expired_total = &s->expired_total,
+                               .value_bytes_max = BATCH_VALUE_BYTES_MAX,
+                               .change_bytes_max = BATCH_CHANGE_BYTES_MAX,
+                               .work = {.observer = s->work_observer},
+                               .keeps = &s->keeps,
+                               .ops = op_table,
+                               .hooks = &hooks,
+                               .versions = loaded_versions(s),
+                               .scripts = &script_ops,
+                               .script_cache = &s->script_cache,
+                               .host = s->script_host,
+                               .script_node = s->script_node,
+                               .out = out};
 }
 
 /* What went wrong while commands ran, if anything did. */
@@ -337,9 +337,9 @@ static int raise_level(struct store *s, unsigned level, struct outcome_buf *out)
     s->level = level;
     if (s->databases == 0)
         s->databases = DATABASES_IN_ORDER;
-    struct family f = store_family(s, out, s->clock_ms);
+    struct op_context cx = store_context(s, out, s->clock_ms);
     if (reaches_third)
-        wait_index_sessions(&f);
+        wait_index_sessions(&cx);
     store_checkpoint_calmly(s);
     return store_check_run(s, out);
 }
@@ -431,28 +431,29 @@ static int answer_read(struct store *s, const uint8_t *command, size_t len, uint
     int rc = command_decode(command, len, &s->command, &used);
     if (rc != 0)
         return store_err_from_command(rc); /* One bad request, not a damaged store. */
-    struct family f = store_family(s, ret, now_ms);
-    f.work.limit = work_limit;
-    read_timer_watch_work(s, &f.work);
-    f.change_bytes_max = s->change_bytes_max;
-    f.script_time = store_follow_script_time(s, &s->read_time);
-    f.rereads = rereads_begin(&s->rereads, s->cache_bytes);
+    struct op_context cx = store_context(s, ret, now_ms);
+    cx.work.limit = work_limit;
+    read_timer_watch_work(s, &cx.work);
+    cx.change_bytes_max = s->change_bytes_max;
+    cx.script_time = store_follow_script_time(s, &s->read_time);
+    cx.rereads = rereads_begin(&s->rereads, s->cache_bytes);
     s->commands++;
-    f.trial = (s->command.flags & CMD_TRIAL) != 0 && f.level >= LEVEL_FIFTH && trial_key(&s->command) != 0 ? TRIAL_RUNS
-                                                                                                           : TRIAL_NONE;
-    if (op_is_write(s->command.op) && f.trial == TRIAL_NONE)
+    cx.trial = (s->command.flags & CMD_TRIAL) != 0 && cx.level >= LEVEL_FIFTH && trial_key(&s->command) != 0
+                   ? TRIAL_RUNS
+                   : TRIAL_NONE;
+    if (op_is_write(s->command.op) && cx.trial == TRIAL_NONE)
         outcome_refusal(ret, REFUSAL_UNKNOWN_COMMAND, NULL, 0);
-    else if (is_admitted || users_admit(&f, &s->command))
-        family_run(&f, &s->command);
-    if (f.trial > TRIAL_RUNS) {
+    else if (is_admitted || users_admit(&cx, &s->command))
+        op_run(&cx, &s->command);
+    if (cx.trial > TRIAL_RUNS) {
         ret->len = at;
-        outcome_refusal(ret, REFUSAL_NEEDS_LOG, &(uint8_t){f.trial}, 1);
+        outcome_refusal(ret, REFUSAL_NEEDS_LOG, &(uint8_t){cx.trial}, 1);
     }
     if (was_intact && ret->failed)
-        refuse_for_memory(ret, at, f.level);
+        refuse_for_memory(ret, at, cx.level);
     rc = store_check_run(s, ret);
     if (rc == 0)
-        *ret_result = (struct store_read_result){.used = used, .work = f.work.done};
+        *ret_result = (struct store_read_result){.used = used, .work = cx.work.done};
     return rc;
 }
 

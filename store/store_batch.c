@@ -50,7 +50,7 @@ static const bool transitions[BATCH_STATES][BATCH_STATES] = {
 struct batch_run {
     enum batch_state state;
     const struct batch_header *header;
-    struct family family;
+    struct op_context context;
     struct recording *recording; /* NULL unless this is a new batch in a dry run. */
     bool has_budget, is_paused;
     size_t bytes;     /* The footprints, replies and effects so far. */
@@ -137,66 +137,66 @@ static enum batch_state decode_next(struct store *s, struct batch_run *b)
 /* Errors: COMMAND_ENOMEM; COMMAND_EMALFORMED: the batch must be cut. */
 static int prepare_scripts(struct store *s, struct batch_run *b)
 {
-    struct family *f = &b->family;
+    struct op_context *cx = &b->context;
     if (b->recording == NULL)
-        return effects_begin_replay(&s->effects, s->revision, f->level, &s->command);
+        return effects_begin_replay(&s->effects, s->revision, cx->level, &s->command);
     if (s->command.op == OP_EFFECTS)
         return COMMAND_EMALFORMED;
     s->effects.quota_room = store_write_room(s, user_stamp_author(s->command.stamp).user);
-    int rc = effects_begin_recording(f, b->command, recording_room(b->recording), &s->command);
-    return rc != 0 ? rc : script_reject_blocked(f, &s->command);
+    int rc = effects_begin_recording(cx, b->command, recording_room(b->recording), &s->command);
+    return rc != 0 ? rc : script_reject_blocked(cx, &s->command);
 }
 
 static enum batch_state prepare(struct store *s, struct batch_run *b)
 {
-    struct family *f = &b->family;
-    bool has_script = f->level >= LEVEL_FOURTH && (s->command.op == OP_EFFECTS || effects_has_script(b->command));
-    f->effects = has_script ? &s->effects : NULL;
+    struct op_context *cx = &b->context;
+    bool has_script = cx->level >= LEVEL_FOURTH && (s->command.op == OP_EFFECTS || effects_has_script(b->command));
+    cx->effects = has_script ? &s->effects : NULL;
     if (b->is_paused && (has_script || op_may_be_heavy(op_inside(b->command.base, b->command.len))))
         return BATCH_CUT_BEFORE;
     if (b->recording != NULL && b->command.len > recording_room(b->recording))
         return BATCH_CUT_BEFORE;
     int rc = has_script ? prepare_scripts(s, b) : 0;
     if (rc == COMMAND_ENOMEM) {
-        f->out->failed = true;
+        cx->out->failed = true;
         return BATCH_FAILED;
     }
     return rc == 0 ? BATCH_PREPARED : BATCH_CUT_BEFORE;
 }
 
-static void set_feed_position(struct family *f, uint32_t position)
+static void set_feed_position(struct op_context *cx, uint32_t position)
 {
-    if (f->feed != NULL)
-        f->feed->position = position;
+    if (cx->feed != NULL)
+        cx->feed->position = position;
 }
 
 /* Runs s->command, which was decoded from len bytes. Returns its work, and adds its footprint and reply to *bytes. */
-static uint64_t run_command(struct store *s, struct family *f, uint32_t position, size_t len, size_t *bytes)
+static uint64_t run_command(struct store *s, struct op_context *cx, uint32_t position, size_t len, size_t *bytes)
 {
-    uint64_t before = f->work.done, unprefixed_bytes = store_unprefixed_bytes(s);
-    size_t at = f->out->len;
-    footprint_begin(f, len);
-    f->rereads = f->level >= LEVEL_FOURTH ? rereads_begin(&s->rereads, f->footprint_max) : NULL;
-    f->command_revision = s->revision;
-    f->grown = 0;
-    f->cost = 0;
-    f->work.limit = f->level >= LEVEL_THIRD ? before + WORK_COMMAND_MAX : 0;
-    set_feed_position(f, position);
-    if (f->node == 0 || users_admit(f, &s->command))
-        family_run(f, &s->command);
-    set_feed_position(f, 0);
-    const struct caller caller = f->caller;
+    uint64_t before = cx->work.done, unprefixed_bytes = store_unprefixed_bytes(s);
+    size_t at = cx->out->len;
+    footprint_begin(cx, len);
+    cx->rereads = cx->level >= LEVEL_FOURTH ? rereads_begin(&s->rereads, cx->footprint_max) : NULL;
+    cx->command_revision = s->revision;
+    cx->grown = 0;
+    cx->cost = 0;
+    cx->work.limit = cx->level >= LEVEL_THIRD ? before + WORK_COMMAND_MAX : 0;
+    set_feed_position(cx, position);
+    if (cx->node == 0 || users_admit(cx, &s->command))
+        op_run(cx, &s->command);
+    set_feed_position(cx, 0);
+    const struct caller caller = cx->caller;
     if (op_is(s->command.op, TRAIT_USERS))
         store_checkpoint_calmly(s); /* A node that starts goes by its file until it has heard from a leader. */
-    *bytes += rows_footprint(f->rows) + f->out->len - at;
+    *bytes += rows_footprint(cx->rows) + cx->out->len - at;
     if (wait_has_ready(&s->ready)) {
-        footprint_begin(f, len);
-        wait_serve(f);
-        *bytes += rows_footprint(f->rows);
+        footprint_begin(cx, len);
+        wait_serve(cx);
+        *bytes += rows_footprint(cx->rows);
     }
     store_note_writer(s, &caller, unprefixed_bytes);
-    work_add(&f->work, (f->out->len - at) / WORK_BYTES_A_UNIT);
-    return f->work.done - before;
+    work_add(&cx->work, (cx->out->len - at) / WORK_BYTES_A_UNIT);
+    return cx->work.done - before;
 }
 
 /* Returns the length of the command in the log. */
@@ -204,37 +204,37 @@ static size_t record(struct store *s, struct batch_run *b)
 {
     if (b->recording == NULL)
         return b->command.len;
-    return recording_add(b->recording, b->family.effects, &s->command, b->command);
+    return recording_add(b->recording, b->context.effects, &s->command, b->command);
 }
 
 static void run_with_scripts(struct store *s, struct batch_run *b)
 {
-    struct family *f = &b->family;
-    b->command_work = run_command(s, f, b->position, s->effects.command_len, &b->bytes);
+    struct op_context *cx = &b->context;
+    b->command_work = run_command(s, cx, b->position, s->effects.command_len, &b->bytes);
     if (b->recording != NULL)
-        recording_reject_without_memory(b->recording, f);
+        recording_reject_without_memory(b->recording, cx);
     if (store_save_script_time(s, &s->effects.time) != 0)
-        f->out->failed = true;
+        cx->out->failed = true;
 }
 
 static bool is_over_budget(const struct batch_run *b)
 {
-    const struct family *f = &b->family;
-    bool is_too_large = f->level >= LEVEL_FOURTH && b->bytes > b->bytes_max;
-    return b->has_budget && (f->work.done > b->header->work_budget || is_too_large);
+    const struct op_context *cx = &b->context;
+    bool is_too_large = cx->level >= LEVEL_FOURTH && b->bytes > b->bytes_max;
+    return b->has_budget && (cx->work.done > b->header->work_budget || is_too_large);
 }
 
 static enum batch_state run_prepared(struct store *s, struct batch_run *b)
 {
-    struct family *f = &b->family;
-    bool has_script = f->effects != NULL;
+    struct op_context *cx = &b->context;
+    bool has_script = cx->effects != NULL;
     apply_mark_command(s->mark, b->position, b->header->node, &s->command);
     store_report_mark(s);
     if (has_script)
         run_with_scripts(s, b);
     else
-        b->command_work = run_command(s, f, b->position, b->command.len, &b->bytes);
-    if (f->out->failed || rows_failed(s->rows))
+        b->command_work = run_command(s, cx, b->position, b->command.len, &b->bytes);
+    if (cx->out->failed || rows_failed(s->rows))
         return BATCH_FAILED;
     if (has_script)
         b->bytes += record(s, b);
@@ -272,7 +272,7 @@ static void cut(struct store *s, struct batch_run *b)
         return;
     uint8_t detail[8];
     little_put_u64(detail, b->state == BATCH_CUT_AFTER ? b->command_work : 0);
-    outcome_refusal(b->family.out, REFUSAL_BATCH_CUT, detail, sizeof detail);
+    outcome_refusal(b->context.out, REFUSAL_BATCH_CUT, detail, sizeof detail);
     store_skip_batches_in_flight(s, b->header->node);
 }
 
@@ -304,38 +304,38 @@ static int fail_for_hash_seed(struct store *s)
 
 static int end_batch(struct store *s, struct batch_run *b)
 {
-    struct family *f = &b->family;
-    if (f->lacks_hash_seed)
+    struct op_context *cx = &b->context;
+    if (cx->lacks_hash_seed)
         return fail_for_hash_seed(s);
     if (b->state == BATCH_FAILED)
-        return store_check_run(s, f->out);
+        return store_check_run(s, cx->out);
     if (b->state == BATCH_CUT_BEFORE || b->state == BATCH_CUT_AFTER)
         cut(s, b);
-    if (b->has_budget && pause_if_heavy(s, f->work.done / b->header->work_budget) != 0)
-        f->out->failed = true;
+    if (b->has_budget && pause_if_heavy(s, cx->work.done / b->header->work_budget) != 0)
+        cx->out->failed = true;
     if (s->dry_run == NULL)
-        note_replay_work(s, b->header, f->work.done);
-    return store_check_run(s, f->out);
+        note_replay_work(s, b->header, cx->work.done);
+    return store_check_run(s, cx->out);
 }
 
-static struct family family_of_batch(struct store *s, const struct batch_header *h, struct outcome_buf *out)
+static struct op_context context_of_batch(struct store *s, const struct batch_header *h, struct outcome_buf *out)
 {
-    struct family f = store_family(s, out, s->clock_ms);
+    struct op_context cx = store_context(s, out, s->clock_ms);
     if (s->dry_run == NULL) {
-        f.changed = s->changed;
-        f.changed_ctx = s->changed_ctx;
-        f.feed = s->feed;
+        cx.changed = s->changed;
+        cx.changed_ctx = s->changed_ctx;
+        cx.feed = s->feed;
     }
-    f.is_recovery = s->is_recovering;
+    cx.is_recovery = s->is_recovering;
     if (h->value_bytes_max != 0)
-        f.value_bytes_max = h->value_bytes_max;
+        cx.value_bytes_max = h->value_bytes_max;
     if (h->change_bytes_max != 0)
-        f.change_bytes_max = h->change_bytes_max;
-    f.node = h->node;
-    f.start = h->start;
-    f.ready = &s->ready;
-    f.command_revision = s->revision;
-    return f;
+        cx.change_bytes_max = h->change_bytes_max;
+    cx.node = h->node;
+    cx.start = h->start;
+    cx.ready = &s->ready;
+    cx.command_revision = s->revision;
+    return cx;
 }
 
 static struct bytes commands_of(struct bytes batch)
@@ -362,7 +362,7 @@ int store_run_batch(struct store *s, struct bytes batch, const struct batch_head
     bool has_budget = h->work_budget != 0 && h->node != 0 && store_level(s) >= LEVEL_THIRD;
     struct batch_run b = {.state = BATCH_BETWEEN,
                           .header = h,
-                          .family = family_of_batch(s, h, out),
+                          .context = context_of_batch(s, h, out),
                           .recording = recording,
                           .has_budget = has_budget,
                           .is_paused = has_budget && store_is_paused(s),
@@ -371,12 +371,12 @@ int store_run_batch(struct store *s, struct bytes batch, const struct batch_head
                           .original_rest = commands_of(s->original)};
     if (recording != NULL) {
         const struct script_node *node = s->script_node;
-        b.family.script_time = store_follow_script_time(s, &s->dry_run_time);
-        b.family.wall_us = node != NULL && node->wall_us != NULL ? node->wall_us(node->ctx) : 0;
+        b.context.script_time = store_follow_script_time(s, &s->dry_run_time);
+        b.context.wall_us = node != NULL && node->wall_us != NULL ? node->wall_us(node->ctx) : 0;
     }
     if (has_restarted) {
-        wait_drop_node(&b.family, h->node, h->start);
-        wait_serve(&b.family);
+        wait_drop_node(&b.context, h->node, h->start);
+        wait_serve(&b.context);
     }
     run_commands(s, &b);
     return end_batch(s, &b);

@@ -204,10 +204,10 @@ static size_t weight_of(struct store *s, const struct row *row, size_t max)
         return weight;
     weight += session_lock_count(row);
     struct outcome_buf unused = {0};
-    struct family f = store_family(s, &unused, s->clock_ms);
-    f.work.observer.progress = NULL; /* No command is running. */
-    weight += DUE_ROWS_A_JOB * job_holds_count(&f, (uint64_t)session);
-    return weight + session_keys_weight(&f, (uint64_t)session, DUE_BYTES_A_ROW, max);
+    struct op_context cx = store_context(s, &unused, s->clock_ms);
+    cx.work.observer.progress = NULL; /* No command is running. */
+    weight += DUE_ROWS_A_JOB * job_holds_count(&cx, (uint64_t)session);
+    return weight + session_keys_weight(&cx, (uint64_t)session, DUE_BYTES_A_ROW, max);
 }
 
 struct store_outages *store_outages(struct store *s)
@@ -232,9 +232,9 @@ static uint64_t session_grace_ms(struct store *s, const struct due_row *due, uin
         return 0;
     uint64_t any_ms = expiry_after(row, s->outages.disk_stall), worker_ms = expiry_after(row, s->outages.stall);
     struct outcome_buf unused = {0};
-    struct family f = store_family(s, &unused, s->clock_ms);
-    f.work.observer.progress = NULL; /* No command is running. */
-    return worker_ms > clock_ms && job_holds_count(&f, (uint64_t)id) > 0 ? worker_ms : any_ms;
+    struct op_context cx = store_context(s, &unused, s->clock_ms);
+    cx.work.observer.progress = NULL; /* No command is running. */
+    return worker_ms > clock_ms && job_holds_count(&cx, (uint64_t)id) > 0 ? worker_ms : any_ms;
 }
 
 /* For how long a row is not named, although it may be due. */

@@ -8,13 +8,13 @@
 #include "store/script/stored.h"
 #include "store/store_internal.h"
 
-int store_inspect(struct store *s, uint64_t now_ms, void (*inspect)(struct family *f, void *ctx), void *ctx)
+int store_inspect(struct store *s, uint64_t now_ms, void (*inspect)(struct op_context *cx, void *ctx), void *ctx)
 {
     struct outcome_buf out = {0};
     if (s->fatal != 0)
         return s->fatal;
-    struct family f = store_family(s, &out, now_ms);
-    inspect(&f, ctx);
+    struct op_context cx = store_context(s, &out, now_ms);
+    inspect(&cx, ctx);
     int rc = store_check_run(s, &out);
     outcome_buf_release(&out);
     return rc;
@@ -30,25 +30,25 @@ struct limits {
     } all[LIMITS];
 };
 
-static struct limits read_limits(struct family *f)
+static struct limits read_limits(struct op_context *cx)
 {
     return (struct limits){{
-        {"sessions", HOLDING_SESSIONS, rows_total(f->rows, SPACE_SESSIONS).count, SESSIONS_MAX},
-        {"users", HOLDING_NONE, rows_total(f->rows, SPACE_USERS).count, USERS_MAX},
-        {"scripts", HOLDING_SCRIPTS, stored_count_permanent(f), SCRIPT_KEPT_MAX},
-        {"queues", HOLDING_QUEUES, job_names_count(f, JOB_KIND_QUEUE), job_queues_max(f)},
-        {"workflows", HOLDING_RUNS, job_names_count(f, JOB_KIND_WORKFLOW), WORKFLOWS_MAX},
-        {"running_workflows", HOLDING_RUNNING_RUNS, workflows_count(f, WORKFLOW_RUNNING), WORKFLOWS_RUNNING_MAX},
-        {"pending_workflows", HOLDING_PENDING_RUNS, workflows_count(f, WORKFLOW_PENDING), WORKFLOWS_PENDING_MAX},
-        {"schedules", HOLDING_SCHEDULES, job_names_count(f, JOB_KIND_SCHEDULE), SCHEDULES_MAX},
-        {"schedule_due_names", HOLDING_PERIOD_CLAIMS, job_names_count(f, JOB_KIND_CLAIM), PERIOD_CLAIMS_MAX},
+        {"sessions", HOLDING_SESSIONS, rows_total(cx->rows, SPACE_SESSIONS).count, SESSIONS_MAX},
+        {"users", HOLDING_NONE, rows_total(cx->rows, SPACE_USERS).count, USERS_MAX},
+        {"scripts", HOLDING_SCRIPTS, stored_count_permanent(cx), SCRIPT_KEPT_MAX},
+        {"queues", HOLDING_QUEUES, job_names_count(cx, JOB_KIND_QUEUE), job_queues_max(cx)},
+        {"workflows", HOLDING_RUNS, job_names_count(cx, JOB_KIND_WORKFLOW), WORKFLOWS_MAX},
+        {"running_workflows", HOLDING_RUNNING_RUNS, workflows_count(cx, WORKFLOW_RUNNING), WORKFLOWS_RUNNING_MAX},
+        {"pending_workflows", HOLDING_PENDING_RUNS, workflows_count(cx, WORKFLOW_PENDING), WORKFLOWS_PENDING_MAX},
+        {"schedules", HOLDING_SCHEDULES, job_names_count(cx, JOB_KIND_SCHEDULE), SCHEDULES_MAX},
+        {"schedule_due_names", HOLDING_PERIOD_CLAIMS, job_names_count(cx, JOB_KIND_CLAIM), PERIOD_CLAIMS_MAX},
     }};
 }
 
-void store_each_limit(struct family *f, void (*each)(void *ctx, const char *name, uint64_t used, uint64_t max),
+void store_each_limit(struct op_context *cx, void (*each)(void *ctx, const char *name, uint64_t used, uint64_t max),
                       void *ctx)
 {
-    const struct limits limits = read_limits(f);
+    const struct limits limits = read_limits(cx);
     for (const struct limit *l = limits.all; l < limits.all + LIMITS; l++)
         each(ctx, l->name, l->used, l->max);
 }
@@ -78,15 +78,15 @@ static void report_holder(void *ctx, struct bytes user, uint64_t held)
 }
 
 /* The only user of a cluster holds everything that removed users have not left behind. */
-void store_each_holder(struct family *f, store_holder_fn *each, void *ctx)
+void store_each_holder(struct op_context *cx, store_holder_fn *each, void *ctx)
 {
-    const struct limits limits = read_limits(f);
+    const struct limits limits = read_limits(cx);
     struct holders h = {.each = each, .ctx = ctx};
-    if (!users_are_several(f->rows))
-        users_each(f->rows, note_only_user, &h);
+    if (!users_are_several(cx->rows))
+        users_each(cx->rows, note_only_user, &h);
     for (const struct limit *l = limits.all; l < limits.all + LIMITS; l++) {
         h.rest = *l;
-        holdings_each_user(f, l->holding, report_holder, &h);
+        holdings_each_user(cx, l->holding, report_holder, &h);
         if (l->holding != HOLDING_NONE && h.only_user.len > 0 && h.rest.used > 0)
             each(ctx, l->name, user_name_bytes(&h.only_user), h.rest.used);
     }

@@ -7,7 +7,7 @@
 #include "store/files/lag.h"
 #include "store/files/merge.h"
 #include "store/files/warmer.h"
-#include "store/context/family.h"
+#include "store/context/op.h"
 #include "store/context/rereads.h"
 #include "store/context/version_rules.h"
 #include "store/coordination/wait.h"
@@ -72,7 +72,7 @@ struct store {
     bool reading_ahead;                /* if any. */
     uint64_t piece_revision, piece_ms; /* When it began. */
     struct command command;            /* The decoder's scratch. */
-    struct family_keeps keeps;
+    struct op_scratch keeps;
     struct rereads rereads;
     struct versions versions;
     struct script_cache script_cache;
@@ -162,7 +162,7 @@ void store_stop_reading_ahead(struct store *s);
 void store_build_key_index(struct store *s);
 
 /* The context in which a command runs against the current state. */
-struct family store_family(struct store *s, struct outcome_buf *out, uint64_t now_ms);
+struct op_context store_context(struct store *s, struct outcome_buf *out, uint64_t now_ms);
 /* Returns 0, or the error that occurred while commands ran. An error is fatal for the store. */
 int store_check_run(struct store *s, const struct outcome_buf *out);
 

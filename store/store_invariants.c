@@ -41,7 +41,7 @@ static bool check_row(void *ctx, const struct row *row)
         value_check_invariants(c, row);
     else if (checkers[row->space] != NULL)
         checkers[row->space](c, row);
-    return invariant(c, row->version <= *c->f->revision, "store: no row is newer than the revision");
+    return invariant(c, row->version <= *c->cx->revision, "store: no row is newer than the revision");
 }
 
 static bool check_owned(void *ctx, const struct row *row)
@@ -62,7 +62,7 @@ static void check_ledger(struct invariants *c, const struct store *s)
     const struct teams *t = &s->usage.teams;
     if (!ledger_has_prefixes(kept, t->prefixes, t->n_prefixes))
         return;
-    struct ledger *found = ledger_open(c->f->rows, t->prefixes, t->n_prefixes);
+    struct ledger *found = ledger_open(c->cx->rows, t->prefixes, t->n_prefixes);
     if (!invariant(c, found != NULL, "store: the check has enough memory"))
         return;
     ledger_advance(found, SIZE_MAX);
@@ -76,7 +76,7 @@ static void check_ledger(struct invariants *c, const struct store *s)
 
 static void check_copy(struct invariants *c, const struct store *s)
 {
-    struct rows *copy = c->f->rows;
+    struct rows *copy = c->cx->rows;
     for (enum space space = 0; space < SPACE_N; space++) {
         struct rows_total kept = rows_total(s->rows, space), found = rows_total(copy, space);
         bool is_same = kept.count == found.count && kept.expiring == found.expiring && kept.hash == found.hash;
@@ -93,18 +93,18 @@ static void check_copy(struct invariants *c, const struct store *s)
 const char *store_check_invariants(struct store *s)
 {
     struct outcome_buf out = {0};
-    struct family f = store_family(s, &out, s->clock_ms);
-    struct invariants c = {.f = &f};
+    struct op_context cx = store_context(s, &out, s->clock_ms);
+    struct invariants c = {.cx = &cx};
     if (s->fatal != 0)
         return NULL;
-    f.work.observer.progress = NULL;
+    cx.work.observer.progress = NULL;
     invariant(&c, s->durable <= s->merged && s->merged <= s->flushed && s->flushed <= s->applied,
               "store: durable <= merged <= flushed <= applied");
     invariant(&c, !wait_has_ready(&s->ready), "store: waiters are served before a command ends");
-    if (rows_copy(s->rows, s->db, &f.rows) != 0)
+    if (rows_copy(s->rows, s->db, &cx.rows) != 0)
         return "store: all rows can be read";
     check_copy(&c, s);
     check_ledger(&c, s);
-    rows_close(f.rows);
+    rows_close(cx.rows);
     return out.failed ? "store: the check has enough memory" : c.violated;
 }

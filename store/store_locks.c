@@ -35,12 +35,12 @@ static bool collect(void *ctx, const struct row *row)
 static void show(struct store *s, const struct step *step)
 {
     struct outcome_buf none = {0};
-    struct family f = {.rows = s->rows, .keeps = &s->keeps, .out = &none};
+    struct op_context cx = {.rows = s->rows, .keeps = &s->keeps, .out = &none};
     struct outcome name;
     struct lock_view view;
     for (size_t at = 0; !step->names.failed && at < step->names.len;) {
         at += outcome_next(step->names.base + at, step->names.len - at, &name);
-        if (lock_view(&f, bytes_at(name.bytes, name.len), &view))
+        if (lock_view(&cx, bytes_at(name.bytes, name.len), &view))
             step->walk->each(step->walk->ctx, &view);
     }
 }
@@ -64,7 +64,7 @@ int store_session_name(struct store *s, uint64_t session, char ret[STORE_SESSION
     struct outcome name = {0};
     if (s->fatal != 0)
         return s->fatal;
-    session_put_name(&(struct family){.rows = s->rows, .out = &out}, session);
+    session_put_name(&(struct op_context){.rows = s->rows, .out = &out}, session);
     if (!out.failed && outcome_next(out.base, out.len, &name) > 0)
         memcpy(ret, name.bytes, name.len);
     *ret_len = name.len;

@@ -66,12 +66,12 @@ static int end_clients(struct store *s)
 }
 
 /* Below feature level 4, job IDs come from the queue's own counter and not from the revision (job_ids.h). */
-static void refound_queue(struct family *f, struct bytes name, const struct refound *r)
+static void refound_queue(struct op_context *cx, struct bytes name, const struct refound *r)
 {
     struct job_queue q;
-    if (!job_queue_open(f, name, &q))
+    if (!job_queue_open(cx, name, &q))
         return;
-    if (r->may_lack_writes && f->level < LEVEL_FOURTH && q.fields[QUEUE_SEQUENCE] < (int64_t)r->revision)
+    if (r->may_lack_writes && cx->level < LEVEL_FOURTH && q.fields[QUEUE_SEQUENCE] < (int64_t)r->revision)
         q.fields[QUEUE_SEQUENCE] = (int64_t)r->revision;
     if (r->pauses && q.fields[QUEUE_PAUSED] != 0)
         r->was_paused(r->ctx, false, name);
@@ -79,25 +79,25 @@ static void refound_queue(struct family *f, struct bytes name, const struct refo
     job_queue_close(&q);
 }
 
-static void pause_schedule(struct family *f, struct bytes name, const struct refound *r)
+static void pause_schedule(struct op_context *cx, struct bytes name, const struct refound *r)
 {
     struct schedule s;
-    if (!schedule_load(f, name, &s))
+    if (!schedule_load(cx, name, &s))
         return;
     if (s.fields[SCHEDULE_PAUSED] != 0)
         r->was_paused(r->ctx, true, name);
     s.fields[SCHEDULE_PAUSED] = 1;
     s.fields[SCHEDULE_OBSTACLE] = OBSTACLE_NONE;
-    schedule_store(f, &s);
+    schedule_store(cx, &s);
 }
 
-static void each_name(struct family *f, enum job_kind kind, const struct refound *r,
-                      void (*visit)(struct family *f, struct bytes name, const struct refound *r))
+static void each_name(struct op_context *cx, enum job_kind kind, const struct refound *r,
+                      void (*visit)(struct op_context *cx, struct bytes name, const struct refound *r))
 {
     /* A name with a zero byte appended is the least name after it. */
-    for (struct job_key name = {0}; job_names_seek(f, kind, job_key_bytes(&name), &name);
+    for (struct job_key name = {0}; job_names_seek(cx, kind, job_key_bytes(&name), &name);
          job_key_add_number(&name, 0, 1))
-        visit(f, job_key_bytes(&name), r);
+        visit(cx, job_key_bytes(&name), r);
 }
 
 static void rejoin_queues(struct workflow *w)
@@ -109,13 +109,13 @@ static void rejoin_queues(struct workflow *w)
 }
 
 /* No run has a worker any more. */
-static void each_run_with_locks(struct family *f, void (*change)(struct workflow *w))
+static void each_run_with_locks(struct op_context *cx, void (*change)(struct workflow *w))
 {
     struct workflow w;
     for (enum workflow_state state = WORKFLOW_IDLE; state <= WORKFLOW_STOPPED; state++) {
-        for (struct job_key name = {0}; job_names_seek(f, workflows_names_kind(state), job_key_bytes(&name), &name);
+        for (struct job_key name = {0}; job_names_seek(cx, workflows_names_kind(state), job_key_bytes(&name), &name);
              job_key_add_number(&name, 0, 1)) {
-            if (!workflow_open(f, job_key_bytes(&name), &w) || !w.run.has_locks)
+            if (!workflow_open(cx, job_key_bytes(&name), &w) || !w.run.has_locks)
                 continue;
             change(&w);
             workflow_store(&w);
@@ -124,22 +124,22 @@ static void each_run_with_locks(struct family *f, void (*change)(struct workflow
 }
 
 /* A run gets its locks back under new tokens, before any waiting run can take them. */
-static void renew_locks_of_runs(struct family *f)
+static void renew_locks_of_runs(struct op_context *cx)
 {
-    each_run_with_locks(f, workflow_locks_release);
-    each_run_with_locks(f, workflow_locks_restore);
-    each_run_with_locks(f, rejoin_queues);
+    each_run_with_locks(cx, workflow_locks_release);
+    each_run_with_locks(cx, workflow_locks_restore);
+    each_run_with_locks(cx, rejoin_queues);
 }
 
 static int refound_jobs(struct store *s, const struct refound *r)
 {
     struct outcome_buf unused = {0};
-    struct family f = store_family(s, &unused, s->clock_ms);
-    f.ready = &s->ready;
-    each_name(&f, JOB_KIND_QUEUE, r, refound_queue);
-    renew_locks_of_runs(&f);
+    struct op_context cx = store_context(s, &unused, s->clock_ms);
+    cx.ready = &s->ready;
+    each_name(&cx, JOB_KIND_QUEUE, r, refound_queue);
+    renew_locks_of_runs(&cx);
     if (r->pauses)
-        each_name(&f, JOB_KIND_SCHEDULE, r, pause_schedule);
+        each_name(&cx, JOB_KIND_SCHEDULE, r, pause_schedule);
     return store_check_run(s, &unused);
 }
 
@@ -152,26 +152,27 @@ static bool collect_key(void *keys, const struct row *row)
 }
 
 /* A run's lock protects the steps that a worker is running, and that worker relies on its session. */
-static void note_session(struct family *f, struct bytes key, struct longest_hold *longest)
+static void note_session(struct op_context *cx, struct bytes key, struct longest_hold *longest)
 {
     int64_t id;
-    const struct row *row = rows_get_in(f->rows, SPACE_SESSIONS, key.base, key.len);
+    const struct row *row = rows_get_in(cx->rows, SPACE_SESSIONS, key.base, key.len);
     int64_t ttl_ms = row != NULL ? row->wall_ms : 0;
     if (ttl_ms > longest->ms && number_read_int(key.base, key.len, &id) &&
-        (session_lock_count(row) > 0 || job_holds_count(f, (uint64_t)id) > 0))
+        (session_lock_count(row) > 0 || job_holds_count(cx, (uint64_t)id) > 0))
         *longest = (struct longest_hold){.ms = ttl_ms};
 }
 
 /* The copy may lack the last extension, or a waiter's grant, so the full lease counts. More than that is left if the
  * last extension was shorter than an earlier one. */
-static void note_lease(struct family *f, struct bytes key, struct longest_hold *longest)
+static void note_lease(struct op_context *cx, struct bytes key, struct longest_hold *longest)
 {
     struct bytes name;
     uint64_t token;
     struct lock_record r;
-    if (!lock_record_key_parse(key, &name, &token) || !lock_peek(f->rows, name, token, &r))
+    if (!lock_record_key_parse(key, &name, &token) || !lock_peek(cx->rows, name, token, &r))
         return;
-    int64_t left_ms = r.holds ? r.until_ms - (int64_t)f->clock_ms : 0, ms = left_ms > r.lease_ms ? left_ms : r.lease_ms;
+    int64_t left_ms = r.holds ? r.until_ms - (int64_t)cx->clock_ms : 0,
+            ms = left_ms > r.lease_ms ? left_ms : r.lease_ms;
     if (lock_record_has_entries(&r) && ms > longest->ms) {
         longest->ms = ms;
         escape_line(name, longest->lock, sizeof longest->lock);
@@ -181,14 +182,14 @@ static void note_lease(struct family *f, struct bytes key, struct longest_hold *
 int store_longest_hold(struct store *s, struct longest_hold *longest)
 {
     struct outcome_buf unused = {0};
-    struct family f = store_family(s, &unused, s->clock_ms);
+    struct op_context cx = store_context(s, &unused, s->clock_ms);
     struct buf keys = {0};
     rows_walk_in(s->rows, SPACE_SESSIONS, 0, collect_key, &keys);
     rows_walk_in(s->rows, SPACE_WAITS, 0, collect_key, &keys);
     for (size_t at = 0; !keys.failed && at < keys.len;) {
         struct bytes key = waiter_next_key(bytes_at(keys.base, keys.len), &at);
-        note_session(&f, key, longest); /* Each ignores the keys of other rows. */
-        note_lease(&f, key, longest);
+        note_session(&cx, key, longest); /* Each ignores the keys of other rows. */
+        note_lease(&cx, key, longest);
     }
     int rc = keys.failed ? store_fail(s, STORE_ENOMEM, "out of memory") : store_check_run(s, &unused);
     buf_release(&keys);
@@ -198,15 +199,15 @@ int store_longest_hold(struct store *s, struct longest_hold *longest)
 int store_refound_user(struct store *s, struct bytes name, const struct bytes *text)
 {
     struct outcome_buf unused = {0};
-    struct family f = store_family(s, &unused, s->clock_ms);
+    struct op_context cx = store_context(s, &unused, s->clock_ms);
     struct user u = {0};
     uint64_t version = s->revision + 2; /* As for ACL SETUSER. */
-    if (!users_find(s->rows, name, &u) && f.level >= LEVEL_THIRD)
+    if (!users_find(s->rows, name, &u) && cx.level >= LEVEL_THIRD)
         u.created = version;
     if (text != NULL) {
         u.text = *text;
         u.narrowed = version;
-        users_put(&f, name, &u);
+        users_put(&cx, name, &u);
     } else {
         rows_delete_in(s->rows, SPACE_USERS, name.base, name.len);
     }

@@ -144,18 +144,18 @@ bool store_has_user_quota(const struct store *s)
 }
 
 /* For reading between commands. */
-static struct family idle_family(struct store *s, struct outcome_buf *unused)
+static struct op_context idle_context(struct store *s, struct outcome_buf *unused)
 {
-    struct family f = store_family(s, unused, s->clock_ms);
-    f.work.observer.progress = NULL;
-    return f;
+    struct op_context cx = store_context(s, unused, s->clock_ms);
+    cx.work.observer.progress = NULL;
+    return cx;
 }
 
 static uint64_t held_by(struct store *s, enum holding kind, struct bytes user)
 {
     struct outcome_buf unused = {0};
-    struct family f = idle_family(s, &unused);
-    return holdings_of(&f, kind, user);
+    struct op_context cx = idle_context(s, &unused);
+    return holdings_of(&cx, kind, user);
 }
 
 static uint64_t average_bytes(const struct store *s, enum space space)
@@ -199,6 +199,6 @@ uint64_t store_sessions_of(struct store *s, struct bytes user)
 bool store_has_queue(struct store *s, struct bytes name)
 {
     struct outcome_buf unused = {0};
-    struct family f = idle_family(s, &unused);
-    return name.len > 0 && name.len <= JOB_NAME_BYTES_MAX && jobs_record(&f, JOB_KIND_QUEUE, name) != NULL;
+    struct op_context cx = idle_context(s, &unused);
+    return name.len > 0 && name.len <= JOB_NAME_BYTES_MAX && jobs_record(&cx, JOB_KIND_QUEUE, name) != NULL;
 }

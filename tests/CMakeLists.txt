@@ -26,9 +26,9 @@ endif()
 
 # The programs with commands that crash or hang (support/buggy_ops.c).
 add_executable(buggy_holdfastd ../node/server/main.c support/buggy_ops.c)
-target_link_libraries(buggy_holdfastd hf_node_server -Wl,--wrap=family_run)
+target_link_libraries(buggy_holdfastd hf_node_server -Wl,--wrap=op_run)
 add_executable(buggy_holdfast ../node/cli/full/main.c support/buggy_ops.c)
-target_link_libraries(buggy_holdfast hf_node_cli_full -Wl,--wrap=family_run)
+target_link_libraries(buggy_holdfast hf_node_cli_full -Wl,--wrap=op_run)
 set_target_properties(buggy_holdfastd buggy_holdfast PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
 
 add_subdirectory(sim simulator) # The program is tests/sim in the build directory.
@@ -44,7 +44,7 @@ target_link_options(test_node_idle_waiters PRIVATE LINKER:--wrap=conn_check_bloc
 target_link_options(test_node_no_hash_seed PRIVATE LINKER:--wrap=hash_seed_set)
 target_link_options(test_node_open PRIVATE LINKER:--wrap=cluster_open)
 target_link_options(test_node_scrubber PRIVATE LINKER:--wrap=scrub_start,--wrap=scrub_set_pace,--wrap=scrub_report)
-target_link_options(test_node_work_rates PRIVATE LINKER:--wrap=family_run)
+target_link_options(test_node_work_rates PRIVATE LINKER:--wrap=op_run)
 target_link_options(test_store_base PRIVATE LINKER:--wrap=fsync)
 target_link_options(test_store_queues PRIVATE LINKER:--wrap=rows_get_in,--wrap=rows_walk_in)
 target_link_options(test_store_pacing PRIVATE LINKER:--wrap=pacer_set,--wrap=merger_take,--wrap=worker_rest

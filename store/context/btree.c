@@ -9,9 +9,9 @@
 
 #define WORK_LEVEL 12 /* To search one node. */
 
-void btree_open(struct family *f, struct parts_head *head, uint64_t root, struct bytes small, struct btree *ret)
+void btree_open(struct op_context *cx, struct parts_head *head, uint64_t root, struct bytes small, struct btree *ret)
 {
-    ret->f = f;
+    ret->cx = cx;
     ret->head = head;
     ret->root = root;
     ret->height = 0;
@@ -32,7 +32,7 @@ void btree_write_level(struct btree *t, unsigned height)
 {
     struct btree_level *level = &t->levels[height];
     if (level->changed)
-        parts_put(t->f, t->head->id, level->number, bytes_at(level->node.data, level->node.len));
+        parts_put(t->cx, t->head->id, level->number, bytes_at(level->node.data, level->node.len));
     level->changed = false;
 }
 
@@ -53,10 +53,10 @@ struct bytes btree_small(const struct btree *t)
 struct btree_node *btree_root(struct btree *t)
 {
     if (t->levels[t->height].number != t->root) {
-        const struct row *row = parts_get(t->f, t->head->id, t->root);
+        const struct row *row = parts_get(t->cx, t->head->id, t->root);
         t->height = row == NULL ? 0 : row->value[0];
         assert(t->height < BTREE_LEVELS_MAX);
-        btree_node_load(&t->levels[t->height].node, row == NULL ? bytes_at(NULL, 0) : family_value(row));
+        btree_node_load(&t->levels[t->height].node, row == NULL ? bytes_at(NULL, 0) : row_bytes(row));
         t->levels[t->height].number = t->root;
     }
     return &t->levels[t->height].node;
@@ -67,15 +67,15 @@ bool btree_enter(struct btree *t, unsigned height, unsigned at)
     struct btree_level *child = &t->levels[height - 1];
     uint64_t number = btree_node_link(&t->levels[height].node, at).child;
     t->levels[height].at = at;
-    work_add(&t->f->work, WORK_LEVEL);
+    work_add(&t->cx->work, WORK_LEVEL);
     if (child->number == number)
         return true;
     t->has_leaf_rank = false;
     btree_write_level(t, height - 1);
-    const struct row *row = parts_get(t->f, t->head->id, number);
+    const struct row *row = parts_get(t->cx, t->head->id, number);
     if (row == NULL)
         return false;
-    btree_node_load(&child->node, family_value(row));
+    btree_node_load(&child->node, row_bytes(row));
     child->number = number;
     return true;
 }
@@ -84,7 +84,7 @@ bool btree_enter(struct btree *t, unsigned height, unsigned at)
 
 bool btree_get_overflow(struct btree *t, uint64_t overflow, struct btree_entry *ret)
 {
-    const struct row *row = parts_get(t->f, t->head->id, overflow);
+    const struct row *row = parts_get(t->cx, t->head->id, overflow);
     if (row == NULL || row->value[0] != BTREE_OVERFLOW)
         return false;
     const uint8_t *key = row->value + BTREE_OVERFLOW_HEAD_BYTES;
@@ -166,7 +166,7 @@ static bool seek(struct btree *t, const struct target *target, bool *ret_found)
             return false;
         }
     }
-    work_add(&t->f->work, WORK_LEVEL);
+    work_add(&t->cx->work, WORK_LEVEL);
     t->levels[0].at = search(t, &t->levels[0].node, 0, target, ret_found);
     return true;
 }
@@ -232,7 +232,7 @@ static void seek_rank(struct btree *t, uint64_t rank)
 
 bool btree_at(struct btree *t, uint64_t rank, struct btree_entry *ret)
 {
-    work_add(&t->f->work, 1);
+    work_add(&t->cx->work, 1);
     if (!leaf_has_rank(t, rank))
         seek_rank(t, rank);
     return leaf_has_rank(t, rank) && leaf_entry(t, (unsigned)(rank - t->leaf_rank), ret);

@@ -29,7 +29,7 @@ struct btree_level {
 };
 
 struct btree {
-    struct family *f;
+    struct op_context *cx;
     struct parts_head *head; /* Shared by the trees of one value. They maintain `id`, `bytes` and `next`. */
     uint64_t root;           /* The number of the root's part. */
     unsigned height;         /* Of the root; a leaf has 0. */
@@ -40,7 +40,7 @@ struct btree {
 };
 
 /* `small` is the encoded root while head->id is 0; empty for an empty tree. */
-void btree_open(struct family *f, struct parts_head *head, uint64_t root, struct bytes small, struct btree *ret);
+void btree_open(struct op_context *cx, struct parts_head *head, uint64_t root, struct bytes small, struct btree *ret);
 /* Writes the changed nodes. Only for a value that has an id. */
 void btree_flush(struct btree *t);
 /* The encoded root, for a value that has no id. */

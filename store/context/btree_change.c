@@ -17,7 +17,7 @@ static const struct btree_cell no_separator = {.overflow = 0};
 static uint64_t new_part(struct btree *t)
 {
     if (t->head->id == 0) {
-        t->head->id = parts_new_id(t->f);
+        t->head->id = parts_new_id(t->cx);
         t->head->next = PARTS_TREES_MAX + 1;
     }
     return t->head->next++;
@@ -25,14 +25,14 @@ static uint64_t new_part(struct btree *t)
 
 static void write_node(struct btree *t, uint64_t number, const struct btree_node *node)
 {
-    parts_put(t->f, t->head->id, number, bytes_at(node->data, node->len));
+    parts_put(t->cx, t->head->id, number, bytes_at(node->data, node->len));
 }
 
 static void begin_change(struct btree *t)
 {
     t->changed = true;
     t->has_leaf_rank = false;
-    work_add(&t->f->work, WORK_CELL_CHANGED);
+    work_add(&t->cx->work, WORK_CELL_CHANGED);
 }
 
 /* The cell refers to the given bytes. A long entry is written to a new part. False: out of memory. */
@@ -42,7 +42,7 @@ static bool make_cell(struct btree *t, struct bytes key, struct bytes value, str
     if (!btree_is_long(key.len, value.len))
         return true;
     size_t len = BTREE_OVERFLOW_HEAD_BYTES + key.len + value.len;
-    uint8_t *part = family_scratch(t->f, len);
+    uint8_t *part = op_allocate(t->cx, len);
     if (part == NULL)
         return false;
     part[0] = BTREE_OVERFLOW;
@@ -54,7 +54,7 @@ static bool make_cell(struct btree *t, struct bytes key, struct bytes value, str
     ret->overflow = new_part(t);
     ret->key.len = key.len < BTREE_PREFIX_BYTES_MAX ? key.len : BTREE_PREFIX_BYTES_MAX;
     ret->value.len = 0;
-    parts_put(t->f, t->head->id, ret->overflow, bytes_at(part, len));
+    parts_put(t->cx, t->head->id, ret->overflow, bytes_at(part, len));
     free(part);
     return true;
 }
@@ -63,7 +63,7 @@ static void free_overflow(struct btree *t, const struct btree_node *node, unsign
 {
     uint64_t overflow = btree_node_cell(node, at).overflow;
     if (overflow != 0)
-        parts_delete(t->f, t->head->id, overflow);
+        parts_delete(t->cx, t->head->id, overflow);
 }
 
 /* Adds to the totals of the leaf on the path, in all nodes above it. Negative numbers wrap around. */
@@ -109,7 +109,7 @@ static bool link_leaf(struct btree *t, unsigned at, struct btree_level *parent, 
     struct btree_cell left = btree_node_cell(&t->levels[0].node, at - 1);
     struct btree_cell right = btree_node_cell(&t->levels[0].node, at), separator;
     struct bytes upper = btree_whole_key(t, &right);
-    uint8_t *copy = family_scratch(t->f, upper.len);
+    uint8_t *copy = op_allocate(t->cx, upper.len);
     if (copy == NULL)
         return false;
     memcpy(copy, upper.base, upper.len);
@@ -117,7 +117,7 @@ static bool link_leaf(struct btree *t, unsigned at, struct btree_level *parent, 
     size_t common = 0;
     while (common < lower.len && common + 1 < upper.len && lower.base[common] == copy[common])
         common++;
-    work_add(&t->f->work, upper.len / WORK_BYTES_A_UNIT + common / 4);
+    work_add(&t->cx->work, upper.len / WORK_BYTES_A_UNIT + common / 4);
     bool ok = make_cell(t, bytes_at(copy, common + 1), bytes_at(NULL, 0), &separator);
     if (ok)
         btree_node_insert(&parent->node, parent->at + 1, link, &separator);
@@ -146,7 +146,7 @@ static bool split(struct btree *t, unsigned height, unsigned at)
     btree_node_set_link(&parent->node, parent->at++, link_to(level->number, &level->node));
     parent->changed = true;
     write_node(t, link.child, &right);
-    work_add(&t->f->work, WORK_NODE_REBUILT);
+    work_add(&t->cx->work, WORK_NODE_REBUILT);
     return true;
 }
 
@@ -220,10 +220,10 @@ static void absorb(struct btree *t, unsigned height, unsigned at, const struct b
         free_overflow(t, parent, at);
     btree_node_append(&left->node, right, height > 1 ? 1 : 0);
     left->changed = true;
-    parts_delete(t->f, t->head->id, btree_node_link(parent, at).child);
+    parts_delete(t->cx, t->head->id, btree_node_link(parent, at).child);
     btree_node_remove(parent, at, 1);
     btree_node_set_link(parent, at - 1, link_to(left->number, &left->node));
-    work_add(&t->f->work, WORK_NODE_REBUILT);
+    work_add(&t->cx->work, WORK_NODE_REBUILT);
 }
 
 /* Merges the child at `at` of the node at `height` with a neighbor, if it has become small. */
@@ -238,11 +238,11 @@ static void merge_if_small(struct btree *t, unsigned height, unsigned at)
         if (side == 0 ? at == 0 : at + 1 == btree_node_n(parent))
             continue;
         const struct row *row =
-            parts_get(t->f, t->head->id, btree_node_link(parent, side == 0 ? at - 1 : at + 1).child);
+            parts_get(t->cx, t->head->id, btree_node_link(parent, side == 0 ? at - 1 : at + 1).child);
         if (row == NULL || len + row->value_len > limit / 4 * 3)
             continue;
         struct btree_node right;
-        btree_node_load(&right, side == 0 ? bytes_at(child->node.data, len) : family_value(row));
+        btree_node_load(&right, side == 0 ? bytes_at(child->node.data, len) : row_bytes(row));
         if (side == 1 || btree_enter(t, height, at - 1))
             absorb(t, height, at + side, &right);
         return;
@@ -263,7 +263,7 @@ static void shrink(struct btree *t)
                 return;
             free_overflow(t, root, 0);
             forget_level(t, t->height--);
-            parts_delete(t->f, t->head->id, t->levels[t->height].number);
+            parts_delete(t->cx, t->head->id, t->levels[t->height].number);
         }
         t->levels[t->height].number = t->root;
         t->levels[t->height].changed = true;
@@ -282,7 +282,7 @@ static uint64_t remove_cells(struct btree *t, unsigned height, unsigned at, unsi
         forget_level(t, h);
     }
     if (t->head->id != 0)
-        btree_parts_discard_cells(t->f, t->head->id, node, at, n);
+        btree_parts_discard_cells(t->cx, t->head->id, node, at, n);
     btree_node_remove(node, at, n);
     return bytes;
 }

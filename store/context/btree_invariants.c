@@ -26,11 +26,11 @@ static struct bytes check_cell(struct invariants *c, struct btree *t, const stru
 static bool load_child(struct invariants *c, struct btree *t, struct btree_link link, unsigned height,
                        struct btree_node *ret)
 {
-    const struct row *row = parts_get(c->f, t->head->id, link.child);
+    const struct row *row = parts_get(c->cx, t->head->id, link.child);
     if (!invariant(c, row != NULL && link.child < t->head->next, "tree: every child exists") ||
         !invariant(c, row->value[0] == height, "tree: all leaves have the same depth"))
         return false;
-    btree_node_load(ret, family_value(row));
+    btree_node_load(ret, row_bytes(row));
     struct btree_link total = btree_node_total(ret, 0, btree_node_n(ret));
     invariant(c, total.count > 0, "tree: only the root may be empty");
     return invariant(c, total.count == link.count && total.bytes == link.bytes,

@@ -16,21 +16,21 @@
 
 /* Its bytes are the value of the trash row, once the head is filled in. */
 struct walk {
-    struct family *f;
+    struct op_context *cx;
     uint64_t id;
     uint8_t *base;
     size_t len, cap;
 };
 
-static struct walk walk_of(struct family *f, uint64_t id)
+static struct walk walk_of(struct op_context *cx, uint64_t id)
 {
-    return (struct walk){.f = f, .id = id, .len = TRASH_HEAD_BYTES};
+    return (struct walk){.cx = cx, .id = id, .len = TRASH_HEAD_BYTES};
 }
 
 static void push(struct walk *w, uint64_t number)
 {
     if (!vec_reserve(&w->base, &w->cap, w->len + 8)) {
-        w->f->out->failed = true;
+        w->cx->out->failed = true;
         return;
     }
     little_put_u64(w->base + w->len, number);
@@ -46,7 +46,7 @@ static void push_cells(struct walk *w, const struct btree_node *node, unsigned a
         if (btree_node_height(node) > 0)
             push(w, btree_node_link(node, i).child);
     }
-    work_add(&w->f->work, n);
+    work_add(&w->cx->work, n);
 }
 
 static void push_roots(struct walk *w)
@@ -62,11 +62,11 @@ static const struct row *walk_next(struct walk *w, uint64_t *ret_number)
     while (row == NULL && w->len > TRASH_HEAD_BYTES) {
         w->len -= 8;
         *ret_number = little_u64(w->base + w->len);
-        row = parts_get(w->f, w->id, *ret_number);
+        row = parts_get(w->cx, w->id, *ret_number);
     }
     if (row != NULL && row->value[0] != BTREE_OVERFLOW) {
         struct btree_node node;
-        btree_node_load(&node, family_value(row));
+        btree_node_load(&node, row_bytes(row));
         push_cells(w, &node, 0, btree_node_n(&node));
     }
     return row;
@@ -79,7 +79,7 @@ static bool delete_some(struct walk *w, size_t max)
     uint64_t number;
     for (size_t n = 0; n < max && (row = walk_next(w, &number)) != NULL;) {
         n += 1 + row->value_len / BYTES_A_PART;
-        parts_delete(w->f, w->id, number);
+        parts_delete(w->cx, w->id, number);
     }
     return w->len == TRASH_HEAD_BYTES;
 }
@@ -89,30 +89,31 @@ static void save(struct walk *w, struct bytes key)
     little_put_u64(w->base, 0);
     little_put_u64(w->base + 8, w->id);
     little_put_u64(w->base + 16, TRASH_OF_TREE);
-    family_put_in(w->f, parts_space(w->id, SPACE_TRASH), key, NULL, VALUE_RAW, bytes_at(w->base, w->len),
-                  family_expiry(w->f, 1, 0));
+    space_put(w->cx, parts_space(w->id, SPACE_TRASH), key, NULL, VALUE_RAW, bytes_at(w->base, w->len),
+              expiry_from_now(w->cx, 1, 0));
 }
 
 static void discard(struct walk *w)
 {
     uint8_t key[8];
-    if (!delete_some(w, footprint_is_tight(w->f) ? 0 : PARTS_AT_ONCE)) {
-        little_put_u64(key, parts_new_id(w->f));
+    if (!delete_some(w, footprint_is_tight(w->cx) ? 0 : PARTS_AT_ONCE)) {
+        little_put_u64(key, parts_new_id(w->cx));
         save(w, bytes_at(key, sizeof key));
     }
     free(w->base);
 }
 
-void btree_parts_discard(struct family *f, uint64_t id)
+void btree_parts_discard(struct op_context *cx, uint64_t id)
 {
-    struct walk w = walk_of(f, id);
+    struct walk w = walk_of(cx, id);
     push_roots(&w);
     discard(&w);
 }
 
-void btree_parts_discard_cells(struct family *f, uint64_t id, const struct btree_node *node, unsigned at, unsigned n)
+void btree_parts_discard_cells(struct op_context *cx, uint64_t id, const struct btree_node *node, unsigned at,
+                               unsigned n)
 {
-    struct walk w = walk_of(f, id);
+    struct walk w = walk_of(cx, id);
     push_cells(&w, node, at, n);
     discard(&w);
 }
@@ -122,39 +123,39 @@ bool btree_parts_is_trash(struct bytes value)
     return little_u64(value.base + 16) == TRASH_OF_TREE;
 }
 
-static struct walk walk_of_trash(struct family *f, struct bytes value)
+static struct walk walk_of_trash(struct op_context *cx, struct bytes value)
 {
-    struct walk w = walk_of(f, little_u64(value.base + 8));
+    struct walk w = walk_of(cx, little_u64(value.base + 8));
     for (size_t at = TRASH_HEAD_BYTES; at < value.len; at += 8)
         push(&w, little_u64(value.base + at));
     return w;
 }
 
-void btree_parts_read_trash(struct family *f, struct bytes value)
+void btree_parts_read_trash(struct op_context *cx, struct bytes value)
 {
-    struct walk w = walk_of_trash(f, value);
+    struct walk w = walk_of_trash(cx, value);
     for (uint64_t number; walk_next(&w, &number) != NULL;)
         continue;
     free(w.base);
 }
 
-void btree_parts_collect(struct family *f, struct bytes key, struct bytes value)
+void btree_parts_collect(struct op_context *cx, struct bytes key, struct bytes value)
 {
-    struct walk w = walk_of_trash(f, value);
+    struct walk w = walk_of_trash(cx, value);
     enum space space = parts_space(w.id, SPACE_TRASH);
     if (delete_some(&w, PARTS_A_TURN))
-        family_delete_in(f, space, key, rows_get_in(f->rows, space, key.base, key.len));
+        space_delete(cx, space, key, rows_get_in(cx->rows, space, key.base, key.len));
     else
         save(&w, key);
     free(w.base);
 }
 
-void btree_parts_copy(struct family *f, uint64_t id, uint64_t to)
+void btree_parts_copy(struct op_context *cx, uint64_t id, uint64_t to)
 {
-    struct walk w = walk_of(f, id);
+    struct walk w = walk_of(cx, id);
     uint64_t number;
     push_roots(&w);
-    for (const struct row *row; footprint_may_continue(f) && (row = walk_next(&w, &number)) != NULL;)
-        parts_put(f, to, number, family_value(row));
+    for (const struct row *row; footprint_may_continue(cx) && (row = walk_next(&w, &number)) != NULL;)
+        parts_put(cx, to, number, row_bytes(row));
     free(w.base);
 }

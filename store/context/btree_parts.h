@@ -1,17 +1,18 @@
 /* btree_parts.h - freeing and copying the parts of B+ trees. Their numbers are not dense, so both follow the links. */
 #pragma once
 #include "store/context/btree_node.h"
-#include "store/context/family.h"
+#include "store/context/op.h"
 
 /* Frees all trees of the value with this id: a few parts now, and the rest incrementally. */
-void btree_parts_discard(struct family *f, uint64_t id);
+void btree_parts_discard(struct op_context *cx, uint64_t id);
 /* The same for everything that n cells of a node refer to. */
-void btree_parts_discard_cells(struct family *f, uint64_t id, const struct btree_node *node, unsigned at, unsigned n);
+void btree_parts_discard_cells(struct op_context *cx, uint64_t id, const struct btree_node *node, unsigned at,
+                               unsigned n);
 /* Is this value of a row in SPACE_TRASH one of a tree? */
 bool btree_parts_is_trash(struct bytes value);
 /* Frees some more parts of that row, and deletes the row after the last one. */
-void btree_parts_collect(struct family *f, struct bytes key, struct bytes value);
+void btree_parts_collect(struct op_context *cx, struct bytes key, struct bytes value);
 /* Looks up every part that such a row has yet to free. */
-void btree_parts_read_trash(struct family *f, struct bytes value);
+void btree_parts_read_trash(struct op_context *cx, struct bytes value);
 /* Copies all trees of the value `id` to the value `to`, with the same part numbers. */
-void btree_parts_copy(struct family *f, uint64_t id, uint64_t to);
+void btree_parts_copy(struct op_context *cx, uint64_t id, uint64_t to);

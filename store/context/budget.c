@@ -8,9 +8,9 @@
 #define TEST_STEP_BYTES (2u << 20)
 #define SPARE_VALUES 3 /* Changing a row takes the new value, and the old one in two undo logs. */
 
-size_t budget_bytes(const struct family *f)
+size_t budget_bytes(const struct op_context *cx)
 {
-    size_t bytes = footprint_limit(f) / 2 * 5;
+    size_t bytes = footprint_limit(cx) / 2 * 5;
     return bytes > BUDGET_BYTES_MIN ? bytes : BUDGET_BYTES_MIN;
 }
 
@@ -23,17 +23,17 @@ static bool can_allocate(size_t bytes)
     return ok;
 }
 
-bool budget_allows(const struct family *f, size_t more)
+bool budget_allows(const struct op_context *cx, size_t more)
 {
-    struct budget *b = f->budget;
+    struct budget *b = cx->budget;
     if (b == NULL)
         return true;
-    size_t changed = f->footprint_max != 0 ? rows_footprint(f->rows) + rows_undo_bytes(f->rows) : 0;
+    size_t changed = cx->footprint_max != 0 ? rows_footprint(cx->rows) + rows_undo_bytes(cx->rows) : 0;
     size_t sum = b->script_bytes + changed + more;
     bool tests = sum > UNTESTED_BYTES && sum > b->tested_bytes;
     b->is_exceeded = sum > b->limit;
     b->lacks_memory =
-        !b->is_exceeded && tests && !can_allocate(more + TEST_STEP_BYTES + SPARE_VALUES * f->value_bytes_max);
+        !b->is_exceeded && tests && !can_allocate(more + TEST_STEP_BYTES + SPARE_VALUES * cx->value_bytes_max);
     if (b->is_exceeded || b->lacks_memory)
         return false;
     if (tests)

@@ -7,7 +7,7 @@
  * In a cgroup, malloc() does not fail: the kernel kills the process. Under a resource limit it fails, and a failure
  * while a row changes is fatal. A growing script therefore tests whether the allocator has some memory to spare. */
 #pragma once
-#include "store/context/family.h"
+#include "store/context/op.h"
 
 /* Of a running script. */
 struct budget {
@@ -19,6 +19,6 @@ struct budget {
 };
 
 /* In the log, the budget is that of the smallest node. For a read, it is this node's. */
-size_t budget_bytes(const struct family *f);
-/* Do `more` bytes fit into f->budget? True if that is NULL. Sets the flags of the budget to the result. */
-bool budget_allows(const struct family *f, size_t more);
+size_t budget_bytes(const struct op_context *cx);
+/* Do `more` bytes fit into cx->budget? True if that is NULL. Sets the flags of the budget to the result. */
+bool budget_allows(const struct op_context *cx, size_t more);

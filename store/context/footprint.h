@@ -10,25 +10,25 @@
  *
  * A loop that can change many rows calls footprint_may_continue(), and its op has TRAIT_MANY_ROWS. */
 #pragma once
-#include "store/context/family.h"
+#include "store/context/op.h"
 
 /* The limit, without the data in the command itself. */
-size_t footprint_limit(const struct family *f);
+size_t footprint_limit(const struct op_context *cx);
 /* Starts the count for a command of the log. The data in the command itself, command_len bytes, is free. */
-void footprint_begin(struct family *f, size_t command_len);
+void footprint_begin(struct op_context *cx, size_t command_len);
 /* Would so many more bytes stay within the limit? */
-bool footprint_fits(const struct family *f, size_t bytes);
+bool footprint_fits(const struct op_context *cx, size_t bytes);
 /* The limit on one reply: at most what the command has left, but enough for a value of the maximum size. */
-size_t footprint_reply_max(const struct family *f);
+size_t footprint_reply_max(const struct op_context *cx);
 /* footprint_fits() that replies with the error if they would not. */
-bool footprint_admit(struct family *f, size_t bytes);
+bool footprint_admit(struct op_context *cx, size_t bytes);
 /* The bound of an intermediate result. In the log, two such results must fit within the limit. */
-size_t footprint_result_max(const struct family *f);
+size_t footprint_result_max(const struct op_context *cx);
 /* Has the command used so much that it should leave optional cleanup to later entries? */
-bool footprint_is_tight(const struct family *f);
+bool footprint_is_tight(const struct op_context *cx);
 /* False: the limit is exceeded, and the command will be rolled back. The caller should end its loop, and may leave its
  * value inconsistent. Always true without a savepoint. */
-bool footprint_may_continue(struct family *f);
+bool footprint_may_continue(struct op_context *cx);
 /* Runs a write, and replaces its outcome by an error if it exceeds the limit. If the caller has a savepoint, the caller
- * must roll back when f->must_roll_back is set. */
-void footprint_run(struct family *f, const struct op_row *op, const struct command *c);
+ * must roll back when cx->must_roll_back is set. */
+void footprint_run(struct op_context *cx, const struct op_row *op, const struct command *c);

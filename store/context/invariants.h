@@ -3,7 +3,7 @@
  * The checkers read a copy of the rows (rows_copy.h), so borrowed rows stay valid. A checker must look up every row that
  * its structure owns, because the remaining rows count as leaked. */
 #pragma once
-#include "store/context/family.h"
+#include "store/context/op.h"
 
 /* Facts that are stored twice, such as "this session holds that lock". One side adds the hash of each fact to a balance,
  * and the other side subtracts it. The balance ends at 0 if both sides agree. */
@@ -21,7 +21,7 @@ enum balance {
 };
 
 struct invariants {
-    struct family *f;
+    struct op_context *cx;
     const char *violated; /* The first invariant that does not hold, or NULL. */
     uint64_t balances[BALANCES];
 };

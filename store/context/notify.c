@@ -25,34 +25,34 @@ const char *notify_name_move(const struct command *c, struct bytes key)
     return bytes_equal(key, c->args[1]) ? end_name(c->nums[1], "lpush", "rpush") : notify_name_pop(c, key);
 }
 
-static const char *event_name(const struct family *f, const struct command *c, struct bytes key)
+static const char *event_name(const struct op_context *cx, const struct command *c, struct bytes key)
 {
-    const struct op_row *op = &f->ops[c->op];
+    const struct op_row *op = &cx->ops[c->op];
     if (op->event_of != NULL)
         return op->event_of(c, key);
     return op->event != NULL ? op->event : "set";
 }
 
-const char *notify_event(const struct family *f, struct bytes key, bool deletes)
+const char *notify_event(const struct op_context *cx, struct bytes key, bool deletes)
 {
-    const struct command *c = f->command;
+    const struct command *c = cx->command;
     if (c == NULL)
         return deletes ? "del" : "set";
-    if (!deletes || op_row_is(&f->ops[c->op], TRAIT_ELEMENTS))
-        return event_name(f, c, key);
+    if (!deletes || op_row_is(&cx->ops[c->op], TRAIT_ELEMENTS))
+        return event_name(cx, c, key);
     return c->op == OP_RENAME ? "rename_from" : c->op == OP_MOVE ? "move_from" : "del";
 }
 
-static void put(struct family *f, enum feed_kind kind, unsigned database, const char *event, struct bytes key,
+static void put(struct op_context *cx, enum feed_kind kind, unsigned database, const char *event, struct bytes key,
                 bool quiet)
 {
     const struct feed_item item = {.kind = kind,
                                    .database = (uint8_t)database,
                                    .quiet = quiet,
-                                   .revision = *f->revision,
+                                   .revision = *cx->revision,
                                    .event = event,
                                    .key = key};
-    feed_put(f->feed, &item);
+    feed_put(cx->feed, &item);
 }
 
 /* Are its events told by notify_moved() and notify_set_past()? */
@@ -62,104 +62,104 @@ static bool is_told_apart(const struct command *c)
            (c->op == OP_SET && (c->flags & CMD_EXPIRE) != 0 && c->nums[0] <= 0);
 }
 
-static void note(struct family *f, const char *event, struct bytes key)
+static void note(struct op_context *cx, const char *event, struct bytes key)
 {
-    put(f, FEED_CHANGE, f->database, event, key,
-        is_told_apart(f->command) || op_row_is(&f->ops[f->command->op], TRAIT_QUIET));
+    put(cx, FEED_CHANGE, cx->database, event, key,
+        is_told_apart(cx->command) || op_row_is(&cx->ops[cx->command->op], TRAIT_QUIET));
 }
 
 /* The footprint is all that shows such an event to a dry run, which must record the command. */
-void notify_told(struct family *f, const char *event, struct bytes key)
+void notify_told(struct op_context *cx, const char *event, struct bytes key)
 {
-    rows_footprint_add(f->rows, ROWS_FOOTPRINT_BYTES + key.len);
-    if (f->feed != NULL)
-        put(f, FEED_TOLD, f->database, event, key, false);
+    rows_footprint_add(cx->rows, ROWS_FOOTPRINT_BYTES + key.len);
+    if (cx->feed != NULL)
+        put(cx, FEED_TOLD, cx->database, event, key, false);
 }
 
 /* The other way round than it is done. */
-void notify_moved(struct family *f, const struct command *c)
+void notify_moved(struct op_context *cx, const struct command *c)
 {
-    notify_told(f, end_name(c->nums[1], "lpush", "rpush"), c->args[1]);
-    notify_told(f, end_name(c->nums[0], "lpop", "rpop"), c->args[0]);
-    if (family_live(f, c->args[0]) == NULL)
-        notify_told(f, "del", c->args[0]);
+    notify_told(cx, end_name(c->nums[1], "lpush", "rpush"), c->args[1]);
+    notify_told(cx, end_name(c->nums[0], "lpop", "rpop"), c->args[0]);
+    if (key_find(cx, c->args[0]) == NULL)
+        notify_told(cx, "del", c->args[0]);
 }
 
-void notify_set_past(struct family *f, struct bytes key)
+void notify_set_past(struct op_context *cx, struct bytes key)
 {
-    notify_told(f, "set", key);
-    notify_told(f, "expire", key);
-    notify_told(f, "expired", key);
+    notify_told(cx, "set", key);
+    notify_told(cx, "expire", key);
+    notify_told(cx, "expired", key);
 }
 
-void notify_value(struct family *f, enum value_type type, struct bytes value)
+void notify_value(struct op_context *cx, enum value_type type, struct bytes value)
 {
-    if (f->feed == NULL || !f->feed->wants_values || value_kind(type) != KIND_STRING)
+    if (cx->feed == NULL || !cx->feed->wants_values || value_kind(type) != KIND_STRING)
         return;
-    bool is_too_large = value.len > FEED_VALUE_BYTES_MAX || f->feed->len > FEED_VALUES_BYTES_MAX;
+    bool is_too_large = value.len > FEED_VALUE_BYTES_MAX || cx->feed->len > FEED_VALUES_BYTES_MAX;
     const struct feed_item item = {.kind = FEED_VALUE,
                                    .type = (uint8_t)type,
                                    .is_too_large = is_too_large,
-                                   .revision = *f->revision,
+                                   .revision = *cx->revision,
                                    .message = bytes_at(value.base, is_too_large ? 0 : value.len)};
-    feed_put(f->feed, &item);
+    feed_put(cx->feed, &item);
 }
 
-void notify_put(struct family *f, struct bytes key, bool ends)
+void notify_put(struct op_context *cx, struct bytes key, bool ends)
 {
-    const struct command *c = f->command;
-    if (f->feed == NULL || c == NULL)
+    const struct command *c = cx->command;
+    if (cx->feed == NULL || c == NULL)
         return;
     if (c->op == OP_RENAME)
-        note(f, "rename_from", c->args[0]);
+        note(cx, "rename_from", c->args[0]);
     if (c->op == OP_MOVE)
-        put(f, FEED_CHANGE, (unsigned)c->nums[0], "move_from", key, false);
-    note(f, event_name(f, c, key), key);
+        put(cx, FEED_CHANGE, (unsigned)c->nums[0], "move_from", key, false);
+    note(cx, event_name(cx, c, key), key);
     if (ends && (c->flags & CMD_EXPIRE) != 0)
-        note(f, "expire", key);
+        note(cx, "expire", key);
 }
 
-void notify_expiry(struct family *f, struct bytes key, bool ends)
+void notify_expiry(struct op_context *cx, struct bytes key, bool ends)
 {
-    if (f->feed != NULL && f->command != NULL)
-        note(f, ends ? "expire" : "persist", key);
+    if (cx->feed != NULL && cx->command != NULL)
+        note(cx, ends ? "expire" : "persist", key);
 }
 
 /* A list or hash that has lost its last element goes, and that is told, too. RENAME and MOVE have told it already. */
-void notify_delete(struct family *f, struct bytes key, bool expired)
+void notify_delete(struct op_context *cx, struct bytes key, bool expired)
 {
-    const struct command *c = f->command;
-    if (f->feed == NULL || c == NULL || ((c->op == OP_RENAME || c->op == OP_MOVE) && !expired))
+    const struct command *c = cx->command;
+    if (cx->feed == NULL || c == NULL || ((c->op == OP_RENAME || c->op == OP_MOVE) && !expired))
         return;
-    if (!expired && op_row_is(&f->ops[c->op], TRAIT_ELEMENTS))
-        note(f, event_name(f, c, key), key);
+    if (!expired && op_row_is(&cx->ops[c->op], TRAIT_ELEMENTS))
+        note(cx, event_name(cx, c, key), key);
     if (expired)
-        put(f, FEED_CHANGE, f->database, "expired", key, false);
+        put(cx, FEED_CHANGE, cx->database, "expired", key, false);
     else
-        note(f, "del", key);
+        note(cx, "del", key);
 }
 
-void notify_cleared(struct family *f, bool all)
+void notify_cleared(struct op_context *cx, bool all)
 {
     const struct feed_item item = {
-        .kind = FEED_CLEARED, .database = all ? FEED_ALL_DATABASES : (uint8_t)f->database, .revision = *f->revision};
-    if (f->feed != NULL)
-        feed_put(f->feed, &item);
+        .kind = FEED_CLEARED, .database = all ? FEED_ALL_DATABASES : (uint8_t)cx->database, .revision = *cx->revision};
+    if (cx->feed != NULL)
+        feed_put(cx->feed, &item);
 }
 
 /* How many hear it is no part of the state: where the answer could become one, inside ONCE or a script, it is 0. */
-static void notify_publish(struct family *f, const struct command *c)
+static void notify_publish(struct op_context *cx, const struct command *c)
 {
     const struct feed_item item = {.kind = FEED_MESSAGE,
                                    .is_shard = c->op == OP_SPUBLISH,
-                                   .revision = *f->revision,
+                                   .revision = *cx->revision,
                                    .key = c->args[0],
                                    .message = c->args[1]};
-    rows_footprint_add(f->rows, ROWS_FOOTPRINT_BYTES + item.key.len + item.message.len);
-    bool counts = f->feed != NULL && f->feed->receivers != NULL && f->depth == 0;
-    if (f->feed != NULL)
-        feed_put(f->feed, &item);
-    outcome_int(f->out, counts ? f->feed->receivers(f->feed->ctx, c->args[0], item.is_shard) : 0);
+    rows_footprint_add(cx->rows, ROWS_FOOTPRINT_BYTES + item.key.len + item.message.len);
+    bool counts = cx->feed != NULL && cx->feed->receivers != NULL && cx->depth == 0;
+    if (cx->feed != NULL)
+        feed_put(cx->feed, &item);
+    outcome_int(cx->out, counts ? cx->feed->receivers(cx->feed->ctx, c->args[0], item.is_shard) : 0);
 }
 
 const struct op_row notify_ops[] = {

@@ -3,7 +3,7 @@
 #include "store/codec/command.h"
 #include <stdbool.h>
 
-struct family;
+struct op_context;
 
 enum op_trait {
     TRAIT_READS = 1 << 0,          /* Changes nothing. Any other op is a write, an unknown one too. */
@@ -32,13 +32,13 @@ enum op_trait {
 struct op_row {
     enum command_op op;
     /* Appends exactly one outcome. It may rely on the counts of args and nums below. NULL: there is no such op. */
-    void (*run)(struct family *f, const struct command *c);
+    void (*run)(struct op_context *cx, const struct command *c);
     uint32_t args_min, args_max;
     uint8_t nums_min;
     int8_t kind; /* The enum value_kind that args[0] must hold, if anything; ANY_KIND: `run` looks itself. */
     uint32_t traits;
-    uint8_t nums_expiring;                                       /* nums at least with CMD_EXPIRE. */
-    uint64_t (*cost)(struct family *f, const struct command *c); /* cost.h; NULL: as any command. */
+    uint8_t nums_expiring;                                            /* nums at least with CMD_EXPIRE. */
+    uint64_t (*cost)(struct op_context *cx, const struct command *c); /* cost.h; NULL: as any command. */
     /* What listeners are told of a key that it writes. Neither: "set". */
     const char *event;
     const char *(*event_of)(const struct command *c, struct bytes key);

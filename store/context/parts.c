@@ -66,97 +66,97 @@ static struct bytes key_of(uint64_t id, uint64_t number, uint8_t key[KEY_BYTES])
     return (struct bytes){.base = key, .len = KEY_BYTES};
 }
 
-uint64_t parts_new_id(struct family *f)
+uint64_t parts_new_id(struct op_context *cx)
 {
-    return ++*f->revision;
+    return ++*cx->revision;
 }
 
-const struct row *parts_get(struct family *f, uint64_t id, uint64_t number)
+const struct row *parts_get(struct op_context *cx, uint64_t id, uint64_t number)
 {
     uint8_t key[KEY_BYTES];
     struct bytes k = key_of(id, number, key);
-    const struct row *row = rows_get_in(f->rows, parts_space(id, SPACE_PARTS), k.base, k.len);
-    work_add(&f->work, WORK_PART_READ + (row == NULL ? 0 : row->value_len) / WORK_PART_BYTES_A_UNIT);
+    const struct row *row = rows_get_in(cx->rows, parts_space(id, SPACE_PARTS), k.base, k.len);
+    work_add(&cx->work, WORK_PART_READ + (row == NULL ? 0 : row->value_len) / WORK_PART_BYTES_A_UNIT);
     return row;
 }
 
-void parts_put(struct family *f, uint64_t id, uint64_t number, struct bytes value)
+void parts_put(struct op_context *cx, uint64_t id, uint64_t number, struct bytes value)
 {
     uint8_t key[KEY_BYTES];
-    family_put_in(f, parts_space(id, SPACE_PARTS), key_of(id, number, key), NULL, VALUE_RAW, value, EXPIRY_NEVER);
+    space_put(cx, parts_space(id, SPACE_PARTS), key_of(id, number, key), NULL, VALUE_RAW, value, EXPIRY_NEVER);
 }
 
-void parts_delete(struct family *f, uint64_t id, uint64_t number)
+void parts_delete(struct op_context *cx, uint64_t id, uint64_t number)
 {
     uint8_t key[KEY_BYTES];
-    family_delete_in(f, parts_space(id, SPACE_PARTS), key_of(id, number, key), NULL);
+    space_delete(cx, parts_space(id, SPACE_PARTS), key_of(id, number, key), NULL);
 }
 
-const struct row *parts_next(struct family *f, struct parts *p, uint64_t *ret_number)
+const struct row *parts_next(struct op_context *cx, struct parts *p, uint64_t *ret_number)
 {
     const struct row *row = NULL;
     if (p->chained && p->at != 0) {
         *ret_number = p->at;
-        row = parts_get(f, p->id, p->at);
+        row = parts_get(cx, p->id, p->at);
         p->at = row == NULL ? 0 : little_u64(row->value);
     }
     while (!p->chained && row == NULL && p->at < p->end) {
         *ret_number = p->at;
-        row = parts_get(f, p->id, p->at++);
+        row = parts_get(cx, p->id, p->at++);
     }
     return row;
 }
 
-uint64_t parts_copy(struct family *f, const struct parts *p)
+uint64_t parts_copy(struct op_context *cx, const struct parts *p)
 {
     struct parts walk = *p;
-    uint64_t id = parts_new_id(f), number;
+    uint64_t id = parts_new_id(cx), number;
     if (p->is_trees)
-        btree_parts_copy(f, p->id, id);
-    for (const struct row *row; footprint_may_continue(f) && (row = parts_next(f, &walk, &number)) != NULL;)
-        parts_put(f, id, number, family_value(row));
+        btree_parts_copy(cx, p->id, id);
+    for (const struct row *row; footprint_may_continue(cx) && (row = parts_next(cx, &walk, &number)) != NULL;)
+        parts_put(cx, id, number, row_bytes(row));
     return id;
 }
 
 /* ---- Trash ---- */
 
 /* Take away up to max of them. True when none is left. */
-static bool discard_some(struct family *f, struct parts *p, size_t max)
+static bool discard_some(struct op_context *cx, struct parts *p, size_t max)
 {
     uint64_t number;
     for (size_t n = 0; n < max; n++) {
-        const struct row *row = parts_next(f, p, &number);
+        const struct row *row = parts_next(cx, p, &number);
         if (row == NULL)
             return true;
-        if (f->level >= LEVEL_FOURTH) /* A part with a long element counts as several. */
+        if (cx->level >= LEVEL_FOURTH) /* A part with a long element counts as several. */
             n += row->value_len / (2 * PARTS_LIST_BYTES);
-        parts_delete(f, p->id, number);
+        parts_delete(cx, p->id, number);
     }
     return p->chained ? p->at == 0 : p->at >= p->end;
 }
 
-static void trash_put(struct family *f, struct bytes key, const struct parts *p)
+static void trash_put(struct op_context *cx, struct bytes key, const struct parts *p)
 {
     uint8_t value[TRASH_BYTES];
     little_put_u64(value, p->at);
     little_put_u64(value + 8, p->end);
     little_put_u64(value + 16, p->chained);
-    family_put_in(f, SPACE_TRASH, key, NULL, VALUE_RAW, (struct bytes){.base = value, .len = sizeof value},
-                  family_expiry(f, 1, 0));
+    space_put(cx, SPACE_TRASH, key, NULL, VALUE_RAW, (struct bytes){.base = value, .len = sizeof value},
+              expiry_from_now(cx, 1, 0));
 }
 
-void parts_discard(struct family *f, const struct parts *p)
+void parts_discard(struct op_context *cx, const struct parts *p)
 {
     uint8_t key[8];
     struct parts rest = *p;
     if (p->id != 0 && p->is_trees) {
-        btree_parts_discard(f, p->id);
+        btree_parts_discard(cx, p->id);
         return;
     }
-    if (p->id == 0 || discard_some(f, &rest, footprint_is_tight(f) ? 0 : PARTS_AT_ONCE))
+    if (p->id == 0 || discard_some(cx, &rest, footprint_is_tight(cx) ? 0 : PARTS_AT_ONCE))
         return;
     little_put_u64(key, p->id);
-    trash_put(f, (struct bytes){.base = key, .len = sizeof key}, &rest);
+    trash_put(cx, (struct bytes){.base = key, .len = sizeof key}, &rest);
 }
 
 static struct parts parts_of_trash(const struct row *row)
@@ -170,44 +170,44 @@ static struct parts parts_of_trash(const struct row *row)
 void parts_check_trash(struct invariants *c, const struct row *row)
 {
     invariant(c, row->expire_ms != ROW_NO_EXPIRY, "trash: a timer is set to free it");
-    if (btree_parts_is_trash(family_value(row))) {
-        btree_parts_read_trash(c->f, family_value(row));
+    if (btree_parts_is_trash(row_bytes(row))) {
+        btree_parts_read_trash(c->cx, row_bytes(row));
         return;
     }
     struct parts p = parts_of_trash(row);
-    for (uint64_t number; parts_next(c->f, &p, &number) != NULL;)
+    for (uint64_t number; parts_next(c->cx, &p, &number) != NULL;)
         continue;
 }
 
-static bool trash_one(struct family *f, struct bytes key)
+static bool trash_one(struct op_context *cx, struct bytes key)
 {
-    const struct row *row = key.len == 8 ? rows_get_in(f->rows, SPACE_TRASH, key.base, key.len) : NULL;
+    const struct row *row = key.len == 8 ? rows_get_in(cx->rows, SPACE_TRASH, key.base, key.len) : NULL;
     if (row == NULL)
         return false;
-    if (btree_parts_is_trash(family_value(row))) {
-        btree_parts_collect(f, key, family_value(row));
+    if (btree_parts_is_trash(row_bytes(row))) {
+        btree_parts_collect(cx, key, row_bytes(row));
         return true;
     }
     struct parts p = parts_of_trash(row);
-    if (discard_some(f, &p, PARTS_A_TURN))
-        family_delete_in(f, SPACE_TRASH, key, rows_get_in(f->rows, SPACE_TRASH, key.base, key.len));
+    if (discard_some(cx, &p, PARTS_A_TURN))
+        space_delete(cx, SPACE_TRASH, key, rows_get_in(cx->rows, SPACE_TRASH, key.base, key.len));
     else
-        trash_put(f, key, &p);
+        trash_put(cx, key, &p);
     return true;
 }
 
 /* The leader may name many at once: the first few get their turn, the others are due still. */
-static void parts_trash_due(struct family *f, const struct command *c)
+static void parts_trash_due(struct op_context *cx, const struct command *c)
 {
     int64_t n = 0;
     for (uint32_t i = 0; i < c->n_args; i++) {
-        const struct row *row = rows_get_in(f->rows, SPACE_TRASH, c->args[i].base, c->args[i].len);
+        const struct row *row = rows_get_in(cx->rows, SPACE_TRASH, c->args[i].base, c->args[i].len);
         if (n < PARTS_TURNS_MAX)
-            n += trash_one(f, c->args[i]);
+            n += trash_one(cx, c->args[i]);
         else if (row != NULL)
-            family_note_in(f, SPACE_TRASH, c->args[i], row->expire_ms);
+            space_note_expiry(cx, SPACE_TRASH, c->args[i], row->expire_ms);
     }
-    outcome_int(f->out, n);
+    outcome_int(cx->out, n);
 }
 
 /* ---- Telling ---- */

@@ -5,7 +5,7 @@
  * key, so that a rename touches none of them, and so that deleting the key takes it away at once and the parts little
  * by little. A list's parts are chained, a hash's are numbered from 0 without all of them being there. */
 #pragma once
-#include "store/context/family.h"
+#include "store/context/op.h"
 
 #define PARTS_HEAD_BYTES 56
 #define PARTS_CHAIN_BYTES 20  /* A list's part begins with: u64 next, u64 previous (0: none), u32 elements. */
@@ -54,16 +54,16 @@ struct parts {
 /* row NULL, or a string's: none. */
 struct parts parts_of(const struct row *row);
 /* The next part that is there, or NULL; its number goes to ret_number. */
-const struct row *parts_next(struct family *f, struct parts *p, uint64_t *ret_number);
+const struct row *parts_next(struct op_context *cx, struct parts *p, uint64_t *ret_number);
 /* They belong to nobody any more. */
-void parts_discard(struct family *f, const struct parts *p);
+void parts_discard(struct op_context *cx, const struct parts *p);
 /* Copy them all under a new id, which is returned. */
-uint64_t parts_copy(struct family *f, const struct parts *p);
+uint64_t parts_copy(struct op_context *cx, const struct parts *p);
 
-uint64_t parts_new_id(struct family *f);
-const struct row *parts_get(struct family *f, uint64_t id, uint64_t number);
-void parts_put(struct family *f, uint64_t id, uint64_t number, struct bytes value);
-void parts_delete(struct family *f, uint64_t id, uint64_t number);
+uint64_t parts_new_id(struct op_context *cx);
+const struct row *parts_get(struct op_context *cx, uint64_t id, uint64_t number);
+void parts_put(struct op_context *cx, uint64_t id, uint64_t number, struct bytes value);
+void parts_delete(struct op_context *cx, uint64_t id, uint64_t number);
 
 /* The word Redis has for how such a value is kept. */
 const char *parts_encoding(const struct row *row);

@@ -25,10 +25,10 @@ void row_queue_prefix(enum row_queue_kind kind, uint64_t owner, uint8_t ret[ROW_
 }
 
 /* Valid until the next call. Empty after a failure. */
-static struct bytes key_of(struct family *f, struct row_queue q, uint64_t token)
+static struct bytes key_of(struct op_context *cx, struct row_queue q, uint64_t token)
 {
-    uint8_t *key = family_kept(f, KEEP_QUEUE_ROW, KEY_HEAD_BYTES + q.name.len);
-    if (f->out->failed || rows_failed(f->rows))
+    uint8_t *key = op_scratch(cx, SCRATCH_QUEUE_ROW, KEY_HEAD_BYTES + q.name.len);
+    if (cx->out->failed || rows_failed(cx->rows))
         return (struct bytes){.len = 0};
     row_queue_prefix(q.kind, q.owner, key);
     little_put_u64(key + 9, token);
@@ -37,64 +37,64 @@ static struct bytes key_of(struct family *f, struct row_queue q, uint64_t token)
     return bytes_at(key, KEY_HEAD_BYTES + q.name.len);
 }
 
-static const struct row *row_of(struct family *f, struct bytes key)
+static const struct row *row_of(struct op_context *cx, struct bytes key)
 {
-    return key.len == 0 ? NULL : rows_get_in(f->rows, SPACE_WAITS, key.base, key.len);
+    return key.len == 0 ? NULL : rows_get_in(cx->rows, SPACE_WAITS, key.base, key.len);
 }
 
-static struct links get_links(struct family *f, struct row_queue q, uint64_t token)
+static struct links get_links(struct op_context *cx, struct row_queue q, uint64_t token)
 {
-    const struct row *row = row_of(f, key_of(f, q, token));
+    const struct row *row = row_of(cx, key_of(cx, q, token));
     if (row == NULL)
         return (struct links){0};
     return (struct links){little_u64(row->value), little_u64(row->value + 8), little_u32(row->value + 16)};
 }
 
-static void put_links(struct family *f, struct row_queue q, uint64_t token, struct links links)
+static void put_links(struct op_context *cx, struct row_queue q, uint64_t token, struct links links)
 {
     uint8_t value[VALUE_BYTES];
-    struct bytes key = key_of(f, q, token);
-    const struct row *old = row_of(f, key);
+    struct bytes key = key_of(cx, q, token);
+    const struct row *old = row_of(cx, key);
     little_put_u64(value, links.prev);
     little_put_u64(value + 8, links.next);
     little_put_u32(value + 16, links.length);
     if (key.len > 0 && (links.prev != HEAD || links.next != HEAD))
-        family_put_in(f, SPACE_WAITS, key, old, VALUE_RAW, bytes_at(value, sizeof value), EXPIRY_NEVER);
+        space_put(cx, SPACE_WAITS, key, old, VALUE_RAW, bytes_at(value, sizeof value), EXPIRY_NEVER);
     else if (old != NULL)
-        family_delete_in(f, SPACE_WAITS, key, old);
+        space_delete(cx, SPACE_WAITS, key, old);
 }
 
 /* Makes `after` follow `before`. The caller writes the head. */
-static void join(struct family *f, struct row_queue q, struct links *head, uint64_t before, uint64_t after)
+static void join(struct op_context *cx, struct row_queue q, struct links *head, uint64_t before, uint64_t after)
 {
     if (before == HEAD)
         head->next = after;
     else
-        put_links(f, q, before, (struct links){.prev = get_links(f, q, before).prev, .next = after});
+        put_links(cx, q, before, (struct links){.prev = get_links(cx, q, before).prev, .next = after});
     if (after == HEAD)
         head->prev = before;
     else
-        put_links(f, q, after, (struct links){.prev = before, .next = get_links(f, q, after).next});
+        put_links(cx, q, after, (struct links){.prev = before, .next = get_links(cx, q, after).next});
 }
 
-uint32_t row_queue_length(struct family *f, struct row_queue q)
+uint32_t row_queue_length(struct op_context *cx, struct row_queue q)
 {
-    return get_links(f, q, HEAD).length;
+    return get_links(cx, q, HEAD).length;
 }
 
-uint64_t row_queue_first(struct family *f, struct row_queue q)
+uint64_t row_queue_first(struct op_context *cx, struct row_queue q)
 {
-    return get_links(f, q, HEAD).next;
+    return get_links(cx, q, HEAD).next;
 }
 
-uint64_t row_queue_last(struct family *f, struct row_queue q)
+uint64_t row_queue_last(struct op_context *cx, struct row_queue q)
 {
-    return get_links(f, q, HEAD).prev;
+    return get_links(cx, q, HEAD).prev;
 }
 
-uint64_t row_queue_next(struct family *f, struct row_queue q, uint64_t token)
+uint64_t row_queue_next(struct op_context *cx, struct row_queue q, uint64_t token)
 {
-    return get_links(f, q, token).next;
+    return get_links(cx, q, token).next;
 }
 
 bool row_queue_is_head(struct bytes key, enum row_queue_kind kind, struct row_queue *ret)
@@ -107,35 +107,35 @@ bool row_queue_is_head(struct bytes key, enum row_queue_kind kind, struct row_qu
     return true;
 }
 
-void row_queue_push(struct family *f, struct row_queue q, uint64_t token)
+void row_queue_push(struct op_context *cx, struct row_queue q, uint64_t token)
 {
-    struct links head = get_links(f, q, HEAD);
-    join(f, q, &head, head.prev, token);
+    struct links head = get_links(cx, q, HEAD);
+    join(cx, q, &head, head.prev, token);
     head.prev = token;
     head.length++;
-    put_links(f, q, HEAD, head);
+    put_links(cx, q, HEAD, head);
 }
 
-void row_queue_remove(struct family *f, struct row_queue q, uint64_t token)
+void row_queue_remove(struct op_context *cx, struct row_queue q, uint64_t token)
 {
-    struct links head = get_links(f, q, HEAD), gone = get_links(f, q, token);
+    struct links head = get_links(cx, q, HEAD), gone = get_links(cx, q, token);
     if (gone.prev == HEAD && head.next != token)
         return;
-    put_links(f, q, token, (struct links){0});
-    join(f, q, &head, gone.prev, gone.next);
+    put_links(cx, q, token, (struct links){0});
+    join(cx, q, &head, gone.prev, gone.next);
     head.length--;
-    put_links(f, q, HEAD, head);
+    put_links(cx, q, HEAD, head);
 }
 
 uint32_t row_queue_check_invariants(struct invariants *c, struct row_queue q)
 {
     uint32_t n = 0;
     for (uint64_t token = HEAD, next;; token = next, n++) {
-        next = row_queue_next(c->f, q, token);
-        if (!invariant(c, get_links(c->f, q, next).prev == token, "row queue: links agree in both directions") ||
+        next = row_queue_next(c->cx, q, token);
+        if (!invariant(c, get_links(c->cx, q, next).prev == token, "row queue: links agree in both directions") ||
             next == HEAD)
             break;
     }
-    invariant(c, n == row_queue_length(c->f, q), "row queue: the head has the length");
+    invariant(c, n == row_queue_length(c->cx, q), "row queue: the head has the length");
     return n;
 }

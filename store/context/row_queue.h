@@ -4,7 +4,7 @@
  * A token is not 0, and is in a queue at most once. After a failed read or allocation every queue reads as empty, so
  * loops over it end; the store then stops. */
 #pragma once
-#include "store/context/family.h"
+#include "store/context/op.h"
 
 /* The first byte of a row's key. In the same space, waiter.c uses 't', list_waiters.c uses 'k' and 128 to 143,
  * lock_rows.c uses 'r', session_locks.c uses 'l' and 'n', and session_keys.c uses 'a' and 'b'. */
@@ -28,12 +28,12 @@ struct row_queue {
     struct bytes name; /* Must not point into a row. */
 };
 
-uint32_t row_queue_length(struct family *f, struct row_queue q);
+uint32_t row_queue_length(struct op_context *cx, struct row_queue q);
 /* These return 0 when there is no such token. */
-uint64_t row_queue_first(struct family *f, struct row_queue q);
-uint64_t row_queue_last(struct family *f, struct row_queue q);
+uint64_t row_queue_first(struct op_context *cx, struct row_queue q);
+uint64_t row_queue_last(struct op_context *cx, struct row_queue q);
 /* Token 0 comes before the first. */
-uint64_t row_queue_next(struct family *f, struct row_queue q, uint64_t token);
+uint64_t row_queue_next(struct op_context *cx, struct row_queue q, uint64_t token);
 
 /* For walks: is this the key of the head of a queue of this kind? ret->name points into the key. */
 bool row_queue_is_head(struct bytes key, enum row_queue_kind kind, struct row_queue *ret);
@@ -41,9 +41,9 @@ bool row_queue_is_head(struct bytes key, enum row_queue_kind kind, struct row_qu
 #define ROW_QUEUE_PREFIX_BYTES 9
 void row_queue_prefix(enum row_queue_kind kind, uint64_t owner, uint8_t ret[ROW_QUEUE_PREFIX_BYTES]);
 
-void row_queue_push(struct family *f, struct row_queue q, uint64_t token);
+void row_queue_push(struct op_context *cx, struct row_queue q, uint64_t token);
 /* Does nothing when the token is not in the queue. */
-void row_queue_remove(struct family *f, struct row_queue q, uint64_t token);
+void row_queue_remove(struct op_context *cx, struct row_queue q, uint64_t token);
 
 /* Checks the links (invariants.h), and returns the length. */
 uint32_t row_queue_check_invariants(struct invariants *c, struct row_queue q);

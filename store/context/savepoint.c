@@ -3,27 +3,27 @@
 #include "store/codec/feed.h"
 #include <assert.h>
 
-void savepoint_begin(struct savepoint *s, struct family *f)
+void savepoint_begin(struct savepoint *s, struct op_context *cx)
 {
-    s->expired_total = *f->expired_total;
-    s->feed_len = f->feed != NULL ? f->feed->len : 0;
-    undo_begin(&s->undo, *f->revision);
-    rows_set_undo(f->rows, &s->undo);
+    s->expired_total = *cx->expired_total;
+    s->feed_len = cx->feed != NULL ? cx->feed->len : 0;
+    undo_begin(&s->undo, *cx->revision);
+    rows_set_undo(cx->rows, &s->undo);
 }
 
-void savepoint_end(struct savepoint *s, struct family *f, bool rolls_back)
+void savepoint_end(struct savepoint *s, struct op_context *cx, bool rolls_back)
 {
-    assert(rolls_back || !f->must_roll_back);
-    rows_set_undo(f->rows, NULL);
-    f->must_roll_back = false;
-    f->out->failed = f->out->failed || s->undo.failed;
-    if (rolls_back && !f->out->failed) {
-        s->undo.observer = f->work.observer;
-        f->out->failed = undo_apply(&s->undo, f->rows, f->due) != 0;
-        *f->revision = s->undo.since;
-        *f->expired_total = s->expired_total;
-        if (f->feed != NULL)
-            f->feed->len = s->feed_len;
+    assert(rolls_back || !cx->must_roll_back);
+    rows_set_undo(cx->rows, NULL);
+    cx->must_roll_back = false;
+    cx->out->failed = cx->out->failed || s->undo.failed;
+    if (rolls_back && !cx->out->failed) {
+        s->undo.observer = cx->work.observer;
+        cx->out->failed = undo_apply(&s->undo, cx->rows, cx->due) != 0;
+        *cx->revision = s->undo.since;
+        *cx->expired_total = s->expired_total;
+        if (cx->feed != NULL)
+            cx->feed->len = s->feed_len;
     }
     undo_release(&s->undo);
 }

@@ -25,9 +25,9 @@ static struct row_queue queue_of(uint64_t session)
 }
 
 /* The key of the row that leads from a key to its owner. Valid until the next call; empty when out of memory. */
-static struct bytes by_key(struct family *f, enum space space, struct bytes key)
+static struct bytes by_key(struct op_context *cx, enum space space, struct bytes key)
 {
-    uint8_t *name = family_kept(f, KEEP_OWNER_ROW, 2 + key.len);
+    uint8_t *name = op_scratch(cx, SCRATCH_OWNER_ROW, 2 + key.len);
     if (name == NULL)
         return (struct bytes){.len = 0};
     name[0] = BY_KEY;
@@ -51,53 +51,53 @@ static struct bytes without_mark(struct bytes name)
     return bytes_at(name.base + 1, name.len - 1);
 }
 
-static const struct row *index_row(struct family *f, struct bytes name)
+static const struct row *index_row(struct op_context *cx, struct bytes name)
 {
-    return name.len == 0 ? NULL : rows_get_in(f->rows, SPACE_WAITS, name.base, name.len);
+    return name.len == 0 ? NULL : rows_get_in(cx->rows, SPACE_WAITS, name.base, name.len);
 }
 
 /* The session in the key's entry, which may be stale. 0: there is no entry. */
-static uint64_t indexed_owner(struct family *f, enum space space, struct bytes key)
+static uint64_t indexed_owner(struct op_context *cx, enum space space, struct bytes key)
 {
-    const struct row *row = index_row(f, by_key(f, space, key));
+    const struct row *row = index_row(cx, by_key(cx, space, key));
     return row == NULL ? 0 : little_u64(row->value);
 }
 
-uint64_t session_keys_owner(struct family *f, const struct row *row)
+uint64_t session_keys_owner(struct op_context *cx, const struct row *row)
 {
     if (row == NULL || !row->ephemeral)
         return 0;
-    return indexed_owner(f, (enum space)row->space, bytes_at(row->key, row->key_len));
+    return indexed_owner(cx, (enum space)row->space, bytes_at(row->key, row->key_len));
 }
 
-void session_keys_detach(struct family *f, enum space space, struct bytes key)
+void session_keys_detach(struct op_context *cx, enum space space, struct bytes key)
 {
     uint8_t buffer[1 + OWNER_BYTES];
-    struct bytes name = by_key(f, space, key);
-    const struct row *row = index_row(f, name);
+    struct bytes name = by_key(cx, space, key);
+    const struct row *row = index_row(cx, name);
     if (row == NULL)
         return;
     assert(row->value_len == OWNER_BYTES);
     uint64_t session = little_u64(row->value), number = little_u64(row->value + 8);
-    family_delete_in(f, SPACE_WAITS, name, row);
+    space_delete(cx, SPACE_WAITS, name, row);
     name = by_number(session, number, buffer);
-    family_delete_in(f, SPACE_WAITS, name, index_row(f, name));
-    row_queue_remove(f, queue_of(session), number);
+    space_delete(cx, SPACE_WAITS, name, index_row(cx, name));
+    row_queue_remove(cx, queue_of(session), number);
 }
 
-void session_keys_attach(struct family *f, uint64_t session, struct bytes key)
+void session_keys_attach(struct op_context *cx, uint64_t session, struct bytes key)
 {
     uint8_t buffer[1 + OWNER_BYTES];
-    if (indexed_owner(f, f->keys, key) == session)
+    if (indexed_owner(cx, cx->keys, key) == session)
         return;
-    session_keys_detach(f, f->keys, key);
-    uint64_t number = row_queue_last(f, queue_of(session)) + 1;
-    struct bytes keyed = by_key(f, f->keys, key), numbered = by_number(session, number, buffer);
+    session_keys_detach(cx, cx->keys, key);
+    uint64_t number = row_queue_last(cx, queue_of(session)) + 1;
+    struct bytes keyed = by_key(cx, cx->keys, key), numbered = by_number(session, number, buffer);
     if (keyed.len == 0)
         return;
-    family_put_in(f, SPACE_WAITS, keyed, NULL, VALUE_RAW, without_mark(numbered), EXPIRY_NEVER);
-    family_put_in(f, SPACE_WAITS, numbered, NULL, VALUE_RAW, without_mark(keyed), EXPIRY_NEVER);
-    row_queue_push(f, queue_of(session), number);
+    space_put(cx, SPACE_WAITS, keyed, NULL, VALUE_RAW, without_mark(numbered), EXPIRY_NEVER);
+    space_put(cx, SPACE_WAITS, numbered, NULL, VALUE_RAW, without_mark(keyed), EXPIRY_NEVER);
+    row_queue_push(cx, queue_of(session), number);
 }
 
 /* ---- Walking a session's keys ---- */
@@ -110,91 +110,91 @@ struct walk {
     const struct row *row; /* The key's row, borrowed; NULL if the entry is stale. Its TTL may have expired. */
 };
 
-static struct walk walk_begin(struct family *f, uint64_t session)
+static struct walk walk_begin(struct op_context *cx, uint64_t session)
 {
-    return (struct walk){.session = session, .next = row_queue_first(f, queue_of(session))};
+    return (struct walk){.session = session, .next = row_queue_first(cx, queue_of(session))};
 }
 
-static bool walk_next(struct family *f, struct walk *w)
+static bool walk_next(struct op_context *cx, struct walk *w)
 {
     uint8_t buffer[1 + OWNER_BYTES];
-    const struct row *row = w->next == 0 ? NULL : index_row(f, by_number(w->session, w->next, buffer));
-    struct bytes copy = row == NULL ? (struct bytes){.len = 0} : family_kept_copy(f, KEEP_OWNED_KEY, family_value(row));
+    const struct row *row = w->next == 0 ? NULL : index_row(cx, by_number(w->session, w->next, buffer));
+    struct bytes copy = row == NULL ? (struct bytes){.len = 0} : op_scratch_copy(cx, SCRATCH_OWNED_KEY, row_bytes(row));
     if (copy.len == 0)
         return false;
     w->space = (enum space)copy.base[0];
     w->key = bytes_at(copy.base + 1, copy.len - 1);
-    w->next = row_queue_next(f, queue_of(w->session), w->next);
-    row = rows_get_in(f->rows, w->space, w->key.base, w->key.len);
+    w->next = row_queue_next(cx, queue_of(w->session), w->next);
+    row = rows_get_in(cx->rows, w->space, w->key.base, w->key.len);
     w->row = row != NULL && row->ephemeral ? row : NULL;
     size_t value_len = row == NULL ? 0 : row->value_len;
-    work_note_row(&f->work, value_len);
-    work_add(&f->work, WORK_ENTRY + w->key.len / WORK_BYTES_A_UNIT + value_len / WORK_PART_BYTES_A_UNIT);
+    work_note_row(&cx->work, value_len);
+    work_add(&cx->work, WORK_ENTRY + w->key.len / WORK_BYTES_A_UNIT + value_len / WORK_PART_BYTES_A_UNIT);
     return true;
 }
 
-static bool walk_is_live(const struct family *f, const struct walk *w)
+static bool walk_is_live(const struct op_context *cx, const struct walk *w)
 {
-    return w->row != NULL && !family_row_due(f, w->row);
+    return w->row != NULL && !row_has_expired(cx, w->row);
 }
 
 /* Removes the current entry, and its key unless the entry is stale. */
-static void walk_remove(struct family *f, const struct walk *w)
+static void walk_remove(struct op_context *cx, const struct walk *w)
 {
     if (w->row == NULL) {
-        session_keys_detach(f, w->space, w->key);
+        session_keys_detach(cx, w->space, w->key);
         return;
     }
-    unsigned database = family_enter(f, database_of_space(*f->databases, w->space));
-    family_expire(f, w->key, w->row);
-    family_enter(f, database);
+    unsigned database = op_enter_database(cx, database_of_space(*cx->databases, w->space));
+    key_expire(cx, w->key, w->row);
+    op_enter_database(cx, database);
 }
 
-void session_keys_expire(struct family *f, uint64_t session)
+void session_keys_expire(struct op_context *cx, uint64_t session)
 {
-    for (struct walk w = walk_begin(f, session); walk_next(f, &w);)
-        walk_remove(f, &w);
+    for (struct walk w = walk_begin(cx, session); walk_next(cx, &w);)
+        walk_remove(cx, &w);
 }
 
-uint32_t session_keys_count(struct family *f, uint64_t session)
+uint32_t session_keys_count(struct op_context *cx, uint64_t session)
 {
     uint32_t n = 0;
-    for (struct walk w = walk_begin(f, session); walk_next(f, &w);)
-        n += walk_is_live(f, &w);
+    for (struct walk w = walk_begin(cx, session); walk_next(cx, &w);)
+        n += walk_is_live(cx, &w);
     return n;
 }
 
-size_t session_keys_weight(struct family *f, uint64_t session, size_t unit_bytes, size_t max)
+size_t session_keys_weight(struct op_context *cx, uint64_t session, size_t unit_bytes, size_t max)
 {
     size_t weight = 0;
-    for (struct walk w = walk_begin(f, session); weight < max && walk_next(f, &w);)
+    for (struct walk w = walk_begin(cx, session); weight < max && walk_next(cx, &w);)
         weight += 1 + (w.key.len + (w.row == NULL ? 0 : w.row->value_len)) / unit_bytes;
     return weight;
 }
 
-static bool is_full(struct family *f, uint64_t session)
+static bool is_full(struct op_context *cx, uint64_t session)
 {
-    return row_queue_length(f, queue_of(session)) >= SESSION_KEYS_MAX;
+    return row_queue_length(cx, queue_of(session)) >= SESSION_KEYS_MAX;
 }
 
-bool session_keys_make_room(struct family *f, uint64_t session, struct bytes key)
+bool session_keys_make_room(struct op_context *cx, uint64_t session, struct bytes key)
 {
-    if (indexed_owner(f, f->keys, key) == session || !is_full(f, session))
+    if (indexed_owner(cx, cx->keys, key) == session || !is_full(cx, session))
         return true;
-    for (struct walk w = walk_begin(f, session); walk_next(f, &w);)
-        if (!walk_is_live(f, &w))
-            walk_remove(f, &w);
-    if (!is_full(f, session))
+    for (struct walk w = walk_begin(cx, session); walk_next(cx, &w);)
+        if (!walk_is_live(cx, &w))
+            walk_remove(cx, &w);
+    if (!is_full(cx, session))
         return true;
-    family_refuse_past(f, REFUSAL_TOO_MANY_SESSION_KEYS, SESSION_KEYS_MAX);
+    op_refuse_limit(cx, REFUSAL_TOO_MANY_SESSION_KEYS, SESSION_KEYS_MAX);
     return false;
 }
 
 void session_keys_check_invariants(struct invariants *c, uint64_t session)
 {
-    struct walk w = walk_begin(c->f, session);
+    struct walk w = walk_begin(c->cx, session);
     for (uint32_t n = row_queue_check_invariants(c, queue_of(session)); n > 0; n--) {
-        bool is_indexed = walk_next(c->f, &w) && indexed_owner(c->f, w.space, w.key) == session;
+        bool is_indexed = walk_next(c->cx, &w) && indexed_owner(c->cx, w.space, w.key) == session;
         if (invariant(c, is_indexed, "session: a key is indexed by name and by number") && w.row != NULL)
             c->balances[BALANCE_SESSION_KEYS] -= fact_hash(w.space, 0, w.key);
     }

@@ -9,23 +9,23 @@
  * Every function here looks up rows, which invalidates borrowed rows. Keys must not point into a row. Unless a space
  * is given, they are keys of the command's database. */
 #pragma once
-#include "store/context/family.h"
+#include "store/context/op.h"
 
 #define SESSION_KEYS_MAX 1024
 
 /* The session that owns this row. 0, without any lookup, if the row is NULL or not ephemeral. */
-uint64_t session_keys_owner(struct family *f, const struct row *row);
+uint64_t session_keys_owner(struct op_context *cx, const struct row *row);
 /* May the session own this key too? False, with the refusal answered, if that would exceed SESSION_KEYS_MAX. */
-bool session_keys_make_room(struct family *f, uint64_t session, struct bytes key);
+bool session_keys_make_room(struct op_context *cx, uint64_t session, struct bytes key);
 /* These two change only the index. Attaching replaces the entry of an earlier owner. */
-void session_keys_attach(struct family *f, uint64_t session, struct bytes key);
-void session_keys_detach(struct family *f, enum space space, struct bytes key);
+void session_keys_attach(struct op_context *cx, uint64_t session, struct bytes key);
+void session_keys_detach(struct op_context *cx, enum space space, struct bytes key);
 
-uint32_t session_keys_count(struct family *f, uint64_t session);
+uint32_t session_keys_count(struct op_context *cx, uint64_t session);
 /* Deletes the session's keys, in the order in which they were attached, as if their TTLs had expired. */
-void session_keys_expire(struct family *f, uint64_t session);
+void session_keys_expire(struct op_context *cx, uint64_t session);
 /* Estimates the work of session_keys_expire(): 1 for each key, and 1 for each `unit_bytes` of its name and value. Stops
  * counting at `max`. Changes nothing. */
-size_t session_keys_weight(struct family *f, uint64_t session, size_t unit_bytes, size_t max);
+size_t session_keys_weight(struct op_context *cx, uint64_t session, size_t unit_bytes, size_t max);
 
 void session_keys_check_invariants(struct invariants *c, uint64_t session);

@@ -17,35 +17,35 @@ struct stored_note {
     bool has_author;
 };
 
-static const struct row *key_row(struct family *f, struct bytes key)
+static const struct row *key_row(struct op_context *cx, struct bytes key)
 {
-    const struct row *row = rows_get_in(f->rows, f->keys, key.base, key.len);
-    work_note_row(&f->work, row == NULL ? 0 : row->value_len);
+    const struct row *row = rows_get_in(cx->rows, cx->keys, key.base, key.len);
+    work_note_row(&cx->work, row == NULL ? 0 : row->value_len);
     return row;
 }
 
-struct version version_of_row(const struct family *f, const struct row *row)
+struct version version_of_row(const struct op_context *cx, const struct row *row)
 {
     if (row == NULL)
         return (struct version){.type = VALUE_NIL};
     bool is_string = value_kind(row->type) == KIND_STRING;
-    int64_t left_ms = family_left_ms(f, row);
+    int64_t left_ms = expiry_left_ms(cx, row);
     return (struct version){.at.revision = row->version,
                             .type = (enum value_type)row->type,
-                            .value = is_string ? family_value(row) : bytes_of_text(""),
+                            .value = is_string ? row_bytes(row) : bytes_of_text(""),
                             .ttl_ms = left_ms < 0 ? 0 : left_ms + (left_ms == 0),
                             .flags = (is_string ? VERSION_HAS_VALUE : 0) | (row->ephemeral ? VERSION_IS_EPHEMERAL : 0)};
 }
 
-static void add(struct family *f, struct version_note note, bool has_author)
+static void add(struct op_context *cx, struct version_note note, bool has_author)
 {
-    struct buf *notes = &f->versions->notes;
-    const struct stored_note stored = {note, has_author ? f->caller.stamp.len : 0, has_author};
+    struct buf *notes = &cx->versions->notes;
+    const struct stored_note stored = {note, has_author ? cx->caller.stamp.len : 0, has_author};
     buf_append(notes, &stored, sizeof stored);
     buf_append(notes, note.key.base, note.key.len);
     buf_append(notes, note.version.value.base, note.version.value.len);
-    f->out->failed |= !buf_append(notes, f->caller.stamp.base, stored.stamp_len);
-    work_add(&f->work, (note.key.len + note.version.value.len) / WORK_BYTES_A_UNIT);
+    cx->out->failed |= !buf_append(notes, cx->caller.stamp.base, stored.stamp_len);
+    work_add(&cx->work, (note.key.len + note.version.value.len) / WORK_BYTES_A_UNIT);
 }
 
 bool version_notes_next(const struct versions *v, size_t *at, struct version_note *ret)
@@ -64,68 +64,68 @@ bool version_notes_next(const struct versions *v, size_t *at, struct version_not
     return true;
 }
 
-void version_note_before(struct family *f, struct bytes key)
+void version_note_before(struct op_context *cx, struct bytes key)
 {
-    const struct row *row = version_row(f, VERSION_ROW_HEAD, 0, key) == NULL ? key_row(f, key) : NULL;
+    const struct row *row = version_row(cx, VERSION_ROW_HEAD, 0, key) == NULL ? key_row(cx, key) : NULL;
     if (row == NULL)
         return;
-    struct version version = version_of_row(f, row);
+    struct version version = version_of_row(cx, row);
     /* Only the end of a session gets this far, because it cannot be rejected. */
-    if (f->versions->notes.len > footprint_limit(f) && row->ephemeral) {
+    if (cx->versions->notes.len > footprint_limit(cx) && row->ephemeral) {
         version.value.len = 0;
         version.flags &= ~(unsigned)VERSION_HAS_VALUE;
     }
-    add(f, (struct version_note){f->database, key, version, true}, false);
+    add(cx, (struct version_note){cx->database, key, version, true}, false);
 }
 
-void version_note_after(struct family *f, struct bytes key, const char *event)
+void version_note_after(struct op_context *cx, struct bytes key, const char *event)
 {
-    struct version version = version_of_row(f, key_row(f, key));
-    if (f->command != NULL && (f->command->op == OP_VERSIONS_REVERT || f->command->op == OP_VERSIONS_REVERTPREFIX))
+    struct version version = version_of_row(cx, key_row(cx, key));
+    if (cx->command != NULL && (cx->command->op == OP_VERSIONS_REVERT || cx->command->op == OP_VERSIONS_REVERTPREFIX))
         event = event != NULL ? event : "revert";
-    version.event = bytes_of_text(event != NULL ? event : notify_event(f, key, version.type == VALUE_NIL));
-    version.at.revision = *f->revision;
-    add(f, (struct version_note){f->database, key, version, false},
-        f->caller.is_client && !bytes_equal(version.event, bytes_of_text("expired")));
+    version.event = bytes_of_text(event != NULL ? event : notify_event(cx, key, version.type == VALUE_NIL));
+    version.at.revision = *cx->revision;
+    add(cx, (struct version_note){cx->database, key, version, false},
+        cx->caller.is_client && !bytes_equal(version.event, bytes_of_text("expired")));
 }
 
 /* ---- Limits ---- */
 
-static void refuse(struct family *f, size_t n, const char *unit, size_t limit)
+static void refuse(struct op_context *cx, size_t n, const char *unit, size_t limit)
 {
     char text[256];
     int len = snprintf(text, sizeof text,
                        "TOOLARGE the command would add versions for about %zu %s (limit: %zu); change fewer keys at a "
                        "time, or stop keeping their versions",
                        n, unit, limit);
-    outcome_refusal(f->out, REFUSAL_TEXT, text, (size_t)len);
+    outcome_refusal(cx->out, REFUSAL_TEXT, text, (size_t)len);
 }
 
-static bool admit(struct family *f, size_t bytes)
+static bool admit(struct op_context *cx, size_t bytes)
 {
-    bool fits = bytes == 0 || footprint_fits(f, bytes);
+    bool fits = bytes == 0 || footprint_fits(cx, bytes);
     if (!fits)
-        refuse(f, bytes, "bytes", footprint_limit(f));
+        refuse(cx, bytes, "bytes", footprint_limit(cx));
     return fits;
 }
 
-bool version_notes_admit(struct family *f, const struct command *c, uint32_t step)
+bool version_notes_admit(struct op_context *cx, const struct command *c, uint32_t step)
 {
     size_t bytes = 0;
     for (uint32_t i = 0; c->n_args > FEW_KEYS * step && i < c->n_args; i += step) {
-        if (version_rule_of(f, c->args[i]) == NULL)
+        if (version_rule_of(cx, c->args[i]) == NULL)
             continue;
-        const struct row *row = version_row(f, VERSION_ROW_HEAD, 0, c->args[i]);
-        row = row != NULL ? row : key_row(f, c->args[i]);
+        const struct row *row = version_row(cx, VERSION_ROW_HEAD, 0, c->args[i]);
+        row = row != NULL ? row : key_row(cx, c->args[i]);
         bytes += VERSION_OVERHEAD_BYTES + 2 * c->args[i].len + (row == NULL ? 0 : row->value_len);
     }
-    return admit(f, bytes);
+    return admit(cx, bytes);
 }
 
 /* ---- Changes of whole databases ---- */
 
 struct bulk_walk {
-    struct family *f;
+    struct op_context *cx;
     struct version_bulk *bulk;
     enum space space;
     struct name_tree *found; /* Stands in for an index that is not ready. */
@@ -135,22 +135,23 @@ struct bulk_walk {
 static bool collect(void *ctx, const struct row *row)
 {
     struct bulk_walk *w = ctx;
-    uint8_t head[BULK_HEAD_BYTES] = {(uint8_t)w->f->database};
-    work_note_row(&w->f->work, row->value_len);
-    work_add(&w->f->work, WORK_ROW_WALKED);
-    if (version_rule_of(w->f, bytes_at(row->key, row->key_len)) == NULL)
+    uint8_t head[BULK_HEAD_BYTES] = {(uint8_t)w->cx->database};
+    work_note_row(&w->cx->work, row->value_len);
+    work_add(&w->cx->work, WORK_ROW_WALKED);
+    if (version_rule_of(w->cx, bytes_at(row->key, row->key_len)) == NULL)
         return true;
     w->bulk->bytes += VERSION_OVERHEAD_BYTES + 2 * row->key_len + row->value_len;
     little_put_u32(head + 1, row->key_len);
-    return ++w->bulk->n > VERSION_BULK_KEYS_MAX || !footprint_fits(w->f, w->bulk->bytes) ||
+    return ++w->bulk->n > VERSION_BULK_KEYS_MAX || !footprint_fits(w->cx, w->bulk->bytes) ||
            (buf_append(&w->bulk->keys, head, sizeof head) && buf_append(&w->bulk->keys, row->key, row->key_len));
 }
 
 static bool collect_name(void *ctx, struct bytes name)
 {
     struct bulk_walk *w = ctx;
-    work_note(&w->f->work, WORK_ELEMENT);
-    const struct row *row = version_rule_of(w->f, name) ? rows_get_in(w->f->rows, w->space, name.base, name.len) : NULL;
+    work_note(&w->cx->work, WORK_ELEMENT);
+    const struct row *row =
+        version_rule_of(w->cx, name) ? rows_get_in(w->cx->rows, w->space, name.base, name.len) : NULL;
     return row == NULL || collect(w, row);
 }
 
@@ -158,47 +159,47 @@ static bool find_name(void *ctx, const struct row *row)
 {
     struct bulk_walk *w = ctx;
     const struct bytes name = bytes_at(row->key, row->key_len);
-    work_note_row(&w->f->work, row->value_len);
-    w->f->out->failed |= version_rule_of(w->f, name) != NULL && !name_tree_add(w->found, name);
-    return !w->f->out->failed;
+    work_note_row(&w->cx->work, row->value_len);
+    w->cx->out->failed |= version_rule_of(w->cx, name) != NULL && !name_tree_add(w->found, name);
+    return !w->cx->out->failed;
 }
 
 /* From level 6, only the keys with a rule are charged for, in the order of their names. The result is thus the same
  * whether or not this node's key index is ready. */
-static void collect_space(struct family *f, struct version_bulk *b, enum space space)
+static void collect_space(struct op_context *cx, struct version_bulk *b, enum space space)
 {
-    struct bulk_walk w = {f, b, space};
-    if (f->level < LEVEL_SIXTH) {
-        rows_walk_in(f->rows, space, 0, collect, &w);
+    struct bulk_walk w = {cx, b, space};
+    if (cx->level < LEVEL_SIXTH) {
+        rows_walk_in(cx->rows, space, 0, collect, &w);
         return;
     }
-    struct name_tree *names = rows_key_index(f->rows, space);
+    struct name_tree *names = rows_key_index(cx->rows, space);
     if (names == NULL && (names = w.found = name_tree_new()) != NULL)
-        rows_walk_in(f->rows, space, 0, find_name, &w);
-    f->out->failed |= names == NULL;
-    for (size_t i = 0; i < f->versions->n_rules && !f->out->failed; i++) {
-        const struct cached_rule *r = &f->versions->rules[i];
-        if (r->rule.database == f->database && r->parent < 0)
+        rows_walk_in(cx->rows, space, 0, find_name, &w);
+    cx->out->failed |= names == NULL;
+    for (size_t i = 0; i < cx->versions->n_rules && !cx->out->failed; i++) {
+        const struct cached_rule *r = &cx->versions->rules[i];
+        if (r->rule.database == cx->database && r->parent < 0)
             name_tree_walk(names, r->rule.prefix, r->rule.prefix, collect_name, &w);
     }
     name_tree_free(w.found);
 }
 
-static struct bytes bulk_key(struct family *f, const struct version_bulk *b, size_t *at)
+static struct bytes bulk_key(struct op_context *cx, const struct version_bulk *b, size_t *at)
 {
     const uint8_t *head = b->keys.base + *at;
-    family_enter(f, head[0]);
+    op_enter_database(cx, head[0]);
     *at += BULK_HEAD_BYTES + little_u32(head + 1);
     return bytes_at(head + BULK_HEAD_BYTES, little_u32(head + 1));
 }
 
 /* Removes the keys from this offset on that the current database has, because they are in the list already. */
-static void drop_existing(struct family *f, struct version_bulk *b, size_t from)
+static void drop_existing(struct op_context *cx, struct version_bulk *b, size_t from)
 {
     size_t end = from;
     for (size_t at = from; at < b->keys.len && !b->keys.failed;) {
         size_t start = at;
-        if (key_row(f, bulk_key(f, b, &at)) != NULL)
+        if (key_row(cx, bulk_key(cx, b, &at)) != NULL)
             continue;
         memmove(b->keys.base + end, b->keys.base + start, at - start);
         end += at - start;
@@ -206,49 +207,49 @@ static void drop_existing(struct family *f, struct version_bulk *b, size_t from)
     b->keys.len = end;
 }
 
-static bool has_rules(const struct family *f, unsigned database)
+static bool has_rules(const struct op_context *cx, unsigned database)
 {
-    for (size_t i = 0; f->versions != NULL && i < f->versions->n_rules; i++)
-        if (f->versions->rules[i].rule.database == database)
+    for (size_t i = 0; cx->versions != NULL && i < cx->versions->n_rules; i++)
+        if (cx->versions->rules[i].rule.database == database)
             return true;
     return false;
 }
 
-void version_bulk_add(struct family *f, struct version_bulk *b, unsigned database, unsigned source)
+void version_bulk_add(struct op_context *cx, struct version_bulk *b, unsigned database, unsigned source)
 {
-    if (!has_rules(f, database))
+    if (!has_rules(cx, database))
         return;
-    unsigned own = family_enter(f, database);
-    collect_space(f, b, f->keys);
+    unsigned own = op_enter_database(cx, database);
+    collect_space(cx, b, cx->keys);
     if (source != database) {
         size_t from = b->keys.len;
-        collect_space(f, b, space_of_database(*f->databases, source));
-        drop_existing(f, b, from);
+        collect_space(cx, b, space_of_database(*cx->databases, source));
+        drop_existing(cx, b, from);
     }
-    family_enter(f, own);
+    op_enter_database(cx, own);
 }
 
-bool version_bulk_begin(struct family *f, struct version_bulk *b)
+bool version_bulk_begin(struct op_context *cx, struct version_bulk *b)
 {
-    unsigned own = f->database;
-    f->out->failed |= b->keys.failed;
+    unsigned own = cx->database;
+    cx->out->failed |= b->keys.failed;
     if (b->n > VERSION_BULK_KEYS_MAX)
-        refuse(f, b->n, "keys", VERSION_BULK_KEYS_MAX);
-    if (f->out->failed || b->n > VERSION_BULK_KEYS_MAX || !admit(f, b->bytes)) {
+        refuse(cx, b->n, "keys", VERSION_BULK_KEYS_MAX);
+    if (cx->out->failed || b->n > VERSION_BULK_KEYS_MAX || !admit(cx, b->bytes)) {
         buf_release(&b->keys);
         return false;
     }
     for (size_t at = 0; at < b->keys.len;)
-        version_note_before(f, bulk_key(f, b, &at));
-    family_enter(f, own);
+        version_note_before(cx, bulk_key(cx, b, &at));
+    op_enter_database(cx, own);
     return true;
 }
 
-void version_bulk_end(struct family *f, struct version_bulk *b, const char *event)
+void version_bulk_end(struct op_context *cx, struct version_bulk *b, const char *event)
 {
-    unsigned own = f->database;
+    unsigned own = cx->database;
     for (size_t at = 0; at < b->keys.len;)
-        version_note_after(f, bulk_key(f, b, &at), event);
-    family_enter(f, own);
+        version_note_after(cx, bulk_key(cx, b, &at), event);
+    op_enter_database(cx, own);
     buf_release(&b->keys);
 }

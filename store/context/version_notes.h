@@ -14,22 +14,22 @@ struct version_note {
 
 /* These two surround a change of a key that has a rule. Both invalidate borrowed rows. A NULL event is derived from
  * the running op. */
-void version_note_before(struct family *f, struct bytes key);
-void version_note_after(struct family *f, struct bytes key, const char *event);
+void version_note_before(struct op_context *cx, struct bytes key);
+void version_note_after(struct op_context *cx, struct bytes key, const char *event);
 /* The key's present state as a version without time, author and event. It borrows from the row, which may be NULL. */
-struct version version_of_row(const struct family *f, const struct row *row);
+struct version version_of_row(const struct op_context *cx, const struct row *row);
 
 /* Reads the note at *at, and advances it. False: there is no further note. */
 bool version_notes_next(const struct versions *v, size_t *at, struct version_note *ret);
-static inline void version_notes_record(struct family *f)
+static inline void version_notes_record(struct op_context *cx)
 {
-    if (f->versions != NULL && f->versions->notes.len > 0)
-        f->hooks->versions_record(f);
+    if (cx->versions != NULL && cx->versions->notes.len > 0)
+        cx->hooks->versions_record(cx);
 }
 
 /* For an op that changes every step-th of its arguments. False: the versions would exceed the limit on changes, and the
  * error has been replied. */
-bool version_notes_admit(struct family *f, const struct command *c, uint32_t step);
+bool version_notes_admit(struct op_context *cx, const struct command *c, uint32_t step);
 
 /* ---- Changes of whole databases ---- */
 
@@ -42,8 +42,8 @@ struct version_bulk {
     size_t bytes; /* About what their versions will take. */
 };
 /* The keys of the database are about to be replaced by those of `source`, or removed if that is the same database. */
-void version_bulk_add(struct family *f, struct version_bulk *b, unsigned database, unsigned source);
+void version_bulk_add(struct op_context *cx, struct version_bulk *b, unsigned database, unsigned source);
 /* Before the change. False: as above, and the struct is released. */
-bool version_bulk_begin(struct family *f, struct version_bulk *b);
+bool version_bulk_begin(struct op_context *cx, struct version_bulk *b);
 /* After the change. Releases the struct. */
-void version_bulk_end(struct family *f, struct version_bulk *b, const char *event);
+void version_bulk_end(struct op_context *cx, struct version_bulk *b, const char *event);

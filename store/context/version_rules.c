@@ -126,9 +126,9 @@ bool version_rules_load(struct versions *v, struct rows *rows)
     return v->is_loaded;
 }
 
-static void rewrite(struct family *f, const struct version_rule *rule, bool removes)
+static void rewrite(struct op_context *cx, const struct version_rule *rule, bool removes)
 {
-    struct versions *v = f->versions;
+    struct versions *v = cx->versions;
     struct buf value = {0};
     size_t i = 0;
     for (; i < v->n_rules && compare(&v->rules[i].rule, rule->database, rule->prefix) < 0; i++)
@@ -138,47 +138,47 @@ static void rewrite(struct family *f, const struct version_rule *rule, bool remo
     for (; i < v->n_rules; i++)
         if (compare(&v->rules[i].rule, rule->database, rule->prefix) > 0)
             encode(&v->rules[i].rule, &value);
-    work_add(&f->work, v->n_rules * WORK_ARGUMENT);
+    work_add(&cx->work, v->n_rules * WORK_ARGUMENT);
     const struct bytes key = bytes_at(rules_key, sizeof rules_key);
     if (value.len > 0)
-        family_put_in(f, SPACE_JOBS, key, NULL, VALUE_RAW, buf_bytes(&value), EXPIRY_NEVER);
+        space_put(cx, SPACE_JOBS, key, NULL, VALUE_RAW, buf_bytes(&value), EXPIRY_NEVER);
     else
-        family_delete_in(f, SPACE_JOBS, key, NULL);
+        space_delete(cx, SPACE_JOBS, key, NULL);
     v->is_loaded = false;
-    f->out->failed |= value.failed || !version_rules_load(v, f->rows);
-    v->row_version = *f->revision; /* Also if the row is gone. */
+    cx->out->failed |= value.failed || !version_rules_load(v, cx->rows);
+    v->row_version = *cx->revision; /* Also if the row is gone. */
     buf_release(&value);
 }
 
-void version_rules_put(struct family *f, const struct version_rule *rule)
+void version_rules_put(struct op_context *cx, const struct version_rule *rule)
 {
-    rewrite(f, rule, false);
+    rewrite(cx, rule, false);
 }
 
-void version_rules_remove(struct family *f, const struct version_rule *rule)
+void version_rules_remove(struct op_context *cx, const struct version_rule *rule)
 {
-    rewrite(f, rule, true);
+    rewrite(cx, rule, true);
 }
 
 /* ---- The other rows ---- */
 
-struct bytes version_row_key(struct family *f, enum version_row kind, uint64_t number, struct bytes key)
+struct bytes version_row_key(struct op_context *cx, enum version_row kind, uint64_t number, struct bytes key)
 {
-    struct buf *name = &f->versions->row_key;
-    uint8_t head[VERSION_ROW_KIND_AT + 10] = {[VERSION_ROW_KIND_AT] = (uint8_t)kind, (uint8_t)f->database};
+    struct buf *name = &cx->versions->row_key;
+    uint8_t head[VERSION_ROW_KIND_AT + 10] = {[VERSION_ROW_KIND_AT] = (uint8_t)kind, (uint8_t)cx->database};
     little_put_u64(head + VERSION_ROW_KIND_AT + 2, number);
     name->len = 0;
     buf_append(name, head, kind == VERSION_ROW_PAGE ? sizeof head : sizeof head - 8);
-    f->out->failed |= !buf_append(name, key.base, key.len);
+    cx->out->failed |= !buf_append(name, key.base, key.len);
     return name->failed ? bytes_of_text("") : buf_bytes(name);
 }
 
-const struct row *version_row(struct family *f, enum version_row kind, uint64_t number, struct bytes key)
+const struct row *version_row(struct op_context *cx, enum version_row kind, uint64_t number, struct bytes key)
 {
-    struct bytes name = version_row_key(f, kind, number, key);
-    const struct row *row = rows_get_in(f->rows, SPACE_JOBS, name.base, name.len);
+    struct bytes name = version_row_key(cx, kind, number, key);
+    const struct row *row = rows_get_in(cx->rows, SPACE_JOBS, name.base, name.len);
     size_t len = row == NULL ? 0 : row->value_len;
-    work_note_row(&f->work, len);
-    work_add(&f->work, WORK_PART_READ + (name.len + len) / WORK_PART_BYTES_A_UNIT);
+    work_note_row(&cx->work, len);
+    work_add(&cx->work, WORK_PART_READ + (name.len + len) / WORK_PART_BYTES_A_UNIT);
     return row;
 }

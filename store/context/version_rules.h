@@ -5,7 +5,7 @@
 #pragma once
 #include "store/base/little.h"
 #include "store/codec/version.h"
-#include "store/context/family.h"
+#include "store/context/op.h"
 
 /* The rows of versions are records of SPACE_JOBS (store/records/jobs.h), with these kinds. */
 enum version_row {
@@ -66,18 +66,18 @@ static inline bool version_rules_may_cover(const struct versions *v, unsigned da
 /* The rule with the longest prefix of this key, or NULL. The rules must be loaded. Valid until a rule changes. */
 const struct version_rule *version_rules_find(struct versions *v, unsigned database, struct bytes key);
 /* The rule that keeps the versions of a key of the current database, or NULL. */
-static inline const struct version_rule *version_rule_of(const struct family *f, struct bytes key)
+static inline const struct version_rule *version_rule_of(const struct op_context *cx, struct bytes key)
 {
-    if (f->versions == NULL || !version_rules_may_cover(f->versions, f->database, key))
+    if (cx->versions == NULL || !version_rules_may_cover(cx->versions, cx->database, key))
         return NULL;
-    const struct version_rule *rule = version_rules_find(f->versions, f->database, key);
+    const struct version_rule *rule = version_rules_find(cx->versions, cx->database, key);
     return rule != NULL && rule->last > 0 ? rule : NULL;
 }
 /* Adds a rule, or replaces the one with that prefix. */
-void version_rules_put(struct family *f, const struct version_rule *rule);
-void version_rules_remove(struct family *f, const struct version_rule *rule);
+void version_rules_put(struct op_context *cx, const struct version_rule *rule);
+void version_rules_remove(struct op_context *cx, const struct version_rule *rule);
 
 /* The name of a row that belongs to a key of the current database. Only a page has a number. Valid until the next call. */
-struct bytes version_row_key(struct family *f, enum version_row kind, uint64_t number, struct bytes key);
+struct bytes version_row_key(struct op_context *cx, enum version_row kind, uint64_t number, struct bytes key);
 /* Looks up that row, and charges for it. */
-const struct row *version_row(struct family *f, enum version_row kind, uint64_t number, struct bytes key);
+const struct row *version_row(struct op_context *cx, enum version_row kind, uint64_t number, struct bytes key);

@@ -4,7 +4,7 @@
  * counts against its limit, and belongs to nobody. All calls invalidate borrowed rows. */
 #pragma once
 #include "store/codec/user.h"
-#include "store/context/family.h"
+#include "store/context/op.h"
 
 /* Stored in keys. */
 enum holding {
@@ -35,25 +35,25 @@ static inline struct bytes user_name_bytes(const struct user_name *name)
 struct user_name user_name_copy(struct bytes name);
 
 /* False: nothing was ever recorded. */
-bool holdings_exist(struct family *f);
+bool holdings_exist(struct op_context *cx);
 /* May the running command create another item, if `used` of `max` exist? The rule is that of share.h. */
-bool holdings_allow(struct family *f, enum holding kind, uint64_t used, uint64_t max);
+bool holdings_allow(struct op_context *cx, enum holding kind, uint64_t used, uint64_t max);
 /* The end of the error after holdings_allow() has returned false. Empty if the whole limit is in use. */
 struct holdings_reason {
     char text[USER_NAME_BYTES_MAX + 128];
-} holdings_reason(struct family *f, enum holding kind, uint64_t used, uint64_t max);
+} holdings_reason(struct op_context *cx, enum holding kind, uint64_t used, uint64_t max);
 
 /* Records a new item. Returns its user, or an empty name if it has none. */
-struct user_name holdings_add(struct family *f, enum holding kind, struct bytes item);
+struct user_name holdings_add(struct op_context *cx, enum holding kind, struct bytes item);
 /* Does nothing unless the item is recorded under this user. */
-void holdings_remove(struct family *f, enum holding kind, struct bytes user, struct bytes item);
-void holdings_remove_all(struct family *f, enum holding kind);
+void holdings_remove(struct op_context *cx, enum holding kind, struct bytes user, struct bytes item);
+void holdings_remove_all(struct op_context *cx, enum holding kind);
 
-uint64_t holdings_of(struct family *f, enum holding kind, struct bytes user);
+uint64_t holdings_of(struct op_context *cx, enum holding kind, struct bytes user);
 /* How many items the user of the running command has. */
-uint64_t holdings_of_caller(struct family *f, enum holding kind);
-void holdings_each_user(struct family *f, enum holding kind, void (*each)(void *ctx, struct bytes user, uint64_t held),
-                        void *ctx);
+uint64_t holdings_of_caller(struct op_context *cx, enum holding kind);
+void holdings_each_user(struct op_context *cx, enum holding kind,
+                        void (*each)(void *ctx, struct bytes user, uint64_t held), void *ctx);
 
 /* Checks the tree, and calls `check` for each item (invariants.h). */
 void holdings_check_invariants(struct invariants *c, void (*check)(struct invariants *c, enum holding kind,

@@ -3,12 +3,12 @@
 #pragma once
 #include "store/coordination/waiter.h"
 
-bool list_waiters_full(struct family *f, struct bytes key);
-void list_waiters_join(struct family *f, struct bytes key, uint64_t token);
-void list_waiters_note_all(struct family *f, unsigned database);
+bool list_waiters_full(struct op_context *cx, struct bytes key);
+void list_waiters_join(struct op_context *cx, struct bytes key, uint64_t token);
+void list_waiters_note_all(struct op_context *cx, unsigned database);
 /* Offers the elements of the keys that were noted. */
-void list_waiters_serve(struct family *f);
+void list_waiters_serve(struct op_context *cx);
 /* Replies with the offer. The waiter's row has been deleted. */
-void list_waiters_take(struct family *f, const struct waiter *w);
+void list_waiters_take(struct op_context *cx, const struct waiter *w);
 /* Deletes the waiter, and returns its offer to the list. */
-void list_waiters_leave(struct family *f, const struct waiter *w);
+void list_waiters_leave(struct op_context *cx, const struct waiter *w);

@@ -13,24 +13,24 @@
 
 /* ---- Records come and go ---- */
 
-static void tell(struct family *f, enum store_event_kind kind, const struct lock *l, uint64_t token)
+static void tell(struct op_context *cx, enum store_event_kind kind, const struct lock *l, uint64_t token)
 {
-    const struct store_event e = {.kind = kind, .token = token, .clock_ms = f->clock_ms, .name = l->name};
-    family_tell(f, &e);
+    const struct store_event e = {.kind = kind, .token = token, .clock_ms = cx->clock_ms, .name = l->name};
+    notify_store_event(cx, &e);
 }
 
-static void disown_if_last(struct family *f, const struct lock *l, uint64_t session)
+static void disown_if_last(struct op_context *cx, const struct lock *l, uint64_t session)
 {
     struct lock_record other;
-    if (!lock_first_of_session(f, l, session, &other))
-        session_disown(f, session, l->name);
+    if (!lock_first_of_session(cx, l, session, &other))
+        session_disown(cx, session, l->name);
 }
 
 /* A record of a run expires only when that run has released it. */
-static void notify_run(struct family *f, const struct lock_record *r)
+static void notify_run(struct op_context *cx, const struct lock_record *r)
 {
-    if ((r->flags & RECORD_OF_RUN) != 0 && !lock_record_expired(f, r))
-        f->hooks->workflow_lock_changed(f, lock_record_owner(r));
+    if ((r->flags & RECORD_OF_RUN) != 0 && !lock_record_expired(cx, r))
+        cx->hooks->workflow_lock_changed(cx, lock_record_owner(r));
 }
 
 /* The client of an absent request has not learned of its grant. */
@@ -40,25 +40,25 @@ static bool is_grant_withheld(const struct lock_record *r)
 }
 
 /* Removes a record. If its client still waits, that client gets an event with the reason. */
-static void take_out(struct family *f, struct lock *l, const struct lock_record *r, enum store_event_kind why)
+static void take_out(struct op_context *cx, struct lock *l, const struct lock_record *r, enum store_event_kind why)
 {
-    lock_remove(f, l, r);
+    lock_remove(cx, l, r);
     if (!r->holds)
-        tell(f, why, l, r->token);
+        tell(cx, why, l, r->token);
     if (is_grant_withheld(r))
-        tell(f, STORE_LOCK_WITHDRAWN, l, r->token);
-    disown_if_last(f, l, r->session);
-    notify_run(f, r);
+        tell(cx, STORE_LOCK_WITHDRAWN, l, r->token);
+    disown_if_last(cx, l, r->session);
+    notify_run(cx, r);
 }
 
-static bool fits(struct family *f, const struct lock *l, const struct lock_record *r)
+static bool fits(struct op_context *cx, const struct lock *l, const struct lock_record *r)
 {
     struct lock_record first;
     if (l->permits > 0)
         return l->taken + r->permits <= l->permits;
     if (l->n_holders == 0)
         return true;
-    return (r->flags & RECORD_SHARED) != 0 && lock_first_holder(f, l, &first) && (first.flags & RECORD_SHARED) != 0;
+    return (r->flags & RECORD_SHARED) != 0 && lock_first_holder(cx, l, &first) && (first.flags & RECORD_SHARED) != 0;
 }
 
 static int64_t earlier(int64_t a, int64_t b)
@@ -75,107 +75,108 @@ static int64_t after(uint64_t ms, int64_t more)
 }
 
 /* From now on, or again, for its lease; never past its longest time. */
-static void begin_lease(const struct family *f, struct lock_record *r)
+static void begin_lease(const struct op_context *cx, struct lock_record *r)
 {
-    r->until_ms = earlier(after(f->clock_ms, r->lease_ms), after(r->since_ms, r->longest_ms));
+    r->until_ms = earlier(after(cx->clock_ms, r->lease_ms), after(r->since_ms, r->longest_ms));
 }
 
 /* Never shortens the hold: its holder may still rely on the earlier deadline. */
-static void restart_lease(const struct family *f, struct lock_record *r)
+static void restart_lease(const struct op_context *cx, struct lock_record *r)
 {
     int64_t promised_ms = r->until_ms;
-    begin_lease(f, r);
+    begin_lease(cx, r);
     if (r->until_ms < promised_ms)
         r->until_ms = promised_ms;
 }
 
-static void begin_hold(const struct family *f, struct lock_record *r)
+static void begin_hold(const struct op_context *cx, struct lock_record *r)
 {
-    r->since_ms = f->clock_ms;
+    r->since_ms = cx->clock_ms;
     r->depth = 1;
-    begin_lease(f, r);
+    begin_lease(cx, r);
 }
 
 /* True when the record had expired and is now removed. */
-static bool expire(struct family *f, struct lock *l, const struct lock_record *r)
+static bool expire(struct op_context *cx, struct lock *l, const struct lock_record *r)
 {
-    if (!lock_record_expired(f, r))
+    if (!lock_record_expired(cx, r))
         return false;
-    take_out(f, l, r, STORE_LOCK_TIMED_OUT);
+    take_out(cx, l, r, STORE_LOCK_TIMED_OUT);
     return true;
 }
 
 /* The owner's other waiters would wait for the owner itself. They leave the queue, and enter when they are repeated. */
-static void pass_to_owner(struct family *f, struct lock *l, const struct lock_record *hold)
+static void pass_to_owner(struct op_context *cx, struct lock *l, const struct lock_record *hold)
 {
-    disown_if_last(f, l, hold->requester);
-    for (struct lock_record r; lock_last_of_owner(f, l, lock_record_owner(hold), &r) && !r.holds;)
-        take_out(f, l, &r, STORE_LOCK_WITHDRAWN);
+    disown_if_last(cx, l, hold->requester);
+    for (struct lock_record r; lock_last_of_owner(cx, l, lock_record_owner(hold), &r) && !r.holds;)
+        take_out(cx, l, &r, STORE_LOCK_WITHDRAWN);
 }
 
-static void grant(struct family *f, struct lock *l)
+static void grant(struct op_context *cx, struct lock *l)
 {
     struct lock_record r;
-    while (lock_first_waiter(f, l, &r)) {
-        if (expire(f, l, &r))
+    while (lock_first_waiter(cx, l, &r)) {
+        if (expire(cx, l, &r))
             continue;
-        if (session_owner_is_revoked(f, r.session, r.token)) {
-            take_out(f, l, &r, STORE_LOCK_WITHDRAWN);
+        if (session_owner_is_revoked(cx, r.session, r.token)) {
+            take_out(cx, l, &r, STORE_LOCK_WITHDRAWN);
             continue;
         }
-        if (!fits(f, l, &r))
+        if (!fits(cx, l, &r))
             return;
-        begin_hold(f, &r);
-        if (lock_record_has_entries(&r) && f->level >= LEVEL_SIXTH)
+        begin_hold(cx, &r);
+        if (lock_record_has_entries(&r) && cx->level >= LEVEL_SIXTH)
             r.longest_ms = 0; /* See limit_first_lease(). */
-        lock_promote(f, l, &r);
+        lock_promote(cx, l, &r);
         if (!is_grant_withheld(&r))
-            tell(f, STORE_LOCK_GRANTED, l, r.token);
-        notify_run(f, &r);
+            tell(cx, STORE_LOCK_GRANTED, l, r.token);
+        notify_run(cx, &r);
         if (lock_record_has_entries(&r))
-            pass_to_owner(f, l, &r);
+            pass_to_owner(cx, l, &r);
     }
 }
 
-static void settle(struct family *f, struct lock *l)
+static void settle(struct op_context *cx, struct lock *l)
 {
     struct lock_record r;
-    while (lock_find_expired(f, l, &r))
-        take_out(f, l, &r, STORE_LOCK_TIMED_OUT);
-    grant(f, l);
+    while (lock_find_expired(cx, l, &r))
+        take_out(cx, l, &r, STORE_LOCK_TIMED_OUT);
+    grant(cx, l);
 }
 
 /* The record with this token, unless it has expired. Call grant() afterwards. */
-static bool find_live(struct family *f, struct lock *l, uint64_t token, struct lock_record *ret)
+static bool find_live(struct op_context *cx, struct lock *l, uint64_t token, struct lock_record *ret)
 {
-    return lock_find(f, l, token, ret) && !expire(f, l, ret);
+    return lock_find(cx, l, token, ret) && !expire(cx, l, ret);
 }
 
-static bool lock_open(struct family *f, struct bytes name, struct lock *l)
+static bool lock_open(struct op_context *cx, struct bytes name, struct lock *l)
 {
-    if (!lock_load(f, name, l))
+    if (!lock_load(cx, name, l))
         return false;
-    settle(f, l);
+    settle(cx, l);
     return true;
 }
 
 /* The owner's hold, if it has this token or the token is 0. */
-static bool find_owned(struct family *f, struct lock *l, struct bytes owner, uint64_t token, struct lock_record *ret)
+static bool find_owned(struct op_context *cx, struct lock *l, struct bytes owner, uint64_t token,
+                       struct lock_record *ret)
 {
-    if (!lock_first_of_owner(f, l, owner, ret) || !ret->holds)
+    if (!lock_first_of_owner(cx, l, owner, ret) || !ret->holds)
         return false;
-    if (!expire(f, l, ret))
+    if (!expire(cx, l, ret))
         return token == 0 || token == ret->token;
-    grant(f, l);
+    grant(cx, l);
     return false;
 }
 
 /* Refuses an op that the cluster's feature level lacks. */
-static bool has_fifth_level(struct family *f)
+static bool has_fifth_level(struct op_context *cx)
 {
-    if (f->level < LEVEL_FIFTH)
-        family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
-    return f->level >= LEVEL_FIFTH;
+    if (cx->level < LEVEL_FIFTH)
+        op_refuse(cx, REFUSAL_UNKNOWN_COMMAND);
+    return cx->level >= LEVEL_FIFTH;
 }
 
 /* ---- Acquiring: LOCK ACQUIRE and LOCK REQUEST have the same rules, but different replies ---- */
@@ -196,11 +197,11 @@ static bool has_owner(const struct command *c)
     return c->n_args > 1;
 }
 
-static struct lock_record record_new(struct family *f, const struct command *c)
+static struct lock_record record_new(struct op_context *cx, const struct command *c)
 {
     struct lock_record r = {.session = (uint64_t)c->nums[NUM_SESSION],
-                            .token = ++*f->revision,
-                            .since_ms = f->clock_ms,
+                            .token = ++*cx->revision,
+                            .since_ms = cx->clock_ms,
                             .lease_ms = clamp_ms(c->nums[NUM_LEASE]),
                             .longest_ms = clamp_ms(c->nums[NUM_LONGEST]),
                             .permits = (uint32_t)c->nums[NUM_PERMITS],
@@ -221,11 +222,12 @@ static bool has_same_mode(const struct lock_record *r, const struct command *c)
 }
 
 /* Finds the hold that a reentrant request enters once more. */
-static bool find_reentered(struct family *f, const struct lock *l, const struct command *c, struct lock_record *ret)
+static bool find_reentered(struct op_context *cx, const struct lock *l, const struct command *c,
+                           struct lock_record *ret)
 {
-    bool more = (c->flags & CMD_REENTRANT) != 0 && lock_first_of_session(f, l, (uint64_t)c->nums[NUM_SESSION], ret);
-    for (; more && ret->holds; more = lock_next_of_session(f, l, ret))
-        if (has_same_mode(ret, c) && ret->depth < UINT16_MAX && !lock_record_expired(f, ret))
+    bool more = (c->flags & CMD_REENTRANT) != 0 && lock_first_of_session(cx, l, (uint64_t)c->nums[NUM_SESSION], ret);
+    for (; more && ret->holds; more = lock_next_of_session(cx, l, ret))
+        if (has_same_mode(ret, c) && ret->depth < UINT16_MAX && !lock_record_expired(cx, ret))
             return true;
     return false;
 }
@@ -235,118 +237,119 @@ static bool may_block(const struct command *c)
     return c->op == OP_LOCK_ACQUIRE || (c->flags & CMD_BLOCKS) != 0;
 }
 
-static void reply(struct family *f, const struct lock *l, const struct command *c, const struct lock_record *r)
+static void reply(struct op_context *cx, const struct lock *l, const struct command *c, const struct lock_record *r)
 {
     if (!r->holds && may_block(c))
-        outcome_later(f->out, r->token, r->session, l->name.base, l->name.len);
+        outcome_later(cx->out, r->token, r->session, l->name.base, l->name.len);
     else if (c->op == OP_LOCK_ACQUIRE)
-        outcome_int(f->out, (int64_t)r->token);
+        outcome_int(cx->out, (int64_t)r->token);
     else
-        outcome_lock_reply(f->out, r->holds, r->token, f->clock_ms, r->holds ? f->clock_ms : 0);
+        outcome_lock_reply(cx->out, r->holds, r->token, cx->clock_ms, r->holds ? cx->clock_ms : 0);
 }
 
 /* The client of an owner's request that must wait may be dead or frozen by the grant. An owner has no MAXHOLD, so until
  * the grant that field holds FIRSTLEASE. The record keeps the whole lease, for which a recovery must wait. */
-static void limit_first_lease(const struct family *f, const struct command *c, struct lock_record *r)
+static void limit_first_lease(const struct op_context *cx, const struct command *c, struct lock_record *r)
 {
-    if (f->level >= LEVEL_SIXTH && c->n_nums > NUM_FIRST_LEASE)
+    if (cx->level >= LEVEL_SIXTH && c->n_nums > NUM_FIRST_LEASE)
         r->longest_ms = clamp_ms(c->nums[NUM_FIRST_LEASE]);
     else if (!may_block(c))
         r->lease_ms = earlier(r->lease_ms, LOCK_UNCLAIMED_MS);
 }
 
 /* Among the holders, or at the end of the queue. */
-static void acquire_new(struct family *f, struct lock *l, const struct command *c)
+static void acquire_new(struct op_context *cx, struct lock *l, const struct command *c)
 {
-    int64_t wait_ms = f->at_once && may_block(c) ? 0 : clamp_ms(c->nums[NUM_WAIT]);
+    int64_t wait_ms = cx->at_once && may_block(c) ? 0 : clamp_ms(c->nums[NUM_WAIT]);
     if (lock_n_records(l) == 0)
         l->permits = (uint32_t)c->nums[NUM_OF];
     struct lock_record r = {.permits = (uint32_t)c->nums[NUM_PERMITS],
                             .flags = (c->flags & CMD_SHARED) != 0 ? RECORD_SHARED : 0};
-    bool at_once = l->n_waiters == 0 && fits(f, l, &r);
+    bool at_once = l->n_waiters == 0 && fits(cx, l, &r);
     uint64_t session = at_once && has_owner(c) ? 0 : (uint64_t)c->nums[NUM_SESSION];
     if (!at_once && wait_ms == 0) {
         if (c->op == OP_LOCK_ACQUIRE)
-            outcome_nil(f->out);
+            outcome_nil(cx->out);
         else
-            family_refuse(f, REFUSAL_LOCK_BUSY);
+            op_refuse(cx, REFUSAL_LOCK_BUSY);
         return;
     }
     if (!at_once && l->n_waiters >= LOCK_QUEUE_MAX) {
-        family_refuse_queue_full(f, l->name);
+        op_refuse_queue_full(cx, l->name);
         return;
     }
-    if (session != 0 && !session_own(f, session, l->name)) {
-        family_refuse(f, c->op == OP_LOCK_ACQUIRE ? REFUSAL_TOO_MANY_LOCKS : REFUSAL_LOCK_LIMIT);
+    if (session != 0 && !session_own(cx, session, l->name)) {
+        op_refuse(cx, c->op == OP_LOCK_ACQUIRE ? REFUSAL_TOO_MANY_LOCKS : REFUSAL_LOCK_LIMIT);
         return;
     }
-    r = record_new(f, c);
+    r = record_new(cx, c);
     r.session = session;
     if (!at_once && has_owner(c))
-        limit_first_lease(f, c, &r);
-    r.until_ms = after(f->clock_ms, wait_ms);
+        limit_first_lease(cx, c, &r);
+    r.until_ms = after(cx->clock_ms, wait_ms);
     if (at_once)
-        begin_hold(f, &r);
+        begin_hold(cx, &r);
     r.holds = at_once;
-    lock_add(f, l, &r);
-    reply(f, l, c, &r);
+    lock_add(cx, l, &r);
+    reply(cx, l, c, &r);
 }
 
-static void add_entry(struct family *f, const struct lock *l, struct lock_record *hold, int64_t id)
+static void add_entry(struct op_context *cx, const struct lock *l, struct lock_record *hold, int64_t id)
 {
     struct row_queue entries = lock_queue_of_entries(l, hold);
     if (id > 0)
-        row_queue_remove(f, entries, (uint64_t)id);
-    if (id <= 0 || row_queue_length(f, entries) >= LOCK_ENTRIES_MAX) {
-        row_queue_remove(f, entries, ENTRY_OF_OTHERS);
-        row_queue_push(f, entries, ENTRY_OF_OTHERS);
+        row_queue_remove(cx, entries, (uint64_t)id);
+    if (id <= 0 || row_queue_length(cx, entries) >= LOCK_ENTRIES_MAX) {
+        row_queue_remove(cx, entries, ENTRY_OF_OTHERS);
+        row_queue_push(cx, entries, ENTRY_OF_OTHERS);
     } else {
-        row_queue_push(f, entries, (uint64_t)id);
+        row_queue_push(cx, entries, (uint64_t)id);
     }
-    hold->depth = (uint16_t)row_queue_length(f, entries);
+    hold->depth = (uint16_t)row_queue_length(cx, entries);
 }
 
 /* The reply tells the requester that it holds the lock, so the hold must no longer be evicted. */
-static void reveal_grant(struct family *f, struct lock *l, struct lock_record *hold)
+static void reveal_grant(struct op_context *cx, struct lock *l, struct lock_record *hold)
 {
     if (!is_grant_withheld(hold))
         return;
     hold->flags &= ~RECORD_ABSENT;
-    lock_update(f, l, hold);
-    family_tell(f, &(struct store_event){STORE_LOCK_GRANTED, hold->token, .clock_ms = hold->since_ms, .name = l->name});
+    lock_update(cx, l, hold);
+    notify_store_event(
+        cx, &(struct store_event){STORE_LOCK_GRANTED, hold->token, .clock_ms = hold->since_ms, .name = l->name});
 }
 
-static void enter(struct family *f, struct lock *l, const struct command *c, struct lock_record *hold)
+static void enter(struct op_context *cx, struct lock *l, const struct command *c, struct lock_record *hold)
 {
     if (!has_owner(c) || (uint64_t)c->nums[NUM_ENTRY] == hold->entry)
-        reveal_grant(f, l, hold);
+        reveal_grant(cx, l, hold);
     if (has_owner(c)) {
-        add_entry(f, l, hold, c->nums[NUM_ENTRY]);
+        add_entry(cx, l, hold, c->nums[NUM_ENTRY]);
         hold->lease_ms = clamp_ms(c->nums[NUM_LEASE]);
     } else {
         hold->depth++;
     }
-    restart_lease(f, hold);
-    lock_update(f, l, hold);
-    reply(f, l, c, hold);
+    restart_lease(cx, hold);
+    lock_update(cx, l, hold);
+    reply(cx, l, c, hold);
 }
 
-static void acquire(struct family *f, struct lock *l, const struct command *c)
+static void acquire(struct op_context *cx, struct lock *l, const struct command *c)
 {
     struct lock_record hold;
-    bool is_owned = has_owner(c) && find_owned(f, l, c->args[1], 0, &hold);
+    bool is_owned = has_owner(c) && find_owned(cx, l, c->args[1], 0, &hold);
     if (!is_owned && has_owner(c) && (c->flags & CMD_ONLY_ENTERS) != 0) {
-        outcome_refusal(f->out, REFUSAL_LOCK_NOT_HELD, l->name.base, l->name.len);
+        outcome_refusal(cx->out, REFUSAL_LOCK_NOT_HELD, l->name.base, l->name.len);
     } else if (lock_n_records(l) > 0 && l->permits != (uint32_t)c->nums[NUM_OF]) {
         char detail[NUMBER_INT_BYTES_MAX];
-        outcome_refusal(f->out, c->op == OP_LOCK_ACQUIRE ? REFUSAL_LOCK_PERMITS : REFUSAL_LOCK_OTHER_PERMITS, detail,
+        outcome_refusal(cx->out, c->op == OP_LOCK_ACQUIRE ? REFUSAL_LOCK_PERMITS : REFUSAL_LOCK_OTHER_PERMITS, detail,
                         number_write_int(detail, l->permits));
-    } else if (has_owner(c) ? !is_owned : !find_reentered(f, l, c, &hold)) {
-        acquire_new(f, l, c);
+    } else if (has_owner(c) ? !is_owned : !find_reentered(cx, l, c, &hold)) {
+        acquire_new(cx, l, c);
     } else if (has_same_mode(&hold, c)) {
-        enter(f, l, c, &hold);
+        enter(cx, l, c, &hold);
     } else {
-        outcome_refusal(f->out, REFUSAL_LOCK_OTHER_MODE, l->name.base, l->name.len);
+        outcome_refusal(cx->out, REFUSAL_LOCK_OTHER_MODE, l->name.base, l->name.len);
     }
 }
 
@@ -359,272 +362,272 @@ static bool is_sound(const struct command *c)
     return permits && owner && c->args[0].len > 0 && c->args[0].len <= LOCK_NAME_BYTES_MAX;
 }
 
-static void lock_acquire(struct family *f, const struct command *c)
+static void lock_acquire(struct op_context *cx, const struct command *c)
 {
     struct lock l;
     if (!is_sound(c)) {
-        family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
+        op_refuse(cx, REFUSAL_UNKNOWN_COMMAND);
         return;
     }
-    if (!session_touch(f, (uint64_t)c->nums[NUM_SESSION]) || !lock_open(f, c->args[0], &l))
+    if (!session_touch(cx, (uint64_t)c->nums[NUM_SESSION]) || !lock_open(cx, c->args[0], &l))
         return;
-    acquire(f, &l, c);
-    lock_save(f, &l);
+    acquire(cx, &l, c);
+    lock_save(cx, &l);
 }
 
-static void lock_request(struct family *f, const struct command *c)
+static void lock_request(struct op_context *cx, const struct command *c)
 {
-    if (has_fifth_level(f))
-        lock_acquire(f, c);
+    if (has_fifth_level(cx))
+        lock_acquire(cx, c);
 }
 
 /* ---- Releasing and extending ---- */
 
 /* Finds the session's hold with this token, or with token 0 its first hold. Call grant() afterwards. */
-static bool find_hold(struct family *f, struct lock *l, uint64_t session, uint64_t token, struct lock_record *ret)
+static bool find_hold(struct op_context *cx, struct lock *l, uint64_t session, uint64_t token, struct lock_record *ret)
 {
     if (token != 0)
-        return find_live(f, l, token, ret) && ret->session == session && ret->holds;
-    while (lock_first_of_session(f, l, session, ret))
-        if (!expire(f, l, ret))
+        return find_live(cx, l, token, ret) && ret->session == session && ret->holds;
+    while (lock_first_of_session(cx, l, session, ret))
+        if (!expire(cx, l, ret))
             return ret->holds;
     return false;
 }
 
-static void withdraw(struct family *f, struct lock *l, uint64_t session)
+static void withdraw(struct op_context *cx, struct lock *l, uint64_t session)
 {
     struct lock_record r;
-    while (lock_last_of_session(f, l, session, &r) && !r.holds)
-        take_out(f, l, &r, STORE_LOCK_WITHDRAWN);
+    while (lock_last_of_session(cx, l, session, &r) && !r.holds)
+        take_out(cx, l, &r, STORE_LOCK_WITHDRAWN);
 }
 
 /* False: the owner's hold has no such entry. */
-static bool leave_entry(struct family *f, struct lock *l, struct lock_record *hold, uint64_t id)
+static bool leave_entry(struct op_context *cx, struct lock *l, struct lock_record *hold, uint64_t id)
 {
     uint16_t before = hold->depth;
     if (is_grant_withheld(hold) && id == hold->entry) {
         hold->flags |= RECORD_WITHDRAWN;
-        tell(f, STORE_LOCK_WITHDRAWN, l, hold->token);
+        tell(cx, STORE_LOCK_WITHDRAWN, l, hold->token);
     }
-    row_queue_remove(f, lock_queue_of_entries(l, hold), id);
-    hold->depth = (uint16_t)row_queue_length(f, lock_queue_of_entries(l, hold));
+    row_queue_remove(cx, lock_queue_of_entries(l, hold), id);
+    hold->depth = (uint16_t)row_queue_length(cx, lock_queue_of_entries(l, hold));
     if (hold->depth > 0)
-        lock_update(f, l, hold);
+        lock_update(cx, l, hold);
     else
-        take_out(f, l, hold, STORE_LOCK_WITHDRAWN);
+        take_out(cx, l, hold, STORE_LOCK_WITHDRAWN);
     return hold->depth < before;
 }
 
-static void extend(struct family *f, struct lock *l, struct lock_record *hold, int64_t lease_ms)
+static void extend(struct op_context *cx, struct lock *l, struct lock_record *hold, int64_t lease_ms)
 {
     if (hold->lease_ms == 0)
         return;
     hold->lease_ms = clamp_ms(lease_ms);
-    restart_lease(f, hold);
-    lock_update(f, l, hold);
+    restart_lease(cx, hold);
+    lock_update(cx, l, hold);
 }
 
 /* Ends an operation that may have made room, and whose reply is a number. */
-static void finish(struct family *f, struct lock *l, int64_t n)
+static void finish(struct op_context *cx, struct lock *l, int64_t n)
 {
-    grant(f, l);
-    lock_save(f, l);
-    outcome_int(f->out, n);
+    grant(cx, l);
+    lock_save(cx, l);
+    outcome_int(cx->out, n);
 }
 
-static int64_t release(struct family *f, struct lock *l, uint64_t session, uint64_t token)
+static int64_t release(struct op_context *cx, struct lock *l, uint64_t session, uint64_t token)
 {
     struct lock_record r;
-    if (!find_hold(f, l, session, token, &r)) {
+    if (!find_hold(cx, l, session, token, &r)) {
         if (token == 0)
-            withdraw(f, l, session); /* It gave up waiting, and does not know its token. */
+            withdraw(cx, l, session); /* It gave up waiting, and does not know its token. */
         return 0;
     }
     if (r.depth > 1) {
         r.depth--;
-        lock_update(f, l, &r);
+        lock_update(cx, l, &r);
     } else {
-        take_out(f, l, &r, STORE_LOCK_WITHDRAWN);
+        take_out(cx, l, &r, STORE_LOCK_WITHDRAWN);
     }
     return 1;
 }
 
-static void lock_release(struct family *f, const struct command *c)
+static void lock_release(struct op_context *cx, const struct command *c)
 {
     struct lock l;
     uint64_t session = (uint64_t)c->nums[0];
-    if (!session_touch(f, session) || !lock_open(f, c->args[0], &l))
+    if (!session_touch(cx, session) || !lock_open(cx, c->args[0], &l))
         return;
-    finish(f, &l, release(f, &l, session, (uint64_t)c->nums[1]));
+    finish(cx, &l, release(cx, &l, session, (uint64_t)c->nums[1]));
 }
 
-static void lock_extend(struct family *f, const struct command *c)
+static void lock_extend(struct op_context *cx, const struct command *c)
 {
     struct lock l;
     struct lock_record r;
     uint64_t session = (uint64_t)c->nums[0], token = (uint64_t)c->nums[1];
-    if (f->level < LEVEL_THIRD || token == 0 || c->nums[2] <= 0) {
-        family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
+    if (cx->level < LEVEL_THIRD || token == 0 || c->nums[2] <= 0) {
+        op_refuse(cx, REFUSAL_UNKNOWN_COMMAND);
         return;
     }
-    if (!session_touch(f, session) || !lock_open(f, c->args[0], &l))
+    if (!session_touch(cx, session) || !lock_open(cx, c->args[0], &l))
         return;
-    bool holds = find_hold(f, &l, session, token, &r);
+    bool holds = find_hold(cx, &l, session, token, &r);
     if (holds) {
-        reveal_grant(f, &l, &r);
-        extend(f, &l, &r, c->nums[2]);
+        reveal_grant(cx, &l, &r);
+        extend(cx, &l, &r, c->nums[2]);
     }
-    finish(f, &l, holds);
+    finish(cx, &l, holds);
 }
 
-static void lock_owner_release(struct family *f, const struct command *c)
+static void lock_owner_release(struct op_context *cx, const struct command *c)
 {
     struct lock l;
     struct lock_record r;
-    if (!has_fifth_level(f) || !lock_open(f, c->args[0], &l))
+    if (!has_fifth_level(cx) || !lock_open(cx, c->args[0], &l))
         return;
-    bool holds = find_owned(f, &l, c->args[1], (uint64_t)c->nums[0], &r);
+    bool holds = find_owned(cx, &l, c->args[1], (uint64_t)c->nums[0], &r);
     if (holds && c->nums[1] > 0)
-        leave_entry(f, &l, &r, (uint64_t)c->nums[1]);
+        leave_entry(cx, &l, &r, (uint64_t)c->nums[1]);
     else if (holds)
-        take_out(f, &l, &r, STORE_LOCK_WITHDRAWN);
-    finish(f, &l, holds);
+        take_out(cx, &l, &r, STORE_LOCK_WITHDRAWN);
+    finish(cx, &l, holds);
 }
 
-static void lock_owner_extend(struct family *f, const struct command *c)
+static void lock_owner_extend(struct op_context *cx, const struct command *c)
 {
     struct lock l;
     struct lock_record r;
-    if (!has_fifth_level(f) || !lock_open(f, c->args[0], &l))
+    if (!has_fifth_level(cx) || !lock_open(cx, c->args[0], &l))
         return;
-    bool holds = find_owned(f, &l, c->args[1], (uint64_t)c->nums[0], &r);
+    bool holds = find_owned(cx, &l, c->args[1], (uint64_t)c->nums[0], &r);
     if (holds && c->nums[1] > 0)
-        extend(f, &l, &r, c->nums[1]);
-    finish(f, &l, holds);
+        extend(cx, &l, &r, c->nums[1]);
+    finish(cx, &l, holds);
 }
 
 /* Others may have entered an owner's hold meanwhile, so that hold loses only the request's own entry. */
-void lock_take_back(struct family *f, struct bytes name, uint64_t session, uint64_t token)
+void lock_take_back(struct op_context *cx, struct bytes name, uint64_t session, uint64_t token)
 {
     struct lock l;
     struct lock_record r;
-    if (!lock_open(f, name, &l))
+    if (!lock_open(cx, name, &l))
         return;
-    bool found = find_live(f, &l, token, &r) && session != 0 && session == (r.owner_len > 0 ? r.requester : r.session);
+    bool found = find_live(cx, &l, token, &r) && session != 0 && session == (r.owner_len > 0 ? r.requester : r.session);
     if (found && r.session == 0)
-        found = leave_entry(f, &l, &r, r.entry);
+        found = leave_entry(cx, &l, &r, r.entry);
     else if (found)
-        take_out(f, &l, &r, STORE_LOCK_WITHDRAWN);
-    finish(f, &l, found);
+        take_out(cx, &l, &r, STORE_LOCK_WITHDRAWN);
+    finish(cx, &l, found);
 }
 
-void lock_leave(struct family *f, const struct command *c)
+void lock_leave(struct op_context *cx, const struct command *c)
 {
-    lock_take_back(f, c->args[0], (uint64_t)c->nums[0], (uint64_t)c->nums[1]);
+    lock_take_back(cx, c->args[0], (uint64_t)c->nums[0], (uint64_t)c->nums[1]);
 }
 
-static void lock_cancel(struct family *f, const struct command *c)
+static void lock_cancel(struct op_context *cx, const struct command *c)
 {
-    if (has_fifth_level(f) && session_touch(f, (uint64_t)c->nums[0]))
-        lock_leave(f, c);
+    if (has_fifth_level(cx) && session_touch(cx, (uint64_t)c->nums[0]))
+        lock_leave(cx, c);
 }
 
-static void lock_break(struct family *f, const struct command *c)
+static void lock_break(struct op_context *cx, const struct command *c)
 {
     struct lock l;
-    if (!lock_open(f, c->args[0], &l))
+    if (!lock_open(cx, c->args[0], &l))
         return;
     uint32_t n = l.n_holders;
-    for (struct lock_record r; lock_last_holder(f, &l, &r);) {
+    for (struct lock_record r; lock_last_holder(cx, &l, &r);) {
         if ((r.flags & RECORD_OF_RUN) != 0)
-            f->hooks->workflow_gaps_set_last_holder(f, l.name, lock_record_owner(&r));
-        take_out(f, &l, &r, STORE_LOCK_WITHDRAWN);
+            cx->hooks->workflow_gaps_set_last_holder(cx, l.name, lock_record_owner(&r));
+        take_out(cx, &l, &r, STORE_LOCK_WITHDRAWN);
     }
     if (n > 0) {
         const struct store_event e = {
             .kind = STORE_LOCK_BROKEN, .name = l.name, .reason = c->args[1], .who = c->args[2]};
-        family_tell(f, &e);
+        notify_store_event(cx, &e);
     }
-    finish(f, &l, n);
+    finish(cx, &l, n);
 }
 
-void lock_drop_session(struct family *f, struct bytes name, uint64_t session)
+void lock_drop_session(struct op_context *cx, struct bytes name, uint64_t session)
 {
     struct lock l;
-    if (!lock_open(f, name, &l))
+    if (!lock_open(cx, name, &l))
         return;
-    for (struct lock_record r; lock_last_of_session(f, &l, session, &r);)
-        take_out(f, &l, &r, STORE_LOCK_ORPHANED);
-    grant(f, &l);
-    lock_save(f, &l);
+    for (struct lock_record r; lock_last_of_session(cx, &l, session, &r);)
+        take_out(cx, &l, &r, STORE_LOCK_ORPHANED);
+    grant(cx, &l);
+    lock_save(cx, &l);
 }
 
 /* The leader named it; by now it may have changed. */
-static bool due_one(struct family *f, struct bytes name)
+static bool due_one(struct op_context *cx, struct bytes name)
 {
     struct lock l;
-    const struct row *row = lock_row(f->rows, name);
+    const struct row *row = lock_row(cx->rows, name);
     if (row == NULL)
         return false;
     int64_t expire_ms = row->expire_ms;
-    if (!lock_open(f, name, &l))
+    if (!lock_open(cx, name, &l))
         return false;
     bool changed = l.changed;
-    lock_save(f, &l);
+    lock_save(cx, &l);
     if (!changed)
-        family_note_in(f, SPACE_LOCKS, name, expire_ms);
+        space_note_expiry(cx, SPACE_LOCKS, name, expire_ms);
     return changed;
 }
 
-static void lock_due(struct family *f, const struct command *c)
+static void lock_due(struct op_context *cx, const struct command *c)
 {
     int64_t n = 0;
     for (uint32_t i = 0; i < c->n_args; i++)
-        n += due_one(f, c->args[i]);
-    outcome_int(f->out, n);
+        n += due_one(cx, c->args[i]);
+    outcome_int(cx->out, n);
 }
 
-void lock_expire_record(struct family *f, struct bytes name, uint64_t token)
+void lock_expire_record(struct op_context *cx, struct bytes name, uint64_t token)
 {
     struct lock l;
     struct lock_record r;
-    if (!lock_open(f, name, &l))
+    if (!lock_open(cx, name, &l))
         return;
-    if (lock_find(f, &l, token, &r) && expire(f, &l, &r))
-        grant(f, &l);
-    lock_save(f, &l);
+    if (lock_find(cx, &l, token, &r) && expire(cx, &l, &r))
+        grant(cx, &l);
+    lock_save(cx, &l);
 }
 
 /* ---- Guarding ---- */
 
-static void refuse_stale(struct family *f, const struct lock *l)
+static void refuse_stale(struct op_context *cx, const struct lock *l)
 {
     char detail[LOCK_NAME_BYTES_MAX + 1 + NUMBER_INT_BYTES_MAX];
     size_t len = l->name.len < LOCK_NAME_BYTES_MAX ? l->name.len : LOCK_NAME_BYTES_MAX;
     memcpy(detail, l->name.base, len);
     detail[len++] = ' ';
     struct lock_record last;
-    bool shows_token = users_caller_sees(f, l->name) && lock_last_holder(f, l, &last);
+    bool shows_token = users_caller_sees(cx, l->name) && lock_last_holder(cx, l, &last);
     len += number_write_int(detail + len, shows_token ? (int64_t)last.token : 0);
-    outcome_refusal(f->out, REFUSAL_STALE_TOKEN, detail, len);
+    outcome_refusal(cx->out, REFUSAL_STALE_TOKEN, detail, len);
 }
 
-static void lock_guard(struct family *f, const struct command *c)
+static void lock_guard(struct op_context *cx, const struct command *c)
 {
     struct lock l;
     bool current = false;
-    if (!lock_open(f, c->args[1], &l))
+    if (!lock_open(cx, c->args[1], &l))
         return;
     struct lock_record r;
-    if (lock_find(f, &l, (uint64_t)c->nums[0], &r) && r.holds && !lock_record_expired(f, &r))
+    if (lock_find(cx, &l, (uint64_t)c->nums[0], &r) && r.holds && !lock_record_expired(cx, &r))
         current = true;
     if (!current)
-        refuse_stale(f, &l);
-    lock_save(f, &l);
-    f->guard = c;
+        refuse_stale(cx, &l);
+    lock_save(cx, &l);
+    cx->guard = c;
     if (current)
-        family_run_nested(f, c->args[0]);
-    f->guard = NULL;
+        op_run_nested(cx, c->args[0]);
+    cx->guard = NULL;
 }
 
 /* ---- Telling ---- */

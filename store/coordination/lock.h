@@ -9,7 +9,7 @@
  * belongs to the owner's name, and does not end with the session. Later requests of that owner enter the same hold.
  * Each entry has an ID, so entering and leaving are idempotent. The hold ends when its last entry is left. */
 #pragma once
-#include "store/context/family.h"
+#include "store/context/op.h"
 
 #define LOCK_NAME_BYTES_MAX 512
 #define LOCK_OWNER_BYTES_MAX 255
@@ -39,14 +39,14 @@ uint32_t lock_n_waiters(struct rows *rows, struct bytes name);
 bool lock_request_queues(const struct command *c);
 
 /* A session has ended: free what it holds of this lock, and let its requests leave the queue. */
-void lock_drop_session(struct family *f, struct bytes name, uint64_t session);
+void lock_drop_session(struct op_context *cx, struct bytes name, uint64_t session);
 /* The row of a record of a spread lock has expired: removes that holder or waiter. */
-void lock_expire_record(struct family *f, struct bytes name, uint64_t token);
+void lock_expire_record(struct op_context *cx, struct bytes name, uint64_t token);
 
 /* Takes back the session's request, whether it waits or has been granted. Replies 1, or 0 if there is none. */
-void lock_take_back(struct family *f, struct bytes name, uint64_t session, uint64_t token);
+void lock_take_back(struct op_context *cx, struct bytes name, uint64_t session, uint64_t token);
 /* OP_LOCK_LEAVE. */
-void lock_leave(struct family *f, const struct command *c);
+void lock_leave(struct op_context *cx, const struct command *c);
 
 /* Checks the lock in this row (invariants.h). */
 void lock_check_invariants(struct invariants *c, const struct row *row);

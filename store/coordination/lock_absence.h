@@ -9,6 +9,6 @@
  * An absent request keeps its place and can be granted, but the grant is not reported until the mark is removed. An
  * eviction therefore never takes a lock from a client that knows that it holds the lock. */
 #pragma once
-#include "store/context/family.h"
+#include "store/context/op.h"
 
 bool lock_is_absent(struct rows *rows, struct bytes name, uint64_t token);

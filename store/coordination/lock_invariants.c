@@ -18,7 +18,7 @@ static void check_records_of_session(struct invariants *c, const struct lock *l,
     uint64_t session = r.session;
     c->balances[BALANCE_SESSION_LOCKS] += fact_hash(session, 0, l->name);
     uint32_t length = row_queue_check_invariants(c, (struct row_queue){QUEUE_LOCK_SESSION, session, l->name}), n = 1;
-    while (c->violated == NULL && lock_next_of_session(c->f, l, &r) && r.session == session)
+    while (c->violated == NULL && lock_next_of_session(c->cx, l, &r) && r.session == session)
         n++;
     invariant(c, length == (l->is_spread ? n : 0), "lock: a session's queue has only that session's records");
     sum->n_by_session += n;
@@ -27,7 +27,7 @@ static void check_records_of_session(struct invariants *c, const struct lock *l,
 static void check_owner(struct invariants *c, const struct lock *l, const struct lock_record *r)
 {
     struct lock_record first;
-    bool is_indexed = lock_first_of_owner(c->f, l, lock_record_owner(r), &first);
+    bool is_indexed = lock_first_of_owner(c->cx, l, lock_record_owner(r), &first);
     if (!invariant(c, is_indexed && first.token <= r->token, "lock: a record with an owner is in that owner's queue"))
         return;
     invariant(c, first.token == r->token || !first.holds, "lock: an owner that holds has no other record");
@@ -41,7 +41,7 @@ static void check_owner(struct invariants *c, const struct lock *l, const struct
 static bool check_record(struct invariants *c, const struct lock *l, const struct lock_record *r, struct totals *sum)
 {
     struct lock_record first;
-    invariant(c, r->token > sum->last_token && r->token <= *c->f->revision, "lock: tokens grow in arrival order");
+    invariant(c, r->token > sum->last_token && r->token <= *c->cx->revision, "lock: tokens grow in arrival order");
     invariant(c, r->holds == (sum->n < l->n_holders) && r->holds == (r->depth > 0),
               "lock: holders come before waiters");
     invariant(c, !r->holds || r->longest_ms == 0 || (uint64_t)r->until_ms - r->since_ms <= (uint64_t)r->longest_ms,
@@ -52,7 +52,7 @@ static bool check_record(struct invariants *c, const struct lock *l, const struc
         check_owner(c, l, r);
     if (r->session == 0)
         sum->n_by_session++;
-    else if (lock_first_of_session(c->f, l, r->session, &first) && first.token == r->token)
+    else if (lock_first_of_session(c->cx, l, r->session, &first) && first.token == r->token)
         check_records_of_session(c, l, first, sum);
     sum->last_token = r->token;
     sum->permits += r->permits;
@@ -68,20 +68,20 @@ void lock_check_invariants(struct invariants *c, const struct row *row)
     struct lock_record r, shown;
     struct totals sum = {.nearest_ms = ROW_NO_EXPIRY};
     lock_summary(row, &l, &shown);
-    if (!lock_load(c->f, bytes_at(row->key, row->key_len), &l))
+    if (!lock_load(c->cx, bytes_at(row->key, row->key_len), &l))
         return;
     uint32_t queued = row_queue_check_invariants(c, (struct row_queue){QUEUE_LOCK_HOLDERS, 0, l.name}) +
                       row_queue_check_invariants(c, (struct row_queue){QUEUE_LOCK_WAITERS, 0, l.name});
     bool more = invariant(c,
-                          lock_first_holder(c->f, &l, &r) && r.token == shown.token && r.session == shown.session &&
+                          lock_first_holder(c->cx, &l, &r) && r.token == shown.token && r.session == shown.session &&
                               bytes_equal(lock_record_owner(&r), lock_record_owner(&shown)),
                           "lock: the row names the first holder");
     while (more && invariant(c, check_record(c, &l, &r, &sum), "lock: holders do not exclude each other"))
-        more = lock_next(c->f, &l, &r);
+        more = lock_next(c->cx, &l, &r);
     invariant(c, sum.n == l.n_holders && sum.permits == l.taken, "lock: the row counts the holders and their permits");
-    more = lock_first_waiter(c->f, &l, &r);
+    more = lock_first_waiter(c->cx, &l, &r);
     while (more && invariant(c, !check_record(c, &l, &r, &sum), "lock: no waiter could be granted the lock"))
-        more = lock_next(c->f, &l, &r);
+        more = lock_next(c->cx, &l, &r);
     invariant(c, sum.n == lock_n_records(&l) && sum.n_by_session == sum.n && queued == (l.is_spread ? sum.n : 0),
               "lock: the row and the queues count the same records");
     invariant(c, row->expire_ms == (l.is_spread ? ROW_NO_EXPIRY : sum.nearest_ms),

@@ -144,24 +144,24 @@ static bool spread_read(struct rows *rows, struct bytes name, uint64_t token, st
 }
 
 /* After a failure the rows may be out of step with the counts, and nothing may be granted from them. */
-static bool spread_get(struct family *f, const struct lock *l, uint64_t token, struct lock_record *ret)
+static bool spread_get(struct op_context *cx, const struct lock *l, uint64_t token, struct lock_record *ret)
 {
-    return !f->out->failed && !rows_failed(f->rows) && spread_read(f->rows, l->name, token, ret);
+    return !cx->out->failed && !rows_failed(cx->rows) && spread_read(cx->rows, l->name, token, ret);
 }
 
-static void spread_put(struct family *f, const struct lock *l, const struct lock_record *r)
+static void spread_put(struct op_context *cx, const struct lock *l, const struct lock_record *r)
 {
     struct record_key key;
     uint8_t value[OWNER_AT + LOCK_OWNER_BYTES_MAX];
     size_t len = r->owner_len > 0 ? OWNER_AT + (size_t)r->owner_len : RECORD_BYTES + 1;
-    const struct row *old = record_row(f->rows, l->name, r->token, &key);
+    const struct row *old = record_row(cx->rows, l->name, r->token, &key);
     record_write(value, r);
     value[RECORD_BYTES] = r->holds;
     little_put_u64(value + RECORD_BYTES + 1, r->requester);
     little_put_u64(value + RECORD_BYTES + 9, r->entry);
     memcpy(value + OWNER_AT, r->owner, r->owner_len);
-    family_put_in(f, SPACE_WAITS, bytes_at(key.base, key.len), old, VALUE_RAW, bytes_at(value, len),
-                  (struct expiry){.ms = r->until_ms});
+    space_put(cx, SPACE_WAITS, bytes_at(key.base, key.len), old, VALUE_RAW, bytes_at(value, len),
+              (struct expiry){.ms = r->until_ms});
 }
 
 static struct row_queue queue_of(const struct lock *l, bool holders)
@@ -184,30 +184,30 @@ struct row_queue lock_queue_of_entries(const struct lock *l, const struct lock_r
     return (struct row_queue){.kind = QUEUE_LOCK_ENTRIES, .owner = hold->token, .name = l->name};
 }
 
-static void spread_add(struct family *f, const struct lock *l, const struct lock_record *r)
+static void spread_add(struct op_context *cx, const struct lock *l, const struct lock_record *r)
 {
-    spread_put(f, l, r);
-    row_queue_push(f, queue_of(l, r->holds), r->token);
+    spread_put(cx, l, r);
+    row_queue_push(cx, queue_of(l, r->holds), r->token);
     if (r->session != 0)
-        row_queue_push(f, queue_of_session(l, r->session), r->token);
+        row_queue_push(cx, queue_of_session(l, r->session), r->token);
     else if (lock_record_has_entries(r))
-        row_queue_push(f, lock_queue_of_entries(l, r), r->entry);
+        row_queue_push(cx, lock_queue_of_entries(l, r), r->entry);
     if (lock_record_has_entries(r))
-        row_queue_push(f, lock_queue_of_owner(l, lock_record_owner(r)), r->token);
+        row_queue_push(cx, lock_queue_of_owner(l, lock_record_owner(r)), r->token);
 }
 
-static void spread_remove(struct family *f, const struct lock *l, const struct lock_record *r)
+static void spread_remove(struct op_context *cx, const struct lock *l, const struct lock_record *r)
 {
     struct record_key key;
-    const struct row *old = record_row(f->rows, l->name, r->token, &key);
-    family_delete_in(f, SPACE_WAITS, bytes_at(key.base, key.len), old);
-    row_queue_remove(f, queue_of(l, r->holds), r->token);
-    row_queue_remove(f, queue_of_session(l, r->session), r->token);
+    const struct row *old = record_row(cx->rows, l->name, r->token, &key);
+    space_delete(cx, SPACE_WAITS, bytes_at(key.base, key.len), old);
+    row_queue_remove(cx, queue_of(l, r->holds), r->token);
+    row_queue_remove(cx, queue_of_session(l, r->session), r->token);
     if (!lock_record_has_entries(r))
         return;
-    row_queue_remove(f, lock_queue_of_owner(l, lock_record_owner(r)), r->token);
-    for (uint64_t entry; (entry = row_queue_first(f, lock_queue_of_entries(l, r))) != 0;)
-        row_queue_remove(f, lock_queue_of_entries(l, r), entry);
+    row_queue_remove(cx, lock_queue_of_owner(l, lock_record_owner(r)), r->token);
+    for (uint64_t entry; (entry = row_queue_first(cx, lock_queue_of_entries(l, r))) != 0;)
+        row_queue_remove(cx, lock_queue_of_entries(l, r), entry);
 }
 
 /* ---- The lock's row ---- */
@@ -230,17 +230,17 @@ void lock_summary(const struct row *row, struct lock *ret, struct lock_record *r
     memcpy(ret_first->owner, row->value + SPREAD_BYTES, ret_first->owner_len);
 }
 
-bool lock_load(struct family *f, struct bytes name, struct lock *ret)
+bool lock_load(struct op_context *cx, struct bytes name, struct lock *ret)
 {
     *ret = (struct lock){.name = name};
-    const struct row *row = lock_row(f->rows, name);
+    const struct row *row = lock_row(cx->rows, name);
     if (row != NULL)
         head_read(row, ret);
     if (ret->is_spread) {
         ret->taken = little_u64(row->value + HEAD_BYTES + 16);
         return true;
     }
-    ret->records = family_kept(f, KEEP_RECORDS, (lock_n_records(ret) + (size_t)1) * sizeof *ret->records);
+    ret->records = op_scratch(cx, SCRATCH_RECORDS, (lock_n_records(ret) + (size_t)1) * sizeof *ret->records);
     if (ret->records == NULL)
         return false;
     for (uint32_t i = 0; i < lock_n_records(ret); i++) {
@@ -250,11 +250,11 @@ bool lock_load(struct family *f, struct bytes name, struct lock *ret)
     return true;
 }
 
-static void save_packed(struct family *f, const struct lock *l)
+static void save_packed(struct op_context *cx, const struct lock *l)
 {
     size_t len = HEAD_BYTES + (size_t)lock_n_records(l) * RECORD_BYTES;
     struct expiry nearest = EXPIRY_NEVER;
-    uint8_t *value = family_kept(f, KEEP_VALUE, len);
+    uint8_t *value = op_scratch(cx, SCRATCH_VALUE, len);
     if (value == NULL)
         return;
     head_write(value, l);
@@ -263,50 +263,50 @@ static void save_packed(struct family *f, const struct lock *l)
         if (l->records[i].until_ms < nearest.ms)
             nearest.ms = l->records[i].until_ms;
     }
-    family_put_in(f, SPACE_LOCKS, l->name, lock_row(f->rows, l->name), VALUE_RAW, bytes_at(value, len), nearest);
+    space_put(cx, SPACE_LOCKS, l->name, lock_row(cx->rows, l->name), VALUE_RAW, bytes_at(value, len), nearest);
 }
 
-static void save_spread(struct family *f, const struct lock *l)
+static void save_spread(struct op_context *cx, const struct lock *l)
 {
     uint8_t value[SPREAD_BYTES + LOCK_OWNER_BYTES_MAX];
     struct lock_record first = {0};
-    lock_first_holder(f, l, &first);
+    lock_first_holder(cx, l, &first);
     head_write(value, l);
     little_put_u64(value + HEAD_BYTES, first.session);
     little_put_u64(value + HEAD_BYTES + 8, first.token);
     little_put_u64(value + HEAD_BYTES + 16, l->taken);
     memcpy(value + SPREAD_BYTES, first.owner, first.owner_len);
-    family_put_in(f, SPACE_LOCKS, l->name, lock_row(f->rows, l->name), VALUE_RAW,
-                  bytes_at(value, SPREAD_BYTES + (size_t)first.owner_len), EXPIRY_NEVER);
+    space_put(cx, SPACE_LOCKS, l->name, lock_row(cx->rows, l->name), VALUE_RAW,
+              bytes_at(value, SPREAD_BYTES + (size_t)first.owner_len), EXPIRY_NEVER);
 }
 
-static void spread(struct family *f, struct lock *l)
+static void spread(struct op_context *cx, struct lock *l)
 {
     struct lock_record r;
     for (uint32_t i = 0; packed_get(l, i, lock_n_records(l), &r); i++)
-        spread_add(f, l, &r);
+        spread_add(cx, l, &r);
     l->is_spread = true;
 }
 
-static void delete_row(struct family *f, const struct lock *l)
+static void delete_row(struct op_context *cx, const struct lock *l)
 {
-    const struct row *old = lock_row(f->rows, l->name);
+    const struct row *old = lock_row(cx->rows, l->name);
     if (old != NULL)
-        family_delete_in(f, SPACE_LOCKS, l->name, old);
+        space_delete(cx, SPACE_LOCKS, l->name, old);
 }
 
-void lock_save(struct family *f, struct lock *l)
+void lock_save(struct op_context *cx, struct lock *l)
 {
     if (!l->changed)
         return;
-    if (!l->is_spread && f->level >= LEVEL_THIRD && lock_n_records(l) > LOCK_PACKED_MAX)
-        spread(f, l);
+    if (!l->is_spread && cx->level >= LEVEL_THIRD && lock_n_records(l) > LOCK_PACKED_MAX)
+        spread(cx, l);
     if (lock_n_records(l) == 0)
-        delete_row(f, l);
+        delete_row(cx, l);
     else if (l->is_spread)
-        save_spread(f, l);
+        save_spread(cx, l);
     else
-        save_packed(f, l);
+        save_packed(cx, l);
 }
 
 /* ---- Finding records ---- */
@@ -329,84 +329,84 @@ bool lock_peek(struct rows *rows, struct bytes name, uint64_t token, struct lock
     return false;
 }
 
-bool lock_find(struct family *f, const struct lock *l, uint64_t token, struct lock_record *ret)
+bool lock_find(struct op_context *cx, const struct lock *l, uint64_t token, struct lock_record *ret)
 {
     uint32_t i = 0;
     if (l->is_spread)
-        return spread_get(f, l, token, ret);
+        return spread_get(cx, l, token, ret);
     while (i < lock_n_records(l) && l->records[i].token != token)
         i++;
     return packed_get(l, i, lock_n_records(l), ret);
 }
 
-bool lock_first_holder(struct family *f, const struct lock *l, struct lock_record *ret)
+bool lock_first_holder(struct op_context *cx, const struct lock *l, struct lock_record *ret)
 {
     if (l->is_spread)
-        return spread_get(f, l, row_queue_first(f, queue_of(l, true)), ret);
+        return spread_get(cx, l, row_queue_first(cx, queue_of(l, true)), ret);
     return packed_get(l, 0, l->n_holders, ret);
 }
 
-bool lock_last_holder(struct family *f, const struct lock *l, struct lock_record *ret)
+bool lock_last_holder(struct op_context *cx, const struct lock *l, struct lock_record *ret)
 {
     if (l->is_spread)
-        return spread_get(f, l, row_queue_last(f, queue_of(l, true)), ret);
+        return spread_get(cx, l, row_queue_last(cx, queue_of(l, true)), ret);
     return l->n_holders > 0 && packed_get(l, l->n_holders - 1, l->n_holders, ret);
 }
 
-bool lock_first_waiter(struct family *f, const struct lock *l, struct lock_record *ret)
+bool lock_first_waiter(struct op_context *cx, const struct lock *l, struct lock_record *ret)
 {
     if (l->is_spread)
-        return spread_get(f, l, row_queue_first(f, queue_of(l, false)), ret);
+        return spread_get(cx, l, row_queue_first(cx, queue_of(l, false)), ret);
     return packed_get(l, l->n_holders, lock_n_records(l), ret);
 }
 
-bool lock_next(struct family *f, const struct lock *l, struct lock_record *r)
+bool lock_next(struct op_context *cx, const struct lock *l, struct lock_record *r)
 {
     if (l->is_spread)
-        return spread_get(f, l, row_queue_next(f, queue_of(l, r->holds), r->token), r);
+        return spread_get(cx, l, row_queue_next(cx, queue_of(l, r->holds), r->token), r);
     return packed_get(l, r->at + 1, r->holds ? l->n_holders : lock_n_records(l), r);
 }
 
-bool lock_first_of_session(struct family *f, const struct lock *l, uint64_t session, struct lock_record *ret)
+bool lock_first_of_session(struct op_context *cx, const struct lock *l, uint64_t session, struct lock_record *ret)
 {
     if (l->is_spread)
-        return spread_get(f, l, row_queue_first(f, queue_of_session(l, session)), ret);
+        return spread_get(cx, l, row_queue_first(cx, queue_of_session(l, session)), ret);
     return packed_of_session(l, 0, session, ret);
 }
 
-bool lock_last_of_session(struct family *f, const struct lock *l, uint64_t session, struct lock_record *ret)
+bool lock_last_of_session(struct op_context *cx, const struct lock *l, uint64_t session, struct lock_record *ret)
 {
     if (l->is_spread)
-        return spread_get(f, l, row_queue_last(f, queue_of_session(l, session)), ret);
+        return spread_get(cx, l, row_queue_last(cx, queue_of_session(l, session)), ret);
     for (uint32_t i = lock_n_records(l); i-- > 0;)
         if (l->records[i].session == session)
             return packed_get(l, i, lock_n_records(l), ret);
     return false;
 }
 
-bool lock_next_of_session(struct family *f, const struct lock *l, struct lock_record *r)
+bool lock_next_of_session(struct op_context *cx, const struct lock *l, struct lock_record *r)
 {
     if (l->is_spread)
-        return spread_get(f, l, row_queue_next(f, queue_of_session(l, r->session), r->token), r);
+        return spread_get(cx, l, row_queue_next(cx, queue_of_session(l, r->session), r->token), r);
     return packed_of_session(l, r->at + 1, r->session, r);
 }
 
-bool lock_first_of_owner(struct family *f, const struct lock *l, struct bytes owner, struct lock_record *ret)
+bool lock_first_of_owner(struct op_context *cx, const struct lock *l, struct bytes owner, struct lock_record *ret)
 {
-    return l->is_spread && spread_get(f, l, row_queue_first(f, lock_queue_of_owner(l, owner)), ret);
+    return l->is_spread && spread_get(cx, l, row_queue_first(cx, lock_queue_of_owner(l, owner)), ret);
 }
 
-bool lock_last_of_owner(struct family *f, const struct lock *l, struct bytes owner, struct lock_record *ret)
+bool lock_last_of_owner(struct op_context *cx, const struct lock *l, struct bytes owner, struct lock_record *ret)
 {
-    return l->is_spread && spread_get(f, l, row_queue_last(f, lock_queue_of_owner(l, owner)), ret);
+    return l->is_spread && spread_get(cx, l, row_queue_last(cx, lock_queue_of_owner(l, owner)), ret);
 }
 
-bool lock_find_expired(struct family *f, const struct lock *l, struct lock_record *ret)
+bool lock_find_expired(struct op_context *cx, const struct lock *l, struct lock_record *ret)
 {
     if (l->is_spread)
-        return lock_first_holder(f, l, ret) && lock_record_expired(f, ret);
+        return lock_first_holder(cx, l, ret) && lock_record_expired(cx, ret);
     for (uint32_t i = lock_n_records(l); i-- > 0;)
-        if (lock_record_expired(f, &l->records[i]))
+        if (lock_record_expired(cx, &l->records[i]))
             return packed_get(l, i, lock_n_records(l), ret);
     return false;
 }
@@ -429,52 +429,52 @@ static void count_out(struct lock *l, const struct lock_record *r)
     l->changed = true;
 }
 
-void lock_add(struct family *f, struct lock *l, const struct lock_record *r)
+void lock_add(struct op_context *cx, struct lock *l, const struct lock_record *r)
 {
     assert(!r->holds || l->n_waiters == 0);
     if (r->owner_len > 0 && !l->is_spread)
-        spread(f, l);
+        spread(cx, l);
     if (l->is_spread)
-        spread_add(f, l, r);
+        spread_add(cx, l, r);
     else
         l->records[lock_n_records(l)] = *r;
     if (r->holds)
-        f->hooks->workflow_gaps_set_last_holder(f, l->name, bytes_of_text(""));
+        cx->hooks->workflow_gaps_set_last_holder(cx, l->name, bytes_of_text(""));
     count_in(l, r);
 }
 
-void lock_update(struct family *f, struct lock *l, const struct lock_record *r)
+void lock_update(struct op_context *cx, struct lock *l, const struct lock_record *r)
 {
     if (l->is_spread)
-        spread_put(f, l, r);
+        spread_put(cx, l, r);
     else
         l->records[r->at] = *r;
     l->changed = true;
 }
 
-void lock_promote(struct family *f, struct lock *l, struct lock_record *r)
+void lock_promote(struct op_context *cx, struct lock *l, struct lock_record *r)
 {
     assert(!r->holds);
-    f->hooks->workflow_gaps_set_last_holder(f, l->name, bytes_of_text(""));
+    cx->hooks->workflow_gaps_set_last_holder(cx, l->name, bytes_of_text(""));
     count_out(l, r);
     r->holds = true;
     if (lock_record_has_entries(r)) {
-        row_queue_remove(f, queue_of_session(l, r->session), r->token);
-        row_queue_push(f, lock_queue_of_entries(l, r), r->entry);
+        row_queue_remove(cx, queue_of_session(l, r->session), r->token);
+        row_queue_push(cx, lock_queue_of_entries(l, r), r->entry);
         r->session = 0;
     }
     count_in(l, r);
-    lock_update(f, l, r);
+    lock_update(cx, l, r);
     if (!l->is_spread)
         return;
-    row_queue_remove(f, queue_of(l, false), r->token);
-    row_queue_push(f, queue_of(l, true), r->token);
+    row_queue_remove(cx, queue_of(l, false), r->token);
+    row_queue_push(cx, queue_of(l, true), r->token);
 }
 
-void lock_remove(struct family *f, struct lock *l, const struct lock_record *r)
+void lock_remove(struct op_context *cx, struct lock *l, const struct lock_record *r)
 {
     if (l->is_spread)
-        spread_remove(f, l, r);
+        spread_remove(cx, l, r);
     else
         memmove(&l->records[r->at], &l->records[r->at + 1], (lock_n_records(l) - r->at - 1) * sizeof *l->records);
     count_out(l, r);

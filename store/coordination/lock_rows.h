@@ -62,46 +62,46 @@ static inline uint32_t lock_n_records(const struct lock *l)
     return l->n_holders + l->n_waiters;
 }
 
-static inline bool lock_record_expired(const struct family *f, const struct lock_record *r)
+static inline bool lock_record_expired(const struct op_context *cx, const struct lock_record *r)
 {
-    return r->until_ms != ROW_NO_EXPIRY && (r->until_ms < 0 || (uint64_t)r->until_ms <= f->clock_ms);
+    return r->until_ms != ROW_NO_EXPIRY && (r->until_ms < 0 || (uint64_t)r->until_ms <= cx->clock_ms);
 }
 
 const struct row *lock_row(struct rows *rows, struct bytes name);
 /* Reads the counts, and the session, token and owner of the first holder, without looking up another row. */
 void lock_summary(const struct row *row, struct lock *ret, struct lock_record *ret_first);
 /* A free lock has no records. False: out of memory. */
-bool lock_load(struct family *f, struct bytes name, struct lock *ret);
+bool lock_load(struct op_context *cx, struct bytes name, struct lock *ret);
 /* Writes the lock's row if anything has changed. The lock must be loaded again before further use. */
-void lock_save(struct family *f, struct lock *l);
+void lock_save(struct op_context *cx, struct lock *l);
 
 /* Finds a record without loading the lock. */
 bool lock_peek(struct rows *rows, struct bytes name, uint64_t token, struct lock_record *ret);
-bool lock_find(struct family *f, const struct lock *l, uint64_t token, struct lock_record *ret);
-bool lock_first_holder(struct family *f, const struct lock *l, struct lock_record *ret);
-bool lock_last_holder(struct family *f, const struct lock *l, struct lock_record *ret);
-bool lock_first_waiter(struct family *f, const struct lock *l, struct lock_record *ret);
+bool lock_find(struct op_context *cx, const struct lock *l, uint64_t token, struct lock_record *ret);
+bool lock_first_holder(struct op_context *cx, const struct lock *l, struct lock_record *ret);
+bool lock_last_holder(struct op_context *cx, const struct lock *l, struct lock_record *ret);
+bool lock_first_waiter(struct op_context *cx, const struct lock *l, struct lock_record *ret);
 /* Replaces a holder with the next holder, or a waiter with the next waiter. */
-bool lock_next(struct family *f, const struct lock *l, struct lock_record *r);
-bool lock_first_of_session(struct family *f, const struct lock *l, uint64_t session, struct lock_record *ret);
-bool lock_last_of_session(struct family *f, const struct lock *l, uint64_t session, struct lock_record *ret);
-bool lock_next_of_session(struct family *f, const struct lock *l, struct lock_record *r);
+bool lock_next(struct op_context *cx, const struct lock *l, struct lock_record *r);
+bool lock_first_of_session(struct op_context *cx, const struct lock *l, uint64_t session, struct lock_record *ret);
+bool lock_last_of_session(struct op_context *cx, const struct lock *l, uint64_t session, struct lock_record *ret);
+bool lock_next_of_session(struct op_context *cx, const struct lock *l, struct lock_record *r);
 /* An owner has either one hold, or waiters in their order. */
-bool lock_first_of_owner(struct family *f, const struct lock *l, struct bytes owner, struct lock_record *ret);
-bool lock_last_of_owner(struct family *f, const struct lock *l, struct bytes owner, struct lock_record *ret);
+bool lock_first_of_owner(struct op_context *cx, const struct lock *l, struct bytes owner, struct lock_record *ret);
+bool lock_last_of_owner(struct op_context *cx, const struct lock *l, struct bytes owner, struct lock_record *ret);
 struct row_queue lock_queue_of_owner(const struct lock *l, struct bytes owner);
 /* The IDs of the entries of an owner's hold. Its `depth` is their number. */
 struct row_queue lock_queue_of_entries(const struct lock *l, const struct lock_record *hold);
 /* The last expired record of a packed lock. Of a spread lock only the first holder is checked: each of its records has
  * a row with its own expiry. */
-bool lock_find_expired(struct family *f, const struct lock *l, struct lock_record *ret);
+bool lock_find_expired(struct op_context *cx, const struct lock *l, struct lock_record *ret);
 
 /* Appends a record, at most once per lock_load(). A holder can be added only while there are no waiters. */
-void lock_add(struct family *f, struct lock *l, const struct lock_record *r);
-void lock_update(struct family *f, struct lock *l, const struct lock_record *r);
+void lock_add(struct op_context *cx, struct lock *l, const struct lock_record *r);
+void lock_update(struct op_context *cx, struct lock *l, const struct lock_record *r);
 /* Updates the first waiter and makes it the last holder. A record with an owner leaves its session. */
-void lock_promote(struct family *f, struct lock *l, struct lock_record *r);
-void lock_remove(struct family *f, struct lock *l, const struct lock_record *r);
+void lock_promote(struct op_context *cx, struct lock *l, struct lock_record *r);
+void lock_remove(struct op_context *cx, struct lock *l, const struct lock_record *r);
 
 /* True when this key of SPACE_WAITS is that of a record. *ret_name points into the key. */
 bool lock_record_key_parse(struct bytes key, struct bytes *ret_name, uint64_t *ret_token);

@@ -9,8 +9,8 @@
 #include "store/coordination/lock.h"
 
 /* Could a run join the lock's queue? False: the error has been replied. */
-bool lock_run_demand_room(struct family *f, struct bytes name);
+bool lock_run_demand_room(struct op_context *cx, struct bytes name);
 /* Takes the lock, or joins its queue. Returns the token, or 0 if lock_run_demand_room() would refuse. */
-uint64_t lock_run_request(struct family *f, struct bytes name, struct bytes run);
+uint64_t lock_run_request(struct op_context *cx, struct bytes name, struct bytes run);
 /* Releases the lock, or leaves its queue. */
-void lock_run_release(struct family *f, struct bytes name, uint64_t token);
+void lock_run_release(struct op_context *cx, struct bytes name, uint64_t token);

@@ -19,4 +19,4 @@ struct lock_view {
 };
 
 /* Looks up rows, so it must not be called during a walk. False: out of memory. */
-bool lock_view(struct family *f, struct bytes name, struct lock_view *ret);
+bool lock_view(struct op_context *cx, struct bytes name, struct lock_view *ret);

@@ -150,27 +150,27 @@ static void encode(const struct rotation *r, bool keeps_rejected, struct buf *re
             put_host(ret, &h);
 }
 
-static void refuse(struct family *f, const char *why)
+static void refuse(struct op_context *cx, const char *why)
 {
-    outcome_refusal(f->out, REFUSAL_ROTATION, why, strlen(why));
+    outcome_refusal(cx->out, REFUSAL_ROTATION, why, strlen(why));
 }
 
 /* Returns false, and replies with an error, if the hosts have grown past the limit. */
-static bool save(struct family *f, struct bytes name, struct rotation *r)
+static bool save(struct op_context *cx, struct bytes name, struct rotation *r)
 {
     struct buf words = {0};
     encode(r, true, &words);
     if (words.len > USER_ROTATION_BYTES_MAX)
         encode(r, false, &words);
-    work_add(&f->work, words.len);
-    f->out->failed = f->out->failed || words.failed;
+    work_add(&cx->work, words.len);
+    cx->out->failed = cx->out->failed || words.failed;
     _Static_assert(USER_ROTATION_BYTES_MAX == 128 << 10, "as the refusal says");
     bool fits = words.len <= USER_ROTATION_BYTES_MAX || words.len <= r->user.rotation.len;
     if (!fits) {
-        family_refuse(f, REFUSAL_TOO_MANY_HOSTS);
+        op_refuse(cx, REFUSAL_TOO_MANY_HOSTS);
     } else {
         r->user.rotation = buf_bytes(&words);
-        users_put(f, name, &r->user);
+        users_put(cx, name, &r->user);
     }
     buf_release(&words);
     return fits;
@@ -189,42 +189,42 @@ static void write_order_rules(const struct rotation *before, const struct user *
             }
 }
 
-void rotation_put_user(struct family *f, struct bytes name, const struct user *before, const struct user *changed)
+void rotation_put_user(struct op_context *cx, struct bytes name, const struct user *before, const struct user *changed)
 {
     struct user_draft rules, ordered;
     struct user u = *changed;
     struct rotation r = before->rotation.len > 0 ? rotation_of(before) : (struct rotation){0};
     if (r.old_hashes.len == 0) {
-        users_put(f, name, changed);
+        users_put(cx, name, changed);
         return;
     }
-    r.work = &f->work;
+    r.work = &cx->work;
     write_order_rules(&r, changed, &rules);
     if (user_change(changed->text, bytes_at(rules.text, rules.len), &ordered) == NULL)
         u.text = bytes_at(ordered.text, ordered.len);
     u.rights = user_parse(u.text).rights;
     u.nopass = user_parse(u.text).nopass;
     r = rotation_of(&u);
-    r.work = &f->work;
-    save(f, name, &r); /* The hosts have not grown. If no old password is left, this also erases the deadline. */
+    r.work = &cx->work;
+    save(cx, name, &r); /* The hosts have not grown. If no old password is left, this also erases the deadline. */
 }
 
 /* ---- Ops ---- */
 
-static bool demand(struct family *f, struct bytes name, struct rotation *ret)
+static bool demand(struct op_context *cx, struct bytes name, struct rotation *ret)
 {
     struct user u;
-    if (f->level < LEVEL_FOURTH) {
-        family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
+    if (cx->level < LEVEL_FOURTH) {
+        op_refuse(cx, REFUSAL_UNKNOWN_COMMAND);
         return false;
     }
-    if (!users_find(f->rows, name, &u)) {
-        refuse(f, "no such user");
+    if (!users_find(cx->rows, name, &u)) {
+        refuse(cx, "no such user");
         return false;
     }
     *ret = rotation_of(&u);
-    ret->work = &f->work;
-    work_add(&f->work, u.rotation.len);
+    ret->work = &cx->work;
+    work_add(&cx->work, u.rotation.len);
     return true;
 }
 
@@ -248,27 +248,27 @@ static void add_expected(const struct rotation *r, struct bytes names, struct bu
 }
 
 /* A second rotation could only postpone the first one's deadline, or cut its hosts off. So it must be immediate. */
-static void rotation_begin(struct family *f, const struct command *c)
+static void rotation_begin(struct op_context *cx, const struct command *c)
 {
     struct rotation r;
     struct user_draft before, added, after;
     struct buf hosts = {0};
     struct bytes hash = last_word(c->args[1]);
     int64_t grace_ms = c->nums[0];
-    if (!demand(f, c->args[0], &r))
+    if (!demand(cx, c->args[0], &r))
         return;
     if (grace_ms > 0 && r.old_hashes.len > 0 && bytes_equal(hash, r.hash)) {
-        outcome_int(f->out, count_hosts(&r, HOST_AWAITED));
+        outcome_int(cx->out, count_hosts(&r, HOST_AWAITED));
         return;
     }
     if (grace_ms > 0 && count_hosts(&r, HOST_AWAITED) > 0) {
-        family_refuse(f, REFUSAL_ROTATION_PENDING);
+        op_refuse(cx, REFUSAL_ROTATION_PENDING);
         return;
     }
     retire(&r, &before);
     const char *why = user_change(r.user.text, c->args[1], &added);
     if (why != NULL) {
-        refuse(f, why);
+        refuse(cx, why);
         return;
     }
     const struct user changed = user_parse(bytes_at(added.text, added.len));
@@ -277,32 +277,32 @@ static void rotation_begin(struct family *f, const struct command *c)
     r.user.nopass = changed.nopass;
     r.hash = hash;
     r.old_hashes = hashes_before(&r.user, hash);
-    r.deadline_ms = family_expiry(f, grace_ms > 0 ? grace_ms : 0, 0).ms;
+    r.deadline_ms = expiry_from_now(cx, grace_ms > 0 ? grace_ms : 0, 0).ms;
     if (grace_ms <= 0)
         retire(&r, &after);
-    family_charge_from_sixth(f, c->args[2].len * WORK_HOST_BYTE);
+    op_charge_from_sixth(cx, c->args[2].len * WORK_HOST_BYTE);
     add_expected(&r, c->args[2], &hosts);
-    f->out->failed = f->out->failed || hosts.failed;
+    cx->out->failed = cx->out->failed || hosts.failed;
     r.hosts = hosts.failed ? r.hosts : buf_bytes(&hosts);
     uint32_t n_awaited = count_hosts(&r, HOST_AWAITED);
-    if (save(f, c->args[0], &r))
-        outcome_int(f->out, n_awaited);
+    if (save(cx, c->args[0], &r))
+        outcome_int(cx->out, n_awaited);
     buf_release(&hosts);
 }
 
-static void rotation_retire(struct family *f, const struct command *c)
+static void rotation_retire(struct op_context *cx, const struct command *c)
 {
     struct rotation r;
     struct user_draft draft;
-    if (!demand(f, c->args[0], &r))
+    if (!demand(cx, c->args[0], &r))
         return;
-    if (r.old_hashes.len == 0 || (c->nums[0] != 0 && (uint64_t)r.deadline_ms > f->clock_ms)) {
-        outcome_int(f->out, 0);
+    if (r.old_hashes.len == 0 || (c->nums[0] != 0 && (uint64_t)r.deadline_ms > cx->clock_ms)) {
+        outcome_int(cx->out, 0);
         return;
     }
     retire(&r, &draft);
-    if (save(f, c->args[0], &r))
-        outcome_int(f->out, 1);
+    if (save(cx, c->args[0], &r))
+        outcome_int(cx->out, 1);
 }
 
 static bool is_proof(struct bytes proof)
@@ -328,16 +328,16 @@ static void update_hosts(const struct rotation *r, const struct host *installed,
 }
 
 /* A negative left_ms means that the caller's password is not being replaced. */
-static void reply_installed(struct family *f, uint32_t n_awaited, int64_t left_ms)
+static void reply_installed(struct op_context *cx, uint32_t n_awaited, int64_t left_ms)
 {
-    outcome_map(f->out, 2);
-    outcome_bulk_text(f->out, "awaited");
-    outcome_int(f->out, n_awaited);
-    outcome_bulk_text(f->out, "password-left-ms");
+    outcome_map(cx->out, 2);
+    outcome_bulk_text(cx->out, "awaited");
+    outcome_int(cx->out, n_awaited);
+    outcome_bulk_text(cx->out, "password-left-ms");
     if (left_ms < 0)
-        outcome_nil(f->out);
+        outcome_nil(cx->out);
     else
-        outcome_int(f->out, left_ms);
+        outcome_int(cx->out, left_ms);
 }
 
 static int64_t time_left_ms(const struct rotation *r, uint64_t now_ms)
@@ -345,77 +345,77 @@ static int64_t time_left_ms(const struct rotation *r, uint64_t now_ms)
     return (uint64_t)r->deadline_ms > now_ms ? r->deadline_ms - (int64_t)now_ms : 0;
 }
 
-static void rotation_installed(struct family *f, const struct command *c)
+static void rotation_installed(struct op_context *cx, const struct command *c)
 {
     struct rotation r;
     struct user_draft draft;
     struct buf hosts = {0};
-    struct bytes name = f->caller.name.len > 0 ? f->caller.name : bytes_of_text(USER_DEFAULT);
+    struct bytes name = cx->caller.name.len > 0 ? cx->caller.name : bytes_of_text(USER_DEFAULT);
     struct host h = {.name = c->args[0], .address = c->n_args > 1 ? c->args[1] : bytes_of_text("")};
     if (c->stamp.len >= USER_STAMP_HEAD)
         h.proof = bytes_at(c->stamp.base + 8, USER_PROOF_CHARS);
     if (!is_proof(h.proof)) {
-        refuse(f, "this connection has not logged in with a password, or has changed its own user");
+        refuse(cx, "this connection has not logged in with a password, or has changed its own user");
         return;
     }
-    if (!demand(f, name, &r))
+    if (!demand(cx, name, &r))
         return;
     if (h.address.len == 0 && r.old_hashes.len == 0) {
-        reply_installed(f, 0, -1);
+        reply_installed(cx, 0, -1);
         return;
     }
     update_hosts(&r, &h, &hosts);
-    f->out->failed = f->out->failed || hosts.failed;
+    cx->out->failed = cx->out->failed || hosts.failed;
     r.hosts = hosts.failed ? r.hosts : buf_bytes(&hosts);
     uint32_t n_awaited = count_hosts(&r, HOST_AWAITED);
-    int64_t left_ms = is_old(&r, h.proof) ? time_left_ms(&r, f->clock_ms) : -1;
+    int64_t left_ms = is_old(&r, h.proof) ? time_left_ms(&r, cx->clock_ms) : -1;
     if (n_awaited == 0 && !is_old(&r, h.proof))
         retire(&r, &draft);
-    if (save(f, name, &r))
-        reply_installed(f, n_awaited, left_ms);
+    if (save(cx, name, &r))
+        reply_installed(cx, n_awaited, left_ms);
     buf_release(&hosts);
 }
 
-static void reply_host(struct family *f, const struct host *h, enum host_state state)
+static void reply_host(struct op_context *cx, const struct host *h, enum host_state state)
 {
     static const char *const states[] = {"current", "awaited", "rejected"};
-    outcome_map(f->out, 3);
-    outcome_bulk_text(f->out, "host");
-    outcome_bulk(f->out, h->name.base, h->name.len);
-    outcome_bulk_text(f->out, "address");
+    outcome_map(cx->out, 3);
+    outcome_bulk_text(cx->out, "host");
+    outcome_bulk(cx->out, h->name.base, h->name.len);
+    outcome_bulk_text(cx->out, "address");
     if (is_none(h->proof))
-        outcome_nil(f->out);
+        outcome_nil(cx->out);
     else
-        outcome_bulk(f->out, h->address.base, h->address.len);
-    outcome_bulk_text(f->out, "state");
-    outcome_bulk_text(f->out, states[state]);
+        outcome_bulk(cx->out, h->address.base, h->address.len);
+    outcome_bulk_text(cx->out, "state");
+    outcome_bulk_text(cx->out, states[state]);
 }
 
-static void rotation_hosts(struct family *f, const struct command *c)
+static void rotation_hosts(struct op_context *cx, const struct command *c)
 {
     struct rotation r;
     struct host h;
     uint32_t n = 0;
-    if (!demand(f, c->args[0], &r))
+    if (!demand(cx, c->args[0], &r))
         return;
-    outcome_map(f->out, 3);
-    outcome_bulk_text(f->out, "rotation-left-ms");
+    outcome_map(cx->out, 3);
+    outcome_bulk_text(cx->out, "rotation-left-ms");
     if (r.old_hashes.len == 0)
-        outcome_nil(f->out);
+        outcome_nil(cx->out);
     else
-        outcome_int(f->out, time_left_ms(&r, f->now_ms));
-    outcome_bulk_text(f->out, "old-passwords");
-    outcome_int(f->out, (int64_t)(r.old_hashes.len / (USER_HASH_CHARS + strlen("# "))));
-    outcome_bulk_text(f->out, "hosts");
-    size_t at = f->out->len;
-    outcome_array(f->out, 0);
+        outcome_int(cx->out, time_left_ms(&r, cx->now_ms));
+    outcome_bulk_text(cx->out, "old-passwords");
+    outcome_int(cx->out, (int64_t)(r.old_hashes.len / (USER_HASH_CHARS + strlen("# "))));
+    outcome_bulk_text(cx->out, "hosts");
+    size_t at = cx->out->len;
+    outcome_array(cx->out, 0);
     for (struct bytes hosts = r.hosts; next_host(&hosts, &h);) {
         if (state_of(&r, &h) == HOST_OBSOLETE)
             continue;
-        reply_host(f, &h, state_of(&r, &h));
+        reply_host(cx, &h, state_of(&r, &h));
         n++;
     }
-    outcome_array_recount(f->out, at, n);
+    outcome_array_recount(cx->out, at, n);
 }
 
 #define CHANGES (TRAIT_FREES_SPACE | TRAIT_ALONE | TRAIT_USERS)

@@ -4,7 +4,7 @@
  * the last awaited host has installed the new one, or at a deadline on the replicated clock. */
 #pragma once
 #include "store/codec/user.h"
-#include "store/context/family.h"
+#include "store/context/op.h"
 
 /* What a restore needs to continue a rotation. */
 struct rotation_summary {
@@ -17,7 +17,7 @@ struct rotation_summary {
 struct rotation_summary rotation_summarize(const struct user *u, struct buf *ret_awaited);
 
 /* Stores a user whose text ACL SETUSER has changed. A rotation in progress still removes the same passwords. */
-void rotation_put_user(struct family *f, struct bytes name, const struct user *before, const struct user *changed);
+void rotation_put_user(struct op_context *cx, struct bytes name, const struct user *before, const struct user *changed);
 
 /* The leader's knowledge of the next deadline. It is not replicated. Zero-initialize. */
 struct rotation_timer {

@@ -48,16 +48,16 @@ static void key_of(uint64_t id, struct session_key *ret)
 
 static const uint8_t spread_mark[LOCK_HEAD_BYTES];
 
-static const struct row *session_row(struct family *f, const struct session_key *key)
+static const struct row *session_row(struct op_context *cx, const struct session_key *key)
 {
-    return rows_get_in(f->rows, SPACE_SESSIONS, key->bytes.base, key->bytes.len);
+    return rows_get_in(cx->rows, SPACE_SESSIONS, key->bytes.base, key->bytes.len);
 }
 
-static bool is_callers(const struct family *f, const struct row *row)
+static bool is_callers(const struct op_context *cx, const struct row *row)
 {
     struct session s = session_parse(row);
-    return s.owner == f->caller.tag && s.owner_created == f->caller.created &&
-           (s.owner_name.len == 0 || bytes_equal(s.owner_name, f->caller.name));
+    return s.owner == cx->caller.tag && s.owner_created == cx->caller.created &&
+           (s.owner_name.len == 0 || bytes_equal(s.owner_name, cx->caller.name));
 }
 
 /* Empty if the session was opened below level 3, and not by the default user. */
@@ -73,34 +73,35 @@ bool session_belongs_to(const struct row *row, struct bytes user)
 }
 
 /* A session names locks, so the sessions of other users are shown only to a user who may read all keys. */
-static bool is_visible(struct family *f, const struct row *row)
+static bool is_visible(struct op_context *cx, const struct row *row)
 {
-    return users_caller_sees_all(f) || is_callers(f, row);
+    return users_caller_sees_all(cx) || is_callers(cx, row);
 }
 
 /* The row of a live session, or NULL with the refusal answered. Its id is no secret, but the answers it remembers are,
  * and so only its own user may use it, or one who may do everything. */
-static const struct row *session_demand(struct family *f, uint64_t id, struct session_key *ret_key)
+static const struct row *session_demand(struct op_context *cx, uint64_t id, struct session_key *ret_key)
 {
     key_of(id, ret_key);
-    const struct row *row = session_row(f, ret_key);
+    const struct row *row = session_row(cx, ret_key);
     if (row == NULL)
-        family_refuse(f, REFUSAL_SESSION_EXPIRED);
-    else if (f->command->op == OP_SESSION_INFO ? !is_visible(f, row) : f->caller.rights.len > 0 && !is_callers(f, row))
-        family_refuse(f, REFUSAL_FOREIGN_SESSION);
+        op_refuse(cx, REFUSAL_SESSION_EXPIRED);
+    else if (cx->command->op == OP_SESSION_INFO ? !is_visible(cx, row)
+                                                : cx->caller.rights.len > 0 && !is_callers(cx, row))
+        op_refuse(cx, REFUSAL_FOREIGN_SESSION);
     else
         return row;
     return NULL;
 }
 
-static struct expiry renewed(const struct family *f, int64_t ttl_ms)
+static struct expiry renewed(const struct op_context *cx, int64_t ttl_ms)
 {
-    return family_expiry(f, ttl_ms, ttl_ms);
+    return expiry_from_now(cx, ttl_ms, ttl_ms);
 }
 
-static void renew(struct family *f, const struct session_key *key, const struct row *row)
+static void renew(struct op_context *cx, const struct session_key *key, const struct row *row)
 {
-    family_set_expiry_in(f, SPACE_SESSIONS, key->bytes, row, renewed(f, row->wall_ms));
+    space_set_expiry(cx, SPACE_SESSIONS, key->bytes, row, renewed(cx, row->wall_ms));
 }
 
 /* ---- Building a value ---- */
@@ -166,54 +167,54 @@ static int64_t clamp_ttl(int64_t ms)
 
 /* The revision that the session's row gets, plus an offset that differs from cluster to cluster. Without the offset, a
  * client of a lost cluster could renew or close another client's session in the cluster that replaced it. */
-static uint64_t next_session_id(const struct family *f)
+static uint64_t next_session_id(const struct op_context *cx)
 {
-    return *f->revision + 1 + f->identity % SESSION_ID_OFFSETS;
+    return *cx->revision + 1 + cx->identity % SESSION_ID_OFFSETS;
 }
 
-bool session_is_newer(const struct family *f, uint64_t id, uint64_t revision)
+bool session_is_newer(const struct op_context *cx, uint64_t id, uint64_t revision)
 {
-    return id > revision + f->identity % SESSION_ID_OFFSETS;
+    return id > revision + cx->identity % SESSION_ID_OFFSETS;
 }
 
-static bool demand_room(struct family *f)
+static bool demand_room(struct op_context *cx)
 {
     char text[sizeof(struct holdings_reason) + 128];
-    uint64_t used = rows_total(f->rows, SPACE_SESSIONS).count;
-    if (holdings_allow(f, HOLDING_SESSIONS, used, SESSIONS_MAX))
+    uint64_t used = rows_total(cx->rows, SPACE_SESSIONS).count;
+    if (holdings_allow(cx, HOLDING_SESSIONS, used, SESSIONS_MAX))
         return true;
     if (used >= SESSIONS_MAX) {
-        family_refuse(f, REFUSAL_TOO_MANY_SESSIONS);
+        op_refuse(cx, REFUSAL_TOO_MANY_SESSIONS);
         return false;
     }
     snprintf(text, sizeof text, "OVERLOADED the cluster has too many sessions (limit: %d)%s; nothing was done",
-             SESSIONS_MAX, holdings_reason(f, HOLDING_SESSIONS, used, SESSIONS_MAX).text);
-    outcome_refusal(f->out, REFUSAL_TEXT, text, strlen(text));
+             SESSIONS_MAX, holdings_reason(cx, HOLDING_SESSIONS, used, SESSIONS_MAX).text);
+    outcome_refusal(cx->out, REFUSAL_TEXT, text, strlen(text));
     return false;
 }
 
-static void session_open(struct family *f, const struct command *c)
+static void session_open(struct op_context *cx, const struct command *c)
 {
     struct session_key key;
     uint8_t value[AT_NAME + SESSION_NAME_BYTES_MAX + OWNER_HEAD_BYTES + USER_NAME_BYTES_MAX];
     struct builder b = {.base = value};
-    struct session s = {.opened_ms = f->clock_ms, .owner = f->caller.tag, .name = c->args[0]};
-    uint64_t id = next_session_id(f);
-    if (!demand_room(f))
+    struct session s = {.opened_ms = cx->clock_ms, .owner = cx->caller.tag, .name = c->args[0]};
+    uint64_t id = next_session_id(cx);
+    if (!demand_room(cx))
         return;
     if (s.name.len > SESSION_NAME_BYTES_MAX)
         s.name.len = SESSION_NAME_BYTES_MAX;
-    if (f->level >= LEVEL_THIRD) {
-        s.owner_name = f->caller.name;
-        s.owner_created = f->caller.created;
+    if (cx->level >= LEVEL_THIRD) {
+        s.owner_name = cx->caller.name;
+        s.owner_created = cx->caller.created;
     }
     assert(s.owner_name.len <= USER_NAME_BYTES_MAX); /* The user exists. */
     key_of(id, &key);
     build_head(&b, &s);
-    family_put_in(f, SPACE_SESSIONS, key.bytes, NULL, VALUE_RAW, (struct bytes){.base = value, .len = b.len},
-                  renewed(f, clamp_ttl(c->nums[0])));
-    holdings_add(f, HOLDING_SESSIONS, key.bytes);
-    outcome_int(f->out, (int64_t)id);
+    space_put(cx, SPACE_SESSIONS, key.bytes, NULL, VALUE_RAW, (struct bytes){.base = value, .len = b.len},
+              renewed(cx, clamp_ttl(c->nums[0])));
+    holdings_add(cx, HOLDING_SESSIONS, key.bytes);
+    outcome_int(cx->out, (int64_t)id);
 }
 
 bool session_times(struct rows *rows, uint64_t id, uint64_t *ret_ttl_ms, uint64_t *ret_expire_ms)
@@ -228,30 +229,30 @@ bool session_times(struct rows *rows, uint64_t id, uint64_t *ret_ttl_ms, uint64_
     return true;
 }
 
-static void session_keepalive(struct family *f, const struct command *c)
+static void session_keepalive(struct op_context *cx, const struct command *c)
 {
     struct session_key key;
-    const struct row *row = session_demand(f, (uint64_t)c->nums[0], &key);
+    const struct row *row = session_demand(cx, (uint64_t)c->nums[0], &key);
     if (row == NULL)
         return;
-    renew(f, &key, row);
-    outcome_ok(f->out);
+    renew(cx, &key, row);
+    outcome_ok(cx->out);
 }
 
-static void drop_spread_locks(struct family *f, uint64_t id)
+static void drop_spread_locks(struct op_context *cx, uint64_t id)
 {
-    for (struct session_lock first = {0}; session_locks_next(f, id, &first); first.number = 0) {
-        session_locks_remove(f, id, bytes_at(first.name, first.len));
-        lock_drop_session(f, bytes_at(first.name, first.len), id);
+    for (struct session_lock first = {0}; session_locks_next(cx, id, &first); first.number = 0) {
+        session_locks_remove(cx, id, bytes_at(first.name, first.len));
+        lock_drop_session(cx, bytes_at(first.name, first.len), id);
     }
 }
 
 /* The row goes first, so that nobody finds a session that is ending; then what it owns, in the order of asking. */
-static void session_end(struct family *f, struct bytes key, const struct row *row)
+static void session_end(struct op_context *cx, struct bytes key, const struct row *row)
 {
     int64_t id = 0;
     struct session s = session_parse(row);
-    uint8_t *locks = family_scratch(f, s.locks.len);
+    uint8_t *locks = op_allocate(cx, s.locks.len);
     if (locks == NULL)
         return;
     number_read_int(row->key, row->key_len, &id);
@@ -262,25 +263,25 @@ static void session_end(struct family *f, struct bytes key, const struct row *ro
     bool spread = is_spread(&s);
     uint32_t n = spread ? 0 : s.n_locks;
     const struct user_name user = user_name_copy(user_of(&s));
-    family_delete_in(f, SPACE_SESSIONS, key, row);
-    holdings_remove(f, HOLDING_SESSIONS, user_name_bytes(&user), key);
+    space_delete(cx, SPACE_SESSIONS, key, row);
+    holdings_remove(cx, HOLDING_SESSIONS, user_name_bytes(&user), key);
     if (spread)
-        drop_spread_locks(f, (uint64_t)id);
+        drop_spread_locks(cx, (uint64_t)id);
     for (const uint8_t *at = locks; n > 0; n--, at += LOCK_HEAD_BYTES + lock_at(at).len)
-        lock_drop_session(f, lock_at(at), (uint64_t)id);
-    wait_drop_session(f, (uint64_t)id);
-    session_keys_expire(f, (uint64_t)id);
-    f->hooks->job_holds_drop_session(f, (uint64_t)id, bytes_at(name, s.name.len));
+        lock_drop_session(cx, lock_at(at), (uint64_t)id);
+    wait_drop_session(cx, (uint64_t)id);
+    session_keys_expire(cx, (uint64_t)id);
+    cx->hooks->job_holds_drop_session(cx, (uint64_t)id, bytes_at(name, s.name.len));
     free(locks);
 }
 
-void session_end_by_id(struct family *f, uint64_t id)
+void session_end_by_id(struct op_context *cx, uint64_t id)
 {
     struct session_key key;
     key_of(id, &key);
-    const struct row *row = session_row(f, &key);
+    const struct row *row = session_row(cx, &key);
     if (row != NULL)
-        session_end(f, key.bytes, row);
+        session_end(cx, key.bytes, row);
 }
 
 uint32_t session_lock_count(const struct row *row)
@@ -288,59 +289,59 @@ uint32_t session_lock_count(const struct row *row)
     return session_parse(row).n_locks;
 }
 
-static void session_close(struct family *f, const struct command *c)
+static void session_close(struct op_context *cx, const struct command *c)
 {
     struct session_key key;
-    const struct row *row = session_demand(f, (uint64_t)c->nums[0], &key);
+    const struct row *row = session_demand(cx, (uint64_t)c->nums[0], &key);
     if (row == NULL)
         return;
-    session_end(f, key.bytes, row);
-    outcome_ok(f->out);
+    session_end(cx, key.bytes, row);
+    outcome_ok(cx->out);
 }
 
 /* True when it ended. One that has been renewed since it was named lives on. */
-static bool expire_one(struct family *f, struct bytes key, struct bytes version)
+static bool expire_one(struct op_context *cx, struct bytes key, struct bytes version)
 {
-    const struct row *row = rows_get_in(f->rows, SPACE_SESSIONS, key.base, key.len);
+    const struct row *row = rows_get_in(cx->rows, SPACE_SESSIONS, key.base, key.len);
     if (row == NULL || version.len != 8)
         return false;
-    if (row->version == little_u64(version.base) && family_row_due(f, row)) {
-        session_end(f, key, row);
+    if (row->version == little_u64(version.base) && row_has_expired(cx, row)) {
+        session_end(cx, key, row);
         return true;
     }
-    family_note_in(f, SPACE_SESSIONS, key, row->expire_ms);
+    space_note_expiry(cx, SPACE_SESSIONS, key, row->expire_ms);
     return false;
 }
 
-static void session_expired(struct family *f, const struct command *c)
+static void session_expired(struct op_context *cx, const struct command *c)
 {
     int64_t n = 0;
     for (uint32_t i = 0; i + 1 < c->n_args; i += 2)
-        n += expire_one(f, c->args[i], c->args[i + 1]);
-    outcome_int(f->out, n);
+        n += expire_one(cx, c->args[i], c->args[i + 1]);
+    outcome_int(cx->out, n);
 }
 
 /* ---- Owning ---- */
 
-bool session_touch(struct family *f, uint64_t id)
+bool session_touch(struct op_context *cx, uint64_t id)
 {
     struct session_key key;
-    const struct row *row = session_demand(f, id, &key);
+    const struct row *row = session_demand(cx, id, &key);
     if (row == NULL)
         return false;
-    renew(f, &key, row);
+    renew(cx, &key, row);
     return true;
 }
 
-bool session_owner_is_revoked(struct family *f, uint64_t id, uint64_t revision)
+bool session_owner_is_revoked(struct op_context *cx, uint64_t id, uint64_t revision)
 {
     struct session_key key;
     struct user u;
     uint8_t name[USER_NAME_BYTES_MAX];
-    if (f->level < LEVEL_THIRD || rows_total(f->rows, SPACE_USERS).count == 0)
+    if (cx->level < LEVEL_THIRD || rows_total(cx->rows, SPACE_USERS).count == 0)
         return false;
     key_of(id, &key);
-    const struct row *row = session_row(f, &key);
+    const struct row *row = session_row(cx, &key);
     if (row == NULL)
         return false;
     struct session s = session_parse(row);
@@ -349,7 +350,7 @@ bool session_owner_is_revoked(struct family *f, uint64_t id, uint64_t revision)
         return false; /* The session was opened below level 3. */
     assert(owner.len <= sizeof name);
     memcpy(name, owner.base, owner.len); /* Reading the user may evict the session's row. */
-    return !users_find(f->rows, bytes_at(name, owner.len), &u) || u.created != s.owner_created ||
+    return !users_find(cx->rows, bytes_at(name, owner.len), &u) || u.created != s.owner_created ||
            u.narrowed > revision || (!u.on && u.version > revision);
 }
 
@@ -363,65 +364,65 @@ static size_t find_lock(const struct session *s, struct bytes lock)
 }
 
 /* Writes the row with the locks of *s, and without the bytes from `at` to `end` of its answers. Its expiry stays. */
-static void rewrite(struct family *f, const struct session_key *key, const struct row *row, struct session *s,
+static void rewrite(struct op_context *cx, const struct session_key *key, const struct row *row, struct session *s,
                     size_t at, size_t end)
 {
-    struct builder b = {.base = family_scratch(f, session_bytes(s))};
+    struct builder b = {.base = op_allocate(cx, session_bytes(s))};
     if (b.base == NULL)
         return;
     build_head(&b, s);
     build(&b, s->answers.base, at);
     build(&b, s->answers.base + end, s->answers.len - end);
-    family_put_in(f, SPACE_SESSIONS, key->bytes, row, VALUE_RAW, (struct bytes){.base = b.base, .len = b.len},
-                  family_expiry_of(row));
+    space_put(cx, SPACE_SESSIONS, key->bytes, row, VALUE_RAW, (struct bytes){.base = b.base, .len = b.len},
+              expiry_of_row(row));
     free(b.base);
 }
 
 /* Writes the row of a session whose lock names are spread. The row is looked up again, as other rows were touched. */
-static void put_spread(struct family *f, const struct session_key *key, uint32_t n_locks)
+static void put_spread(struct op_context *cx, const struct session_key *key, uint32_t n_locks)
 {
-    const struct row *row = session_row(f, key);
+    const struct row *row = session_row(cx, key);
     if (row == NULL)
         return;
     struct session s = session_parse(row);
     s.n_locks = n_locks;
     s.locks = bytes_at(spread_mark, n_locks > 0 ? sizeof spread_mark : 0);
-    rewrite(f, key, row, &s, 0, 0);
+    rewrite(cx, key, row, &s, 0, 0);
 }
 
-static void spread_locks(struct family *f, uint64_t id, struct bytes names)
+static void spread_locks(struct op_context *cx, uint64_t id, struct bytes names)
 {
     for (size_t at = 0; at < names.len; at += LOCK_HEAD_BYTES + lock_at(names.base + at).len)
-        session_locks_add(f, id, lock_at(names.base + at));
+        session_locks_add(cx, id, lock_at(names.base + at));
 }
 
-static bool own_spread(struct family *f, uint64_t id, const struct session_key *key, uint32_t n_locks,
+static bool own_spread(struct op_context *cx, uint64_t id, const struct session_key *key, uint32_t n_locks,
                        struct bytes lock)
 {
-    if (session_locks_has(f, id, lock))
+    if (session_locks_has(cx, id, lock))
         return true;
     if (n_locks >= SESSION_LOCKS_MAX)
         return false;
-    session_locks_add(f, id, lock);
-    put_spread(f, key, n_locks + 1);
+    session_locks_add(cx, id, lock);
+    put_spread(cx, key, n_locks + 1);
     return true;
 }
 
-bool session_own(struct family *f, uint64_t id, struct bytes lock)
+bool session_own(struct op_context *cx, uint64_t id, struct bytes lock)
 {
     struct session_key key;
     key_of(id, &key);
-    const struct row *row = session_row(f, &key);
+    const struct row *row = session_row(cx, &key);
     if (row == NULL)
         return true; /* Only when reading failed: the store stops. */
     struct session s = session_parse(row);
     if (is_spread(&s))
-        return own_spread(f, id, &key, s.n_locks, lock);
+        return own_spread(cx, id, &key, s.n_locks, lock);
     if (find_lock(&s, lock) < s.locks.len)
         return true;
     if (s.n_locks >= SESSION_LOCKS_MAX)
         return false;
-    struct builder b = {.base = family_scratch(f, s.locks.len + LOCK_HEAD_BYTES + lock.len)};
+    struct builder b = {.base = op_allocate(cx, s.locks.len + LOCK_HEAD_BYTES + lock.len)};
     if (b.base == NULL)
         return true;
     uint8_t head[LOCK_HEAD_BYTES];
@@ -431,55 +432,55 @@ bool session_own(struct family *f, uint64_t id, struct bytes lock)
     build(&b, lock.base, lock.len);
     s.locks = (struct bytes){.base = b.base, .len = b.len};
     s.n_locks++;
-    if (f->level >= LEVEL_THIRD && s.n_locks > SESSION_LOCKS_PACKED_MAX) {
-        spread_locks(f, id, s.locks);
-        put_spread(f, &key, s.n_locks);
+    if (cx->level >= LEVEL_THIRD && s.n_locks > SESSION_LOCKS_PACKED_MAX) {
+        spread_locks(cx, id, s.locks);
+        put_spread(cx, &key, s.n_locks);
     } else {
-        rewrite(f, &key, row, &s, 0, 0);
+        rewrite(cx, &key, row, &s, 0, 0);
     }
     free(b.base);
     return true;
 }
 
-void session_disown(struct family *f, uint64_t id, struct bytes lock)
+void session_disown(struct op_context *cx, uint64_t id, struct bytes lock)
 {
     struct session_key key;
     key_of(id, &key);
-    const struct row *row = session_row(f, &key);
+    const struct row *row = session_row(cx, &key);
     if (row == NULL)
         return; /* It is ending. */
     struct session s = session_parse(row);
     if (is_spread(&s)) {
-        if (session_locks_remove(f, id, lock))
-            put_spread(f, &key, s.n_locks - 1);
+        if (session_locks_remove(cx, id, lock))
+            put_spread(cx, &key, s.n_locks - 1);
         return;
     }
     size_t at = find_lock(&s, lock), len = LOCK_HEAD_BYTES + lock.len;
     if (at == s.locks.len)
         return;
-    struct builder b = {.base = family_scratch(f, s.locks.len)};
+    struct builder b = {.base = op_allocate(cx, s.locks.len)};
     if (b.base == NULL)
         return;
     build(&b, s.locks.base, at);
     build(&b, s.locks.base + at + len, s.locks.len - at - len);
     s.locks = (struct bytes){.base = b.base, .len = b.len};
     s.n_locks--;
-    rewrite(f, &key, row, &s, 0, 0);
+    rewrite(cx, &key, row, &s, 0, 0);
     free(b.base);
 }
 
-struct bytes session_name(struct family *f, uint64_t id)
+struct bytes session_name(struct op_context *cx, uint64_t id)
 {
     struct session_key key;
     key_of(id, &key);
-    const struct row *row = session_row(f, &key);
+    const struct row *row = session_row(cx, &key);
     return row == NULL ? (struct bytes){.len = 0} : session_parse(row).name;
 }
 
-void session_put_name(struct family *f, uint64_t id)
+void session_put_name(struct op_context *cx, uint64_t id)
 {
-    struct bytes name = session_name(f, id);
-    outcome_bulk(f->out, name.base, name.len);
+    struct bytes name = session_name(cx, id);
+    outcome_bulk(cx->out, name.base, name.len);
 }
 
 /* ---- Once ---- */
@@ -503,14 +504,14 @@ static void make_room(struct session *s, size_t more)
 }
 
 /* Serials may come out of order, so some behind the front can be acknowledged as well: those go when they are met. */
-static void remember(struct family *f, const struct session_key *key, uint64_t serial, uint64_t ack, size_t mark)
+static void remember(struct op_context *cx, const struct session_key *key, uint64_t serial, uint64_t ack, size_t mark)
 {
-    const struct row *row = session_row(f, key);
-    if (row == NULL || f->out->failed)
+    const struct row *row = session_row(cx, key);
+    if (row == NULL || cx->out->failed)
         return; /* Reading failed or memory ran out: the store stops. */
     uint8_t not_kept[16];
     struct outcome_buf out = {.base = not_kept, .cap = sizeof not_kept};
-    struct answer a = {.serial = serial, .outcome = {.base = f->out->base + mark, .len = f->out->len - mark}};
+    struct answer a = {.serial = serial, .outcome = {.base = cx->out->base + mark, .len = cx->out->len - mark}};
     if (a.outcome.len + ANSWER_HEAD_BYTES > SESSION_ANSWERS_BYTES_MAX) {
         outcome_refusal(&out, REFUSAL_ANSWER_NOT_KEPT, NULL, 0);
         a.outcome = (struct bytes){.base = not_kept, .len = out.len};
@@ -522,26 +523,26 @@ static void remember(struct family *f, const struct session_key *key, uint64_t s
     s.n_answers++;
     if (serial > s.last_serial)
         s.last_serial = serial;
-    struct builder b = {.base = family_scratch(f, session_bytes(&s) + ANSWER_HEAD_BYTES + a.outcome.len)};
+    struct builder b = {.base = op_allocate(cx, session_bytes(&s) + ANSWER_HEAD_BYTES + a.outcome.len)};
     if (b.base == NULL)
         return;
     build_head(&b, &s);
     build(&b, s.answers.base, s.answers.len);
     build_answer(&b, &a);
-    family_put_in(f, SPACE_SESSIONS, key->bytes, row, VALUE_RAW, (struct bytes){.base = b.base, .len = b.len},
-                  renewed(f, row->wall_ms));
+    space_put(cx, SPACE_SESSIONS, key->bytes, row, VALUE_RAW, (struct bytes){.base = b.base, .len = b.len},
+              renewed(cx, row->wall_ms));
     free(b.base);
 }
 
 /* An answer too large to be kept is one that says so. */
-void session_settle(struct family *f, uint64_t id, uint64_t serial, struct bytes outcome)
+void session_settle(struct op_context *cx, uint64_t id, uint64_t serial, struct bytes outcome)
 {
     struct session_key key;
     struct answer a;
     uint8_t not_kept[16];
     struct outcome_buf out = {.base = not_kept, .cap = sizeof not_kept};
     key_of(id, &key);
-    const struct row *row = session_row(f, &key);
+    const struct row *row = session_row(cx, &key);
     if (row == NULL)
         return;
     struct session s = session_parse(row);
@@ -556,15 +557,15 @@ void session_settle(struct family *f, uint64_t id, uint64_t serial, struct bytes
         outcome = (struct bytes){.base = not_kept, .len = out.len};
     }
     a = (struct answer){.serial = serial, .outcome = outcome};
-    struct builder b = {.base = family_scratch(f, session_bytes(&s) + ANSWER_HEAD_BYTES + outcome.len)};
+    struct builder b = {.base = op_allocate(cx, session_bytes(&s) + ANSWER_HEAD_BYTES + outcome.len)};
     if (b.base == NULL)
         return;
     build_head(&b, &s);
     build(&b, s.answers.base, at);
     build_answer(&b, &a);
     build(&b, s.answers.base + end, s.answers.len - end);
-    family_put_in(f, SPACE_SESSIONS, key.bytes, row, VALUE_RAW, (struct bytes){.base = b.base, .len = b.len},
-                  family_expiry_of(row));
+    space_put(cx, SPACE_SESSIONS, key.bytes, row, VALUE_RAW, (struct bytes){.base = b.base, .len = b.len},
+              expiry_of_row(row));
     free(b.base);
 }
 
@@ -612,169 +613,169 @@ uint64_t session_version(struct rows *rows, uint64_t id, int64_t *ret_ttl_ms)
     return row == NULL ? 0 : row->version;
 }
 
-static bool forget_wait(struct family *f, const struct session_key *key, const struct row *row, uint64_t token)
+static bool forget_wait(struct op_context *cx, const struct session_key *key, const struct row *row, uint64_t token)
 {
     size_t at, end;
     struct session s = session_parse(row);
     if (!find_later(&s, token, &at, &end))
         return false;
     s.n_answers--;
-    rewrite(f, key, row, &s, at, end);
+    rewrite(cx, key, row, &s, at, end);
     return true;
 }
 
-void session_forget_wait(struct family *f, uint64_t id, uint64_t token)
+void session_forget_wait(struct op_context *cx, uint64_t id, uint64_t token)
 {
     struct session_key key;
     key_of(id, &key);
-    const struct row *row = session_row(f, &key);
+    const struct row *row = session_row(cx, &key);
     if (row != NULL)
-        forget_wait(f, &key, row, token);
+        forget_wait(cx, &key, row, token);
 }
 
 /* Forgotten, it may be asked again, and runs anew: it has left nothing behind. */
-static void session_once_leave(struct family *f, const struct command *c)
+static void session_once_leave(struct op_context *cx, const struct command *c)
 {
     struct session_key key;
     key_of((uint64_t)c->nums[0], &key);
-    const struct row *row = session_row(f, &key);
-    if (row == NULL || row->version != (uint64_t)c->nums[2] || !forget_wait(f, &key, row, (uint64_t)c->nums[1])) {
-        outcome_int(f->out, 0);
+    const struct row *row = session_row(cx, &key);
+    if (row == NULL || row->version != (uint64_t)c->nums[2] || !forget_wait(cx, &key, row, (uint64_t)c->nums[1])) {
+        outcome_int(cx->out, 0);
         return;
     }
     if (c->args[0].len > 0)
-        lock_leave(f, c);
+        lock_leave(cx, c);
     else
-        wait_leave(f, &(struct command){.op = OP_WAIT_LEAVE, .n_nums = 1, .nums = {c->nums[1]}});
+        wait_leave(cx, &(struct command){.op = OP_WAIT_LEAVE, .n_nums = 1, .nums = {c->nums[1]}});
 }
 
-static void tell_asked_again(const struct family *f, const struct answer *a)
+static void tell_asked_again(const struct op_context *cx, const struct answer *a)
 {
     struct store_event e = {.kind = STORE_ASKED_AGAIN};
     if (is_later(a, &e.token))
-        family_tell(f, &e);
+        notify_store_event(cx, &e);
 }
 
-static void refuse_past(struct family *f, uint64_t upto)
+static void refuse_past(struct op_context *cx, uint64_t upto)
 {
     char detail[NUMBER_INT_BYTES_MAX];
-    outcome_refusal(f->out, REFUSAL_SERIAL_PAST, detail, number_write_int(detail, (int64_t)upto));
+    outcome_refusal(cx->out, REFUSAL_SERIAL_PAST, detail, number_write_int(detail, (int64_t)upto));
 }
 
 /* If the stamp names the connection (store/codec/user.h) and that has no name, the session's name takes its place. */
-static bool run_as_session(struct family *f, struct bytes command, struct bytes name)
+static bool run_as_session(struct op_context *cx, struct bytes command, struct bytes name)
 {
     uint8_t named[USER_STAMP_HEAD + 3 * (1 + AUTHOR_TEXT_BYTES_MAX)];
-    const struct bytes stamp = f->caller.stamp;
+    const struct bytes stamp = cx->caller.stamp;
     name.len = name.len < AUTHOR_TEXT_BYTES_MAX ? name.len : AUTHOR_TEXT_BYTES_MAX;
     if (stamp.len > USER_STAMP_HEAD && stamp.base[stamp.len - 1] == 0 && stamp.len + name.len <= sizeof named) {
         memcpy(named, stamp.base, stamp.len);
         memcpy(named + stamp.len, name.base, name.len);
-        f->caller.stamp = bytes_at(named, stamp.len + name.len);
+        cx->caller.stamp = bytes_at(named, stamp.len + name.len);
     }
-    bool ran = family_run_nested(f, command);
-    f->caller.stamp = stamp;
+    bool ran = op_run_nested(cx, command);
+    cx->caller.stamp = stamp;
     return ran;
 }
 
-static void session_once(struct family *f, const struct command *c)
+static void session_once(struct op_context *cx, const struct command *c)
 {
     struct session_key key;
     struct answer a;
     uint64_t serial = (uint64_t)c->nums[1], ack = (uint64_t)c->nums[2];
-    const struct row *row = session_demand(f, (uint64_t)c->nums[0], &key);
+    const struct row *row = session_demand(cx, (uint64_t)c->nums[0], &key);
     if (row == NULL)
         return;
     struct session s = session_parse(row);
     if (find_answer(&s, serial, &a)) {
-        size_t mark = f->out->len;
-        outcome_append(f->out, a.outcome.base, a.outcome.len);
-        outcome_later_again(f->out, mark);
-        tell_asked_again(f, &a);
-        renew(f, &key, row);
+        size_t mark = cx->out->len;
+        outcome_append(cx->out, a.outcome.base, a.outcome.len);
+        outcome_later_again(cx->out, mark);
+        tell_asked_again(cx, &a);
+        renew(cx, &key, row);
     } else if (serial <= s.acknowledged) {
-        refuse_past(f, s.acknowledged);
-        renew(f, &key, row);
+        refuse_past(cx, s.acknowledged);
+        renew(cx, &key, row);
     } else {
-        size_t mark = f->out->len;
-        f->once_session = (uint64_t)c->nums[0];
-        f->once_serial = serial;
-        bool ran = run_as_session(f, c->args[0], s.name);
-        f->once_session = f->once_serial = 0;
-        if (!ran || f->out->failed ||
-            outcome_is_refusal(f->out->base + mark, f->out->len - mark, REFUSAL_SCRIPT_NO_SPACE))
+        size_t mark = cx->out->len;
+        cx->once_session = (uint64_t)c->nums[0];
+        cx->once_serial = serial;
+        bool ran = run_as_session(cx, c->args[0], s.name);
+        cx->once_session = cx->once_serial = 0;
+        if (!ran || cx->out->failed ||
+            outcome_is_refusal(cx->out->base + mark, cx->out->len - mark, REFUSAL_SCRIPT_NO_SPACE))
             return;
-        outcome_later_keep(f->out, mark);
-        remember(f, &key, serial, ack, mark);
+        outcome_later_keep(cx->out, mark);
+        remember(cx, &key, serial, ack, mark);
     }
 }
 
 /* ---- Telling ---- */
 
 /* Five pairs. */
-static void put_summary(struct family *f, const struct row *row, const struct session *s)
+static void put_summary(struct op_context *cx, const struct row *row, const struct session *s)
 {
     int64_t id = 0;
     number_read_int(row->key, row->key_len, &id);
-    outcome_int_field(f->out, "id", id);
-    outcome_bulk(f->out, "name", 4);
-    outcome_bulk(f->out, s->name.base, s->name.len);
-    outcome_int_field(f->out, "ttl", row->wall_ms);
-    outcome_int_field(f->out, "left", family_left_ms(f, row));
-    outcome_int_field(f->out, "age", f->now_ms > s->opened_ms ? (int64_t)(f->now_ms - s->opened_ms) : 0);
+    outcome_int_field(cx->out, "id", id);
+    outcome_bulk(cx->out, "name", 4);
+    outcome_bulk(cx->out, s->name.base, s->name.len);
+    outcome_int_field(cx->out, "ttl", row->wall_ms);
+    outcome_int_field(cx->out, "left", expiry_left_ms(cx, row));
+    outcome_int_field(cx->out, "age", cx->now_ms > s->opened_ms ? (int64_t)(cx->now_ms - s->opened_ms) : 0);
 }
 
 /* One pair from feature level 5. */
-static void put_user(struct family *f, struct bytes user)
+static void put_user(struct op_context *cx, struct bytes user)
 {
-    if (f->level < LEVEL_FIFTH)
+    if (cx->level < LEVEL_FIFTH)
         return;
-    outcome_bulk(f->out, "user", 4);
+    outcome_bulk(cx->out, "user", 4);
     if (user.len > 0)
-        outcome_bulk(f->out, user.base, user.len);
+        outcome_bulk(cx->out, user.base, user.len);
     else
-        outcome_nil(f->out);
+        outcome_nil(cx->out);
 }
 
-static void put_lock_names(struct family *f, uint64_t id, const struct session *s)
+static void put_lock_names(struct op_context *cx, uint64_t id, const struct session *s)
 {
-    outcome_array(f->out, s->n_locks);
+    outcome_array(cx->out, s->n_locks);
     if (is_spread(s)) {
-        for (struct session_lock lock = {0}; session_locks_next(f, id, &lock);)
-            outcome_bulk(f->out, lock.name, lock.len);
+        for (struct session_lock lock = {0}; session_locks_next(cx, id, &lock);)
+            outcome_bulk(cx->out, lock.name, lock.len);
         return;
     }
     const uint8_t *at = s->locks.base;
     for (uint32_t i = 0; i < s->n_locks; i++, at += LOCK_HEAD_BYTES + lock_at(at).len)
-        outcome_bulk(f->out, lock_at(at).base, lock_at(at).len);
+        outcome_bulk(cx->out, lock_at(at).base, lock_at(at).len);
 }
 
-static void session_info(struct family *f, const struct command *c)
+static void session_info(struct op_context *cx, const struct command *c)
 {
     struct session_key key;
     uint64_t id = (uint64_t)c->nums[0];
-    const struct row *row = session_demand(f, id, &key);
+    const struct row *row = session_demand(cx, id, &key);
     if (row == NULL)
         return;
     struct session s = session_parse(row);
-    bool shows_keys = f->level >= LEVEL_THIRD, shows_jobs = f->level >= LEVEL_FOURTH;
+    bool shows_keys = cx->level >= LEVEL_THIRD, shows_jobs = cx->level >= LEVEL_FOURTH;
     const struct user_name user = user_name_copy(user_of(&s));
-    outcome_map(f->out, 9 + shows_keys + shows_jobs + (f->level >= LEVEL_FIFTH));
-    put_summary(f, row, &s);
-    outcome_int_field(f->out, "acknowledged", (int64_t)s.acknowledged);
-    outcome_int_field(f->out, "last-serial", (int64_t)s.last_serial);
-    outcome_int_field(f->out, "answers", s.n_answers);
-    outcome_bulk(f->out, "locks", 5);
-    put_lock_names(f, id, &s);
+    outcome_map(cx->out, 9 + shows_keys + shows_jobs + (cx->level >= LEVEL_FIFTH));
+    put_summary(cx, row, &s);
+    outcome_int_field(cx->out, "acknowledged", (int64_t)s.acknowledged);
+    outcome_int_field(cx->out, "last-serial", (int64_t)s.last_serial);
+    outcome_int_field(cx->out, "answers", s.n_answers);
+    outcome_bulk(cx->out, "locks", 5);
+    put_lock_names(cx, id, &s);
     if (shows_keys)
-        outcome_int_field(f->out, "keys", (int64_t)session_keys_count(f, id));
+        outcome_int_field(cx->out, "keys", (int64_t)session_keys_count(cx, id));
     if (shows_jobs)
-        outcome_int_field(f->out, "jobs", (int64_t)f->hooks->job_holds_count(f, id));
-    put_user(f, user_name_bytes(&user));
+        outcome_int_field(cx->out, "jobs", (int64_t)cx->hooks->job_holds_count(cx, id));
+    put_user(cx, user_name_bytes(&user));
 }
 
 struct listing {
-    struct family *f;
+    struct op_context *cx;
     uint32_t n;
     bool sees_all;
     const struct bytes *user; /* NULL: any. */
@@ -783,56 +784,56 @@ struct listing {
 static bool list_one(void *ctx, const struct row *row)
 {
     struct listing *l = ctx;
-    if ((!l->sees_all && !is_callers(l->f, row)) || (l->user != NULL && !session_belongs_to(row, *l->user)))
-        return family_step(l->f, WORK_ROW_WALKED);
+    if ((!l->sees_all && !is_callers(l->cx, row)) || (l->user != NULL && !session_belongs_to(row, *l->user)))
+        return op_step(l->cx, WORK_ROW_WALKED);
     struct session s = session_parse(row);
-    outcome_map(l->f->out, 6 + (l->f->level >= LEVEL_FIFTH));
-    put_summary(l->f, row, &s);
-    outcome_int_field(l->f->out, "locks", s.n_locks);
-    put_user(l->f, user_of(&s));
+    outcome_map(l->cx->out, 6 + (l->cx->level >= LEVEL_FIFTH));
+    put_summary(l->cx, row, &s);
+    outcome_int_field(l->cx->out, "locks", s.n_locks);
+    put_user(l->cx, user_of(&s));
     l->n++;
-    return family_step(l->f, WORK_ROW_WALKED);
+    return op_step(l->cx, WORK_ROW_WALKED);
 }
 
-static void session_list(struct family *f, const struct command *c)
+static void session_list(struct op_context *cx, const struct command *c)
 {
-    struct listing l = {.f = f, .sees_all = users_caller_sees_all(f), .user = c->n_args > 0 ? c->args : NULL};
-    size_t at = f->out->len;
-    if (l.user != NULL && f->level < LEVEL_FIFTH) {
-        family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
+    struct listing l = {.cx = cx, .sees_all = users_caller_sees_all(cx), .user = c->n_args > 0 ? c->args : NULL};
+    size_t at = cx->out->len;
+    if (l.user != NULL && cx->level < LEVEL_FIFTH) {
+        op_refuse(cx, REFUSAL_UNKNOWN_COMMAND);
         return;
     }
-    if (l.user != NULL && !l.sees_all && !bytes_equal(*l.user, users_author(f).user)) {
+    if (l.user != NULL && !l.sees_all && !bytes_equal(*l.user, users_author(cx).user)) {
         static const char denial[] =
             "NOPERM listing the sessions of another user needs the permission to read all keys";
-        outcome_refusal(f->out, REFUSAL_TEXT, denial, strlen(denial));
+        outcome_refusal(cx->out, REFUSAL_TEXT, denial, strlen(denial));
         return;
     }
-    outcome_array(f->out, 0);
-    rows_walk_in(f->rows, SPACE_SESSIONS, 0, list_one, &l);
-    outcome_array_recount(f->out, at, l.n);
+    outcome_array(cx->out, 0);
+    rows_walk_in(cx->rows, SPACE_SESSIONS, 0, list_one, &l);
+    outcome_array_recount(cx->out, at, l.n);
 }
 
 static bool count_one(void *ctx, const struct row *row)
 {
     struct listing *l = ctx;
     l->n += session_belongs_to(row, *l->user);
-    work_add(&l->f->work, WORK_ROW_WALKED);
+    work_add(&l->cx->work, WORK_ROW_WALKED);
     return true;
 }
 
-static void session_kill(struct family *f, const struct command *c)
+static void session_kill(struct op_context *cx, const struct command *c)
 {
-    struct listing l = {.f = f, .user = c->args};
-    if (f->level < LEVEL_FIFTH) {
-        family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
+    struct listing l = {.cx = cx, .user = c->args};
+    if (cx->level < LEVEL_FIFTH) {
+        op_refuse(cx, REFUSAL_UNKNOWN_COMMAND);
         return;
     }
     if (c->args[0].len > 0 && c->args[0].len <= USER_NAME_BYTES_MAX) {
-        rows_walk_in(f->rows, SPACE_SESSIONS, 0, count_one, &l);
-        session_kill_begin(f, c->args[0]);
+        rows_walk_in(cx->rows, SPACE_SESSIONS, 0, count_one, &l);
+        session_kill_begin(cx, c->args[0]);
     }
-    outcome_int(f->out, l.n);
+    outcome_int(cx->out, l.n);
 }
 
 const struct op_row session_ops[] = {

@@ -28,7 +28,8 @@ static void check_locks(struct invariants *c, uint64_t id, const struct session 
     for (size_t at = 0; !is_spread(s) && at < s->locks.len; at += LOCK_HEAD_BYTES + lock_at(s->locks.base + at).len)
         c->balances[BALANCE_SESSION_LOCKS] -= fact_hash(id, 0, lock_at(s->locks.base + at));
     for (struct session_lock lock = {0}; length > 0 && c->violated == NULL; length--) {
-        invariant(c, session_locks_next(c->f, id, &lock) && session_locks_has(c->f, id, bytes_at(lock.name, lock.len)),
+        invariant(c,
+                  session_locks_next(c->cx, id, &lock) && session_locks_has(c->cx, id, bytes_at(lock.name, lock.len)),
                   "session: a lock is indexed by name and by number");
         c->balances[BALANCE_SESSION_LOCKS] -= fact_hash(id, 0, bytes_at(lock.name, lock.len));
     }
@@ -41,13 +42,13 @@ void session_check_invariants(struct invariants *c, const struct row *row)
     invariant(c, number_read_int(row->key, row->key_len, &id), "session: the key is a number");
     invariant(c,
               row->wall_ms >= SESSION_TTL_MS_MIN && row->wall_ms <= SESSION_TTL_MS_MAX &&
-                  row->expire_ms <= family_expiry(c->f, row->wall_ms, 0).ms,
+                  row->expire_ms <= expiry_from_now(c->cx, row->wall_ms, 0).ms,
               "session: the deadline is within a valid TTL");
     check_replies(c, &s);
     check_locks(c, (uint64_t)id, &s);
     session_keys_check_invariants(c, (uint64_t)id);
     struct row_queue waits = waiter_queue_of_session((uint64_t)id);
     row_queue_check_invariants(c, waits);
-    for (uint64_t token = 0; c->violated == NULL && (token = row_queue_next(c->f, waits, token)) != 0;)
+    for (uint64_t token = 0; c->violated == NULL && (token = row_queue_next(c->cx, waits, token)) != 0;)
         c->balances[BALANCE_SESSION_WAITS] -= fact_hash((uint64_t)id, token, bytes_of_text(""));
 }

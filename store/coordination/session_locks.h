@@ -12,10 +12,10 @@ struct session_lock {
     uint8_t name[LOCK_NAME_BYTES_MAX];
 };
 
-bool session_locks_has(struct family *f, uint64_t session, struct bytes name);
+bool session_locks_has(struct op_context *cx, uint64_t session, struct bytes name);
 /* The name must not be in the set. */
-void session_locks_add(struct family *f, uint64_t session, struct bytes name);
+void session_locks_add(struct op_context *cx, uint64_t session, struct bytes name);
 /* False: the name was not in the set. */
-bool session_locks_remove(struct family *f, uint64_t session, struct bytes name);
+bool session_locks_remove(struct op_context *cx, uint64_t session, struct bytes name);
 /* Advances to the next name, in the order in which they were added. False: there is none. */
-bool session_locks_next(struct family *f, uint64_t session, struct session_lock *at);
+bool session_locks_next(struct op_context *cx, uint64_t session, struct session_lock *at);

@@ -13,7 +13,7 @@ static bool is_default(struct bytes name)
 
 static struct user user_of(const struct row *row)
 {
-    struct user u = user_from_value(family_value(row));
+    struct user u = user_from_value(row_bytes(row));
     u.version = row->version;
     u.narrowed = (uint64_t)row->wall_ms;
     return u;
@@ -94,144 +94,144 @@ bool users_stamp_holds(struct rows *rows, struct bytes stamp, enum refusal *ret_
     return stamp_holds(rows, stamp_or_default(stamp), &u, ret_why);
 }
 
-bool users_admit(struct family *f, const struct command *c)
+bool users_admit(struct op_context *cx, const struct command *c)
 {
     struct user u;
     enum refusal why;
-    f->caller = (struct caller){.is_client = !op_row_is(&f->ops[c->op], TRAIT_NO_USER)};
-    if (!f->caller.is_client || (c->stamp.len == 0 && rows_total(f->rows, SPACE_USERS).count == 0))
+    cx->caller = (struct caller){.is_client = !op_row_is(&cx->ops[c->op], TRAIT_NO_USER)};
+    if (!cx->caller.is_client || (c->stamp.len == 0 && rows_total(cx->rows, SPACE_USERS).count == 0))
         return true;
     struct bytes stamp = stamp_or_default(c->stamp), name = user_stamp_name(stamp);
-    if (!stamp_holds(f->rows, stamp, &u, &why)) {
-        family_refuse(f, why);
+    if (!stamp_holds(cx->rows, stamp, &u, &why)) {
+        op_refuse(cx, why);
         return false;
     }
-    family_charge_from_sixth(f, u.text.len / WORK_PART_BYTES_A_UNIT);
-    f->caller.stamp = c->stamp;
+    op_charge_from_sixth(cx, u.text.len / WORK_PART_BYTES_A_UNIT);
+    cx->caller.stamp = c->stamp;
     if (!is_default(name)) {
-        f->caller.name = name;
-        f->caller.created = u.created;
-        f->caller.tag = users_tag(name);
+        cx->caller.name = name;
+        cx->caller.created = u.created;
+        cx->caller.tag = users_tag(name);
     }
     if (!user_may_all(&u))
-        f->caller.rights = family_kept_copy(f, KEEP_RIGHTS, u.rights);
+        cx->caller.rights = op_scratch_copy(cx, SCRATCH_RIGHTS, u.rights);
     return true;
 }
 
-struct author users_author(const struct family *f)
+struct author users_author(const struct op_context *cx)
 {
-    return f->caller.is_client ? user_stamp_author(f->caller.stamp) : (struct author){0};
+    return cx->caller.is_client ? user_stamp_author(cx->caller.stamp) : (struct author){0};
 }
 
 /* ---- What the caller may see ---- */
 
-static bool charge_rules(void *f, uint64_t steps)
+static bool charge_rules(void *cx, uint64_t steps)
 {
-    family_charge_from_sixth(f, steps / 2);
+    op_charge_from_sixth(cx, steps / 2);
     return true;
 }
 
-bool users_caller_may(struct family *f, char access, const struct bytes *name)
+bool users_caller_may(struct op_context *cx, char access, const struct bytes *name)
 {
-    return f->caller.rights.len == 0 ||
-           user_may_access(f->caller.rights, access, name, &(struct glob_meter){charge_rules, f});
+    return cx->caller.rights.len == 0 ||
+           user_may_access(cx->caller.rights, access, name, &(struct glob_meter){charge_rules, cx});
 }
 
-bool users_caller_sees(struct family *f, struct bytes name)
+bool users_caller_sees(struct op_context *cx, struct bytes name)
 {
-    return f->level < LEVEL_THIRD || users_caller_may(f, 'R', &name);
+    return cx->level < LEVEL_THIRD || users_caller_may(cx, 'R', &name);
 }
 
-bool users_caller_sees_all(struct family *f)
+bool users_caller_sees_all(struct op_context *cx)
 {
-    return f->level < LEVEL_THIRD || users_caller_may(f, 'R', NULL);
+    return cx->level < LEVEL_THIRD || users_caller_may(cx, 'R', NULL);
 }
 
-bool users_caller_is_reader(const struct family *f)
+bool users_caller_is_reader(const struct op_context *cx)
 {
-    return f->level >= LEVEL_FIFTH && f->caller.rights.len > 0 && user_is_reader(f->caller.rights);
+    return cx->level >= LEVEL_FIFTH && cx->caller.rights.len > 0 && user_is_reader(cx->caller.rights);
 }
 
-bool users_caller_lists(struct family *f, struct bytes key)
+bool users_caller_lists(struct op_context *cx, struct bytes key)
 {
-    if (!user_hides_names(f->caller.rights))
+    if (!user_hides_names(cx->caller.rights))
         return true;
-    work_add(&f->work, f->caller.rights.len);
-    return users_caller_may(f, 'R', &key);
+    work_add(&cx->work, cx->caller.rights.len);
+    return users_caller_may(cx, 'R', &key);
 }
 
 /* ---- Changes ---- */
 
-static void put(struct family *f, struct bytes name, struct buf *value, uint64_t narrowed)
+static void put(struct op_context *cx, struct bytes name, struct buf *value, uint64_t narrowed)
 {
     if (value->failed)
-        f->out->failed = true;
+        cx->out->failed = true;
     else
-        rows_put_in(f->rows, SPACE_USERS, name.base, name.len, 0, value->base, value->len, ++*f->revision,
+        rows_put_in(cx->rows, SPACE_USERS, name.base, name.len, 0, value->base, value->len, ++*cx->revision,
                     ROW_NO_EXPIRY, (int64_t)narrowed);
     buf_release(value);
 }
 
-static void note_change(struct family *f)
+static void note_change(struct op_context *cx)
 {
     struct user u;
     struct buf value = {0};
-    if (!users_find(f->rows, bytes_of_text(USER_DEFAULT), &u))
+    if (!users_find(cx->rows, bytes_of_text(USER_DEFAULT), &u))
         return;
     user_to_value(&u, &value);
-    put(f, bytes_of_text(USER_DEFAULT), &value, u.narrowed);
+    put(cx, bytes_of_text(USER_DEFAULT), &value, u.narrowed);
 }
 
-void users_put(struct family *f, struct bytes name, const struct user *u)
+void users_put(struct op_context *cx, struct bytes name, const struct user *u)
 {
     struct buf value = {0};
     user_to_value(u, &value);
-    note_change(f);
-    put(f, name, &value, u->narrowed);
+    note_change(cx);
+    put(cx, name, &value, u->narrowed);
 }
 
-static void users_set(struct family *f, const struct command *c)
+static void users_set(struct op_context *cx, const struct command *c)
 {
     struct user u = {0};
     struct user_draft draft;
-    if (f->level < LEVEL_DATABASES || c->args[0].len > USER_NAME_BYTES_MAX) {
-        family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
+    if (cx->level < LEVEL_DATABASES || c->args[0].len > USER_NAME_BYTES_MAX) {
+        op_refuse(cx, REFUSAL_UNKNOWN_COMMAND);
         return;
     }
-    bool is_new = !users_find(f->rows, c->args[0], &u);
+    bool is_new = !users_find(cx->rows, c->args[0], &u);
     const char *why = user_change_metered(is_new ? bytes_of_text(USER_TEXT_NEW) : u.text, c->args[1],
-                                          &(struct glob_meter){charge_rules, f}, &draft);
+                                          &(struct glob_meter){charge_rules, cx}, &draft);
     _Static_assert(USERS_MAX == 10000, "as is said here");
-    if (is_new && rows_total(f->rows, SPACE_USERS).count >= USERS_MAX)
+    if (is_new && rows_total(cx->rows, SPACE_USERS).count >= USERS_MAX)
         why = "too many users (limit: 10000)";
     if (why != NULL) {
-        outcome_refusal(f->out, REFUSAL_USER_RULE, why, strlen(why));
+        outcome_refusal(cx->out, REFUSAL_USER_RULE, why, strlen(why));
         return;
     }
-    uint64_t version = *f->revision + 2; /* The row of the default user is written first. */
+    uint64_t version = *cx->revision + 2; /* The row of the default user is written first. */
     const struct user before = u;
     u.text = bytes_at(draft.text, draft.len);
     if (is_new)
-        u.created = f->level >= LEVEL_THIRD ? version : 0;
+        u.created = cx->level >= LEVEL_THIRD ? version : 0;
     if (is_new || draft.narrows)
         u.narrowed = version;
-    rotation_put_user(f, c->args[0], &before, &u);
-    outcome_ok(f->out);
+    rotation_put_user(cx, c->args[0], &before, &u);
+    outcome_ok(cx->out);
 }
 
-static void users_delete(struct family *f, const struct command *c)
+static void users_delete(struct op_context *cx, const struct command *c)
 {
     struct user u;
     int64_t n = 0;
     for (uint32_t i = 0; i < c->n_args; i++) {
-        if (is_default(c->args[i]) || !users_find(f->rows, c->args[i], &u))
+        if (is_default(c->args[i]) || !users_find(cx->rows, c->args[i], &u))
             continue;
-        n += rows_delete_in(f->rows, SPACE_USERS, c->args[i].base, c->args[i].len);
-        session_kill_begin(f, c->args[i]);
+        n += rows_delete_in(cx->rows, SPACE_USERS, c->args[i].base, c->args[i].len);
+        session_kill_begin(cx, c->args[i]);
     }
     if (n > 0)
-        note_change(f);
-    outcome_int(f->out, n);
+        note_change(cx);
+    outcome_int(cx->out, n);
 }
 
 const struct op_row users_ops[] = {

@@ -14,51 +14,51 @@
 
 /* ---- Beginning to wait ---- */
 
-static bool is_full(struct family *f, const struct wait *want, struct bytes key)
+static bool is_full(struct op_context *cx, const struct wait *want, struct bytes key)
 {
-    return want->kind == WAIT_FOR_LIST ? list_waiters_full(f, key) : wakeup_queue_full(f, want, key);
+    return want->kind == WAIT_FOR_LIST ? list_waiters_full(cx, key) : wakeup_queue_full(cx, want, key);
 }
 
-bool wait_refuse_past_limits(struct family *f, const struct wait *want)
+bool wait_refuse_past_limits(struct op_context *cx, const struct wait *want)
 {
     if (want->n_keys > WAIT_KEYS_MAX) {
-        if (f->level >= LEVEL_THIRD)
-            family_refuse_past(f, REFUSAL_TOO_MANY_WAIT_KEYS, want->n_keys);
+        if (cx->level >= LEVEL_THIRD)
+            op_refuse_limit(cx, REFUSAL_TOO_MANY_WAIT_KEYS, want->n_keys);
         else
-            family_refuse(f, REFUSAL_QUEUE_FULL);
+            op_refuse(cx, REFUSAL_QUEUE_FULL);
         return true;
     }
     for (uint32_t i = 0; i < want->n_keys; i++)
-        if (is_full(f, want, want->keys[i])) {
-            family_refuse_queue_full(f, want->keys[i]);
+        if (is_full(cx, want, want->keys[i])) {
+            op_refuse_queue_full(cx, want->keys[i]);
             return true;
         }
     return false;
 }
 
-static void join_lists(struct family *f, const struct wait *want, uint64_t token, int64_t until_ms)
+static void join_lists(struct op_context *cx, const struct wait *want, uint64_t token, int64_t until_ms)
 {
-    struct bytes value = waiter_build(f, want, 0);
-    if (f->out->failed)
+    struct bytes value = waiter_build(cx, want, 0);
+    if (cx->out->failed)
         return;
-    waiter_put(f, token, value, until_ms);
+    waiter_put(cx, token, value, until_ms);
     for (uint32_t i = 0; i < want->n_keys; i++)
-        list_waiters_join(f, want->keys[i], token);
+        list_waiters_join(cx, want->keys[i], token);
 }
 
-void wait_begin(struct family *f, const struct wait *want, int64_t timeout_ms)
+void wait_begin(struct op_context *cx, const struct wait *want, int64_t timeout_ms)
 {
-    if (wait_refuse_past_limits(f, want))
+    if (wait_refuse_past_limits(cx, want))
         return;
-    uint64_t token = ++*f->revision;
-    int64_t until_ms = waiter_deadline_ms(f, timeout_ms);
+    uint64_t token = ++*cx->revision;
+    int64_t until_ms = waiter_deadline_ms(cx, timeout_ms);
     if (want->kind == WAIT_FOR_LIST)
-        join_lists(f, want, token, until_ms);
+        join_lists(cx, want, token, until_ms);
     else
-        wakeup_join(f, want, token, until_ms);
-    if (f->once_session != 0 && f->level >= LEVEL_THIRD)
-        row_queue_push(f, waiter_queue_of_session(f->once_session), token);
-    outcome_later(f->out, token, f->once_session, "", 0);
+        wakeup_join(cx, want, token, until_ms);
+    if (cx->once_session != 0 && cx->level >= LEVEL_THIRD)
+        row_queue_push(cx, waiter_queue_of_session(cx->once_session), token);
+    outcome_later(cx->out, token, cx->once_session, "", 0);
 }
 
 /* ---- Offering ---- */
@@ -70,61 +70,62 @@ void wait_ready_release(struct wait_ready *r)
     *r = (struct wait_ready){0};
 }
 
-void wait_note_all(struct family *f, unsigned database)
+void wait_note_all(struct op_context *cx, unsigned database)
 {
-    list_waiters_note_all(f, database);
-    wakeup_note_all(f, database);
+    list_waiters_note_all(cx, database);
+    wakeup_note_all(cx, database);
 }
 
-void wait_serve(struct family *f)
+void wait_serve(struct op_context *cx)
 {
-    list_waiters_serve(f);
-    version_notes_record(f);
-    wakeup_serve(f);
-    f->ready->lists.whole_databases = f->ready->wakeups.whole_databases = 0;
+    list_waiters_serve(cx);
+    version_notes_record(cx);
+    wakeup_serve(cx);
+    cx->ready->lists.whole_databases = cx->ready->wakeups.whole_databases = 0;
 }
 
 /* ---- Taking ---- */
 
-static void wait_take(struct family *f, const struct command *c)
+static void wait_take(struct op_context *cx, const struct command *c)
 {
     struct waiter w;
     uint64_t token = (uint64_t)c->nums[0];
-    if (!waiter_load(f, token, &w) || (w.kind == WAIT_FOR_LIST && !w.offered)) {
-        family_refuse(f, REFUSAL_UNBLOCKED);
+    if (!waiter_load(cx, token, &w) || (w.kind == WAIT_FOR_LIST && !w.offered)) {
+        op_refuse(cx, REFUSAL_UNBLOCKED);
         return;
     }
-    size_t mark = f->out->len;
-    family_enter(f, w.database); /* Until the command is over. */
+    size_t mark = cx->out->len;
+    op_enter_database(cx, w.database); /* Until the command is over. */
     if (w.kind == WAIT_FOR_LIST) {
-        waiter_delete(f, token);
-        list_waiters_take(f, &w);
-    } else if (!wakeup_take(f, &w)) {
+        waiter_delete(cx, token);
+        list_waiters_take(cx, &w);
+    } else if (!wakeup_take(cx, &w)) {
         return;
     }
-    if (w.session != 0 && !f->out->failed)
-        session_settle(f, w.session, w.serial, (struct bytes){.base = f->out->base + mark, .len = f->out->len - mark});
+    if (w.session != 0 && !cx->out->failed)
+        session_settle(cx, w.session, w.serial,
+                       (struct bytes){.base = cx->out->base + mark, .len = cx->out->len - mark});
 }
 
 /* ---- Leaving ---- */
 
-static void leave(struct family *f, const struct waiter *w)
+static void leave(struct op_context *cx, const struct waiter *w)
 {
-    unsigned database = family_enter(f, w->database);
+    unsigned database = op_enter_database(cx, w->database);
     if (w->kind == WAIT_FOR_LIST)
-        list_waiters_leave(f, w);
+        list_waiters_leave(cx, w);
     else
-        wakeup_leave(f, w);
-    family_enter(f, database);
+        wakeup_leave(cx, w);
+    op_enter_database(cx, database);
 }
 
-void wait_leave(struct family *f, const struct command *c)
+void wait_leave(struct op_context *cx, const struct command *c)
 {
     struct waiter w;
-    bool found = waiter_load(f, (uint64_t)c->nums[0], &w);
+    bool found = waiter_load(cx, (uint64_t)c->nums[0], &w);
     if (found)
-        leave(f, &w);
-    outcome_int(f->out, found);
+        leave(cx, &w);
+    outcome_int(cx->out, found);
 }
 
 /* Whom to drop. */
@@ -144,7 +145,7 @@ static bool drop_look(void *ctx, const struct row *row)
     work_note_row(d->work, row->value_len); /* The space may hold many rows that are not waiters. */
     if (row->key_len != WAITER_KEY_BYTES || row->key[0] != 't')
         return true;
-    waiter_parse(family_value(row), little_u64(row->key + 1), &w);
+    waiter_parse(row_bytes(row), little_u64(row->key + 1), &w);
     bool gone = d->session != 0 ? w.session == d->session : w.session == 0 && w.node == d->node && w.start < d->start;
     if (d->all_sessions ? w.session == 0 : !gone)
         return true;
@@ -164,106 +165,106 @@ static int latest_first(const void *a, const void *b)
 }
 
 /* Fills in the tokens, the latest first. */
-static void find_tokens(struct family *f, struct dropping *d)
+static void find_tokens(struct op_context *cx, struct dropping *d)
 {
-    d->work = &f->work;
-    if (rows_total(f->rows, SPACE_WAITS).count > 0)
-        rows_walk_in(f->rows, SPACE_WAITS, 0, drop_look, d);
-    f->out->failed = f->out->failed || d->failed;
+    d->work = &cx->work;
+    if (rows_total(cx->rows, SPACE_WAITS).count > 0)
+        rows_walk_in(cx->rows, SPACE_WAITS, 0, drop_look, d);
+    cx->out->failed = cx->out->failed || d->failed;
     if (d->n > 0)
         qsort(d->tokens, d->n, sizeof *d->tokens, latest_first);
 }
 
 /* False: there is no such waiter. */
-static bool drop_one(struct family *f, uint64_t token)
+static bool drop_one(struct op_context *cx, uint64_t token)
 {
     struct waiter w;
-    if (!waiter_load(f, token, &w))
+    if (!waiter_load(cx, token, &w))
         return false;
-    leave(f, &w);
-    waiter_report(f, STORE_WAIT_ENDED, token);
+    leave(cx, &w);
+    waiter_report(cx, STORE_WAIT_ENDED, token);
     return true;
 }
 
 /* The latest first, so that what goes back lies in its old order. */
-static void drop(struct family *f, struct dropping *d)
+static void drop(struct op_context *cx, struct dropping *d)
 {
-    find_tokens(f, d);
-    for (size_t i = 0; i < d->n && !f->out->failed; i++)
-        drop_one(f, d->tokens[i]);
+    find_tokens(cx, d);
+    for (size_t i = 0; i < d->n && !cx->out->failed; i++)
+        drop_one(cx, d->tokens[i]);
     free(d->tokens);
 }
 
-void wait_drop_node(struct family *f, uint64_t node, uint64_t start)
+void wait_drop_node(struct op_context *cx, uint64_t node, uint64_t start)
 {
-    drop(f, &(struct dropping){.node = node, .start = start});
+    drop(cx, &(struct dropping){.node = node, .start = start});
 }
 
-void wait_drop_session(struct family *f, uint64_t session)
+void wait_drop_session(struct op_context *cx, uint64_t session)
 {
-    if (f->level < LEVEL_THIRD) {
-        drop(f, &(struct dropping){.session = session});
+    if (cx->level < LEVEL_THIRD) {
+        drop(cx, &(struct dropping){.session = session});
         return;
     }
-    while (drop_one(f, row_queue_last(f, waiter_queue_of_session(session))))
+    while (drop_one(cx, row_queue_last(cx, waiter_queue_of_session(session))))
         continue;
 }
 
-void wait_index_sessions(struct family *f)
+void wait_index_sessions(struct op_context *cx)
 {
     struct waiter w;
     struct dropping found = {.all_sessions = true};
-    find_tokens(f, &found);
+    find_tokens(cx, &found);
     for (size_t i = found.n; i-- > 0;)
-        if (waiter_load(f, found.tokens[i], &w))
-            row_queue_push(f, waiter_queue_of_session(w.session), w.token);
+        if (waiter_load(cx, found.tokens[i], &w))
+            row_queue_push(cx, waiter_queue_of_session(w.session), w.token);
     free(found.tokens);
 }
 
 /* An offer that nobody took: the node is gone, or so slow that its clients must ask again. */
-static void void_offer(struct family *f, const struct waiter *w)
+static void void_offer(struct op_context *cx, const struct waiter *w)
 {
     uint64_t node = w->node, start = w->start;
-    wait_drop_node(f, node, start + 1);
+    wait_drop_node(cx, node, start + 1);
 }
 
-static bool due_one(struct family *f, struct bytes key)
+static bool due_one(struct op_context *cx, struct bytes key)
 {
     struct waiter w;
-    const struct row *row = rows_get_in(f->rows, SPACE_WAITS, key.base, key.len);
+    const struct row *row = rows_get_in(cx->rows, SPACE_WAITS, key.base, key.len);
     struct bytes lock;
     uint64_t token;
     if (row == NULL)
         return false;
-    if (!family_row_due(f, row)) {
-        family_note_in(f, SPACE_WAITS, key, row->expire_ms);
+    if (!row_has_expired(cx, row)) {
+        space_note_expiry(cx, SPACE_WAITS, key, row->expire_ms);
         return false;
     }
     if (lock_record_key_parse(key, &lock, &token)) {
-        lock_expire_record(f, lock, token);
+        lock_expire_record(cx, lock, token);
         return true;
     }
-    if (key.len != WAITER_KEY_BYTES || !waiter_load(f, little_u64(key.base + 1), &w))
+    if (key.len != WAITER_KEY_BYTES || !waiter_load(cx, little_u64(key.base + 1), &w))
         return false;
     if (w.offered && w.session != 0) { /* The offer of a list to a session never lapses. */
-        unsigned database = family_enter(f, w.database);
-        wakeup_pass_over(f, &w);
-        family_enter(f, database);
+        unsigned database = op_enter_database(cx, w.database);
+        wakeup_pass_over(cx, &w);
+        op_enter_database(cx, database);
     } else if (w.offered) {
-        void_offer(f, &w);
+        void_offer(cx, &w);
     } else {
-        leave(f, &w);
-        waiter_report(f, STORE_WAIT_TIMED_OUT, w.token);
+        leave(cx, &w);
+        waiter_report(cx, STORE_WAIT_TIMED_OUT, w.token);
     }
     return true;
 }
 
-static void wait_due(struct family *f, const struct command *c)
+static void wait_due(struct op_context *cx, const struct command *c)
 {
     int64_t n = 0;
     for (uint32_t i = 0; i < c->n_args; i++)
-        n += due_one(f, c->args[i]);
-    outcome_int(f->out, n);
+        n += due_one(cx, c->args[i]);
+    outcome_int(cx->out, n);
 }
 
 enum wait_standing wait_standing(struct rows *rows, uint64_t token, int64_t *ret_until_ms)

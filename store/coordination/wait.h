@@ -31,9 +31,9 @@ struct wait {
     struct bytes to; /* Moving: where to. */
 };
 /* Returns true, after writing the refusal, if a new waiter would exceed a limit. */
-bool wait_refuse_past_limits(struct family *f, const struct wait *want);
+bool wait_refuse_past_limits(struct op_context *cx, const struct wait *want);
 /* Join the queues, and answer LATER, or a refusal. timeout_ms 0: for ever. */
-void wait_begin(struct family *f, const struct wait *want, int64_t timeout_ms);
+void wait_begin(struct op_context *cx, const struct wait *want, int64_t timeout_ms);
 
 /* Keys that have got elements in a command, noted until it is done. */
 struct noted_keys {
@@ -50,25 +50,25 @@ static inline bool wait_has_ready(const struct wait_ready *r)
 }
 void wait_ready_release(struct wait_ready *r);
 /* A list has got elements. */
-void wait_note(struct family *f, struct bytes key);
+void wait_note(struct op_context *cx, struct bytes key);
 /* Other keys have taken the place of all keys of this database. */
-void wait_note_all(struct family *f, unsigned database);
+void wait_note_all(struct op_context *cx, unsigned database);
 /* The command is done: offer what was noted. */
-void wait_serve(struct family *f);
+void wait_serve(struct op_context *cx);
 
 /* Those end who wait at an earlier start of that node than `start`. */
-void wait_drop_node(struct family *f, uint64_t node, uint64_t start);
+void wait_drop_node(struct op_context *cx, uint64_t node, uint64_t start);
 /* The session has ended. */
-void wait_drop_session(struct family *f, uint64_t session);
+void wait_drop_session(struct op_context *cx, uint64_t session);
 /* Call once, when the feature level reaches 3: puts the existing waiters into the queues of their sessions. */
-void wait_index_sessions(struct family *f);
+void wait_index_sessions(struct op_context *cx);
 
 enum wait_standing { WAIT_GONE, WAIT_QUEUED, WAIT_OFFERED };
 /* ret_until_ms: until when on the replicated clock, ROW_NO_EXPIRY for ever; untouched when it is gone. */
 enum wait_standing wait_standing(struct rows *rows, uint64_t token, int64_t *ret_until_ms);
 
 /* OP_WAIT_LEAVE. */
-void wait_leave(struct family *f, const struct command *c);
+void wait_leave(struct op_context *cx, const struct command *c);
 
 /* Checks a row of SPACE_WAITS, if it is a waiter or the queue of a key (invariants.h). */
 void wait_check_invariants(struct invariants *c, const struct row *row);

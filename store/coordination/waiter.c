@@ -60,25 +60,25 @@ void waiter_parse(struct bytes value, uint64_t token, struct waiter *ret)
         ret->stamp = waiter_next_key(value, &ret->send_at);
 }
 
-bool waiter_load(struct family *f, uint64_t token, struct waiter *ret)
+bool waiter_load(struct op_context *cx, uint64_t token, struct waiter *ret)
 {
-    const struct row *row = waiter_row(f->rows, token);
+    const struct row *row = waiter_row(cx->rows, token);
     if (row == NULL)
         return false;
     int64_t until_ms = row->expire_ms;
-    struct bytes value = family_kept_copy(f, KEEP_WAITER, family_value(row));
-    if (f->out->failed)
+    struct bytes value = op_scratch_copy(cx, SCRATCH_WAITER, row_bytes(row));
+    if (cx->out->failed)
         return false;
     waiter_parse(value, token, ret);
     ret->until_ms = until_ms;
     return true;
 }
 
-void waiter_put(struct family *f, uint64_t token, struct bytes value, int64_t until_ms)
+void waiter_put(struct op_context *cx, uint64_t token, struct bytes value, int64_t until_ms)
 {
     uint8_t key[WAITER_KEY_BYTES];
-    const struct row *old = waiter_row(f->rows, token);
-    family_put_in(f, SPACE_WAITS, waiter_key(token, key), old, VALUE_RAW, value, (struct expiry){.ms = until_ms});
+    const struct row *old = waiter_row(cx->rows, token);
+    space_put(cx, SPACE_WAITS, waiter_key(token, key), old, VALUE_RAW, value, (struct expiry){.ms = until_ms});
 }
 
 struct row_queue waiter_queue_of_session(uint64_t session)
@@ -86,22 +86,22 @@ struct row_queue waiter_queue_of_session(uint64_t session)
     return (struct row_queue){.kind = QUEUE_SESSION_WAITS, .owner = session};
 }
 
-void waiter_delete(struct family *f, uint64_t token)
+void waiter_delete(struct op_context *cx, uint64_t token)
 {
     uint8_t key[WAITER_KEY_BYTES];
-    const struct row *old = waiter_row(f->rows, token);
+    const struct row *old = waiter_row(cx->rows, token);
     if (old == NULL)
         return;
     uint64_t session = little_u64(old->value + AT_SESSION);
-    family_delete_in(f, SPACE_WAITS, waiter_key(token, key), old);
-    if (session != 0 && f->level >= LEVEL_THIRD)
-        row_queue_remove(f, waiter_queue_of_session(session), token);
+    space_delete(cx, SPACE_WAITS, waiter_key(token, key), old);
+    if (session != 0 && cx->level >= LEVEL_THIRD)
+        row_queue_remove(cx, waiter_queue_of_session(session), token);
 }
 
-void waiter_report(struct family *f, enum store_event_kind kind, uint64_t token)
+void waiter_report(struct op_context *cx, enum store_event_kind kind, uint64_t token)
 {
     const struct store_event e = {.kind = kind, .token = token};
-    family_tell(f, &e);
+    notify_store_event(cx, &e);
 }
 
 size_t waiter_put_key(uint8_t *at, struct bytes key)
@@ -112,51 +112,51 @@ size_t waiter_put_key(uint8_t *at, struct bytes key)
     return WAITER_LENGTH_BYTES + key.len;
 }
 
-struct bytes waiter_build(struct family *f, const struct wait *want, size_t tail_len)
+struct bytes waiter_build(struct op_context *cx, const struct wait *want, size_t tail_len)
 {
     size_t len = WAITER_HEAD_BYTES + tail_len + (want->moves ? WAITER_LENGTH_BYTES + want->to.len : 0);
-    bool is_stamped = f->level >= LEVEL_THIRD;
-    len += is_stamped ? WAITER_LENGTH_BYTES + f->caller.stamp.len : 0;
+    bool is_stamped = cx->level >= LEVEL_THIRD;
+    len += is_stamped ? WAITER_LENGTH_BYTES + cx->caller.stamp.len : 0;
     for (uint32_t i = 0; i < want->n_keys; i++)
         len += WAITER_LENGTH_BYTES + want->keys[i].len;
-    uint8_t *v = family_kept(f, KEEP_WAITER, len);
+    uint8_t *v = op_scratch(cx, SCRATCH_WAITER, len);
     if (v == NULL)
         return (struct bytes){.len = 0};
     v[AT_FLAGS] =
         (want->moves ? WAITER_MOVES : 0) | (is_stamped ? WAITER_STAMPED : 0) | want->kind << WAITER_KIND_SHIFT;
     v[AT_WHERE] = (uint8_t)want->where;
-    v[AT_TO_WHERE] = (uint8_t)(want->to_where | f->database << 4);
+    v[AT_TO_WHERE] = (uint8_t)(want->to_where | cx->database << 4);
     v[AT_OFFERED] = 0;
     little_put_u32(v + AT_N_KEYS, want->n_keys);
     little_put_u64(v + AT_COUNT, (uint64_t)want->count);
-    little_put_u64(v + AT_NODE, f->node);
-    little_put_u64(v + AT_START, f->start);
-    little_put_u64(v + AT_SESSION, f->once_session);
-    little_put_u64(v + AT_SERIAL, f->once_serial);
+    little_put_u64(v + AT_NODE, cx->node);
+    little_put_u64(v + AT_START, cx->start);
+    little_put_u64(v + AT_SESSION, cx->once_session);
+    little_put_u64(v + AT_SERIAL, cx->once_serial);
     uint8_t *at = v + WAITER_HEAD_BYTES;
     for (uint32_t i = 0; i < want->n_keys; i++)
         at += waiter_put_key(at, want->keys[i]);
     if (want->moves)
         at += waiter_put_key(at, want->to);
     if (is_stamped)
-        waiter_put_key(at, f->caller.stamp);
+        waiter_put_key(at, cx->caller.stamp);
     return (struct bytes){.base = v, .len = len};
 }
 
-void noted_keys_add(struct family *f, struct noted_keys *noted, unsigned database, struct bytes key)
+void noted_keys_add(struct op_context *cx, struct noted_keys *noted, unsigned database, struct bytes key)
 {
     if (!vec_reserve(&noted->base, &noted->cap, noted->len + 1 + WAITER_LENGTH_BYTES + key.len)) {
-        f->out->failed = true;
+        cx->out->failed = true;
         return;
     }
     noted->base[noted->len++] = (uint8_t)database;
     noted->len += waiter_put_key(noted->base + noted->len, key);
 }
 
-bool noted_keys_begin_database(struct family *f, struct noted_keys *noted, unsigned database)
+bool noted_keys_begin_database(struct op_context *cx, struct noted_keys *noted, unsigned database)
 {
     uint32_t bits = database == DATABASES ? UINT32_MAX : UINT32_C(1) << database;
-    if (rows_total(f->rows, SPACE_WAITS).count == 0 || (noted->whole_databases & bits) == bits)
+    if (rows_total(cx->rows, SPACE_WAITS).count == 0 || (noted->whole_databases & bits) == bits)
         return false;
     noted->whole_databases |= bits;
     return true;
@@ -171,14 +171,14 @@ bool noted_keys_next(const struct noted_keys *noted, size_t *at, struct noted_ke
     return true;
 }
 
-int64_t waiter_deadline_ms(const struct family *f, int64_t ms)
+int64_t waiter_deadline_ms(const struct op_context *cx, int64_t ms)
 {
     if (ms <= 0)
         return ROW_NO_EXPIRY;
-    return family_expiry(f, ms < WAIT_MS_MAX ? ms : WAIT_MS_MAX, 0).ms;
+    return expiry_from_now(cx, ms < WAIT_MS_MAX ? ms : WAIT_MS_MAX, 0).ms;
 }
 
-bool waiter_is_revoked(struct family *f, const struct waiter *w, enum refusal *ret_why)
+bool waiter_is_revoked(struct op_context *cx, const struct waiter *w, enum refusal *ret_why)
 {
-    return w->is_stamped && !users_stamp_holds(f->rows, w->stamp, ret_why);
+    return w->is_stamped && !users_stamp_holds(cx->rows, w->stamp, ret_why);
 }

@@ -50,12 +50,12 @@ struct waiter {
 const struct row *waiter_row(struct rows *rows, uint64_t token);
 void waiter_parse(struct bytes value, uint64_t token, struct waiter *ret);
 /* False: there is no such waiter. */
-bool waiter_load(struct family *f, uint64_t token, struct waiter *ret);
+bool waiter_load(struct op_context *cx, uint64_t token, struct waiter *ret);
 /* The value for a new waiter, in the memory that waiter_load() uses. The caller fills in the tail. */
-struct bytes waiter_build(struct family *f, const struct wait *want, size_t tail_len);
-void waiter_put(struct family *f, uint64_t token, struct bytes value, int64_t until_ms);
+struct bytes waiter_build(struct op_context *cx, const struct wait *want, size_t tail_len);
+void waiter_put(struct op_context *cx, uint64_t token, struct bytes value, int64_t until_ms);
 /* Also removes it from the queue of its session. */
-void waiter_delete(struct family *f, uint64_t token);
+void waiter_delete(struct op_context *cx, uint64_t token);
 struct row_queue waiter_queue_of_session(uint64_t session);
 
 /* The i-th key. The key that it moves to follows the others. */
@@ -69,16 +69,16 @@ struct noted_key {
     unsigned database;
     struct bytes key;
 };
-void noted_keys_add(struct family *f, struct noted_keys *noted, unsigned database, struct bytes key);
+void noted_keys_add(struct op_context *cx, struct noted_keys *noted, unsigned database, struct bytes key);
 /* Call it before noting all keys of a database, or of all databases if it is DATABASES. False: there is nothing to
  * note, or the command has done so already. No waiter can arrive during a transaction. */
-bool noted_keys_begin_database(struct family *f, struct noted_keys *noted, unsigned database);
+bool noted_keys_begin_database(struct op_context *cx, struct noted_keys *noted, unsigned database);
 /* Reads the note at *at, and advances *at. False at the end. */
 bool noted_keys_next(const struct noted_keys *noted, size_t *at, struct noted_key *ret);
 
 /* The time on the replicated clock after so many ms; ROW_NO_EXPIRY for 0. */
-int64_t waiter_deadline_ms(const struct family *f, int64_t ms);
+int64_t waiter_deadline_ms(const struct op_context *cx, int64_t ms);
 /* Has its user lost a permission or its login? */
-bool waiter_is_revoked(struct family *f, const struct waiter *w, enum refusal *ret_why);
+bool waiter_is_revoked(struct op_context *cx, const struct waiter *w, enum refusal *ret_why);
 /* Reports the event to the node at which the client waits. */
-void waiter_report(struct family *f, enum store_event_kind kind, uint64_t token);
+void waiter_report(struct op_context *cx, enum store_event_kind kind, uint64_t token);

@@ -45,21 +45,21 @@ static enum sleep_state state_of(const struct waiter *w)
     return (enum sleep_state)w->value.base[AT_OFFERED];
 }
 
-static void set_state(struct family *f, const struct waiter *w, enum sleep_state state, int64_t until_ms)
+static void set_state(struct op_context *cx, const struct waiter *w, enum sleep_state state, int64_t until_ms)
 {
     ((uint8_t *)w->value.base)[AT_OFFERED] = (uint8_t)state; /* The bytes are a copy. */
-    waiter_put(f, w->token, w->value, until_ms);
+    waiter_put(cx, w->token, w->value, until_ms);
 }
 
 /* ---- Queues ---- */
 
-static uint64_t queue_id(const struct family *f, enum wait_kind kind, struct bytes group)
+static uint64_t queue_id(const struct op_context *cx, enum wait_kind kind, struct bytes group)
 {
     if (kind == WAIT_FOR_JOBS)
         return ID_JOBS;
     if (kind == WAIT_FOR_ZSET)
-        return ID_ZSET | f->database;
-    return XXH3_64bits_withSeed(group.base, group.len, f->identity) << ID_HASH_SHIFT | ID_GROUP | f->database;
+        return ID_ZSET | cx->database;
+    return XXH3_64bits_withSeed(group.base, group.len, cx->identity) << ID_HASH_SHIFT | ID_GROUP | cx->database;
 }
 
 static struct row_queue waiters_of(struct bytes key, uint64_t id)
@@ -67,176 +67,176 @@ static struct row_queue waiters_of(struct bytes key, uint64_t id)
     return (struct row_queue){.kind = QUEUE_WAKEUP_WAITERS, .owner = id, .name = key};
 }
 
-static struct row_queue ids_of(const struct family *f, struct bytes key)
+static struct row_queue ids_of(const struct op_context *cx, struct bytes key)
 {
-    return (struct row_queue){.kind = QUEUE_WAKEUP_IDS, .owner = f->database, .name = key};
+    return (struct row_queue){.kind = QUEUE_WAKEUP_IDS, .owner = cx->database, .name = key};
 }
 
-static void join_queues(struct family *f, const struct waiter *w)
+static void join_queues(struct op_context *cx, const struct waiter *w)
 {
-    uint64_t id = queue_id(f, w->kind, tail_of(w).group);
+    uint64_t id = queue_id(cx, w->kind, tail_of(w).group);
     size_t at = WAITER_HEAD_BYTES;
     for (uint32_t i = 0; i < w->n_keys; i++) {
         struct bytes key = waiter_next_key(w->value, &at);
-        uint64_t last = row_queue_last(f, waiters_of(key, id));
+        uint64_t last = row_queue_last(cx, waiters_of(key, id));
         if (last == 0)
-            row_queue_push(f, ids_of(f, key), id);
+            row_queue_push(cx, ids_of(cx, key), id);
         if (last != w->token) /* A key may be named twice. */
-            row_queue_push(f, waiters_of(key, id), w->token);
+            row_queue_push(cx, waiters_of(key, id), w->token);
     }
 }
 
-static void leave_queues(struct family *f, const struct waiter *w)
+static void leave_queues(struct op_context *cx, const struct waiter *w)
 {
-    uint64_t id = queue_id(f, w->kind, tail_of(w).group);
+    uint64_t id = queue_id(cx, w->kind, tail_of(w).group);
     size_t at = WAITER_HEAD_BYTES;
     for (uint32_t i = 0; i < w->n_keys; i++) {
         struct bytes key = waiter_next_key(w->value, &at);
-        row_queue_remove(f, waiters_of(key, id), w->token);
-        if (row_queue_length(f, waiters_of(key, id)) == 0)
-            row_queue_remove(f, ids_of(f, key), id);
+        row_queue_remove(cx, waiters_of(key, id), w->token);
+        if (row_queue_length(cx, waiters_of(key, id)) == 0)
+            row_queue_remove(cx, ids_of(cx, key), id);
     }
 }
 
-bool wakeup_queue_full(struct family *f, const struct wait *want, struct bytes key)
+bool wakeup_queue_full(struct op_context *cx, const struct wait *want, struct bytes key)
 {
-    uint32_t n = row_queue_length(f, waiters_of(key, queue_id(f, want->kind, want->group)));
-    n = n > 0 ? n : row_queue_length(f, ids_of(f, key));
+    uint32_t n = row_queue_length(cx, waiters_of(key, queue_id(cx, want->kind, want->group)));
+    n = n > 0 ? n : row_queue_length(cx, ids_of(cx, key));
     /* All waiters count against a reader, so that readers together leave the last part to writers. */
-    return !share_allows(users_caller_is_reader(f) ? n : 0, n, WAIT_QUEUE_MAX);
+    return !share_allows(users_caller_is_reader(cx) ? n : 0, n, WAIT_QUEUE_MAX);
 }
 
-void wakeup_each_of_topic(struct family *f, struct bytes topic, void (*each)(void *ctx, const struct command *c),
+void wakeup_each_of_topic(struct op_context *cx, struct bytes topic, void (*each)(void *ctx, const struct command *c),
                           void *ctx)
 {
     struct command c = {0};
     for (uint64_t token = 0;
-         family_step(f, WORK_ROW_WALKED) && (token = row_queue_next(f, waiters_of(topic, ID_JOBS), token)) != 0;) {
+         op_step(cx, WORK_ROW_WALKED) && (token = row_queue_next(cx, waiters_of(topic, ID_JOBS), token)) != 0;) {
         struct waiter w;
-        const struct row *row = waiter_row(f->rows, token);
+        const struct row *row = waiter_row(cx->rows, token);
         if (row == NULL)
             continue;
-        waiter_parse(family_value(row), token, &w);
+        waiter_parse(row_bytes(row), token, &w);
         struct bytes encoded = tail_of(&w).command;
         if (command_decode(encoded.base, encoded.len, &c, &(size_t){0}) == 0)
             each(ctx, &c);
         else
-            f->out->failed = true;
+            cx->out->failed = true;
     }
     command_release(&c);
 }
 
 /* Inside GUARD it is the whole GUARD command, so that the token is checked again when the elements are taken. */
-static void encode_running(struct family *f, struct buf *ret)
+static void encode_running(struct op_context *cx, struct buf *ret)
 {
-    const struct command *c = f->guard != NULL ? f->guard : f->command;
+    const struct command *c = cx->guard != NULL ? cx->guard : cx->command;
     if (command_add(ret, c->op, c->flags, c->nums, c->n_nums, c->args, c->n_args) < 0)
-        f->out->failed = true;
+        cx->out->failed = true;
     else
         command_set_database(ret->base, c->database);
 }
 
-void wakeup_join(struct family *f, const struct wait *want, uint64_t token, int64_t until_ms)
+void wakeup_join(struct op_context *cx, const struct wait *want, uint64_t token, int64_t until_ms)
 {
     struct buf command = {0};
-    encode_running(f, &command);
+    encode_running(cx, &command);
     size_t tail_len = TIMES_BYTES + WAITER_LENGTH_BYTES + want->group.len + command.len;
-    struct bytes value = waiter_build(f, want, tail_len);
-    if (!f->out->failed) {
+    struct bytes value = waiter_build(cx, want, tail_len);
+    if (!cx->out->failed) {
         struct waiter w;
         uint8_t *at = (uint8_t *)value.base + value.len - tail_len;
-        little_put_u64(at, f->clock_ms);
+        little_put_u64(at, cx->clock_ms);
         little_put_u64(at + 8, (uint64_t)until_ms);
         at += TIMES_BYTES + waiter_put_key(at + TIMES_BYTES, want->group);
         memcpy(at, command.base, command.len);
-        waiter_put(f, token, value, until_ms);
+        waiter_put(cx, token, value, until_ms);
         waiter_parse(value, token, &w);
-        join_queues(f, &w);
+        join_queues(cx, &w);
     }
     buf_release(&command);
 }
 
 /* ---- Waking ---- */
 
-uint64_t wakeup_supply(struct family *f, const struct waiter *w, struct bytes key)
+uint64_t wakeup_supply(struct op_context *cx, const struct waiter *w, struct bytes key)
 {
     if (w->kind == WAIT_FOR_JOBS)
-        return f->hooks->jobs_supply(f, key);
+        return cx->hooks->jobs_supply(cx, key);
     if (w->kind == WAIT_FOR_ZSET)
-        return f->hooks->blocking_zset_supply(f, key);
-    return f->hooks->blocking_group_supply(f, key, tail_of(w).group);
+        return cx->hooks->blocking_zset_supply(cx, key);
+    return cx->hooks->blocking_group_supply(cx, key, tail_of(w).group);
 }
 
 /* The waiter is not loaded: one with many long keys would be copied once for each of them. */
-static uint64_t supply_for_queue(struct family *f, struct bytes key, uint64_t id, uint64_t first_token)
+static uint64_t supply_for_queue(struct op_context *cx, struct bytes key, uint64_t id, uint64_t first_token)
 {
     struct waiter first;
     if (id == ID_JOBS)
-        return f->hooks->jobs_supply(f, key);
+        return cx->hooks->jobs_supply(cx, key);
     if ((id & ID_GROUP) == 0)
-        return f->hooks->blocking_zset_supply(f, key);
-    const struct row *row = waiter_row(f->rows, first_token);
+        return cx->hooks->blocking_zset_supply(cx, key);
+    const struct row *row = waiter_row(cx->rows, first_token);
     if (row == NULL)
         return 0; /* A read has failed, and the store stops. */
-    waiter_parse(family_value(row), first_token, &first);
-    work_add(&f->work, (uint64_t)first.n_keys * WORK_ELEMENT);
-    struct bytes group = family_kept_copy(f, KEEP_WAITER, tail_of(&first).group);
-    return f->out->failed ? 0 : f->hooks->blocking_group_supply(f, key, group);
+    waiter_parse(row_bytes(row), first_token, &first);
+    work_add(&cx->work, (uint64_t)first.n_keys * WORK_ELEMENT);
+    struct bytes group = op_scratch_copy(cx, SCRATCH_WAITER, tail_of(&first).group);
+    return cx->out->failed ? 0 : cx->hooks->blocking_group_supply(cx, key, group);
 }
 
-static void wake(struct family *f, uint64_t token)
+static void wake(struct op_context *cx, uint64_t token)
 {
     struct waiter w;
-    if (!waiter_load(f, token, &w))
+    if (!waiter_load(cx, token, &w))
         return;
-    set_state(f, &w, WOKEN, waiter_deadline_ms(f, WAIT_OFFER_MS));
-    waiter_report(f, STORE_WAIT_OFFERED, token);
+    set_state(cx, &w, WOKEN, waiter_deadline_ms(cx, WAIT_OFFER_MS));
+    waiter_report(cx, STORE_WAIT_OFFERED, token);
 }
 
 /* Woken waiters on different nodes take in any order. A waiter that wants more than is left for it would deprive those
  * before it, so it sleeps until they are gone. Overwrites the loaded waiter. */
-static void wake_queue(struct family *f, struct bytes key, uint64_t id)
+static void wake_queue(struct op_context *cx, struct bytes key, uint64_t id)
 {
-    uint64_t token = row_queue_first(f, waiters_of(key, id));
+    uint64_t token = row_queue_first(cx, waiters_of(key, id));
     if (token == 0)
         return;
-    work_add(&f->work, 2 * WORK_ROW_WALKED + key.len / WORK_BYTES_A_UNIT);
-    uint64_t supply = supply_for_queue(f, key, id, token);
+    work_add(&cx->work, 2 * WORK_ROW_WALKED + key.len / WORK_BYTES_A_UNIT);
+    uint64_t supply = supply_for_queue(cx, key, id, token);
     for (unsigned n = 0; n < WAKEUP_WOKEN_MAX && token != 0 && supply > 0; n++) {
-        const struct row *row = waiter_row(f->rows, token);
+        const struct row *row = waiter_row(cx->rows, token);
         if (row == NULL)
             return; /* A read has failed, and the store stops. */
         uint64_t demand = little_u64(row->value + AT_COUNT);
         if (n > 0 && demand > supply)
             return;
         if (row->value[AT_OFFERED] == ASLEEP)
-            wake(f, token);
+            wake(cx, token);
         if (supply != WAKEUP_EVERYBODY)
             supply -= demand < supply ? demand : supply;
-        work_add(&f->work, 2 * WORK_ROW_WALKED + key.len / WORK_BYTES_A_UNIT);
-        token = row_queue_next(f, waiters_of(key, id), token);
+        work_add(&cx->work, 2 * WORK_ROW_WALKED + key.len / WORK_BYTES_A_UNIT);
+        token = row_queue_next(cx, waiters_of(key, id), token);
     }
 }
 
-static void wake_key(struct family *f, struct bytes key)
+static void wake_key(struct op_context *cx, struct bytes key)
 {
-    for (uint64_t id = 0; (id = row_queue_next(f, ids_of(f, key), id)) != 0;)
-        wake_queue(f, key, id);
+    for (uint64_t id = 0; (id = row_queue_next(cx, ids_of(cx, key), id)) != 0;)
+        wake_queue(cx, key, id);
 }
 
-void wakeup_note(struct family *f, struct bytes key)
+void wakeup_note(struct op_context *cx, struct bytes key)
 {
-    if (f->ready == NULL || rows_total(f->rows, SPACE_WAITS).count == 0)
+    if (cx->ready == NULL || rows_total(cx->rows, SPACE_WAITS).count == 0)
         return;
-    struct noted_keys *noted = &f->ready->wakeups;
+    struct noted_keys *noted = &cx->ready->wakeups;
     size_t before = noted->len;
-    noted_keys_add(f, noted, f->database, key); /* First, because the lookup may evict the bytes of the key. */
-    if (row_queue_length(f, ids_of(f, key)) == 0)
+    noted_keys_add(cx, noted, cx->database, key); /* First, because the lookup may evict the bytes of the key. */
+    if (row_queue_length(cx, ids_of(cx, key)) == 0)
         noted->len = before;
 }
 
 struct noting {
-    struct family *f;
+    struct op_context *cx;
     unsigned database;
 };
 
@@ -244,19 +244,19 @@ static bool note_row(void *ctx, struct bytes name)
 {
     struct noting *n = ctx;
     struct row_queue q;
-    work_add(&n->f->work, WORK_ROW_WALKED + name.len / WORK_BYTES_A_UNIT);
+    work_add(&n->cx->work, WORK_ROW_WALKED + name.len / WORK_BYTES_A_UNIT);
     if (row_queue_is_head(name, QUEUE_WAKEUP_IDS, &q) && (n->database == DATABASES || q.owner == n->database))
-        noted_keys_add(n->f, &n->f->ready->wakeups, (unsigned)q.owner, q.name);
-    return !n->f->out->failed;
+        noted_keys_add(n->cx, &n->cx->ready->wakeups, (unsigned)q.owner, q.name);
+    return !n->cx->out->failed;
 }
 
-void wakeup_note_all(struct family *f, unsigned database)
+void wakeup_note_all(struct op_context *cx, unsigned database)
 {
     uint8_t prefix[ROW_QUEUE_PREFIX_BYTES];
     row_queue_prefix(QUEUE_WAKEUP_IDS, database, prefix);
-    if (f->level >= LEVEL_THIRD && noted_keys_begin_database(f, &f->ready->wakeups, database))
-        wait_names_walk(f, bytes_at(prefix, database == DATABASES ? 1 : sizeof prefix), note_row,
-                        &(struct noting){f, database});
+    if (cx->level >= LEVEL_THIRD && noted_keys_begin_database(cx, &cx->ready->wakeups, database))
+        wait_names_walk(cx, bytes_at(prefix, database == DATABASES ? 1 : sizeof prefix), note_row,
+                        &(struct noting){cx, database});
 }
 
 static int compare_notes(const void *a, const void *b)
@@ -270,27 +270,27 @@ static int compare_notes(const void *a, const void *b)
 }
 
 /* A transaction may have noted one key thousands of times. Sorting finds the repeats. */
-void wakeup_serve(struct family *f)
+void wakeup_serve(struct op_context *cx)
 {
-    struct noted_keys *noted = &f->ready->wakeups;
+    struct noted_keys *noted = &cx->ready->wakeups;
     struct noted_key note;
     size_t n = 0;
     for (size_t at = 0; noted_keys_next(noted, &at, &note);)
         n++;
-    struct noted_key *notes = n == 0 ? NULL : family_scratch(f, n * sizeof *notes);
+    struct noted_key *notes = n == 0 ? NULL : op_allocate(cx, n * sizeof *notes);
     if (notes == NULL)
         return;
     for (size_t i = 0, at = 0; i < n; i++)
         noted_keys_next(noted, &at, &notes[i]);
     qsort(notes, n, sizeof *notes, compare_notes);
-    unsigned database = f->database;
-    for (size_t i = 0; i < n && !f->out->failed; i++) {
-        work_add(&f->work, WORK_ARGUMENT);
-        family_enter(f, notes[i].database);
+    unsigned database = cx->database;
+    for (size_t i = 0; i < n && !cx->out->failed; i++) {
+        work_add(&cx->work, WORK_ARGUMENT);
+        op_enter_database(cx, notes[i].database);
         if (i == 0 || compare_notes(&notes[i - 1], &notes[i]) != 0)
-            wake_key(f, notes[i].key);
+            wake_key(cx, notes[i].key);
     }
-    family_enter(f, database);
+    op_enter_database(cx, database);
     free(notes);
     noted->len = 0;
 }
@@ -298,92 +298,92 @@ void wakeup_serve(struct family *f)
 /* ---- Leaving ---- */
 
 /* Removes the waiter from its queues. If it was woken, what was meant for it is now for the next waiters. */
-static void give_way(struct family *f, const struct waiter *loaded)
+static void give_way(struct op_context *cx, const struct waiter *loaded)
 {
-    leave_queues(f, loaded);
-    uint8_t *copy = loaded->offered ? family_scratch(f, loaded->value.len) : NULL;
+    leave_queues(cx, loaded);
+    uint8_t *copy = loaded->offered ? op_allocate(cx, loaded->value.len) : NULL;
     if (copy == NULL)
         return;
     struct waiter w;
     memcpy(copy, loaded->value.base, loaded->value.len);
     waiter_parse(bytes_at(copy, loaded->value.len), loaded->token, &w);
-    uint64_t id = queue_id(f, w.kind, tail_of(&w).group);
+    uint64_t id = queue_id(cx, w.kind, tail_of(&w).group);
     size_t at = WAITER_HEAD_BYTES;
     for (uint32_t i = 0; i < w.n_keys; i++)
-        wake_queue(f, waiter_next_key(w.value, &at), id);
+        wake_queue(cx, waiter_next_key(w.value, &at), id);
     free(copy);
 }
 
-void wakeup_leave(struct family *f, const struct waiter *w)
+void wakeup_leave(struct op_context *cx, const struct waiter *w)
 {
-    waiter_delete(f, w->token);
-    give_way(f, w);
+    waiter_delete(cx, w->token);
+    give_way(cx, w);
 }
 
-void wakeup_pass_over(struct family *f, const struct waiter *w)
+void wakeup_pass_over(struct op_context *cx, const struct waiter *w)
 {
-    set_state(f, w, PASSED_OVER, ROW_NO_EXPIRY);
-    give_way(f, w);
+    set_state(cx, w, PASSED_OVER, ROW_NO_EXPIRY);
+    give_way(cx, w);
 }
 
 /* ---- Taking ---- */
 
-static bool has_supply(struct family *f, const struct waiter *w)
+static bool has_supply(struct op_context *cx, const struct waiter *w)
 {
     size_t at = WAITER_HEAD_BYTES;
     for (uint32_t i = 0; i < w->n_keys; i++)
-        if (wakeup_supply(f, w, waiter_next_key(w->value, &at)) > 0)
+        if (wakeup_supply(cx, w, waiter_next_key(w->value, &at)) > 0)
             return true;
     return false;
 }
 
 /* Runs the command as its user, who may have lost the permission by now. */
-static void run_again(struct family *f, const struct waiter *w)
+static void run_again(struct op_context *cx, const struct waiter *w)
 {
     struct command c = {0};
     struct bytes encoded = tail_of(w).command;
     size_t used;
     if (command_decode(encoded.base, encoded.len, &c, &used) != 0) {
-        f->out->failed = true;
+        cx->out->failed = true;
     } else {
         c.stamp = w->stamp;
-        f->at_once = true;
-        f->waited_ms = f->clock_ms - tail_of(w).since_ms;
-        if (users_admit(f, &c))
-            family_run(f, &c);
-        f->at_once = false;
-        f->waited_ms = 0;
-        f->caller = (struct caller){0};
+        cx->at_once = true;
+        cx->waited_ms = cx->clock_ms - tail_of(w).since_ms;
+        if (users_admit(cx, &c))
+            op_run(cx, &c);
+        cx->at_once = false;
+        cx->waited_ms = 0;
+        cx->caller = (struct caller){0};
     }
     command_release(&c);
 }
 
 /* The client may have connections to several nodes, and this one cannot know. So a session's waiter counts as asked for
  * again, and is not withdrawn when this connection closes. */
-static void reply_later(struct family *f, const struct waiter *w)
+static void reply_later(struct op_context *cx, const struct waiter *w)
 {
-    size_t mark = f->out->len;
-    outcome_later(f->out, w->token, w->session, "", 0);
+    size_t mark = cx->out->len;
+    outcome_later(cx->out, w->token, w->session, "", 0);
     if (w->session != 0)
-        outcome_later_again(f->out, mark);
+        outcome_later_again(cx->out, mark);
 }
 
-static void sleep_again(struct family *f, const struct waiter *w)
+static void sleep_again(struct op_context *cx, const struct waiter *w)
 {
     if (state_of(w) == PASSED_OVER)
-        join_queues(f, w);
-    set_state(f, w, ASLEEP, tail_of(w).until_ms);
+        join_queues(cx, w);
+    set_state(cx, w, ASLEEP, tail_of(w).until_ms);
 }
 
-bool wakeup_take(struct family *f, const struct waiter *w)
+bool wakeup_take(struct op_context *cx, const struct waiter *w)
 {
-    if (w->offered && has_supply(f, w)) {
-        run_again(f, w);
-        wakeup_leave(f, w);
+    if (w->offered && has_supply(cx, w)) {
+        run_again(cx, w);
+        wakeup_leave(cx, w);
         return true;
     }
     if (w->offered) /* If not, a node has received the same wake-up twice: from the leader and from the log. */
-        sleep_again(f, w);
-    reply_later(f, w);
+        sleep_again(cx, w);
+    reply_later(cx, w);
     return false;
 }

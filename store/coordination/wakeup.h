@@ -14,23 +14,23 @@
 enum sleep_state { ASLEEP, WOKEN, PASSED_OVER }; /* At AT_OFFERED. */
 
 /* The key may have something new for its waiters. Invalidates the borrowed row. */
-void wakeup_note(struct family *f, struct bytes key);
+void wakeup_note(struct op_context *cx, struct bytes key);
 /* The same for all keys of a database, or of all databases if it is DATABASES. */
-void wakeup_note_all(struct family *f, unsigned database);
+void wakeup_note_all(struct op_context *cx, unsigned database);
 /* The command is done: wakes the waiters of the keys that were noted. */
-void wakeup_serve(struct family *f);
+void wakeup_serve(struct op_context *cx);
 /* Calls `each` with the command of every waiter of the topic, in their order. */
-void wakeup_each_of_topic(struct family *f, struct bytes topic, void (*each)(void *ctx, const struct command *c),
+void wakeup_each_of_topic(struct op_context *cx, struct bytes topic, void (*each)(void *ctx, const struct command *c),
                           void *ctx);
 
 /* The rest is for wait.c. The current database is that of the waiter. */
-bool wakeup_queue_full(struct family *f, const struct wait *want, struct bytes key);
+bool wakeup_queue_full(struct op_context *cx, const struct wait *want, struct bytes key);
 /* How many elements the key has for this waiter, or WAKEUP_EVERYBODY. */
-uint64_t wakeup_supply(struct family *f, const struct waiter *w, struct bytes key);
+uint64_t wakeup_supply(struct op_context *cx, const struct waiter *w, struct bytes key);
 /* Stores a new waiter for the command that is running, and adds it to its queues. */
-void wakeup_join(struct family *f, const struct wait *want, uint64_t token, int64_t until_ms);
+void wakeup_join(struct op_context *cx, const struct wait *want, uint64_t token, int64_t until_ms);
 /* Appends the reply of the waiter's command and deletes the waiter; or appends LATER and returns false. */
-bool wakeup_take(struct family *f, const struct waiter *w);
-void wakeup_leave(struct family *f, const struct waiter *w);
+bool wakeup_take(struct op_context *cx, const struct waiter *w);
+void wakeup_leave(struct op_context *cx, const struct waiter *w);
 /* A woken waiter of a session has not come. It loses its place, but its client may still return for it. */
-void wakeup_pass_over(struct family *f, const struct waiter *w);
+void wakeup_pass_over(struct op_context *cx, const struct waiter *w);

@@ -27,8 +27,8 @@
 struct dump {
     const struct dump_calls *calls;
     sqlite3 *db;
-    struct family family;
-    struct family_keeps keeps;
+    struct op_context context;
+    struct op_scratch keeps;
     struct outcome_buf out; /* Says only whether memory ran out. */
     bool goes_on;
     const char *path;
@@ -39,7 +39,7 @@ struct dump {
 static void dump_list(struct dump *d, struct bytes key, const struct row *row)
 {
     struct list l;
-    list_open(&d->family, key, row, &l);
+    list_open(&d->context, key, row, &l);
     for (uint64_t i = 0; i < list_n(&l); i++)
         d->calls->part(d->calls->ctx, list_at(&l, i));
 }
@@ -49,7 +49,7 @@ static void dump_hash(struct dump *d, struct bytes key, const struct row *row)
     struct hash_walk walk;
     struct hash_record r;
     struct bytes records;
-    hash_walk_begin(&d->family, key, row, 0, &walk);
+    hash_walk_begin(&d->context, key, row, 0, &walk);
     while (hash_walk_next(&walk, &records)) {
         for (size_t at = 0; hash_next(records, &at, &r);) {
             d->calls->part(d->calls->ctx, r.field);
@@ -61,7 +61,7 @@ static void dump_hash(struct dump *d, struct bytes key, const struct row *row)
 static void dump_set(struct dump *d, struct bytes key, const struct row *row)
 {
     struct set s;
-    set_open(&d->family, key, row, &s);
+    set_open(&d->context, key, row, &s);
     for (uint64_t i = 0; i < set_count(&s); i++)
         d->calls->part(d->calls->ctx, set_at(&s, i));
 }
@@ -70,7 +70,7 @@ static void dump_zset(struct dump *d, struct bytes key, const struct row *row)
 {
     struct zset z;
     char score[SCORE_TEXT_BYTES_MAX];
-    zset_open(&d->family, key, row, &z);
+    zset_open(&d->context, key, row, &z);
     for (uint64_t i = 0; i < zset_count(&z); i++) {
         struct zset_item item = zset_at(&z, i);
         d->calls->part(d->calls->ctx, item.member);
@@ -108,7 +108,7 @@ static void dump_pending(struct dump *d, struct stream_group *g)
         dump_name(d, &g->name);
         dump_name(d, &consumer);
         dump_id(d, pending.id);
-        dump_int(d, stream_idle_ms(&d->family, pending.delivered));
+        dump_int(d, stream_idle_ms(&d->context, pending.delivered));
         dump_int(d, (int64_t)pending.deliveries);
     }
 }
@@ -148,7 +148,7 @@ static void dump_stream(struct dump *d, struct bytes key, const struct row *row)
     struct stream s;
     struct stream_group group;
     struct stream_entry entry;
-    stream_open(&d->family, key, row, &s);
+    stream_open(&d->context, key, row, &s);
     struct stream_span groups = stream_groups(&s);
     for (uint64_t i = groups.first; i < groups.end && stream_group_at(&s, i, &group); i++)
         dump_group(d, &group);
@@ -175,17 +175,17 @@ bool dump_offer_key(const struct dump_calls *calls, const struct dump_key *key)
 
 static int dump_key(struct dump *d, const struct row *row)
 {
-    struct family *f = &d->family;
+    struct op_context *cx = &d->context;
     struct bytes key = bytes_at(row->key, row->key_len);
     bool expires = row->expire_ms != ROW_NO_EXPIRY;
-    const struct dump_key offer = {.database = f->database,
+    const struct dump_key offer = {.database = cx->database,
                                    .name = key,
                                    .type = row->type,
-                                   .ttl_ms = expires ? family_left_ms(f, row) : 0,
+                                   .ttl_ms = expires ? expiry_left_ms(cx, row) : 0,
                                    .expires_at_ms = expires ? row->wall_ms : 0,
                                    .version = row->version,
                                    .is_ephemeral = row->ephemeral};
-    if (family_row_due(f, row) || !dump_offer_key(d->calls, &offer))
+    if (row_has_expired(cx, row) || !dump_offer_key(d->calls, &offer))
         return 0;
     if (row->type == VALUE_LIST)
         dump_list(d, key, row);
@@ -198,10 +198,10 @@ static int dump_key(struct dump *d, const struct row *row)
     else if (row->type == VALUE_STREAM)
         dump_stream(d, key, row);
     else
-        d->calls->part(d->calls->ctx, family_value(row));
-    int rc = d->out.failed ? STORE_ENOMEM : rows_error(f->rows);
+        d->calls->part(d->calls->ctx, row_bytes(row));
+    int rc = d->out.failed ? STORE_ENOMEM : rows_error(cx->rows);
     d->goes_on = rc == 0 && d->calls->end(d->calls->ctx);
-    rows_trim(f->rows);
+    rows_trim(cx->rows);
     return rc;
 }
 
@@ -210,16 +210,16 @@ static void dump_script(struct dump *d, const struct row *row)
 {
     if (row->key_len != SCRIPT_SHA_LEN)
         return;
-    const struct row *list = rows_get_in(d->family.rows, SPACE_SCRIPTS, "evictable", strlen("evictable"));
+    const struct row *list = rows_get_in(d->context.rows, SPACE_SCRIPTS, "evictable", strlen("evictable"));
     if (list == NULL || memmem(list->value, list->value_len, row->key, row->key_len) == NULL)
-        d->goes_on = d->calls->script(d->calls->ctx, bytes_at(row->key, row->key_len), family_value(row));
+        d->goes_on = d->calls->script(d->calls->ctx, bytes_at(row->key, row->key_len), row_bytes(row));
 }
 
 static void dump_lock_request(struct dump *d, struct bytes name, const struct lock_record *r)
 {
-    int64_t offset_ms = d->time_ms - (int64_t)d->family.clock_ms;
+    int64_t offset_ms = d->time_ms - (int64_t)d->context.clock_ms;
     const struct dump_lock_request request = {.name = name,
-                                              .client = session_name(&d->family, r->session),
+                                              .client = session_name(&d->context, r->session),
                                               .owner = lock_record_owner(r),
                                               .session = r->session,
                                               .token = r->token,
@@ -233,26 +233,26 @@ static void dump_lock_request(struct dump *d, struct bytes name, const struct lo
 
 static int dump_lock(struct dump *d, struct bytes name)
 {
-    struct family *f = &d->family;
+    struct op_context *cx = &d->context;
     struct lock l;
     struct lock_record r;
     if (d->calls->lock != NULL)
         d->calls->lock(d->calls->ctx, name);
-    if (d->calls->lock_request != NULL && lock_load(f, name, &l)) {
-        for (bool more = lock_first_holder(f, &l, &r); more && d->goes_on; more = lock_next(f, &l, &r))
+    if (d->calls->lock_request != NULL && lock_load(cx, name, &l)) {
+        for (bool more = lock_first_holder(cx, &l, &r); more && d->goes_on; more = lock_next(cx, &l, &r))
             dump_lock_request(d, name, &r);
-        for (bool more = lock_first_waiter(f, &l, &r); more && d->goes_on; more = lock_next(f, &l, &r))
+        for (bool more = lock_first_waiter(cx, &l, &r); more && d->goes_on; more = lock_next(cx, &l, &r))
             dump_lock_request(d, name, &r);
     }
-    rows_trim(f->rows);
-    return d->out.failed ? STORE_ENOMEM : rows_error(f->rows);
+    rows_trim(cx->rows);
+    return d->out.failed ? STORE_ENOMEM : rows_error(cx->rows);
 }
 
 static int dump_space(struct dump *d, enum space space)
 {
     sqlite3_stmt *stmt = NULL;
     struct row row;
-    if (rows_total(d->family.rows, space).count == 0)
+    if (rows_total(d->context.rows, space).count == 0)
         return 0; /* It may have no table. */
     int step, rc = schema_prepare_in(d->db, "SELECT " SCHEMA_ROW " FROM", space, NULL, &stmt);
     while (rc == 0 && d->goes_on && (step = sqlite3_step(stmt)) != SQLITE_DONE) {
@@ -271,9 +271,10 @@ static int dump_space(struct dump *d, enum space space)
 static int dump_jobs(struct dump *d)
 {
     const struct dump_calls *c = d->calls;
-    if (c->job_name != NULL && rows_total(d->family.rows, SPACE_JOBS).count > 0)
-        job_export_all(&(struct job_export){.f = &d->family, .ctx = c->ctx, .wants = c->job_name, .put = c->job_item});
-    return d->out.failed ? STORE_ENOMEM : rows_error(d->family.rows);
+    if (c->job_name != NULL && rows_total(d->context.rows, SPACE_JOBS).count > 0)
+        job_export_all(
+            &(struct job_export){.cx = &d->context, .ctx = c->ctx, .wants = c->job_name, .put = c->job_item});
+    return d->out.failed ? STORE_ENOMEM : rows_error(d->context.rows);
 }
 
 static void dump_user(void *ctx, struct bytes name, const struct user *u)
@@ -286,7 +287,7 @@ static void dump_user(void *ctx, struct bytes name, const struct user *u)
                                    .has_recorded_hosts = r.has_recorded_hosts,
                                    .old_hashes = r.old_hashes,
                                    .awaited_hosts = buf_bytes(&awaited),
-                                   .rotation_left_ms = r.deadline_ms - (int64_t)d->family.clock_ms};
+                                   .rotation_left_ms = r.deadline_ms - (int64_t)d->context.clock_ms};
     d->out.failed = d->out.failed || awaited.failed;
     d->goes_on = d->goes_on && !awaited.failed && d->calls->user(d->calls->ctx, &user);
     buf_release(&awaited);
@@ -294,16 +295,16 @@ static void dump_user(void *ctx, struct bytes name, const struct user *u)
 
 static int dump_users(struct dump *d)
 {
-    if (d->calls->user != NULL && rows_total(d->family.rows, SPACE_USERS).count > 0)
-        users_each(d->family.rows, dump_user, d);
-    return d->out.failed ? STORE_ENOMEM : rows_error(d->family.rows);
+    if (d->calls->user != NULL && rows_total(d->context.rows, SPACE_USERS).count > 0)
+        users_each(d->context.rows, dump_user, d);
+    return d->out.failed ? STORE_ENOMEM : rows_error(d->context.rows);
 }
 
 /* A cluster that has never had a job has no Unix time, so the time of the backup is used. */
 static int64_t time_of_state(struct dump *d)
 {
     struct copy_info info = {0};
-    int64_t ms = rows_total(d->family.rows, SPACE_JOBS).count > 0 ? jobs_time_ms(&d->family) : 0;
+    int64_t ms = rows_total(d->context.rows, SPACE_JOBS).count > 0 ? jobs_time_ms(&d->context) : 0;
     return ms == 0 && copy_look(d->path, false, (char[256]){""}, &info) == 0 ? copy_made_ms(d->path, &info) : ms;
 }
 
@@ -311,11 +312,11 @@ static int dump_versions(struct dump *d)
 {
     struct versions versions = {0};
     const struct dump_calls *c = d->calls;
-    d->family.versions = &versions;
-    d->goes_on = versions_export(&d->family, &(struct version_export){c->ctx, c->version_rule, c->version});
-    d->family.versions = NULL;
+    d->context.versions = &versions;
+    d->goes_on = versions_export(&d->context, &(struct version_export){c->ctx, c->version_rule, c->version});
+    d->context.versions = NULL;
     versions_release(&versions);
-    return d->out.failed ? STORE_ENOMEM : rows_error(d->family.rows);
+    return d->out.failed ? STORE_ENOMEM : rows_error(d->context.rows);
 }
 
 static int dump_all(struct dump *d)
@@ -324,10 +325,10 @@ static int dump_all(struct dump *d)
     int rc = 0;
     d->time_ms = time_of_state(d);
     if (c->snapshot != NULL)
-        c->snapshot(c->ctx, *d->family.revision, d->time_ms);
+        c->snapshot(c->ctx, *d->context.revision, d->time_ms);
     for (unsigned i = 0; rc == 0 && (c->key != NULL || c->any_key != NULL) && i < DATABASES; i++) {
-        family_enter(&d->family, i);
-        rc = dump_space(d, d->family.keys);
+        op_enter_database(&d->context, i);
+        rc = dump_space(d, d->context.keys);
     }
     if (rc == 0 && d->goes_on)
         rc = dump_jobs(d);
@@ -342,39 +343,39 @@ static int dump_all(struct dump *d)
 
 static int count_all(struct dump *d)
 {
-    struct family *f = &d->family;
+    struct op_context *cx = &d->context;
     struct job_key name = {0};
     struct job_queue q;
-    uint64_t n_user_rows = rows_total(f->rows, SPACE_USERS).count;
+    uint64_t n_user_rows = rows_total(cx->rows, SPACE_USERS).count;
     d->n_users = n_user_rows - (n_user_rows > 0);
-    if (rows_total(f->rows, SPACE_JOBS).count == 0)
+    if (rows_total(cx->rows, SPACE_JOBS).count == 0)
         return 0;
-    for (; job_names_seek(f, JOB_KIND_QUEUE, job_key_bytes(&name), &name); job_key_add_number(&name, 0, 1)) {
-        job_queue_open(f, job_key_bytes(&name), &q);
+    for (; job_names_seek(cx, JOB_KIND_QUEUE, job_key_bytes(&name), &name); job_key_add_number(&name, 0, 1)) {
+        job_queue_open(cx, job_key_bytes(&name), &q);
         for (enum job_state state = JOB_WAITING; state < JOB_STATES; state++)
             d->n_jobs += (uint64_t)q.fields[state];
-        rows_trim(f->rows);
+        rows_trim(cx->rows);
     }
-    return d->out.failed ? STORE_ENOMEM : rows_error(f->rows);
+    return d->out.failed ? STORE_ENOMEM : rows_error(cx->rows);
 }
 
 static int visit_rows(struct dump *d, struct meta *m, int (*visit)(struct dump *d))
 {
-    static const struct family_hooks hooks = {.job_owner = &job_owners}; /* An export reads the run of a job. */
-    struct family *f = &d->family;
-    *f = (struct family){.databases = &m->databases,
-                         .level = (unsigned)m->level,
-                         .revision = &m->revision,
-                         .clock_ms = m->clock_ms,
-                         .now_ms = m->clock_ms,
-                         .keeps = &d->keeps,
-                         .hooks = &hooks,
-                         .out = &d->out};
-    int rc = rows_open(d->db, DUMP_CACHE_BYTES, m->totals, &f->rows);
+    static const struct op_hooks hooks = {.job_owner = &job_owners}; /* An export reads the run of a job. */
+    struct op_context *cx = &d->context;
+    *cx = (struct op_context){.databases = &m->databases,
+                              .level = (unsigned)m->level,
+                              .revision = &m->revision,
+                              .clock_ms = m->clock_ms,
+                              .now_ms = m->clock_ms,
+                              .keeps = &d->keeps,
+                              .hooks = &hooks,
+                              .out = &d->out};
+    int rc = rows_open(d->db, DUMP_CACHE_BYTES, m->totals, &cx->rows);
     if (rc == 0)
         rc = visit(d);
-    rows_close(f->rows);
-    family_keeps_release(&d->keeps);
+    rows_close(cx->rows);
+    op_scratch_release(&d->keeps);
     return rc;
 }
 

@@ -8,10 +8,10 @@ static bool export_kind(struct job_export *e, enum job_kind kind, bool (*one)(st
 {
     struct job_key name = {0};
     /* A name with a zero byte appended is the least name after it. */
-    for (; job_names_seek(e->f, kind, job_key_bytes(&name), &name); job_key_add_number(&name, 0, 1))
+    for (; job_names_seek(e->cx, kind, job_key_bytes(&name), &name); job_key_add_number(&name, 0, 1))
         if (e->wants(e->ctx, job_key_bytes(&name)) && !one(e, job_key_bytes(&name)))
             return false;
-    return !rows_failed(e->f->rows);
+    return !rows_failed(e->cx->rows);
 }
 
 void job_export_all(struct job_export *e)

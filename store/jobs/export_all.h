@@ -2,5 +2,5 @@
 #pragma once
 #include "store/records/job_export.h"
 
-/* A failure shows in the rows, or in f->out->failed. */
+/* A failure shows in the rows, or in cx->out->failed. */
 void job_export_all(struct job_export *e);

@@ -15,69 +15,69 @@
 
 #define DUE_WORK_MAX (5000 * WORK_A_US) /* After so much, the other timers of an entry are left for the next one. */
 
-static void run_timer(struct family *f, struct bytes key, const struct row *row)
+static void run_timer(struct op_context *cx, struct bytes key, const struct row *row)
 {
     if (key.len == JOB_TRASH_KEY_BYTES) {
-        btree_parts_collect(f, key, family_value(row));
+        btree_parts_collect(cx, key, row_bytes(row));
         return;
     }
     struct bytes name = bytes_at(key.base + JOB_RECORD_HEAD_BYTES, key.len - JOB_RECORD_HEAD_BYTES);
     enum job_kind kind = (enum job_kind)key.base[JOB_RECORD_HEAD_BYTES - 1];
-    const struct caller caller = f->caller;
-    const struct user_name user = job_names_user(f, kind, name);
-    f->caller.name = user_name_bytes(&user);
+    const struct caller caller = cx->caller;
+    const struct user_name user = job_names_user(cx, kind, name);
+    cx->caller.name = user_name_bytes(&user);
     switch (kind) {
     case JOB_KIND_SESSION_KILL:
-        session_kill_timer(f, name);
+        session_kill_timer(cx, name);
         break;
     case JOB_KIND_STAGE:
-        job_import_timer(f);
+        job_import_timer(cx);
         break;
     case JOB_KIND_QUEUE:
-        queue_timer(f, name);
+        queue_timer(cx, name);
         break;
     case JOB_KIND_WORKFLOW:
-        workflow_timer(f, name);
+        workflow_timer(cx, name);
         break;
     case JOB_KIND_SCHEDULE_PAYLOAD:
         break;
     case JOB_KIND_SCHEDULE:
-        schedule_timer(f, name);
+        schedule_timer(cx, name);
         break;
     case JOB_KIND_CLAIM:
-        period_claim_timer(f, name);
+        period_claim_timer(cx, name);
         break;
     case JOB_KIND_SHARED: /* No other shared record has a timer. */
         if (bytes_equal(name, bytes_of_text(QUEUE_SWEEP_RECORD)))
-            queue_sweep_timer(f);
+            queue_sweep_timer(cx);
         else
-            job_time_timer(f);
+            job_time_timer(cx);
         break;
     default:
-        f->hooks->versions_timer(f, key);
+        cx->hooks->versions_timer(cx, key);
     }
-    f->caller = caller;
+    cx->caller = caller;
 }
 
 /* OP_JOBS_DUE. A module should return after about a thousand items, with its timer still expired. */
-static void jobs_op_due(struct family *f, const struct command *c)
+static void jobs_op_due(struct op_context *cx, const struct command *c)
 {
-    uint64_t before = f->work.done;
+    uint64_t before = cx->work.done;
     int64_t n = 0;
     for (uint32_t i = 0; i < c->n_args; i++) {
-        const struct row *row = jobs_row(f, c->args[i]);
-        if (row != NULL && family_row_due(f, row) && f->work.done - before < DUE_WORK_MAX) {
-            run_timer(f, c->args[i], row);
-            row = jobs_row(f, c->args[i]);
+        const struct row *row = jobs_row(cx, c->args[i]);
+        if (row != NULL && row_has_expired(cx, row) && cx->work.done - before < DUE_WORK_MAX) {
+            run_timer(cx, c->args[i], row);
+            row = jobs_row(cx, c->args[i]);
             n++;
         }
         if (row != NULL)
-            family_note_in(f, SPACE_JOBS, c->args[i], row->expire_ms);
+            space_note_expiry(cx, SPACE_JOBS, c->args[i], row->expire_ms);
     }
-    outcome_int(f->out, n);
+    outcome_int(cx->out, n);
 }
 
-uint64_t jobs_supply(struct family *f, struct bytes encoded)
+uint64_t jobs_supply(struct op_context *cx, struct bytes encoded)
 {
     struct job_topic topic = jobs_topic_decode(encoded);
     switch (topic.kind) {
@@ -85,28 +85,28 @@ uint64_t jobs_supply(struct family *f, struct bytes encoded)
     case TOPIC_TAKE_OR_EMPTY:
     case TOPIC_JOB:
     case TOPIC_BATCH:
-        return queue_supply(f, topic);
+        return queue_supply(cx, topic);
     case TOPIC_WORKFLOW_START:
     case TOPIC_WORKFLOW_STEP:
     case TOPIC_WORKFLOW_END:
-        return workflow_supply(f, topic);
+        return workflow_supply(cx, topic);
     }
     return WAKEUP_EVERYBODY;
 }
 
-void job_holds_drop_session(struct family *f, uint64_t session, struct bytes worker)
+void job_holds_drop_session(struct op_context *cx, uint64_t session, struct bytes worker)
 {
     struct job_hold hold;
-    if (rows_total(f->rows, SPACE_JOBS).count == 0)
+    if (rows_total(cx->rows, SPACE_JOBS).count == 0)
         return;
-    f->lost_worker = worker;
-    while (!f->out->failed && !rows_failed(f->rows) && job_holds_pop(f, session, &hold)) {
+    cx->lost_worker = worker;
+    while (!cx->out->failed && !rows_failed(cx->rows) && job_holds_pop(cx, session, &hold)) {
         if (hold.kind == JOB_KIND_QUEUE)
-            queue_worker_lost(f, job_key_bytes(&hold.name), job_name_bytes(&hold.id));
+            queue_worker_lost(cx, job_key_bytes(&hold.name), job_name_bytes(&hold.id));
         else
-            workflow_worker_lost(f, job_key_bytes(&hold.name));
+            workflow_worker_lost(cx, job_key_bytes(&hold.name));
     }
-    f->lost_worker = (struct bytes){0};
+    cx->lost_worker = (struct bytes){0};
 }
 
 const struct op_row jobs_ops[] = {

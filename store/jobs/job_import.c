@@ -16,9 +16,9 @@
 static const struct {
     enum job_kind kind;
     size_t n_trees;
-    bool (*add_part)(struct family *f, struct job_stage *stage, const struct job_item *part);
+    bool (*add_part)(struct op_context *cx, struct job_stage *stage, const struct job_item *part);
     /* Replaces what has that name. Takes over the stage's trees, if it has any. */
-    bool (*commit)(struct family *f, const struct job_stage *stage, const struct job_item *head);
+    bool (*commit)(struct op_context *cx, const struct job_stage *stage, const struct job_item *head);
 } importers[ITEM_HEADS] = {
     [ITEM_QUEUE] = {JOB_KIND_QUEUE, QUEUE_TREES, queue_import_part, queue_import_commit},
     [ITEM_WORKFLOW] = {JOB_KIND_WORKFLOW, 1, workflow_import_part, workflow_import_commit},
@@ -28,9 +28,9 @@ static const struct {
 
 /* ---- The stage ---- */
 
-void job_import_load_stage(struct family *f, struct job_stage *ret)
+void job_import_load_stage(struct op_context *cx, struct job_stage *ret)
 {
-    const struct row *row = jobs_record(f, JOB_KIND_STAGE, STAGE_NAME);
+    const struct row *row = jobs_record(cx, JOB_KIND_STAGE, STAGE_NAME);
     *ret = (struct job_stage){0};
     if (row == NULL)
         return;
@@ -42,7 +42,7 @@ void job_import_load_stage(struct family *f, struct job_stage *ret)
     memcpy(ret->refs, row->value + AT_REFS, sizeof ret->refs);
 }
 
-static void save_stage(struct family *f, const struct job_stage *stage)
+static void save_stage(struct op_context *cx, const struct job_stage *stage)
 {
     uint8_t value[STAGE_BYTES] = {(uint8_t)stage->head};
     little_put_u64(value + 1, (uint64_t)stage->n_parts);
@@ -51,43 +51,43 @@ static void save_stage(struct family *f, const struct job_stage *stage)
         little_put_u64(value + AT_NUMBERS + 8 * i, (uint64_t)stage->numbers[i]);
     memcpy(value + AT_REFS, stage->refs, sizeof stage->refs);
     if (stage->n_parts > 0)
-        jobs_put_record(f, JOB_KIND_STAGE, STAGE_NAME, bytes_at(value, sizeof value),
-                        jobs_after_ms(f, IMPORT_STAGED_MS));
-    else if (jobs_record(f, JOB_KIND_STAGE, STAGE_NAME) != NULL)
-        jobs_delete_record(f, JOB_KIND_STAGE, STAGE_NAME);
+        jobs_put_record(cx, JOB_KIND_STAGE, STAGE_NAME, bytes_at(value, sizeof value),
+                        jobs_after_ms(cx, IMPORT_STAGED_MS));
+    else if (jobs_record(cx, JOB_KIND_STAGE, STAGE_NAME) != NULL)
+        jobs_delete_record(cx, JOB_KIND_STAGE, STAGE_NAME);
 }
 
-static void create_trees(struct family *f, struct job_stage *stage)
+static void create_trees(struct op_context *cx, struct job_stage *stage)
 {
     struct job_tree t;
     for (size_t i = 0; i < importers[stage->head].n_trees; i++) {
-        job_tree_create(f, &t);
+        job_tree_create(cx, &t);
         job_tree_close(&t, stage->refs[i]);
     }
 }
 
-static void discard_stage(struct family *f, struct job_stage *stage)
+static void discard_stage(struct op_context *cx, struct job_stage *stage)
 {
     struct job_tree t;
     for (size_t i = 0; stage->n_parts > 0 && i < importers[stage->head].n_trees; i++) {
-        job_tree_open(f, stage->refs[i], &t);
+        job_tree_open(cx, stage->refs[i], &t);
         job_tree_discard(&t);
     }
     *stage = (struct job_stage){0};
 }
 
-void job_import_timer(struct family *f)
+void job_import_timer(struct op_context *cx)
 {
     struct job_stage stage;
-    job_import_load_stage(f, &stage);
-    discard_stage(f, &stage);
-    save_stage(f, &stage);
+    job_import_load_stage(cx, &stage);
+    discard_stage(cx, &stage);
+    save_stage(cx, &stage);
 }
 
 /* ---- The command ---- */
 
 struct import {
-    struct family *f;
+    struct op_context *cx;
     struct job_stage stage;
     bool replaces;
     int64_t n_written;
@@ -98,14 +98,14 @@ static bool continues_stage(struct import *im, const struct job_item *item, int6
 {
     uint64_t name_hash = XXH3_64bits(item->text[FIELD_NAME].base, item->text[FIELD_NAME].len);
     if (earlier_parts == 0) {
-        discard_stage(im->f, &im->stage);
+        discard_stage(im->cx, &im->stage);
         im->stage.head = job_item_head(item->kind);
         im->stage.name_hash = name_hash;
     }
     int64_t n = im->stage.head == job_item_head(item->kind) && im->stage.name_hash == name_hash ? im->stage.n_parts : 0;
     if (n != earlier_parts)
         jobs_refuse(
-            im->f, "REFUSED the %s record of '%.*s' expects %lld earlier parts, but %lld are staged; import again",
+            im->cx, "REFUSED the %s record of '%.*s' expects %lld earlier parts, but %lld are staged; import again",
             job_item_kind_name(item->kind), SHOW(item->text[FIELD_NAME]), (long long)earlier_parts, (long long)n);
     return n == earlier_parts;
 }
@@ -115,14 +115,14 @@ static bool import_item(struct import *im, const struct job_item *item)
     struct job_stage *stage = &im->stage;
     if (item->kind >= ITEM_HEADS) {
         if (stage->n_parts++ == 0)
-            create_trees(im->f, stage);
-        return importers[stage->head].add_part(im->f, stage, item);
+            create_trees(im->cx, stage);
+        return importers[stage->head].add_part(im->cx, stage, item);
     }
-    if (!im->replaces && jobs_record(im->f, importers[item->kind].kind, item->text[FIELD_NAME]) != NULL) {
-        discard_stage(im->f, stage);
+    if (!im->replaces && jobs_record(im->cx, importers[item->kind].kind, item->text[FIELD_NAME]) != NULL) {
+        discard_stage(im->cx, stage);
         return true;
     }
-    if (!importers[item->kind].commit(im->f, stage, item))
+    if (!importers[item->kind].commit(im->cx, stage, item))
         return false;
     *stage = (struct job_stage){0};
     im->n_written++;
@@ -135,29 +135,29 @@ static bool import_all(struct import *im, const struct command *c)
     char error[JOB_ERROR_TEXT_BYTES];
     int64_t earlier_parts;
     for (uint32_t at = 0, n; at < c->n_args; at += n) {
-        if (work_is_over_limit(&im->f->work)) {
-            family_refuse(im->f, REFUSAL_TOO_COSTLY);
+        if (work_is_over_limit(&im->cx->work)) {
+            op_refuse(im->cx, REFUSAL_TOO_COSTLY);
             return false;
         }
-        n = job_item_read(c->args + at, c->n_args - at, im->f->level, &item, &earlier_parts, error);
-        work_add(&im->f->work, (uint64_t)n * WORK_ARGUMENT);
+        n = job_item_read(c->args + at, c->n_args - at, im->cx->level, &item, &earlier_parts, error);
+        work_add(&im->cx->work, (uint64_t)n * WORK_ARGUMENT);
         if (n == 0)
-            jobs_refuse(im->f, "ERR %s", error);
+            jobs_refuse(im->cx, "ERR %s", error);
         if (n == 0 || !continues_stage(im, &item, earlier_parts) || !import_item(im, &item))
             return false;
     }
     return true;
 }
 
-static void job_import_op(struct family *f, const struct command *c)
+static void job_import_op(struct op_context *cx, const struct command *c)
 {
-    struct import im = {.f = f, .replaces = (c->flags & CMD_NX) == 0};
-    job_import_load_stage(f, &im.stage);
+    struct import im = {.cx = cx, .replaces = (c->flags & CMD_NX) == 0};
+    job_import_load_stage(cx, &im.stage);
     if (import_all(&im, c))
-        outcome_int(f->out, im.n_written);
+        outcome_int(cx->out, im.n_written);
     else
-        discard_stage(f, &im.stage);
-    save_stage(f, &im.stage);
+        discard_stage(cx, &im.stage);
+    save_stage(cx, &im.stage);
 }
 
 const struct op_row job_import_ops[] = {

@@ -16,5 +16,5 @@ struct job_stage {
     uint8_t refs[QUEUE_TREES][JOB_TREE_REF_BYTES];
 };
 
-void job_import_load_stage(struct family *f, struct job_stage *ret);
-void job_import_timer(struct family *f);
+void job_import_load_stage(struct op_context *cx, struct job_stage *ret);
+void job_import_timer(struct op_context *cx);

@@ -10,7 +10,7 @@ static const char *admit_revival(struct job_queue *q, const struct job *job)
     const char *obstacle = (job->flags & JOB_IS_ITEM) ? workflow_fanout_admit_revival(q, job) : NULL;
     if (obstacle != NULL)
         return obstacle;
-    if (q->f->level >= LEVEL_FOURTH && !schedule_admits_revival(q, job))
+    if (q->cx->level >= LEVEL_FOURTH && !schedule_admits_revival(q, job))
         return "its schedule forbids overlaps, and has another job that has not finished";
     return NULL;
 }
@@ -21,7 +21,7 @@ static void moved(struct job_queue *q, const struct job *job, enum job_state fro
         workflow_job_changed(q, job, from);
     if (job->flags & JOB_IS_ITEM)
         workflow_fanout_job_changed(q, job, from);
-    if (job->state == JOB_DONE && q->f->level >= LEVEL_FOURTH)
+    if (job->state == JOB_DONE && q->cx->level >= LEVEL_FOURTH)
         schedule_job_done(q, job);
 }
 

@@ -2,5 +2,5 @@
 #pragma once
 #include "store/queues/job_owner.h"
 
-/* For struct family_hooks. */
+/* For struct op_hooks. */
 extern const struct job_owner job_owners;

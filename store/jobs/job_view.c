@@ -15,12 +15,12 @@ static void copy_error(struct bytes text, struct job_view_error *ret)
         memcpy(ret->base, text.base, ret->len);
 }
 
-bool job_view_next_name(struct family *f, enum job_kind kind, struct job_view_name *name)
+bool job_view_next_name(struct op_context *cx, enum job_kind kind, struct job_view_name *name)
 {
     struct job_key next = {0};
     job_key_add(&next, job_view_name_bytes(name));
     job_key_add_number(&next, 0, 1);
-    if (!job_names_seek(f, kind, job_key_bytes(&next), &next))
+    if (!job_names_seek(cx, kind, job_key_bytes(&next), &next))
         return false;
     copy_name(job_key_bytes(&next), name);
     return true;
@@ -28,11 +28,11 @@ bool job_view_next_name(struct family *f, enum job_kind kind, struct job_view_na
 
 /* ---- Queues ---- */
 
-void job_view_queue(struct family *f, struct bytes name, struct queue_view *ret)
+void job_view_queue(struct op_context *cx, struct bytes name, struct queue_view *ret)
 {
     struct job_queue q;
     struct job job;
-    job_queue_open(f, name, &q);
+    job_queue_open(cx, name, &q);
     *ret = (struct queue_view){.id = q.trees[TREE_JOBS].head.id,
                                .is_paused = q.fields[QUEUE_PAUSED] != 0,
                                .has_available = job_queue_available(&q) > 0,
@@ -49,12 +49,12 @@ void job_view_queue(struct family *f, struct bytes name, struct queue_view *ret)
         ret->last_death_ms = (uint64_t)job.at_ms;
 }
 
-bool job_view_dead(struct family *f, struct bytes queue, uint64_t n_newer, struct dead_job_view *ret)
+bool job_view_dead(struct op_context *cx, struct bytes queue, uint64_t n_newer, struct dead_job_view *ret)
 {
     struct job_queue q;
     struct job job;
     struct bytes error;
-    job_queue_open(f, queue, &q);
+    job_queue_open(cx, queue, &q);
     if (!job_queue_seek_newest(&q, JOB_DEAD, n_newer, &job))
         return false;
     *ret = (struct dead_job_view){.id = job.id, .attempt = job.attempt, .died_ms = (uint64_t)job.at_ms};
@@ -65,9 +65,9 @@ bool job_view_dead(struct family *f, struct bytes queue, uint64_t n_newer, struc
 
 /* ---- Workflows ---- */
 
-uint64_t job_view_count_workflows(struct family *f, enum workflow_state state)
+uint64_t job_view_count_workflows(struct op_context *cx, enum workflow_state state)
 {
-    return workflows_count(f, state);
+    return workflows_count(cx, state);
 }
 
 static void copy_workflow_error(struct workflow *w, struct workflow_view *v)
@@ -82,15 +82,15 @@ static void copy_workflow_error(struct workflow *w, struct workflow_view *v)
         copy_error(error, &v->error);
 }
 
-bool job_view_recent_workflow(struct family *f, enum workflow_state state, uint64_t *revision,
+bool job_view_recent_workflow(struct op_context *cx, enum workflow_state state, uint64_t *revision,
                               struct workflow_view *ret)
 {
     struct job_key name;
     struct workflow w;
-    if (!workflows_recent(f, state, revision, &name))
+    if (!workflows_recent(cx, state, revision, &name))
         return false;
     copy_name(job_key_bytes(&name), &ret->name);
-    workflow_open(f, job_key_bytes(&name), &w);
+    workflow_open(cx, job_key_bytes(&name), &w);
     ret->run = w.run;
     ret->n_steps = 0;
     uint32_t position = w.run.n_steps > JOB_VIEW_STEPS_MAX ? w.run.n_steps - JOB_VIEW_STEPS_MAX : 0;
@@ -105,18 +105,18 @@ bool job_view_recent_workflow(struct family *f, enum workflow_state state, uint6
 
 /* ---- Schedules ---- */
 
-bool job_view_schedule(struct family *f, struct bytes name, struct schedule_view *ret)
+bool job_view_schedule(struct op_context *cx, struct bytes name, struct schedule_view *ret)
 {
     struct schedule s;
-    if (!schedule_load(f, name, &s))
+    if (!schedule_load(cx, name, &s))
         return false;
     ret->is_paused = s.fields[SCHEDULE_PAUSED] != 0;
     ret->obstacle = ret->is_paused ? OBSTACLE_NONE : (enum schedule_obstacle)s.fields[SCHEDULE_OBSTACLE];
-    int64_t next_s = ret->is_paused ? CRON_NEVER : schedule_next_s(f, &s, s.fields[SCHEDULE_CURSOR_S]);
+    int64_t next_s = ret->is_paused ? CRON_NEVER : schedule_next_s(cx, &s, s.fields[SCHEDULE_CURSOR_S]);
     ret->next_ms = next_s == CRON_NEVER ? 0 : next_s * 1000;
     ret->last_ms = s.fields[SCHEDULE_LAST_S] * 1000;
     ret->succeeded_ms = s.fields[SCHEDULE_SUCCESS_S] * 1000;
-    ret->is_overdue = schedule_overdue_s(f, &s) != 0;
+    ret->is_overdue = schedule_overdue_s(cx, &s) != 0;
     ret->totals[SLOT_TOTAL_PUT] = (uint64_t)s.fields[SCHEDULE_TOTAL_PUT];
     ret->totals[SLOT_TOTAL_MISSED] = (uint64_t)s.fields[SCHEDULE_TOTAL_MISSED];
     ret->totals[SLOT_TOTAL_OVERLAPPED] = (uint64_t)s.fields[SCHEDULE_TOTAL_OVERLAPPED];
@@ -126,7 +126,7 @@ bool job_view_schedule(struct family *f, struct bytes name, struct schedule_view
     return true;
 }
 
-int64_t job_view_time_ms(struct family *f)
+int64_t job_view_time_ms(struct op_context *cx)
 {
-    return jobs_time_ms(f);
+    return jobs_time_ms(cx);
 }

@@ -23,7 +23,7 @@ struct job_view_error {
 };
 
 /* Advances `name` to the next name of that kind; an empty name is before the first. False: there is none. */
-bool job_view_next_name(struct family *f, enum job_kind kind, struct job_view_name *name);
+bool job_view_next_name(struct op_context *cx, enum job_kind kind, struct job_view_name *name);
 
 /* ---- Queues. Times are on the replicated clock. ---- */
 
@@ -37,7 +37,7 @@ struct queue_view {
     uint64_t waiting_since_ms; /* Of the oldest waiting job; UINT64_MAX: there is none. */
     uint64_t last_death_ms;    /* Of the newest dead job; 0: there is none. */
 };
-void job_view_queue(struct family *f, struct bytes name, struct queue_view *ret);
+void job_view_queue(struct op_context *cx, struct bytes name, struct queue_view *ret);
 
 struct dead_job_view {
     struct job_name id;
@@ -46,7 +46,7 @@ struct dead_job_view {
     struct job_view_error error;
 };
 /* The dead job that has n_newer newer ones. False: there is none. */
-bool job_view_dead(struct family *f, struct bytes queue, uint64_t n_newer, struct dead_job_view *ret);
+bool job_view_dead(struct op_context *cx, struct bytes queue, uint64_t n_newer, struct dead_job_view *ret);
 
 /* ---- Workflows ---- */
 
@@ -58,9 +58,9 @@ struct workflow_view {
     struct workflow_step
         steps[JOB_VIEW_STEPS_MAX]; /* The last ones, or those from the current step if it is earlier. */
 };
-uint64_t job_view_count_workflows(struct family *f, enum workflow_state state);
+uint64_t job_view_count_workflows(struct op_context *cx, enum workflow_state state);
 /* The run that workflows_recent() finds. */
-bool job_view_recent_workflow(struct family *f, enum workflow_state state, uint64_t *revision,
+bool job_view_recent_workflow(struct op_context *cx, enum workflow_state state, uint64_t *revision,
                               struct workflow_view *ret);
 
 /* ---- Schedules. Times are Unix times; 0: none. ---- */
@@ -76,7 +76,7 @@ struct schedule_view {
     enum schedule_obstacle obstacle;
 };
 /* False: there is no such schedule. */
-bool job_view_schedule(struct family *f, struct bytes name, struct schedule_view *ret);
+bool job_view_schedule(struct op_context *cx, struct bytes name, struct schedule_view *ret);
 
 /* The cluster's Unix time in ms; 0 if it has none yet. */
-int64_t job_view_time_ms(struct family *f);
+int64_t job_view_time_ms(struct op_context *cx);

@@ -24,7 +24,7 @@ static void check_holding(struct invariants *c, enum holding kind, struct bytes 
         return;
     }
     const struct row *row =
-        rows_get_in(c->f->rows, kind == HOLDING_SCRIPTS ? SPACE_SCRIPTS : SPACE_SESSIONS, item.base, item.len);
+        rows_get_in(c->cx->rows, kind == HOLDING_SCRIPTS ? SPACE_SCRIPTS : SPACE_SESSIONS, item.base, item.len);
     invariant(c, row != NULL && (kind == HOLDING_SCRIPTS || session_belongs_to(row, user)),
               "holdings: a user's session or script exists");
 }
@@ -34,7 +34,7 @@ static void check_shared_tree(struct invariants *c, enum balance which)
 {
     struct job_tree t;
     struct btree_entry entry;
-    job_tree_open_shared(c->f, shared_trees[which], false, &t);
+    job_tree_open_shared(c->cx, shared_trees[which], false, &t);
     btree_check_invariants(c, &t.tree);
     for (uint64_t rank = 0; c->violated == NULL && btree_at(&t.tree, rank, &entry); rank++) {
         const uint8_t *at = entry.key.base;
@@ -50,7 +50,7 @@ static void check_shared_tree(struct invariants *c, enum balance which)
 static void check_gaps(struct invariants *c)
 {
     struct job_tree t;
-    job_tree_open_shared(c->f, WORKFLOW_GAPS_TREE, false, &t);
+    job_tree_open_shared(c->cx, WORKFLOW_GAPS_TREE, false, &t);
     btree_check_invariants(c, &t.tree);
 }
 
@@ -58,9 +58,9 @@ static void check_stage(struct invariants *c)
 {
     struct job_stage stage;
     struct job_tree t;
-    job_import_load_stage(c->f, &stage);
+    job_import_load_stage(c->cx, &stage);
     for (size_t i = 0; i < QUEUE_TREES; i++) {
-        job_tree_open(c->f, stage.refs[i], &t);
+        job_tree_open(c->cx, stage.refs[i], &t);
         btree_check_invariants(c, &t.tree);
     }
 }
@@ -80,7 +80,7 @@ static void check_record(struct invariants *c, enum job_kind kind, struct bytes 
     else if (kind == JOB_KIND_STAGE)
         check_stage(c);
     else if (kind == JOB_KIND_SCHEDULE_PAYLOAD)
-        invariant(c, jobs_record(c->f, JOB_KIND_SCHEDULE, name) != NULL, "jobs: a payload belongs to a schedule");
+        invariant(c, jobs_record(c->cx, JOB_KIND_SCHEDULE, name) != NULL, "jobs: a payload belongs to a schedule");
     for (enum balance which = BALANCE_JOB_NAMES; kind == JOB_KIND_SHARED && which < BALANCES; which++)
         if (bytes_equal(name, bytes_of_text(shared_trees[which])))
             check_shared_tree(c, which);
@@ -91,7 +91,7 @@ void jobs_check_invariants(struct invariants *c, const struct row *row)
 {
     bool is_record = little_u64(row->key) == 0, is_trash = row->key_len == 8;
     if ((is_record && row->key[VERSION_ROW_KIND_AT] != VERSION_ROW_PAGE) || is_trash)
-        rows_get_in(c->f->rows, SPACE_JOBS, row->key, row->key_len); /* Marks the row as owned. */
+        rows_get_in(c->cx->rows, SPACE_JOBS, row->key, row->key_len); /* Marks the row as owned. */
     if (is_trash)
         parts_check_trash(c, row);
     else if (is_record)

@@ -20,9 +20,9 @@ static bool is_connected(const struct pending_work *p, uint64_t session)
     return false;
 }
 
-static void add_timer(const struct family *f, struct pending_work *p, int64_t at_ms)
+static void add_timer(const struct op_context *cx, struct pending_work *p, int64_t at_ms)
 {
-    if (at_ms < p->next_ms && at_ms < jobs_after_ms(f, NEVER_MS))
+    if (at_ms < p->next_ms && at_ms < jobs_after_ms(cx, NEVER_MS))
         p->next_ms = at_ms;
 }
 
@@ -34,33 +34,33 @@ static bool copy_key(void *ctx, const struct row *row)
 }
 
 /* Unlike the callback of a walk, `visit` may look up rows. */
-static void each_key(struct family *f, enum space space, void (*visit)(struct family *, struct bytes, void *),
+static void each_key(struct op_context *cx, enum space space, void (*visit)(struct op_context *, struct bytes, void *),
                      void *ctx)
 {
     struct buf keys = {0};
-    rows_walk_in(f->rows, space, 0, copy_key, &keys);
-    f->out->failed |= keys.failed;
+    rows_walk_in(cx->rows, space, 0, copy_key, &keys);
+    cx->out->failed |= keys.failed;
     for (size_t at = 0, len; !keys.failed && at < keys.len; at += sizeof len + len) {
         memcpy(&len, keys.base + at, sizeof len);
-        visit(f, bytes_at(keys.base + at + sizeof len, len), ctx);
+        visit(cx, bytes_at(keys.base + at + sizeof len, len), ctx);
     }
     buf_release(&keys);
 }
 
-static void read_session(struct family *f, struct bytes key, void *ctx)
+static void read_session(struct op_context *cx, struct bytes key, void *ctx)
 {
     struct pending_work *p = ctx;
     int64_t id;
-    const struct row *row = rows_get_in(f->rows, SPACE_SESSIONS, key.base, key.len);
+    const struct row *row = rows_get_in(cx->rows, SPACE_SESSIONS, key.base, key.len);
     if (row == NULL || !number_read_int(key.base, key.len, &id) || is_connected(p, (uint64_t)id))
         return;
     int64_t expire_ms = row->expire_ms;
     bool has_locks = session_lock_count(row) > 0;
     bool is_worker =
-        job_holds_count(f, (uint64_t)id) > 0 || row_queue_length(f, waiter_queue_of_session((uint64_t)id)) > 0;
-    if (!is_worker && !has_locks && session_keys_count(f, (uint64_t)id) == 0)
+        job_holds_count(cx, (uint64_t)id) > 0 || row_queue_length(cx, waiter_queue_of_session((uint64_t)id)) > 0;
+    if (!is_worker && !has_locks && session_keys_count(cx, (uint64_t)id) == 0)
         return;
-    add_timer(f, p, expire_ms);
+    add_timer(cx, p, expire_ms);
     p->has_lost_worker |= is_worker;
     if (expire_ms < p->orphan_ms)
         p->orphan_ms = expire_ms;
@@ -85,12 +85,12 @@ static void add_extension(struct extension *e, struct bytes name, const struct l
 }
 
 /* An extension never shortens a lease, so the second one only restores the length that a reentry uses. */
-static void extend_leases(struct family *f, struct bytes name, void *ctx)
+static void extend_leases(struct op_context *cx, struct bytes name, void *ctx)
 {
     struct extension *e = ctx;
     struct lock l;
     struct lock_record r;
-    for (bool more = lock_load(f, name, &l) && lock_first_holder(f, &l, &r); more; more = lock_next(f, &l, &r)) {
+    for (bool more = lock_load(cx, name, &l) && lock_first_holder(cx, &l, &r); more; more = lock_next(cx, &l, &r)) {
         if (r.lease_ms == 0 || !is_connected(e->work, r.owner_len > 0 ? r.requester : r.session))
             continue;
         add_extension(e, name, &r, e->jump_ms + r.lease_ms);
@@ -98,53 +98,54 @@ static void extend_leases(struct family *f, struct bytes name, void *ctx)
     }
 }
 
-uint32_t pending_work_extend_leases(struct family *f, const struct pending_work *p, int64_t jump_ms, struct buf *ret)
+uint32_t pending_work_extend_leases(struct op_context *cx, const struct pending_work *p, int64_t jump_ms,
+                                    struct buf *ret)
 {
     struct extension e = {p, jump_ms, ret, 0};
-    each_key(f, SPACE_LOCKS, extend_leases, &e);
+    each_key(cx, SPACE_LOCKS, extend_leases, &e);
     return e.n_commands;
 }
 
-static void read_lock(struct family *f, struct bytes name, void *ctx)
+static void read_lock(struct op_context *cx, struct bytes name, void *ctx)
 {
     struct lock l;
     struct lock_record r;
-    if (lock_load(f, name, &l) && l.n_waiters > 0 && lock_first_holder(f, &l, &r) &&
+    if (lock_load(cx, name, &l) && l.n_waiters > 0 && lock_first_holder(cx, &l, &r) &&
         !is_connected(ctx, r.owner_len > 0 ? r.requester : r.session))
-        add_timer(f, ctx, r.until_ms);
+        add_timer(cx, ctx, r.until_ms);
 }
 
 /* ---- Jobs and runs ---- */
 
-static void read_queue(struct family *f, struct pending_work *p, struct bytes name)
+static void read_queue(struct op_context *cx, struct pending_work *p, struct bytes name)
 {
     struct job_queue q;
     struct job job;
     struct job_key run;
     uint64_t attempts_before = p->attempts;
-    job_queue_open(f, name, &q);
+    job_queue_open(cx, name, &q);
     for (struct job_cursor at = {0}; job_queue_seek(&q, JOB_ACTIVE, at, &job);
          at = (struct job_cursor){job.at_ms, job.sequence + 1})
-        if (is_connected(p, job.session) && workflows_of_job(f, job.token, &run) == 0)
+        if (is_connected(p, job.session) && workflows_of_job(cx, job.token, &run) == 0)
             p->attempts += job.token;
     if (job_queue_seek(&q, JOB_DELAYED, (struct job_cursor){0}, &job))
-        add_timer(f, p, job.at_ms);
+        add_timer(cx, p, job.at_ms);
     if (q.fields[JOB_WAITING] > 0 && p->attempts == attempts_before)
-        add_timer(f, p, q.due_ms); /* The end of a rate limit, or the timeout of a job that nobody takes. */
+        add_timer(cx, p, q.due_ms); /* The end of a rate limit, or the timeout of a job that nobody takes. */
     if (job_queue_next(&q, &job))
         p->offers += q.trees[TREE_JOBS].head.id + job.sequence + job.token;
 }
 
-static void read_run(struct family *f, struct pending_work *p, struct bytes name)
+static void read_run(struct op_context *cx, struct pending_work *p, struct bytes name)
 {
     struct workflow w;
     struct workflow_step step;
-    workflow_open(f, name, &w);
+    workflow_open(cx, name, &w);
     bool is_blocked = workflow_current_step(&w, &step) && workflow_step_blocks(&step);
     if (is_blocked && step.state != STEP_MAPPING)
-        add_timer(f, p, step.due_ms);
+        add_timer(cx, p, step.due_ms);
     if (workflow_has_deadline(&w))
-        add_timer(f, p, w.run.deadline_ms);
+        add_timer(cx, p, w.run.deadline_ms);
     if (is_blocked && step.state == STEP_WAITING)
         p->signals += w.run.revision;
     if (w.run.state != WORKFLOW_RUNNING || !is_connected(p, w.run.session))
@@ -154,37 +155,37 @@ static void read_run(struct family *f, struct pending_work *p, struct bytes name
     p->awaits_work |= is_blocked && w.run.job_token == 0;
 }
 
-static void read_schedule(struct family *f, struct pending_work *p, struct bytes name)
+static void read_schedule(struct op_context *cx, struct pending_work *p, struct bytes name)
 {
-    const struct row *row = jobs_record(f, JOB_KIND_SCHEDULE, name);
+    const struct row *row = jobs_record(cx, JOB_KIND_SCHEDULE, name);
     if (row != NULL)
-        add_timer(f, p, row->expire_ms);
+        add_timer(cx, p, row->expire_ms);
 }
 
-static void each_name(struct family *f, struct pending_work *p, enum job_kind kind,
-                      void (*read)(struct family *, struct pending_work *, struct bytes))
+static void each_name(struct op_context *cx, struct pending_work *p, enum job_kind kind,
+                      void (*read)(struct op_context *, struct pending_work *, struct bytes))
 {
-    for (struct job_view_name name = {0}; job_view_next_name(f, kind, &name);)
-        read(f, p, job_view_name_bytes(&name));
+    for (struct job_view_name name = {0}; job_view_next_name(cx, kind, &name);)
+        read(cx, p, job_view_name_bytes(&name));
 }
 
-void pending_work_read(struct family *f, struct pending_work *p)
+void pending_work_read(struct op_context *cx, struct pending_work *p)
 {
     *p = (struct pending_work){.connected = p->connected, .next_ms = ROW_NO_EXPIRY, .orphan_ms = ROW_NO_EXPIRY};
-    each_key(f, SPACE_SESSIONS, read_session, p);
-    each_key(f, SPACE_LOCKS, read_lock, p);
-    each_name(f, p, JOB_KIND_QUEUE, read_queue);
-    each_name(f, p, JOB_KIND_SCHEDULE, read_schedule);
+    each_key(cx, SPACE_SESSIONS, read_session, p);
+    each_key(cx, SPACE_LOCKS, read_lock, p);
+    each_name(cx, p, JOB_KIND_QUEUE, read_queue);
+    each_name(cx, p, JOB_KIND_SCHEDULE, read_schedule);
     for (enum workflow_state state = WORKFLOW_PENDING; state < WORKFLOW_STOPPED; state++)
-        each_name(f, p, workflows_names_kind(state), read_run);
+        each_name(cx, p, workflows_names_kind(state), read_run);
 }
 
 /* ---- Blocked requests ---- */
 
-void pending_work_add_waiter(struct family *f, struct pending_work *p, uint64_t token)
+void pending_work_add_waiter(struct op_context *cx, struct pending_work *p, uint64_t token)
 {
     struct waiter w;
-    if (!waiter_load(f, token, &w) || w.kind != WAIT_FOR_JOBS)
+    if (!waiter_load(cx, token, &w) || w.kind != WAIT_FOR_JOBS)
         return;
     struct job_topic t = jobs_topic_decode(waiter_nth(&w, 0));
     p->n_idle_workers += t.kind == TOPIC_TAKE || t.kind == TOPIC_TAKE_OR_EMPTY || t.kind == TOPIC_WORKFLOW_START;
@@ -194,11 +195,11 @@ void pending_work_add_waiter(struct family *f, struct pending_work *p, uint64_t 
         t.kind == TOPIC_BATCH || ((t.kind == TOPIC_JOB || t.kind == TOPIC_WORKFLOW_END) && t.number == 0);
 }
 
-void pending_work_add_awaited_key(struct family *f, struct pending_work *p, unsigned database, struct bytes key)
+void pending_work_add_awaited_key(struct op_context *cx, struct pending_work *p, unsigned database, struct bytes key)
 {
-    family_enter(f, database);
-    const struct row *row = family_live(f, key);
+    op_enter_database(cx, database);
+    const struct row *row = key_find(cx, key);
     if (row != NULL)
-        add_timer(f, p, row->expire_ms);
+        add_timer(cx, p, row->expire_ms);
     p->awaits_result = true;
 }

@@ -23,9 +23,10 @@ struct pending_work {
 };
 
 /* Call this first, and then one of the next two for each blocked request. */
-void pending_work_read(struct family *f, struct pending_work *p);
-void pending_work_add_waiter(struct family *f, struct pending_work *p, uint64_t token);
-void pending_work_add_awaited_key(struct family *f, struct pending_work *p, unsigned database, struct bytes key);
+void pending_work_read(struct op_context *cx, struct pending_work *p);
+void pending_work_add_waiter(struct op_context *cx, struct pending_work *p, uint64_t token);
+void pending_work_add_awaited_key(struct op_context *cx, struct pending_work *p, unsigned database, struct bytes key);
 
 /* Appends commands that let the leases of connected clients outlast a jump of that length. Returns their number. */
-uint32_t pending_work_extend_leases(struct family *f, const struct pending_work *p, int64_t jump_ms, struct buf *ret);
+uint32_t pending_work_extend_leases(struct op_context *cx, const struct pending_work *p, int64_t jump_ms,
+                                    struct buf *ret);

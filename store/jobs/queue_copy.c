@@ -79,7 +79,7 @@ static void export_active(struct job_export *e, struct job_queue *q, const struc
     struct bytes error;
     job_export_text(e, FIELD_ERROR, bytes_of_text(JOB_RESTORED_REASON));
     job_export_number(e, FIELD_ACTIVE, true);
-    job_export_nonempty(e, FIELD_WORKER, job_holds_worker(e->f, job->session, &worker));
+    job_export_nonempty(e, FIELD_WORKER, job_holds_worker(e->cx, job->session, &worker));
     if (job_queue_text(q, job, JOB_ERROR, &error))
         job_export_text(e, FIELD_ACTIVE_ERROR, error);
 }
@@ -88,7 +88,7 @@ static bool export_job(struct job_export *e, struct job_queue *q, const struct j
 {
     bool is_active = job->state == JOB_ACTIVE;
     bool is_lost = is_active && job->attempt >= queue_attempts_of(q, job);
-    int64_t age_ms = (int64_t)e->f->clock_ms - job->at_ms;
+    int64_t age_ms = (int64_t)e->cx->clock_ms - job->at_ms;
     struct bytes text;
     job_export_begin(e, ITEM_JOB, q->name);
     job_export_text(e, FIELD_ID, job_name_bytes(&job->id));
@@ -108,9 +108,9 @@ static bool export_job(struct job_export *e, struct job_queue *q, const struct j
         job_export_number(e, FIELD_AGE, age_ms < JOB_MS_MAX ? age_ms : JOB_MS_MAX);
     job_export_nonzero(e, FIELD_CREATED_AT, job->created_ms);
     job_export_nonzero(e, FIELD_STARTED_AT, job->started_ms);
-    job_export_nonzero(e, FIELD_FINISHED_AT, is_lost ? jobs_time_ms(e->f) : job->finished_ms);
+    job_export_nonzero(e, FIELD_FINISHED_AT, is_lost ? jobs_time_ms(e->cx) : job->finished_ms);
     job_export_nonempty(e, FIELD_UNIQUE, job_name_bytes(&job->unique));
-    bool would_hold = is_active && e->f->level >= LEVEL_FIFTH &&
+    bool would_hold = is_active && e->cx->level >= LEVEL_FIFTH &&
                       job_groups_will_hold(q, job, JOB_ACTIVE, is_lost ? JOB_DEAD : JOB_WAITING);
     job_export_nonzero(e, FIELD_HOLDS_GROUP, (job->flags & JOB_HOLDS_GROUP) || would_hold);
     export_level_5(e, q, job);
@@ -210,7 +210,7 @@ bool queue_export(struct job_export *e, struct bytes name)
     struct job_queue q;
     struct job job;
     size_t n = 0;
-    job_queue_open(e->f, name, &q);
+    job_queue_open(e->cx, name, &q);
     count_lost_attempts(&q);
     job_export_begin(e, ITEM_QUEUE, name);
     for (enum queue_field i = QUEUE_SEQUENCE; i < QUEUE_SETTINGS_END; i++)
@@ -219,7 +219,7 @@ bool queue_export(struct job_export *e, struct bytes name)
     job_export_nonzero(e, FIELD_DEFINED, q.fields[QUEUE_DEFINED]);
     for (enum job_state state = JOB_WAITING; state < JOB_STATES; state++)
         n += (size_t)q.fields[state];
-    struct place *places = family_scratch(e->f, (n + 1) * sizeof *places);
+    struct place *places = op_allocate(e->cx, (n + 1) * sizeof *places);
     bool ok = places != NULL && job_export_end(e);
     n = ok ? sort_jobs(&q, places, n) : 0;
     for (size_t i = 0; ok && i < n; i++)
@@ -236,14 +236,14 @@ static void take_stage(struct job_queue *q, const struct job_stage *stage)
 {
     memcpy(q->fields, stage->numbers, (QUEUE_SEQUENCE + 1) * sizeof *q->fields);
     for (size_t i = 0; i < QUEUE_TREES; i++)
-        job_tree_open(q->f, stage->refs[i], &q->trees[i]);
+        job_tree_open(q->cx, stage->refs[i], &q->trees[i]);
 }
 
 /* The replicated clock has no times before 0, so an age is at most that of the clock. */
-static void describe_job(struct family *f, const struct job_item *item, struct job *ret)
+static void describe_job(struct op_context *cx, const struct job_item *item, struct job *ret)
 {
     const int64_t *n = item->number;
-    int64_t since_ms = jobs_after_ms(f, 0) - n[FIELD_AGE];
+    int64_t since_ms = jobs_after_ms(cx, 0) - n[FIELD_AGE];
     bool is_active = n[FIELD_STATE] == JOB_ACTIVE;
     *ret = (struct job){.state = is_active ? JOB_WAITING : (enum job_state)n[FIELD_STATE],
                         .payload_type = (enum value_type)n[FIELD_TYPE],
@@ -267,7 +267,7 @@ static void describe_job(struct family *f, const struct job_item *item, struct j
     if (item->has[FIELD_PARENT])
         ret->flags |= JOB_IS_ITEM;
     if (ret->state == JOB_DELAYED)
-        ret->at_ms = jobs_after_ms(f, n[FIELD_DUE_IN]);
+        ret->at_ms = jobs_after_ms(cx, n[FIELD_DUE_IN]);
     job_name_set(&ret->id, item->text[FIELD_ID]);
     job_name_set(&ret->group, item->text[FIELD_GROUP]);
     job_name_set(&ret->batch, item->text[FIELD_BATCH]);
@@ -281,7 +281,7 @@ static bool import_attempt(struct job_queue *q, const struct job_item *item)
     const struct past_attempt attempt = attempt_history_from_item(item);
     struct job job;
     if (!job_queue_find(q, item->text[FIELD_ID], &job)) {
-        jobs_refuse(q->f, "ERR queue '%.*s' has no job '%.*s' before its job_attempt record", SHOW(q->name),
+        jobs_refuse(q->cx, "ERR queue '%.*s' has no job '%.*s' before its job_attempt record", SHOW(q->name),
                     SHOW(job.id));
         return false;
     }
@@ -294,10 +294,10 @@ static bool import_job(struct job_queue *q, const struct job_item *item)
 {
     struct job job;
     if (job_queue_find(q, item->text[FIELD_ID], &job)) {
-        jobs_refuse(q->f, "ERR queue '%.*s' has two jobs with the ID '%.*s'", SHOW(q->name), SHOW(job.id));
+        jobs_refuse(q->cx, "ERR queue '%.*s' has two jobs with the ID '%.*s'", SHOW(q->name), SHOW(job.id));
         return false;
     }
-    describe_job(q->f, item, &job);
+    describe_job(q->cx, item, &job);
     if (item->has[FIELD_RUN] && !item->number[FIELD_KEEPS_DELAY])
         workflow_job_catch_up(q, &job, item->text[FIELD_RUN]);
     job_ids_reserve(q, item->text[FIELD_ID]);
@@ -315,10 +315,10 @@ static bool import_job(struct job_queue *q, const struct job_item *item)
     return true;
 }
 
-bool queue_import_part(struct family *f, struct job_stage *stage, const struct job_item *part)
+bool queue_import_part(struct op_context *cx, struct job_stage *stage, const struct job_item *part)
 {
     struct job_queue q;
-    job_queue_open(f, part->text[FIELD_NAME], &q); /* For valid settings. The queue of that name is not changed. */
+    job_queue_open(cx, part->text[FIELD_NAME], &q); /* For valid settings. The queue of that name is not changed. */
     q.exists = true;
     q.fields[QUEUE_PER_GROUP] = STAGED_PER_GROUP;
     take_stage(&q, stage);
@@ -337,13 +337,13 @@ bool queue_import_part(struct family *f, struct job_stage *stage, const struct j
     return true;
 }
 
-bool queue_import_commit(struct family *f, const struct job_stage *stage, const struct job_item *head)
+bool queue_import_commit(struct op_context *cx, const struct job_stage *stage, const struct job_item *head)
 {
     struct job_queue q;
-    if (job_queue_open(f, head->text[FIELD_NAME], &q)) {
+    if (job_queue_open(cx, head->text[FIELD_NAME], &q)) {
         job_ids_retire(&q);
         job_queue_delete(&q);
-        job_queue_open(f, head->text[FIELD_NAME], &q);
+        job_queue_open(cx, head->text[FIELD_NAME], &q);
     }
     if (!queue_demand(&q))
         return false;
@@ -355,11 +355,11 @@ bool queue_import_commit(struct family *f, const struct job_stage *stage, const 
             q.fields[i] = head->number[head_fields[i]];
     q.fields[QUEUE_DEFINED] = head->number[FIELD_DEFINED];
     queue_rate_adjust_period(&q);
-    if (f->level >= LEVEL_FOURTH && q.fields[QUEUE_PER_GROUP] != STAGED_PER_GROUP)
+    if (cx->level >= LEVEL_FOURTH && q.fields[QUEUE_PER_GROUP] != STAGED_PER_GROUP)
         job_groups_apply_limit(&q, STAGED_PER_GROUP);
     if (q.fields[QUEUE_SEQUENCE] < sequence)
         q.fields[QUEUE_SEQUENCE] = sequence;
-    q.due_ms = jobs_after_ms(f, 0); /* The timer then finds the real deadline. */
+    q.due_ms = jobs_after_ms(cx, 0); /* The timer then finds the real deadline. */
     job_queue_close(&q);
     return true;
 }

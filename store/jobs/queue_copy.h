@@ -4,5 +4,5 @@
 #include "store/records/job_export.h"
 
 bool queue_export(struct job_export *e, struct bytes name);
-bool queue_import_part(struct family *f, struct job_stage *stage, const struct job_item *part);
-bool queue_import_commit(struct family *f, const struct job_stage *stage, const struct job_item *head);
+bool queue_import_part(struct op_context *cx, struct job_stage *stage, const struct job_item *part);
+bool queue_import_commit(struct op_context *cx, const struct job_stage *stage, const struct job_item *head);

@@ -13,7 +13,7 @@ static void record_in_run(struct job_queue *q, const struct job *job, enum run_a
 {
     struct job_key name;
     struct workflow w;
-    if (q->f->level < LEVEL_FIFTH || !workflow_job_open_run(q, job, &name, &w) || w.run.state == WORKFLOW_DONE)
+    if (q->cx->level < LEVEL_FIFTH || !workflow_job_open_run(q, job, &name, &w) || w.run.state == WORKFLOW_DONE)
         return;
     workflow_events_add(&w, action, VIA_QUEUE);
     workflow_close(&w);
@@ -21,12 +21,12 @@ static void record_in_run(struct job_queue *q, const struct job *job, enum run_a
 
 /* ---- Canceling ---- */
 
-static void queue_op_cancel(struct family *f, const struct command *c)
+static void queue_op_cancel(struct op_context *cx, const struct command *c)
 {
     struct job_args a;
     struct job_queue q;
     struct job job;
-    if (!jobs_read_args(f, c, &a) || !queue_demand_job(f, &a, &q, &job))
+    if (!jobs_read_args(cx, c, &a) || !queue_demand_job(cx, &a, &q, &job))
         return;
     struct job_key name;
     struct workflow run;
@@ -34,7 +34,7 @@ static void queue_op_cancel(struct family *f, const struct command *c)
         workflow_reply_to_cancel(&run, false, VIA_QUEUE);
         return;
     }
-    outcome_int(f->out, !job_state_is_finished(job.state));
+    outcome_int(cx->out, !job_state_is_finished(job.state));
     if (job_state_is_finished(job.state))
         return;
     record_in_run(&q, &job, RUN_CANCELED);
@@ -54,29 +54,29 @@ static bool cancel_open_job(struct job_queue *q, struct job *job)
     }
     job_queue_close(q); /* The run changes its job. */
     bool has_changed = workflow_cancel(&run, false, VIA_QUEUE);
-    job_queue_open(q->f, q->name, q);
+    job_queue_open(q->cx, q->name, q);
     return has_changed;
 }
 
-static void queue_op_cancel_many(struct family *f, const struct command *c)
+static void queue_op_cancel_many(struct op_context *cx, const struct command *c)
 {
     struct job_args a;
     struct job_queue q;
     struct job job;
     struct queue_scan scan;
     int64_t n_canceled = 0;
-    if (!jobs_read_args(f, c, &a) || !queue_scan_begin(f, &a, (enum job_state)a.number[ARG_OPEN_STATE], &q, &scan))
+    if (!jobs_read_args(cx, c, &a) || !queue_scan_begin(cx, &a, (enum job_state)a.number[ARG_OPEN_STATE], &q, &scan))
         return;
     int64_t count = a.has[ARG_COUNT] ? a.number[ARG_COUNT] : JOB_PAGE_MAX;
-    uint64_t work_max = f->work.done + JOBS_PAGE_WORK;
-    while (n_canceled < count && f->work.done < work_max && queue_scan_next(&q, &scan, &job))
+    uint64_t work_max = cx->work.done + JOBS_PAGE_WORK;
+    while (n_canceled < count && cx->work.done < work_max && queue_scan_next(&q, &scan, &job))
         if (queue_scan_covers(&scan, &job) && queue_job_is_selected(&q, &job, &a))
             n_canceled += cancel_open_job(&q, &job);
     if (n_canceled > 0)
         job_queue_close(&q);
-    outcome_map(f->out, 2);
-    queue_scan_reply_cursor(f, &scan);
-    jobs_reply_int(f, "canceled", n_canceled);
+    outcome_map(cx->out, 2);
+    queue_scan_reply_cursor(cx, &scan);
+    jobs_reply_int(cx, "canceled", n_canceled);
 }
 
 /* ---- Retrying ---- */
@@ -86,8 +86,8 @@ static void queue_revive(struct job_queue *q, struct job *job)
 {
     job->attempt = 0;
     job->finished_ms = 0;
-    if (q->f->level >= LEVEL_FOURTH)
-        job->retried_ms = jobs_time_ms(q->f);
+    if (q->cx->level >= LEVEL_FOURTH)
+        job->retried_ms = jobs_time_ms(q->cx);
     job_queue_requeue(q, job, 0);
     record_in_run(q, job, RUN_RETRIED);
 }
@@ -111,22 +111,22 @@ static bool demand_revival(struct job_queue *q, const struct job *job)
         return false;
     const char *obstacle = admit_retry(q, job);
     if (obstacle != NULL)
-        jobs_refuse(q->f, "REFUSED cannot retry job '%.*s' of queue '%.*s': %s", SHOW(job->id), SHOW(q->name),
+        jobs_refuse(q->cx, "REFUSED cannot retry job '%.*s' of queue '%.*s': %s", SHOW(job->id), SHOW(q->name),
                     obstacle);
     return obstacle == NULL;
 }
 
 /* A job that is done stays done, so that its effects happen once. */
-static void queue_op_retry(struct family *f, const struct command *c)
+static void queue_op_retry(struct op_context *cx, const struct command *c)
 {
     struct job_args a;
     struct job_queue q;
     struct job job;
-    if (!jobs_read_args(f, c, &a) || !queue_demand_job(f, &a, &q, &job))
+    if (!jobs_read_args(cx, c, &a) || !queue_demand_job(cx, &a, &q, &job))
         return;
     bool starts_over = job.state == JOB_DEAD || job.state == JOB_CANCELED;
     if (!starts_over && job.state != JOB_DELAYED) {
-        outcome_int(f->out, 0);
+        outcome_int(cx->out, 0);
         return;
     }
     if (starts_over && !demand_revival(&q, &job))
@@ -138,10 +138,10 @@ static void queue_op_retry(struct family *f, const struct command *c)
         record_in_run(&q, &job, RUN_RETRIED);
     }
     job_queue_close(&q);
-    outcome_int(f->out, 1);
+    outcome_int(cx->out, 1);
 }
 
-static void queue_op_retry_many(struct family *f, const struct command *c)
+static void queue_op_retry_many(struct op_context *cx, const struct command *c)
 {
     struct job_args a;
     struct job_queue q;
@@ -149,13 +149,13 @@ static void queue_op_retry_many(struct family *f, const struct command *c)
     struct queue_scan scan;
     int64_t n_retried = 0, n_skipped = 0;
     const char *reason = "";
-    if (!jobs_read_args(f, c, &a) || !queue_scan_begin(f, &a, JOB_DEAD, &q, &scan))
+    if (!jobs_read_args(cx, c, &a) || !queue_scan_begin(cx, &a, JOB_DEAD, &q, &scan))
         return;
     if (q.fields[JOB_DEAD] > 0 && !queue_demand_room(&q, 1))
         return;
     int64_t count = a.has[ARG_COUNT] ? a.number[ARG_COUNT] : JOB_PAGE_MAX;
-    uint64_t work_max = f->work.done + JOBS_PAGE_WORK;
-    while (n_retried < count && job_queue_unfinished(&q) < q.fields[QUEUE_MAX_JOBS] && f->work.done < work_max &&
+    uint64_t work_max = cx->work.done + JOBS_PAGE_WORK;
+    while (n_retried < count && job_queue_unfinished(&q) < q.fields[QUEUE_MAX_JOBS] && cx->work.done < work_max &&
            queue_scan_next(&q, &scan, &job)) {
         if (!queue_job_is_selected(&q, &job, &a))
             continue;
@@ -169,11 +169,11 @@ static void queue_op_retry_many(struct family *f, const struct command *c)
     scan.has_ended = scan.has_ended || q.fields[JOB_DEAD] == 0;
     if (n_retried > 0)
         job_queue_close(&q);
-    outcome_map(f->out, 4);
-    queue_scan_reply_cursor(f, &scan);
-    jobs_reply_int(f, "retried", n_retried);
-    jobs_reply_int(f, "skipped", n_skipped);
-    jobs_reply_text_or_nil(f, "skip-reason", bytes_of_text(reason));
+    outcome_map(cx->out, 4);
+    queue_scan_reply_cursor(cx, &scan);
+    jobs_reply_int(cx, "retried", n_retried);
+    jobs_reply_int(cx, "skipped", n_skipped);
+    jobs_reply_text_or_nil(cx, "skip-reason", bytes_of_text(reason));
 }
 
 /* ---- Deleting a queue ---- */
@@ -185,7 +185,7 @@ static bool has_too_many_holds(struct job_queue *q)
     struct job_key workflow;
     uint64_t n = 0;
     for (struct job_cursor at = {0}; n <= DELETED_HOLDS_MAX && job_queue_seek(q, JOB_ACTIVE, at, &job);) {
-        n += 1 + workflows_of_job(q->f, job.token, &workflow);
+        n += 1 + workflows_of_job(q->cx, job.token, &workflow);
         at = (struct job_cursor){job.at_ms, job.sequence + 1};
     }
     return n > DELETED_HOLDS_MAX;
@@ -196,7 +196,7 @@ static void delete_all_but_settings(struct job_queue *q)
 {
     struct job_queue next;
     job_queue_delete(q);
-    job_queue_open(q->f, q->name, &next);
+    job_queue_open(q->cx, q->name, &next);
     if (!job_queue_create_again(&next))
         return;
     for (enum queue_field setting = QUEUE_ATTEMPTS; setting < QUEUE_SETTINGS_END; setting++)
@@ -205,30 +205,30 @@ static void delete_all_but_settings(struct job_queue *q)
     job_queue_close(&next);
 }
 
-static void queue_op_delete(struct family *f, const struct command *c)
+static void queue_op_delete(struct op_context *cx, const struct command *c)
 {
     struct job_args a;
     struct job_queue q;
-    if (!jobs_read_args(f, c, &a))
+    if (!jobs_read_args(cx, c, &a))
         return;
-    bool exists = job_queue_open(f, a.text[ARG_NAME], &q);
+    bool exists = job_queue_open(cx, a.text[ARG_NAME], &q);
     if (job_queue_unfinished(&q) > 0 && !a.has[ARG_FORCE]) {
-        jobs_refuse(f, "REFUSED queue '%.*s' has %lld unfinished jobs; use FORCE to delete them too", SHOW(q.name),
+        jobs_refuse(cx, "REFUSED queue '%.*s' has %lld unfinished jobs; use FORCE to delete them too", SHOW(q.name),
                     (long long)job_queue_unfinished(&q));
         return;
     }
     if (has_too_many_holds(&q)) {
-        jobs_refuse(f,
+        jobs_refuse(cx,
                     "REFUSED queue '%.*s' has too many active jobs and workflows to be deleted (limit: %d); pause the "
                     "queue, and cancel the jobs or wait for them",
                     SHOW(q.name), DELETED_HOLDS_MAX);
         return;
     }
-    if (f->level >= LEVEL_FIFTH && job_queue_has_settings(&q) && queue_roster_has_workers(&q))
+    if (cx->level >= LEVEL_FIFTH && job_queue_has_settings(&q) && queue_roster_has_workers(&q))
         delete_all_but_settings(&q);
     else if (exists)
         job_queue_delete(&q);
-    outcome_int(f->out, exists);
+    outcome_int(cx->out, exists);
 }
 
 const struct op_row queue_run_ops[] = {

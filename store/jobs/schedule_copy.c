@@ -60,7 +60,7 @@ bool schedule_export(struct job_export *e, struct bytes name)
 {
     struct schedule s;
     char rule[ZONE_RULE_BYTES], changes[ZONE_LISTED_BYTES];
-    if (!schedule_load(e->f, name, &s))
+    if (!schedule_load(e->cx, name, &s))
         return false; /* A read has failed. */
     job_export_begin(e, ITEM_SCHEDULE, name);
     for (enum schedule_text which = 0; which < SCHEDULE_TEXTS; which++)
@@ -76,14 +76,14 @@ bool schedule_export(struct job_export *e, struct bytes name)
         job_export_number(e, FIELD_WATCHED_AT, s.fields[SCHEDULE_WATCHED_S] * 1000);
     job_export_nonempty(e, FIELD_FORMER_QUEUE, job_key_bytes(&s.former_queue));
     export_ranges(e, &s);
-    int64_t next_s = s.fields[SCHEDULE_PAUSED] ? CRON_NEVER : schedule_next_s(e->f, &s, s.fields[SCHEDULE_CURSOR_S]);
+    int64_t next_s = s.fields[SCHEDULE_PAUSED] ? CRON_NEVER : schedule_next_s(e->cx, &s, s.fields[SCHEDULE_CURSOR_S]);
     if (next_s != CRON_NEVER)
         job_export_number(e, FIELD_NEXT_AT, next_s * 1000);
-    job_export_nonempty(e, FIELD_PAYLOAD, schedule_payload(e->f, name));
+    job_export_nonempty(e, FIELD_PAYLOAD, schedule_payload(e->cx, name));
     return job_export_end(e);
 }
 
-bool schedule_import(struct family *f, const struct job_stage *unused, const struct job_item *item)
+bool schedule_import(struct op_context *cx, const struct job_stage *unused, const struct job_item *item)
 {
     struct schedule s = {.name = item->text[FIELD_NAME]};
     (void)unused;
@@ -100,11 +100,11 @@ bool schedule_import(struct family *f, const struct job_stage *unused, const str
     s.fields[SCHEDULE_N_RANGES] = job_item_ranges(item, &s.fields[SCHEDULE_RANGES]);
     s.fields[SCHEDULE_WATCHED_S] = s.fields[SCHEDULE_CURSOR_S];
     if (!item->has[FIELD_HANDLED_AT])
-        schedule_begin_now(f, &s);
+        schedule_begin_now(cx, &s);
     if (item->has[FIELD_WATCHED_AT])
         s.fields[SCHEDULE_WATCHED_S] = item->number[FIELD_WATCHED_AT] / 1000;
     job_key_add(&s.former_queue, item->text[FIELD_FORMER_QUEUE]);
-    return schedule_define(f, &s, item->text[FIELD_PAYLOAD]);
+    return schedule_define(cx, &s, item->text[FIELD_PAYLOAD]);
 }
 
 /* ---- Claims ---- */
@@ -112,7 +112,7 @@ bool schedule_import(struct family *f, const struct job_stage *unused, const str
 bool period_claim_export(struct job_export *e, struct bytes name)
 {
     struct period_claim claim;
-    if (!period_claim_load(e->f, name, &claim))
+    if (!period_claim_load(e->cx, name, &claim))
         return true; /* It has expired. */
     job_export_begin(e, ITEM_DUE, name);
     job_export_number(e, FIELD_STARTED_AT, claim.start_ms);
@@ -121,10 +121,10 @@ bool period_claim_export(struct job_export *e, struct bytes name)
 }
 
 /* The claim of a later period is never replaced, because its task would then run again. */
-bool period_claim_import(struct family *f, const struct job_stage *unused, const struct job_item *item)
+bool period_claim_import(struct op_context *cx, const struct job_stage *unused, const struct job_item *item)
 {
     struct period_claim own, claim = {.start_ms = item->number[FIELD_STARTED_AT], .keep_ms = item->number[FIELD_KEEP]};
     (void)unused;
-    return (period_claim_load(f, item->text[FIELD_NAME], &own) && own.start_ms > claim.start_ms) ||
-           period_claim_restore(f, item->text[FIELD_NAME], &claim);
+    return (period_claim_load(cx, item->text[FIELD_NAME], &own) && own.start_ms > claim.start_ms) ||
+           period_claim_restore(cx, item->text[FIELD_NAME], &claim);
 }

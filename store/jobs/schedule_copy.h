@@ -5,6 +5,6 @@
 #include "store/records/job_export.h"
 
 bool schedule_export(struct job_export *e, struct bytes name);
-bool schedule_import(struct family *f, const struct job_stage *unused, const struct job_item *item);
+bool schedule_import(struct op_context *cx, const struct job_stage *unused, const struct job_item *item);
 bool period_claim_export(struct job_export *e, struct bytes name);
-bool period_claim_import(struct family *f, const struct job_stage *unused, const struct job_item *item);
+bool period_claim_import(struct op_context *cx, const struct job_stage *unused, const struct job_item *item);

@@ -188,7 +188,7 @@ bool workflow_export(struct job_export *e, struct bytes name)
     struct workflow_step step;
     struct workflow_signal signal;
     struct job_name id;
-    workflow_open(e->f, name, &w);
+    workflow_open(e->cx, name, &w);
     bool ok = export_run(e, &w);
     for (uint32_t position = 1; ok && workflow_step(&w, position, &step); position++)
         ok = export_step(e, &w, &step);
@@ -208,7 +208,7 @@ static void take_stage(struct workflow *w, const struct job_stage *stage)
 {
     w->run.current = w->run.n_steps = (uint32_t)stage->numbers[STAGED_STEPS];
     w->run.n_signals = (uint32_t)stage->numbers[STAGED_SIGNALS];
-    job_tree_open(w->f, stage->refs[0], &w->tree);
+    job_tree_open(w->cx, stage->refs[0], &w->tree);
 }
 
 static void import_texts(struct workflow *w, uint32_t position, const struct job_item *item)
@@ -231,11 +231,11 @@ static void import_map(struct workflow *w, struct workflow_step *step, const str
                                .priority = (int32_t)n[FIELD_PRIORITY],
                                .attempts = (uint32_t)n[FIELD_JOB_ATTEMPTS],
                                .timeout_ms = item->has[FIELD_TIMEOUT] ? n[FIELD_TIMEOUT] : -1,
-                               .check_ms = jobs_after_ms(w->f, MAP_CHECK_MS)};
+                               .check_ms = jobs_after_ms(w->cx, MAP_CHECK_MS)};
     job_key_add(&map.queue, item->text[FIELD_QUEUE]);
     workflow_map_store(w, &map);
     if (step->state == STEP_MAPPING)
-        step->due_ms = jobs_after_ms(w->f, MAP_PAUSE_MS);
+        step->due_ms = jobs_after_ms(w->cx, MAP_PAUSE_MS);
 }
 
 /* The sender of a step or a signal. Empty: it has none. */
@@ -249,7 +249,7 @@ static struct bytes encode_sender(const struct job_item *item, uint32_t position
 
 static bool refuse_part(struct workflow *w, const char *reason)
 {
-    jobs_refuse(w->f, "ERR workflow '%.*s': %s", SHOW(w->name), reason);
+    jobs_refuse(w->cx, "ERR workflow '%.*s': %s", SHOW(w->name), reason);
     return false;
 }
 
@@ -273,14 +273,14 @@ static bool import_step(struct workflow *w, struct job_stage *stage, const struc
                                  .has_writes = n[FIELD_HAS_WRITES] != 0,
                                  .is_named = n[FIELD_NAMED] != 0};
     struct workflow_step other;
-    step.has_items = w->f->level >= LEVEL_FIFTH && step.kind == STEP_KIND_UNDO && item->has[FIELD_QUEUE];
+    step.has_items = w->cx->level >= LEVEL_FIFTH && step.kind == STEP_KIND_UNDO && item->has[FIELD_QUEUE];
     /* The lock's holder may be imported later, so a waiter asks again only when its timer has woken its job. */
     if (step.kind == STEP_KIND_LOCK && !workflow_step_is_finished(&step) && !workflow_step_regains_lock(&step)) {
         step.state = STEP_READY;
-        step.due_ms = jobs_after_ms(w->f, LOCK_PAUSE_MS);
+        step.due_ms = jobs_after_ms(w->cx, LOCK_PAUSE_MS);
     }
     bool blocks = workflow_step_blocks(&step) && step.state != STEP_LOCKING;
-    bool is_active = w->f->level >= LEVEL_FOURTH && (step.state == STEP_RUNNING || blocks);
+    bool is_active = w->cx->level >= LEVEL_FOURTH && (step.state == STEP_RUNNING || blocks);
     if (is_active && stage->numbers[STAGED_ACTIVE] != 0)
         return refuse_part(w, "two steps are running or blocked");
     if (step.is_named && workflow_find_step(w, step.kind, item->text[FIELD_ID], item->text[FIELD_KEY], &other))
@@ -291,7 +291,7 @@ static bool import_step(struct workflow *w, struct job_stage *stage, const struc
     if (is_active)
         stage->numbers[STAGED_ACTIVE] = step.position;
     if (blocks && (item->has[FIELD_DUE_IN] || step.state != STEP_WAITING))
-        step.due_ms = jobs_after_ms(w->f, n[FIELD_DUE_IN]);
+        step.due_ms = jobs_after_ms(w->cx, n[FIELD_DUE_IN]);
     job_name_set(&step.name, item->text[FIELD_ID]);
     job_name_set(&step.key, item->text[FIELD_KEY]);
     if (workflow_step_is_map(&step))
@@ -334,7 +334,7 @@ static void import_attempt(struct workflow *w, const struct job_item *item)
     const struct past_attempt attempt = attempt_history_from_item(item);
     struct bytes history;
     workflow_text(w, w->run.n_steps, WORKFLOW_HISTORY, &history);
-    workflow_set_text(w, w->run.n_steps, WORKFLOW_HISTORY, attempt_history_add(w->f, history, &attempt));
+    workflow_set_text(w, w->run.n_steps, WORKFLOW_HISTORY, attempt_history_add(w->cx, history, &attempt));
 }
 
 static void import_signal(struct workflow *w, const struct job_item *item)
@@ -357,11 +357,11 @@ static bool demand_place(struct workflow *w, const struct job_item *part)
     return job_item_add_to_run(&before, part, error) || refuse_part(w, error);
 }
 
-bool workflow_import_part(struct family *f, struct job_stage *stage, const struct job_item *part)
+bool workflow_import_part(struct op_context *cx, struct job_stage *stage, const struct job_item *part)
 {
     struct workflow w;
     struct run_event event = run_event_from_item(part);
-    workflow_open(f, part->text[FIELD_NAME], &w); /* The run of that name is not changed. */
+    workflow_open(cx, part->text[FIELD_NAME], &w); /* The run of that name is not changed. */
     take_stage(&w, stage);
     if (!demand_place(&w, part))
         return false;
@@ -390,13 +390,13 @@ static void describe_run(struct workflow *w, const struct job_item *head)
     run->result_type = (enum value_type)n[FIELD_RESULT_TYPE];
     run->starts = (uint64_t)n[FIELD_STARTS];
     run->keep_ms = head->has[FIELD_KEEP] ? n[FIELD_KEEP] : run->keep_ms;
-    run->removal_ms = jobs_after_ms(w->f, head->has[FIELD_DUE_IN] ? n[FIELD_DUE_IN] : run->keep_ms);
+    run->removal_ms = jobs_after_ms(w->cx, head->has[FIELD_DUE_IN] ? n[FIELD_DUE_IN] : run->keep_ms);
     run->created_ms = n[FIELD_CREATED_AT];
     run->changed_ms = n[FIELD_CHANGED_AT];
     run->finished_ms = n[FIELD_FINISHED_AT];
     run->has_bug = n[FIELD_BUG] && run->state == WORKFLOW_STOPPED;
     run->time_limit_ms = n[FIELD_TIME_LIMIT];
-    run->deadline_ms = jobs_after_ms(w->f, n[head->has[FIELD_DEADLINE_IN] ? FIELD_DEADLINE_IN : FIELD_TIME_LIMIT]);
+    run->deadline_ms = jobs_after_ms(w->cx, n[head->has[FIELD_DEADLINE_IN] ? FIELD_DEADLINE_IN : FIELD_TIME_LIMIT]);
     if (!head->has[FIELD_QUEUE] || !head->has[FIELD_ID])
         return;
     job_name_set(&run->job_id, head->text[FIELD_ID]);
@@ -439,13 +439,13 @@ static void import_level_4(struct workflow *w, const struct job_stage *stage, co
 }
 
 /* False: the error has been replied. */
-static bool demand_consistent(struct family *f, const struct job_stage *stage, const struct job_item *head)
+static bool demand_consistent(struct op_context *cx, const struct job_stage *stage, const struct job_item *head)
 {
     struct workflow w;
     struct workflow_step step;
-    if (f->level < LEVEL_FOURTH)
+    if (cx->level < LEVEL_FOURTH)
         return true;
-    workflow_open(f, head->text[FIELD_NAME], &w);
+    workflow_open(cx, head->text[FIELD_NAME], &w);
     take_stage(&w, stage);
     bool is_mapping = workflow_step(&w, (uint32_t)stage->numbers[STAGED_ACTIVE], &step) && step.state == STEP_MAPPING;
     if ((is_mapping || head->has[FIELD_ENDING]) && has_removal((enum workflow_state)head->number[FIELD_STATE]))
@@ -453,20 +453,20 @@ static bool demand_consistent(struct family *f, const struct job_stage *stage, c
     if (head->number[FIELD_DEFINED] &&
         (!head->has[FIELD_QUEUE] || !head->has[FIELD_ID] || head->number[FIELD_STATE] == WORKFLOW_PENDING))
         return refuse_part(&w, "a defined run needs the fields queue and job, and cannot be pending");
-    if (f->level >= LEVEL_FIFTH && workflow_locks_count(&w) > WORKFLOW_LOCKS_MAX)
+    if (cx->level >= LEVEL_FIFTH && workflow_locks_count(&w) > WORKFLOW_LOCKS_MAX)
         return refuse_part(&w, "the run holds too many locks");
     return true;
 }
 
-bool workflow_import_commit(struct family *f, const struct job_stage *stage, const struct job_item *head)
+bool workflow_import_commit(struct op_context *cx, const struct job_stage *stage, const struct job_item *head)
 {
     struct workflow w;
     struct workflow_step last;
-    if (!demand_consistent(f, stage, head))
+    if (!demand_consistent(cx, stage, head))
         return false;
-    if (workflow_open(f, head->text[FIELD_NAME], &w)) {
+    if (workflow_open(cx, head->text[FIELD_NAME], &w)) {
         workflow_delete(&w);
-        workflow_open(f, head->text[FIELD_NAME], &w);
+        workflow_open(cx, head->text[FIELD_NAME], &w);
     }
     if (!workflow_demand_creation(&w))
         return false;
@@ -474,12 +474,12 @@ bool workflow_import_commit(struct family *f, const struct job_stage *stage, con
         take_stage(&w, stage);
     describe_run(&w, head);
     import_texts(&w, 0, head);
-    if (f->level >= LEVEL_FOURTH)
+    if (cx->level >= LEVEL_FOURTH)
         import_level_4(&w, stage, head);
     /* An edited file may have a running step in a run of another state. Only a worker can have such a step. */
     if (w.run.state == WORKFLOW_RUNNING || (workflow_current_step(&w, &last) && last.state == STEP_RUNNING))
         workflow_interrupt(&w, bytes_of_text("the workflow was restored from a copy"));
-    if (f->level >= LEVEL_FIFTH)
+    if (cx->level >= LEVEL_FIFTH)
         workflow_locks_rebuild(&w, w.run.n_steps + 1);
     if (w.run.state == WORKFLOW_STOPPED)
         workflow_locks_restore(&w);

@@ -1,6 +1,6 @@
 /* await.c - WAITFOR's look: is the key as somebody wants it? If not, the answer is a LATER that holds the question, to
  * be asked again by the node that waits, of its own state, whenever the key has changed after the revision told. */
-#include "store/context/family.h"
+#include "store/context/op.h"
 
 enum { NUM_MODE, NUM_VERSION, NUM_TIMEOUT };
 
@@ -11,7 +11,7 @@ static bool await_holds(const struct row *row, const struct command *c)
         return row != NULL && row->version > (uint64_t)c->nums[NUM_VERSION];
     case AWAIT_EQ:
         return row != NULL && value_kind(row->type) == KIND_STRING && c->n_args == 2 &&
-               bytes_equal(family_value(row), c->args[1]);
+               bytes_equal(row_bytes(row), c->args[1]);
     case AWAIT_ABSENT:
         return row == NULL;
     case AWAIT_EXISTS:
@@ -20,34 +20,34 @@ static bool await_holds(const struct row *row, const struct command *c)
     return false;
 }
 
-static void await_answer(struct family *f, const struct row *row)
+static void await_answer(struct op_context *cx, const struct row *row)
 {
-    outcome_array(f->out, 2);
+    outcome_array(cx->out, 2);
     if (row != NULL && value_kind(row->type) == KIND_STRING)
-        family_answer_value(f, row);
+        op_reply_value(cx, row);
     else
-        outcome_nil(f->out);
-    outcome_int(f->out, row == NULL ? 0 : (int64_t)row->version);
+        outcome_nil(cx->out);
+    outcome_int(cx->out, row == NULL ? 0 : (int64_t)row->version);
 }
 
 /* Inside a transaction or another command nothing waits. */
-static void await_look(struct family *f, const struct command *c)
+static void await_look(struct op_context *cx, const struct command *c)
 {
-    const struct row *row = family_live(f, c->args[0]);
+    const struct row *row = key_find(cx, c->args[0]);
     if (await_holds(row, c)) {
-        await_answer(f, row);
+        await_answer(cx, row);
         return;
     }
-    if (f->at_once || f->depth > 0 || c->nums[NUM_TIMEOUT] <= 0) {
-        outcome_nil(f->out);
+    if (cx->at_once || cx->depth > 0 || c->nums[NUM_TIMEOUT] <= 0) {
+        outcome_nil(cx->out);
         return;
     }
     struct buf again = {0};
     if (command_add(&again, c->op, c->flags, c->nums, c->n_nums, c->args, c->n_args) < 0) {
-        f->out->failed = true;
+        cx->out->failed = true;
     } else {
-        command_set_database(again.base, f->database);
-        outcome_later(f->out, *f->revision, (uint64_t)c->nums[NUM_TIMEOUT], again.base, again.len);
+        command_set_database(again.base, cx->database);
+        outcome_later(cx->out, *cx->revision, (uint64_t)c->nums[NUM_TIMEOUT], again.base, again.len);
     }
     buf_release(&again);
 }

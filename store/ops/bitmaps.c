@@ -12,7 +12,7 @@ __extension__ typedef __int128 wide_int; /* Holds the sum of any field and any i
 
 static struct bytes value_or_empty(const struct row *row)
 {
-    return row == NULL ? bytes_at("", 0) : family_value(row);
+    return row == NULL ? bytes_at("", 0) : row_bytes(row);
 }
 
 static bool bit_at(struct bytes value, uint64_t offset)
@@ -21,18 +21,18 @@ static bool bit_at(struct bytes value, uint64_t offset)
 }
 
 /* Begins an edit of a string that has at least len bytes. False: the error has been replied, or memory ran out. */
-static bool begin_edit(struct string_edit *e, struct family *f, struct bytes key, const struct row *row, size_t len,
-                       size_t n_writes)
+static bool begin_edit(struct string_edit *e, struct op_context *cx, struct bytes key, const struct row *row,
+                       size_t len, size_t n_writes)
 {
     size_t old_len = value_or_empty(row).len;
-    if (len > old_len && len > f->value_bytes_max) {
-        family_refuse_too_long(f, f->value_bytes_max);
+    if (len > old_len && len > cx->value_bytes_max) {
+        op_refuse_too_long(cx, cx->value_bytes_max);
         return false;
     }
     len = len > old_len ? len : old_len;
-    if (!family_may_grow(f, len - old_len) || !string_edit_begin(e, f, key, row, len, n_writes))
+    if (!footprint_may_grow(cx, len - old_len) || !string_edit_begin(e, cx, key, row, len, n_writes))
         return false;
-    work_add(&f->work, e->copy != NULL ? len / WORK_BYTES_A_UNIT : 0);
+    work_add(&cx->work, e->copy != NULL ? len / WORK_BYTES_A_UNIT : 0);
     return true;
 }
 
@@ -52,25 +52,25 @@ static void write_bits(struct string_edit *e, uint64_t offset, unsigned n_bits, 
 
 /* ---- Single bits ---- */
 
-static void bitmaps_get(struct family *f, const struct command *c)
+static void bitmaps_get(struct op_context *cx, const struct command *c)
 {
-    outcome_int(f->out, bit_at(value_or_empty(family_live(f, c->args[0])), (uint64_t)c->nums[0]));
+    outcome_int(cx->out, bit_at(value_or_empty(key_find(cx, c->args[0])), (uint64_t)c->nums[0]));
 }
 
-static void bitmaps_set(struct family *f, const struct command *c)
+static void bitmaps_set(struct op_context *cx, const struct command *c)
 {
-    const struct row *row = family_live_for_write(f, c->args[0]);
+    const struct row *row = key_find_for_write(cx, c->args[0]);
     struct bytes old = value_or_empty(row);
     uint64_t offset = (uint64_t)c->nums[0];
     bool was = bit_at(old, offset), bit = c->nums[1] != 0;
     if (was != bit || offset / 8 >= old.len) {
         struct string_edit e;
-        if (!begin_edit(&e, f, c->args[0], row, offset / 8 + 1, 1))
+        if (!begin_edit(&e, cx, c->args[0], row, offset / 8 + 1, 1))
             return;
         write_bits(&e, offset, 1, bit);
         string_edit_end(&e);
     }
-    outcome_int(f->out, was);
+    outcome_int(cx->out, was);
 }
 
 /* ---- Ranges ---- */
@@ -99,13 +99,13 @@ static bool has_whole_word(struct range r)
     return r.begin % 8 == 0 && r.end - r.begin >= 64;
 }
 
-static void bitmaps_count(struct family *f, const struct command *c)
+static void bitmaps_count(struct op_context *cx, const struct command *c)
 {
-    struct bytes value = value_or_empty(family_live(f, c->args[0]));
+    struct bytes value = value_or_empty(key_find(cx, c->args[0]));
     bool is_crossed = c->nums[0] < 0 && c->nums[1] < c->nums[0]; /* Clamping could hide it. */
     struct range r = is_crossed ? (struct range){0, 0} : range_of(value, c->nums);
     int64_t n = 0;
-    if (!family_step(f, (r.end - r.begin) / 8 / SCANNED_BYTES_A_UNIT))
+    if (!op_step(cx, (r.end - r.begin) / 8 / SCANNED_BYTES_A_UNIT))
         return;
     while (r.begin < r.end) {
         for (; has_whole_word(r); r.begin += 64)
@@ -113,7 +113,7 @@ static void bitmaps_count(struct family *f, const struct command *c)
         if (r.begin < r.end)
             n += bit_at(value, r.begin++);
     }
-    outcome_int(f->out, n);
+    outcome_int(cx->out, n);
 }
 
 /* Returns r.end if there is no such bit. */
@@ -128,19 +128,19 @@ static uint64_t find_bit(struct bytes value, struct range r, bool bit)
     return r.begin;
 }
 
-static void bitmaps_position(struct family *f, const struct command *c)
+static void bitmaps_position(struct op_context *cx, const struct command *c)
 {
-    const struct row *row = family_live(f, c->args[0]);
+    const struct row *row = key_find(cx, c->args[0]);
     bool bit = c->nums[3] != 0, has_end = c->nums[4] != 0;
     if (row == NULL) {
-        outcome_int(f->out, bit ? -1 : 0);
+        outcome_int(cx->out, bit ? -1 : 0);
         return;
     }
-    struct range r = range_of(family_value(row), c->nums);
-    uint64_t found = find_bit(family_value(row), r, bit);
-    work_add(&f->work, (found - r.begin) / 8 / SCANNED_BYTES_A_UNIT);
+    struct range r = range_of(row_bytes(row), c->nums);
+    uint64_t found = find_bit(row_bytes(row), r, bit);
+    work_add(&cx->work, (found - r.begin) / 8 / SCANNED_BYTES_A_UNIT);
     bool is_in_padding = !bit && !has_end && r.begin < r.end;
-    outcome_int(f->out, found < r.end || is_in_padding ? (int64_t)found : -1);
+    outcome_int(cx->out, found < r.end || is_in_padding ? (int64_t)found : -1);
 }
 
 /* ---- BITOP ---- */
@@ -162,36 +162,36 @@ static void combine(enum bitop operation, uint8_t *result, size_t len, struct by
 }
 
 /* NOT is computed as XOR with ones. False: the work limit was reached. */
-static bool combine_sources(struct family *f, const struct command *c, uint8_t *result, size_t len)
+static bool combine_sources(struct op_context *cx, const struct command *c, uint8_t *result, size_t len)
 {
     enum bitop operation = (enum bitop)c->nums[0];
     memset(result, operation == BITS_AND || operation == BITS_NOT ? 0xff : 0, len);
     for (uint32_t i = 1; i < c->n_args; i++) {
-        struct bytes source = value_or_empty(family_live(f, c->args[i]));
-        if (!family_step(f, (operation == BITS_AND ? len : source.len) / SCANNED_BYTES_A_UNIT))
+        struct bytes source = value_or_empty(key_find(cx, c->args[i]));
+        if (!op_step(cx, (operation == BITS_AND ? len : source.len) / SCANNED_BYTES_A_UNIT))
             break;
         combine(operation, result, len, source);
     }
-    return !family_reject_incomplete(f, f->out->len);
+    return !op_reject_incomplete(cx, cx->out->len);
 }
 
-static void bitmaps_combine(struct family *f, const struct command *c)
+static void bitmaps_combine(struct op_context *cx, const struct command *c)
 {
     const struct row *row;
     size_t len = 0;
-    for (uint32_t i = 1; i < c->n_args && (f->level < LEVEL_FOURTH || family_step(f, 0)); i++) {
-        if (!family_of_kind(f, c->args[i], KIND_STRING, &row))
+    for (uint32_t i = 1; i < c->n_args && (cx->level < LEVEL_FOURTH || op_step(cx, 0)); i++) {
+        if (!key_find_of_kind(cx, c->args[i], KIND_STRING, &row))
             return;
         len = row != NULL && row->value_len > len ? row->value_len : len;
     }
-    uint8_t *result = family_may_grow(f, len) ? family_scratch(f, len) : NULL;
-    if (result != NULL && combine_sources(f, c, result, len)) {
-        row = family_live_for_write(f, c->args[0]);
+    uint8_t *result = footprint_may_grow(cx, len) ? op_allocate(cx, len) : NULL;
+    if (result != NULL && combine_sources(cx, c, result, len)) {
+        row = key_find_for_write(cx, c->args[0]);
         if (len > 0)
-            family_overwrite(f, c->args[0], row, VALUE_RAW, bytes_at(result, len), EXPIRY_NEVER, 0);
+            key_overwrite(cx, c->args[0], row, VALUE_RAW, bytes_at(result, len), EXPIRY_NEVER, 0);
         else if (row != NULL)
-            family_delete(f, c->args[0], row);
-        outcome_int(f->out, (int64_t)len);
+            key_delete(cx, c->args[0], row);
+        outcome_int(cx->out, (int64_t)len);
     }
     free(result);
 }
@@ -230,47 +230,48 @@ static bool new_number(const struct bitfield *field, int64_t old, int64_t *ret)
 }
 
 /* `edit` is that of *value, or NULL if no subcommand writes. */
-static void run_fields(struct family *f, const struct command *c, const struct bytes *value, struct string_edit *edit)
+static void run_fields(struct op_context *cx, const struct command *c, const struct bytes *value,
+                       struct string_edit *edit)
 {
     struct bitfield_parser p = {c->args + 1, c->n_args - 1};
     struct bitfield field;
     while (bitfield_next(&p, &field) == BITFIELD_FOUND) {
         int64_t old = read_field(*value, &field), n;
-        work_add(&f->work, field.bits);
+        work_add(&cx->work, field.bits);
         if (field.verb == BITFIELD_GET || edit == NULL) {
-            outcome_int(f->out, old);
+            outcome_int(cx->out, old);
         } else if (new_number(&field, old, &n)) {
             if (n != old)
                 write_bits(edit, field.offset, field.bits, (uint64_t)n);
-            outcome_int(f->out, field.verb == BITFIELD_SET ? old : n);
+            outcome_int(cx->out, field.verb == BITFIELD_SET ? old : n);
         } else {
-            outcome_nil(f->out);
+            outcome_nil(cx->out);
         }
     }
 }
 
-static void write_fields(struct family *f, const struct command *c, const struct bitfield_summary *summary)
+static void write_fields(struct op_context *cx, const struct command *c, const struct bitfield_summary *summary)
 {
     struct string_edit e;
-    if (!begin_edit(&e, f, c->args[0], family_live_for_write(f, c->args[0]), summary->written_len, summary->n))
+    if (!begin_edit(&e, cx, c->args[0], key_find_for_write(cx, c->args[0]), summary->written_len, summary->n))
         return;
-    outcome_array(f->out, summary->n);
-    run_fields(f, c, &e.value, &e);
+    outcome_array(cx->out, summary->n);
+    run_fields(cx, c, &e.value, &e);
     string_edit_end(&e);
 }
 
-static void bitmaps_fields(struct family *f, const struct command *c)
+static void bitmaps_fields(struct op_context *cx, const struct command *c)
 {
     struct bitfield_summary summary;
     bool is_valid = bitfield_check(c->args + 1, c->n_args - 1, &summary) == BITFIELD_END;
     if (!is_valid || (summary.written_len > 0 && c->op == OP_BITFIELD_RO)) {
-        family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
+        op_refuse(cx, REFUSAL_UNKNOWN_COMMAND);
     } else if (summary.written_len > 0) {
-        write_fields(f, c, &summary);
+        write_fields(cx, c, &summary);
     } else {
-        outcome_array(f->out, summary.n);
-        struct bytes value = value_or_empty(family_live(f, c->args[0]));
-        run_fields(f, c, &value, NULL);
+        outcome_array(cx->out, summary.n);
+        struct bytes value = value_or_empty(key_find(cx, c->args[0]));
+        run_fields(cx, c, &value, NULL);
     }
 }
 

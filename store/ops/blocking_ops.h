@@ -1,6 +1,6 @@
 /* blocking_ops.h - the ops of sorted sets and streams that can block. */
 #pragma once
-#include "store/context/family.h"
+#include "store/context/op.h"
 
 /* The nums of OP_BZPOP and OP_BZMPOP. The first two are those of OP_ZMPOP. */
 enum {
@@ -12,5 +12,5 @@ enum {
 
 /* The number of elements that the key has for its waiters, or for those of one group. WAKEUP_EVERYBODY: their commands
  * would fail. */
-uint64_t blocking_zset_supply(struct family *f, struct bytes key);
-uint64_t blocking_group_supply(struct family *f, struct bytes key, struct bytes group);
+uint64_t blocking_zset_supply(struct op_context *cx, struct bytes key);
+uint64_t blocking_group_supply(struct op_context *cx, struct bytes key, struct bytes group);

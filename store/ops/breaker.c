@@ -13,7 +13,7 @@
  *     i64 each: when the last failures were, or when the probes that are out began, oldest first */
 #include "store/ops/breaker.h"
 #include "store/base/little.h"
-#include "store/context/family.h"
+#include "store/context/op.h"
 #include <string.h>
 
 enum { NUM_VERB, NUM_FAILURES, NUM_WINDOW, NUM_COOLDOWN, NUM_PROBES };
@@ -66,10 +66,10 @@ static int64_t ends_in_ms(const struct breaker *b)
     return from_ms - b->now_ms + b->cooldown_ms + b->window_ms;
 }
 
-static void breaker_write(struct family *f, struct bytes key, const struct row *old, const struct breaker *b)
+static void breaker_write(struct op_context *cx, struct bytes key, const struct row *old, const struct breaker *b)
 {
     size_t len = HEAD_BYTES + 8 * b->n;
-    uint8_t *value = family_kept(f, KEEP_VALUE, len);
+    uint8_t *value = op_scratch(cx, SCRATCH_VALUE, len);
     if (value == NULL)
         return;
     memset(value, 0, HEAD_BYTES);
@@ -77,18 +77,18 @@ static void breaker_write(struct family *f, struct bytes key, const struct row *
     little_put_u64(value + 8, (uint64_t)b->half_open_ms);
     for (size_t i = 0; i < b->n; i++)
         little_put_u64(value + HEAD_BYTES + 8 * i, (uint64_t)b->times[i]);
-    family_put(f, key, old, VALUE_BREAKER, (struct bytes){.base = value, .len = len},
-               family_expiry(f, ends_in_ms(b), 0));
+    key_put(cx, key, old, VALUE_BREAKER, (struct bytes){.base = value, .len = len},
+            expiry_from_now(cx, ends_in_ms(b), 0));
 }
 
-static void breaker_done(struct family *f, struct bytes key, const struct row *old, const struct breaker *b)
+static void breaker_done(struct op_context *cx, struct bytes key, const struct row *old, const struct breaker *b)
 {
     if (!b->changed)
         return;
     if (b->opened || b->n > 0)
-        breaker_write(f, key, old, b);
+        breaker_write(cx, key, old, b);
     else if (old != NULL)
-        family_delete(f, key, old);
+        key_delete(cx, key, old);
 }
 
 /* ---- What happens ---- */
@@ -173,14 +173,14 @@ static const char *act(struct breaker *b, enum breaker_verb verb)
     return standing(b);
 }
 
-static void answer(struct family *f, const struct breaker *b, const char *reason, bool allowed, int64_t ms)
+static void answer(struct op_context *cx, const struct breaker *b, const char *reason, bool allowed, int64_t ms)
 {
     const char *state = !b->opened ? "closed" : is_half_open(b) ? "half-open" : "open";
-    outcome_array(f->out, 4);
-    outcome_bulk_text(f->out, state);
-    outcome_bulk_text(f->out, reason);
-    outcome_int(f->out, allowed);
-    outcome_int(f->out, ms);
+    outcome_array(cx->out, 4);
+    outcome_bulk_text(cx->out, state);
+    outcome_bulk_text(cx->out, reason);
+    outcome_int(cx->out, allowed);
+    outcome_int(cx->out, ms);
 }
 
 /* ---- The command ---- */
@@ -195,19 +195,19 @@ static bool is_sound(const struct command *c)
            n[NUM_PROBES] <= BREAKER_PROBES_MAX;
 }
 
-static void breaker_run(struct family *f, const struct command *c)
+static void breaker_run(struct op_context *cx, const struct command *c)
 {
     if (!is_sound(c)) {
-        family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
+        op_refuse(cx, REFUSAL_UNKNOWN_COMMAND);
         return;
     }
     enum breaker_verb verb = (enum breaker_verb)c->nums[NUM_VERB];
-    const struct row *row = family_live_for_write(f, c->args[0]);
+    const struct row *row = key_find_for_write(cx, c->args[0]);
     struct breaker b = {.failures = c->nums[NUM_FAILURES],
                         .window_ms = c->nums[NUM_WINDOW],
                         .cooldown_ms = c->nums[NUM_COOLDOWN],
                         .probes = c->nums[NUM_PROBES],
-                        .now_ms = f->clock_ms < CLOCK_MS_MAX ? (int64_t)f->clock_ms : CLOCK_MS_MAX};
+                        .now_ms = cx->clock_ms < CLOCK_MS_MAX ? (int64_t)cx->clock_ms : CLOCK_MS_MAX};
     int64_t ms;
     breaker_read(&b, row);
     forget(&b, b.opened ? b.cooldown_ms : b.window_ms);
@@ -215,8 +215,8 @@ static void breaker_run(struct family *f, const struct command *c)
     bool allowed = may_call(&b, &ms);
     if (verb == BREAKER_ALLOW && allowed && b.opened)
         note_time(&b);
-    breaker_done(f, c->args[0], row, &b);
-    answer(f, &b, reason, allowed, ms);
+    breaker_done(cx, c->args[0], row, &b);
+    answer(cx, &b, reason, allowed, ms);
 }
 
 const struct op_row breaker_ops[] = {

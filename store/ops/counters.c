@@ -1,54 +1,54 @@
 /* counters.c - numbers that change in place. The row's text is what clients see, and is read strictly each time; all
  * counters keep the row's time to live. */
 #include "store/ops/float_work.h"
-#include "store/context/family.h"
+#include "store/context/op.h"
 #include <ctype.h>
 #include <math.h>
 
 static struct expiry counters_expiry(const struct row *row)
 {
-    return row == NULL ? EXPIRY_NEVER : family_expiry_of(row);
+    return row == NULL ? EXPIRY_NEVER : expiry_of_row(row);
 }
 
-static void counters_incrby(struct family *f, const struct command *c)
+static void counters_incrby(struct op_context *cx, const struct command *c)
 {
-    const struct row *row = family_live_for_write(f, c->args[0]);
+    const struct row *row = key_find_for_write(cx, c->args[0]);
     int64_t n = 0;
     if (row != NULL && !number_read_int(row->value, row->value_len, &n)) {
-        family_refuse(f, REFUSAL_NOT_INTEGER);
+        op_refuse(cx, REFUSAL_NOT_INTEGER);
         return;
     }
     if (__builtin_add_overflow(n, c->nums[0], &n)) {
-        family_refuse(f, REFUSAL_OVERFLOW);
+        op_refuse(cx, REFUSAL_OVERFLOW);
         return;
     }
     char text[NUMBER_INT_BYTES_MAX];
     struct bytes value = bytes_at(text, number_write_int(text, n));
-    family_put(f, c->args[0], row, VALUE_INT, value, counters_expiry(row));
-    outcome_int(f->out, n);
+    key_put(cx, c->args[0], row, VALUE_INT, value, counters_expiry(row));
+    outcome_int(cx->out, n);
 }
 
-static void counters_incrbyfloat(struct family *f, const struct command *c)
+static void counters_incrbyfloat(struct op_context *cx, const struct command *c)
 {
-    const struct row *row = family_live_for_write(f, c->args[0]);
+    const struct row *row = key_find_for_write(cx, c->args[0]);
     struct float80 n = {0}, delta;
-    if ((row != NULL && !float_read(f, family_value(row), &n)) || !float_read(f, c->args[1], &delta)) {
-        family_refuse(f, REFUSAL_NOT_FLOAT);
+    if ((row != NULL && !float_read(cx, row_bytes(row), &n)) || !float_read(cx, c->args[1], &delta)) {
+        op_refuse(cx, REFUSAL_NOT_FLOAT);
         return;
     }
     n = float80_add(n, delta);
     if (!float80_is_finite(n)) {
-        family_refuse(f, REFUSAL_NAN_OR_INFINITY);
+        op_refuse(cx, REFUSAL_NAN_OR_INFINITY);
         return;
     }
     char text[NUMBER_FLOAT80_BYTES_MAX];
-    struct bytes value = float_write(f, text, n);
-    if (value.len > f->value_bytes_max) {
-        family_refuse_too_long(f, f->value_bytes_max);
+    struct bytes value = float_write(cx, text, n);
+    if (value.len > cx->value_bytes_max) {
+        op_refuse_too_long(cx, cx->value_bytes_max);
         return;
     }
-    family_put(f, c->args[0], row, VALUE_FLOAT, value, counters_expiry(row));
-    outcome_bulk(f->out, value.base, value.len);
+    key_put(cx, c->args[0], row, VALUE_FLOAT, value, counters_expiry(row));
+    outcome_bulk(cx->out, value.base, value.len);
 }
 
 /* A number as Lua has them: an integer or a float. */
@@ -88,7 +88,7 @@ static bool counters_read(enum value_type type, struct bytes text, struct counte
 enum { VINCR_LEFT = 1, VINCR_WALL = 2 };
 
 /* Stores the sum and answers it with its type. */
-static void counters_vincr_put(struct family *f, const struct command *c, const struct row *row,
+static void counters_vincr_put(struct op_context *cx, const struct command *c, const struct row *row,
                                const struct counters_number *n)
 {
     struct bytes key = c->args[0];
@@ -96,12 +96,12 @@ static void counters_vincr_put(struct family *f, const struct command *c, const 
     char text[NUMBER_DOUBLE_BYTES_MAX];
     size_t len = n->is_int ? number_write_int(text, n->i) : number_write_double(text, n->d);
     enum value_type type = n->is_int ? VALUE_INT : VALUE_FLOAT;
-    family_put(f, key, row, type, bytes_at(text, len), counters_expiry(row));
+    key_put(cx, key, row, type, bytes_at(text, len), counters_expiry(row));
     if (starts_ttl)
-        family_set_expiry(f, key, family_live(f, key), family_expiry(f, c->nums[VINCR_LEFT], c->nums[VINCR_WALL]));
-    outcome_array(f->out, 2);
-    outcome_bulk(f->out, text, len);
-    outcome_simple(f->out, value_type_name(type));
+        key_set_expiry(cx, key, key_find(cx, key), expiry_from_now(cx, c->nums[VINCR_LEFT], c->nums[VINCR_WALL]));
+    outcome_array(cx->out, 2);
+    outcome_bulk(cx->out, text, len);
+    outcome_simple(cx->out, value_type_name(type));
 }
 
 /* A whole number that 64 bits do not hold: a sum of floats would drop digits, or stay where it was. */
@@ -115,27 +115,26 @@ static bool counters_is_too_long(struct bytes text)
     return at == text.len && !(fits && (n > INT64_MIN || text.base[0] == '-'));
 }
 
-static void counters_vincr(struct family *f, const struct command *c)
+static void counters_vincr(struct op_context *cx, const struct command *c)
 {
     if (c->nums[0] != VALUE_INT && c->nums[0] != VALUE_FLOAT) {
-        family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
+        op_refuse(cx, REFUSAL_UNKNOWN_COMMAND);
         return;
     }
-    const struct row *row = family_live_for_write(f, c->args[0]);
+    const struct row *row = key_find_for_write(cx, c->args[0]);
     struct counters_number n = {.is_int = true};
     struct counters_number delta = {0};
-    float_charge(f, row != NULL ? row->value_len : 0, 1);
-    if (row != NULL && !counters_read(row->type, family_value(row), &n)) {
-        family_refuse(f, REFUSAL_NOT_FLOAT);
+    float_charge(cx, row != NULL ? row->value_len : 0, 1);
+    if (row != NULL && !counters_read(row->type, row_bytes(row), &n)) {
+        op_refuse(cx, REFUSAL_NOT_FLOAT);
         return;
     }
     if (!counters_read((enum value_type)c->nums[0], c->args[1], &delta)) {
-        family_refuse(f, c->nums[0] == VALUE_INT ? REFUSAL_NOT_INTEGER : REFUSAL_NOT_FLOAT);
+        op_refuse(cx, c->nums[0] == VALUE_INT ? REFUSAL_NOT_INTEGER : REFUSAL_NOT_FLOAT);
         return;
     }
-    if ((c->flags & CMD_NX) != 0 && row != NULL && row->type != VALUE_FLOAT &&
-        counters_is_too_long(family_value(row))) {
-        family_refuse(f, REFUSAL_OVERFLOW);
+    if ((c->flags & CMD_NX) != 0 && row != NULL && row->type != VALUE_FLOAT && counters_is_too_long(row_bytes(row))) {
+        op_refuse(cx, REFUSAL_OVERFLOW);
         return;
     }
     double before = n.d;
@@ -143,11 +142,11 @@ static void counters_vincr(struct family *f, const struct command *c)
     n.d += delta.d;
     bool stands_still = !n.is_int && n.d == before && delta.d != 0 && isfinite(before) && (c->flags & CMD_NX) != 0;
     if (stands_still || (n.is_int && __builtin_add_overflow(n.i, delta.i, &n.i)))
-        family_refuse(f, REFUSAL_OVERFLOW);
+        op_refuse(cx, REFUSAL_OVERFLOW);
     else if (!n.is_int && !isfinite(n.d))
-        family_refuse(f, REFUSAL_NAN_OR_INFINITY);
+        op_refuse(cx, REFUSAL_NAN_OR_INFINITY);
     else
-        counters_vincr_put(f, c, row, &n);
+        counters_vincr_put(cx, c, row, &n);
 }
 
 const struct op_row counters_ops[] = {

@@ -17,18 +17,18 @@
 #define EXEC_OUTCOME_BYTES_MAX ((size_t)32 << 20) /* Of one transaction; half of what a frame between nodes holds. */
 #define EXEC_UNDO_BYTES_MAX (128 << 20)
 
-static uint64_t exec_version(struct family *f, struct bytes key)
+static uint64_t exec_version(struct op_context *cx, struct bytes key)
 {
-    const struct row *row = family_live(f, key);
+    const struct row *row = key_find(cx, key);
     return row == NULL ? 0 : row->version;
 }
 
-static bool exec_decode(struct family *f, struct bytes encoded, struct command *ret)
+static bool exec_decode(struct op_context *cx, struct bytes encoded, struct command *ret)
 {
     size_t used;
     int rc = command_decode(encoded.base, encoded.len, ret, &used);
     if (rc == COMMAND_ENOMEM)
-        f->out->failed = true;
+        cx->out->failed = true;
     return rc == 0 && used == encoded.len;
 }
 
@@ -40,12 +40,12 @@ static bool exec_may_hold(enum command_op outer, enum command_op op)
     return outer == OP_EXEC || !op_is_write(op);
 }
 
-static bool exec_sound(struct family *f, const struct command *c, uint32_t n, struct command *nested)
+static bool exec_sound(struct op_context *cx, const struct command *c, uint32_t n, struct command *nested)
 {
     if ((c->n_args - n) % 2 != 0)
         return false;
     for (uint32_t i = 0; i < n; i++)
-        if (!exec_decode(f, c->args[i], nested) || !exec_may_hold(c->op, nested->op))
+        if (!exec_decode(cx, c->args[i], nested) || !exec_may_hold(c->op, nested->op))
             return false;
     for (uint32_t i = n + 1; i < c->n_args; i += 2)
         if (c->args[i].len != EXEC_VERSION_BYTES && c->args[i].len != EXEC_VERSION_BYTES + 1)
@@ -53,55 +53,55 @@ static bool exec_sound(struct family *f, const struct command *c, uint32_t n, st
     return true;
 }
 
-static bool exec_watch_holds(struct family *f, struct bytes key, struct bytes seen)
+static bool exec_watch_holds(struct op_context *cx, struct bytes key, struct bytes seen)
 {
-    unsigned own = f->database, where = seen.len > EXEC_VERSION_BYTES ? seen.base[EXEC_VERSION_BYTES] : own;
-    family_enter(f, where % DATABASES);
-    uint64_t version = exec_version(f, key);
-    family_enter(f, own);
+    unsigned own = cx->database, where = seen.len > EXEC_VERSION_BYTES ? seen.base[EXEC_VERSION_BYTES] : own;
+    op_enter_database(cx, where % DATABASES);
+    uint64_t version = exec_version(cx, key);
+    op_enter_database(cx, own);
     return version == little_u64(seen.base);
 }
 
-static bool exec_watches_hold(struct family *f, const struct command *c, uint32_t n)
+static bool exec_watches_hold(struct op_context *cx, const struct command *c, uint32_t n)
 {
     for (uint32_t i = n; i < c->n_args; i += 2)
-        if (!exec_watch_holds(f, c->args[i], c->args[i + 1]))
+        if (!exec_watch_holds(cx, c->args[i], c->args[i + 1]))
             return false;
     return true;
 }
 
 /* An answer past the bound is cut out again: its command is done, and says so. */
-static void exec_bound(struct family *f, size_t start, size_t at)
+static void exec_bound(struct op_context *cx, size_t start, size_t at)
 {
     char detail[NUMBER_INT_BYTES_MAX];
-    work_add(&f->work, (f->out->len - at) / WORK_BYTES_A_UNIT);
-    if (f->out->failed || f->out->len - start <= EXEC_OUTCOME_BYTES_MAX) {
-        rows_footprint_add(f->rows, f->out->len - at);
+    work_add(&cx->work, (cx->out->len - at) / WORK_BYTES_A_UNIT);
+    if (cx->out->failed || cx->out->len - start <= EXEC_OUTCOME_BYTES_MAX) {
+        rows_footprint_add(cx->rows, cx->out->len - at);
         return;
     }
-    f->out->len = at;
-    outcome_refusal(f->out, REFUSAL_ANSWER_TOO_LARGE, detail,
+    cx->out->len = at;
+    outcome_refusal(cx->out, REFUSAL_ANSWER_TOO_LARGE, detail,
                     number_write_int(detail, (int64_t)EXEC_OUTCOME_BYTES_MAX));
 }
 
-static void exec_commands(struct family *f, const struct command *c, uint32_t n, struct command *nested)
+static void exec_commands(struct op_context *cx, const struct command *c, uint32_t n, struct command *nested)
 {
-    size_t start = f->out->len;
-    f->at_once = true;
-    outcome_array(f->out, n);
-    for (uint32_t i = 0; i < n && !f->out->failed; i++) {
-        size_t at = f->out->len;
-        if (!exec_decode(f, c->args[i], nested))
+    size_t start = cx->out->len;
+    cx->at_once = true;
+    outcome_array(cx->out, n);
+    for (uint32_t i = 0; i < n && !cx->out->failed; i++) {
+        size_t at = cx->out->len;
+        if (!exec_decode(cx, c->args[i], nested))
             break; /* Out of memory: it was sound a moment ago. */
-        if (f->cost > COST_MAX || work_is_over_limit(&f->work)) {
-            family_refuse(f, REFUSAL_TOO_COSTLY);
+        if (cx->cost > COST_MAX || work_is_over_limit(&cx->work)) {
+            op_refuse(cx, REFUSAL_TOO_COSTLY);
             continue;
         }
-        f->cost += cost_of(f, nested);
-        family_run(f, nested);
-        exec_bound(f, start, at);
+        cx->cost += cost_of(cx, nested);
+        op_run(cx, nested);
+        exec_bound(cx, start, at);
     }
-    f->at_once = false;
+    cx->at_once = false;
 }
 
 /* ---- All or nothing ---- */
@@ -122,70 +122,70 @@ static bool exec_can_undo(enum command_op op)
 }
 
 /* Appends the outcome of the command. False: it is a refusal. */
-static bool exec_try(struct family *f, struct bytes encoded, const struct undo *undo, struct command *nested)
+static bool exec_try(struct op_context *cx, struct bytes encoded, const struct undo *undo, struct command *nested)
 {
-    size_t at = f->out->len;
-    if (!exec_decode(f, encoded, nested))
+    size_t at = cx->out->len;
+    if (!exec_decode(cx, encoded, nested))
         return false;
     if (!exec_can_undo(op_inside(encoded.base, encoded.len))) {
-        jobs_refuse(f,
+        jobs_refuse(cx,
                     "EXECABORT a transaction that changes jobs cannot contain scripts, changes of locks, or commands "
                     "that empty or swap databases");
     } else if (undo->len > EXEC_UNDO_BYTES_MAX) {
-        jobs_refuse(f, "EXECABORT a transaction that changes jobs replaces too much data (limit: %d bytes)",
+        jobs_refuse(cx, "EXECABORT a transaction that changes jobs replaces too much data (limit: %d bytes)",
                     EXEC_UNDO_BYTES_MAX);
-    } else if (f->cost > COST_MAX || work_is_over_limit(&f->work)) {
-        family_refuse(f, REFUSAL_TOO_COSTLY);
+    } else if (cx->cost > COST_MAX || work_is_over_limit(&cx->work)) {
+        op_refuse(cx, REFUSAL_TOO_COSTLY);
     } else {
-        f->cost += cost_of(f, nested);
-        family_run(f, nested);
+        cx->cost += cost_of(cx, nested);
+        op_run(cx, nested);
     }
-    return !f->out->failed && f->out->base[at] != OUTCOME_REFUSAL;
+    return !cx->out->failed && cx->out->base[at] != OUTCOME_REFUSAL;
 }
 
-static void exec_all_or_nothing(struct family *f, const struct command *c, uint32_t n, struct command *nested)
+static void exec_all_or_nothing(struct op_context *cx, const struct command *c, uint32_t n, struct command *nested)
 {
     struct savepoint savepoint;
-    size_t start = f->out->len, at = start;
+    size_t start = cx->out->len, at = start;
     bool succeeded = true;
-    savepoint_begin(&savepoint, f);
-    f->at_once = true;
-    outcome_array(f->out, n);
+    savepoint_begin(&savepoint, cx);
+    cx->at_once = true;
+    outcome_array(cx->out, n);
     for (uint32_t i = 0; i < n && succeeded; i++) {
-        at = f->out->len;
-        succeeded = exec_try(f, c->args[i], &savepoint.undo, nested);
+        at = cx->out->len;
+        succeeded = exec_try(cx, c->args[i], &savepoint.undo, nested);
         if (succeeded)
-            exec_bound(f, start, at);
+            exec_bound(cx, start, at);
     }
-    f->at_once = false;
-    savepoint_end(&savepoint, f, !succeeded);
-    if (!succeeded && !f->out->failed) {
-        memmove(f->out->base + start, f->out->base + at, f->out->len - at);
-        f->out->len -= at - start;
+    cx->at_once = false;
+    savepoint_end(&savepoint, cx, !succeeded);
+    if (!succeeded && !cx->out->failed) {
+        memmove(cx->out->base + start, cx->out->base + at, cx->out->len - at);
+        cx->out->len -= at - start;
     }
 }
 
-static void exec_run(struct family *f, const struct command *c)
+static void exec_run(struct op_context *cx, const struct command *c)
 {
     struct command nested = {0};
     uint32_t n = (uint32_t)c->nums[0];
     bool counted = c->nums[0] >= 0 && c->nums[0] <= EXEC_COMMANDS_MAX && n <= c->n_args;
-    if (!counted || !exec_sound(f, c, n, &nested))
-        family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
-    else if (!exec_watches_hold(f, c, n))
-        outcome_nil_array(f->out);
+    if (!counted || !exec_sound(cx, c, n, &nested))
+        op_refuse(cx, REFUSAL_UNKNOWN_COMMAND);
+    else if (!exec_watches_hold(cx, c, n))
+        outcome_nil_array(cx->out);
     else if (exec_is_all_or_nothing(c, n))
-        exec_all_or_nothing(f, c, n, &nested);
+        exec_all_or_nothing(cx, c, n, &nested);
     else
-        exec_commands(f, c, n, &nested);
+        exec_commands(cx, c, n, &nested);
     command_release(&nested);
 }
 
-static void exec_versions(struct family *f, const struct command *c)
+static void exec_versions(struct op_context *cx, const struct command *c)
 {
-    outcome_array(f->out, c->n_args);
-    for (uint32_t i = 0; i < c->n_args && family_step(f, 0); i++)
-        outcome_int(f->out, (int64_t)exec_version(f, c->args[i]));
+    outcome_array(cx->out, c->n_args);
+    for (uint32_t i = 0; i < c->n_args && op_step(cx, 0); i++)
+        outcome_int(cx->out, (int64_t)exec_version(cx, c->args[i]));
 }
 
 const struct op_row exec_ops[] = {

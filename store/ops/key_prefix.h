@@ -1,13 +1,13 @@
 /* key_prefix.h - KEYS and SCAN by the key index, for patterns that start with literal bytes. */
 #pragma once
-#include "store/context/family.h"
+#include "store/context/op.h"
 #include "store/rows/name_tree.h"
 
 /* The key index of the command's database, or NULL. Nodes differ in whether their index is ready, so a command in the
  * log never gets one. */
-static inline struct name_tree *key_prefix_index(const struct family *f)
+static inline struct name_tree *key_prefix_index(const struct op_context *cx)
 {
-    return f->ready == NULL ? rows_key_index(f->rows, f->keys) : NULL;
+    return cx->ready == NULL ? rows_key_index(cx->rows, cx->keys) : NULL;
 }
 
 /* The keys that can match a pattern. */
@@ -19,9 +19,9 @@ struct key_prefix {
 };
 
 /* False: there is no index, or the pattern has no literal prefix. */
-bool key_prefix_open(struct family *f, struct bytes glob, struct key_prefix *ret);
+bool key_prefix_open(struct op_context *cx, struct bytes glob, struct key_prefix *ret);
 void key_prefix_close(struct key_prefix *p);
 
 /* These reply to OP_KEYS and OP_SCAN. False: nothing was replied, and the caller must walk the rows. */
-bool key_prefix_keys(struct family *f, const struct command *c);
-bool key_prefix_scan(struct family *f, const struct command *c);
+bool key_prefix_keys(struct op_context *cx, const struct command *c);
+bool key_prefix_scan(struct op_context *cx, const struct command *c);

@@ -20,7 +20,7 @@
  * A call that is refused, or costs nothing, changes nothing. */
 #include "store/ops/limit.h"
 #include "store/base/little.h"
-#include "store/context/family.h"
+#include "store/context/op.h"
 
 enum { NUM_ALGO, NUM_RATE, NUM_PER, NUM_BURST, NUM_COST, NUM_RESERVE /* Optional. */ };
 
@@ -41,13 +41,13 @@ struct limit {
 };
 
 /* Fills in the head of the value, and stores the value until the limit is unused. */
-static void keep(struct family *f, struct bytes key, const struct row *old, const struct limit *l, uint8_t *value,
+static void keep(struct op_context *cx, struct bytes key, const struct row *old, const struct limit *l, uint8_t *value,
                  size_t len)
 {
     int64_t slot_ms = l->now_ms > l->clock_ms ? l->now_ms : 0;
     little_put_u64(value, (uint64_t)(slot_ms << 8 | l->algo));
-    struct expiry ends = family_expiry(f, l->now_ms - l->clock_ms + l->reset_ms, 0);
-    family_put(f, key, old, VALUE_LIMIT, (struct bytes){.base = value, .len = len}, ends);
+    struct expiry ends = expiry_from_now(cx, l->now_ms - l->clock_ms + l->reset_ms, 0);
+    key_put(cx, key, old, VALUE_LIMIT, (struct bytes){.base = value, .len = len}, ends);
 }
 
 /* ---- GCRA ---- */
@@ -83,7 +83,7 @@ static int64_t gcra_retry_ms(const struct row *row, const struct limit *l)
     return excess_ns > 0 ? ms_up(excess_ns) : 0;
 }
 
-static void gcra_count(struct family *f, struct bytes key, const struct row *row, struct limit *l)
+static void gcra_count(struct op_context *cx, struct bytes key, const struct row *row, struct limit *l)
 {
     int64_t now_ns = l->now_ms * NS_PER_MS;
     int64_t each_ns = gcra_each_ns(l->rate, l->per_ms);
@@ -94,7 +94,7 @@ static void gcra_count(struct family *f, struct bytes key, const struct row *row
     if (l->cost > 0) {
         uint8_t value[GCRA_BYTES];
         little_put_u64(value + HEAD_BYTES, (uint64_t)(now_ns + then_ns));
-        keep(f, key, row, l, value, sizeof value);
+        keep(cx, key, row, l, value, sizeof value);
     }
 }
 
@@ -134,7 +134,7 @@ static void window_read(struct window *w, const struct row *row, const struct li
         window_add(w, l, piece_last_ms(&old, newest - (int64_t)i), little_u32(row->value + WINDOW_HEAD_BYTES + 4 * i));
 }
 
-static void window_write(struct family *f, struct bytes key, const struct row *row, const struct limit *l,
+static void window_write(struct op_context *cx, struct bytes key, const struct row *row, const struct limit *l,
                          const struct window *w)
 {
     uint8_t value[WINDOW_BYTES_MAX];
@@ -145,7 +145,7 @@ static void window_write(struct family *f, struct bytes key, const struct row *r
     }
     little_put_u64(value + HEAD_BYTES, (uint64_t)w->piece_ms);
     little_put_u64(value + HEAD_BYTES + 8, (uint64_t)w->newest);
-    keep(f, key, row, l, value, WINDOW_HEAD_BYTES + 4 * n);
+    keep(cx, key, row, l, value, WINDOW_HEAD_BYTES + 4 * n);
 }
 
 /* In how many ms the i-th newest piece leaves the window. */
@@ -172,7 +172,7 @@ static int64_t window_retry_ms(const struct row *row, const struct limit *l)
     return window_falls_ms(&w, l, l->rate - l->cost);
 }
 
-static void window_count(struct family *f, struct bytes key, const struct row *row, struct limit *l)
+static void window_count(struct op_context *cx, struct bytes key, const struct row *row, struct limit *l)
 {
     struct window w;
     window_read(&w, row, l);
@@ -181,7 +181,7 @@ static void window_count(struct family *f, struct bytes key, const struct row *r
     l->left = w.used < l->rate ? l->rate - w.used : 0;
     l->reset_ms = window_falls_ms(&w, l, 0);
     if (l->cost > 0)
-        window_write(f, key, row, l, &w);
+        window_write(cx, key, row, l, &w);
 }
 
 /* ---- The command ---- */
@@ -197,7 +197,7 @@ static bool is_sound(const struct command *c)
 }
 
 /* Counts the call if its slot is at most reserve_ms away, and replies. */
-static void decide(struct family *f, struct bytes key, const struct row *row, struct limit *l, int64_t reserve_ms)
+static void decide(struct op_context *cx, struct bytes key, const struct row *row, struct limit *l, int64_t reserve_ms)
 {
     bool is_gcra = l->algo == LIMIT_GCRA;
     int64_t slot_ms = l->now_ms + (is_gcra ? gcra_retry_ms(row, l) : window_retry_ms(row, l));
@@ -207,24 +207,24 @@ static void decide(struct family *f, struct bytes key, const struct row *row, st
         l->now_ms = slot_ms;
     else
         l->cost = 0;
-    (is_gcra ? gcra_count : window_count)(f, key, row, l);
+    (is_gcra ? gcra_count : window_count)(cx, key, row, l);
     bool is_behind_waiters = l->cost == 0 && l->now_ms > l->clock_ms;
-    outcome_array(f->out, 4);
-    outcome_int(f->out, is_allowed);
-    outcome_int(f->out, is_behind_waiters ? 0 : l->left);
-    outcome_int(f->out, wait_ms);
-    outcome_int(f->out, l->now_ms - l->clock_ms + l->reset_ms);
+    outcome_array(cx->out, 4);
+    outcome_int(cx->out, is_allowed);
+    outcome_int(cx->out, is_behind_waiters ? 0 : l->left);
+    outcome_int(cx->out, wait_ms);
+    outcome_int(cx->out, l->now_ms - l->clock_ms + l->reset_ms);
 }
 
-static void limit_take(struct family *f, const struct command *c)
+static void limit_take(struct op_context *cx, const struct command *c)
 {
-    int64_t reserve_ms = f->level >= LEVEL_SIXTH && c->n_nums > NUM_RESERVE ? c->nums[NUM_RESERVE] : 0;
+    int64_t reserve_ms = cx->level >= LEVEL_SIXTH && c->n_nums > NUM_RESERVE ? c->nums[NUM_RESERVE] : 0;
     if (!is_sound(c) || reserve_ms < 0 || reserve_ms > LIMIT_RESERVE_MS_MAX) {
-        family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
+        op_refuse(cx, REFUSAL_UNKNOWN_COMMAND);
         return;
     }
-    const struct row *row = family_live_for_write(f, c->args[0]);
-    int64_t clock_ms = f->clock_ms < CLOCK_MS_MAX ? (int64_t)f->clock_ms : CLOCK_MS_MAX;
+    const struct row *row = key_find_for_write(cx, c->args[0]);
+    int64_t clock_ms = cx->clock_ms < CLOCK_MS_MAX ? (int64_t)cx->clock_ms : CLOCK_MS_MAX;
     int64_t reserved_ms = row != NULL && row->value_len >= HEAD_BYTES ? (int64_t)(little_u64(row->value) >> 8) : 0;
     struct limit l = {.algo = c->nums[NUM_ALGO],
                       .rate = c->nums[NUM_RATE],
@@ -235,9 +235,9 @@ static void limit_take(struct family *f, const struct command *c)
                       .last_ms = reserved_ms > 0 ? reserved_ms : clock_ms,
                       .now_ms = reserved_ms > clock_ms ? reserved_ms : clock_ms};
     if (row != NULL && row->value_len > 0 && row->value[0] != l.algo)
-        family_refuse(f, REFUSAL_LIMIT_ALGO);
+        op_refuse(cx, REFUSAL_LIMIT_ALGO);
     else
-        decide(f, c->args[0], row, &l, reserve_ms);
+        decide(cx, c->args[0], row, &l, reserve_ms);
 }
 
 const struct op_row limit_ops[] = {

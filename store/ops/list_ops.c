@@ -14,20 +14,20 @@ static enum list_where where_of(int64_t n)
 
 /* ---- Pushing ---- */
 
-static void list_op_push(struct family *f, const struct command *c)
+static void list_op_push(struct op_context *cx, const struct command *c)
 {
     struct list l;
-    const struct row *row = family_live_for_write(f, c->args[0]);
+    const struct row *row = key_find_for_write(cx, c->args[0]);
     if (row == NULL && (c->flags & CMD_XX) != 0) {
-        outcome_int(f->out, 0);
+        outcome_int(cx->out, 0);
         return;
     }
-    list_open(f, c->args[0], row, &l);
+    list_open(cx, c->args[0], row, &l);
     for (uint32_t i = 1; i < c->n_args; i++)
         list_push(&l, where_of(c->nums[0]), c->args[i]);
-    outcome_int(f->out, (int64_t)list_n(&l));
+    outcome_int(cx->out, (int64_t)list_n(&l));
     list_close(&l);
-    wait_note(f, c->args[0]);
+    wait_note(cx, c->args[0]);
 }
 
 /* The index of the first equal element; n when there is none. */
@@ -39,115 +39,115 @@ static uint64_t find(struct list *l, struct bytes element)
     return i;
 }
 
-static void list_op_insert(struct family *f, const struct command *c)
+static void list_op_insert(struct op_context *cx, const struct command *c)
 {
     struct list l;
-    const struct row *row = family_live_for_write(f, c->args[0]);
+    const struct row *row = key_find_for_write(cx, c->args[0]);
     if (row == NULL) {
-        outcome_int(f->out, 0);
+        outcome_int(cx->out, 0);
         return;
     }
-    list_open(f, c->args[0], row, &l);
+    list_open(cx, c->args[0], row, &l);
     uint64_t at = find(&l, c->args[1]);
     bool found = at < list_n(&l);
-    work_add(&f->work, at * WORK_ELEMENT / 2);
+    work_add(&cx->work, at * WORK_ELEMENT / 2);
     if (found)
         list_insert(&l, c->nums[0] == 0 ? at : at + 1, c->args[2]);
-    outcome_int(f->out, found ? (int64_t)list_n(&l) : -1);
+    outcome_int(cx->out, found ? (int64_t)list_n(&l) : -1);
     list_close(&l);
 }
 
 /* ---- Popping ---- */
 
-static void pop_many(struct family *f, struct list *l, enum list_where where, uint64_t max)
+static void pop_many(struct op_context *cx, struct list *l, enum list_where where, uint64_t max)
 {
-    size_t at = f->out->len;
-    outcome_array(f->out, 0);
-    outcome_array_recount(f->out, at, (uint32_t)list_pop(l, where, max, f->out));
+    size_t at = cx->out->len;
+    outcome_array(cx->out, 0);
+    outcome_array_recount(cx->out, at, (uint32_t)list_pop(l, where, max, cx->out));
 }
 
-static void list_op_pop(struct family *f, const struct command *c)
+static void list_op_pop(struct op_context *cx, const struct command *c)
 {
     struct list l;
     bool one = c->nums[1] < 0;
-    const struct row *row = family_live_for_write(f, c->args[0]);
+    const struct row *row = key_find_for_write(cx, c->args[0]);
     if (row == NULL) {
         if (one)
-            outcome_nil(f->out);
+            outcome_nil(cx->out);
         else
-            outcome_nil_array(f->out);
+            outcome_nil_array(cx->out);
         return;
     }
-    list_open(f, c->args[0], row, &l);
+    list_open(cx, c->args[0], row, &l);
     if (one)
-        list_pop(&l, where_of(c->nums[0]), 1, f->out);
+        list_pop(&l, where_of(c->nums[0]), 1, cx->out);
     else
-        pop_many(f, &l, where_of(c->nums[0]), (uint64_t)c->nums[1]);
+        pop_many(cx, &l, where_of(c->nums[0]), (uint64_t)c->nums[1]);
     list_close(&l);
 }
 
-static bool pop_first(struct family *f, const struct command *c, uint32_t n_keys, int64_t count, bool *ret_refused)
+static bool pop_first(struct op_context *cx, const struct command *c, uint32_t n_keys, int64_t count, bool *ret_refused)
 {
     struct list l;
     *ret_refused = false;
     for (uint32_t i = 0; i < n_keys; i++) {
         const struct row *row;
-        if (!family_of_kind(f, c->args[i], KIND_LIST, &row)) {
+        if (!key_find_of_kind(cx, c->args[i], KIND_LIST, &row)) {
             *ret_refused = true;
             return false;
         }
         if (row == NULL)
             continue;
-        list_open(f, c->args[i], row, &l);
-        outcome_array(f->out, 2);
-        outcome_bulk(f->out, c->args[i].base, c->args[i].len);
+        list_open(cx, c->args[i], row, &l);
+        outcome_array(cx->out, 2);
+        outcome_bulk(cx->out, c->args[i].base, c->args[i].len);
         if (count < 0)
-            list_pop(&l, where_of(c->nums[0]), 1, f->out);
+            list_pop(&l, where_of(c->nums[0]), 1, cx->out);
         else
-            pop_many(f, &l, where_of(c->nums[0]), (uint64_t)count);
+            pop_many(cx, &l, where_of(c->nums[0]), (uint64_t)count);
         list_close(&l);
         return true;
     }
     return false;
 }
 
-static void list_op_mpop(struct family *f, const struct command *c)
+static void list_op_mpop(struct op_context *cx, const struct command *c)
 {
     bool refused;
     int64_t count = c->nums[1] < 1 ? 1 : c->nums[1];
-    if (!pop_first(f, c, c->n_args, count, &refused) && !refused)
-        outcome_nil_array(f->out);
+    if (!pop_first(cx, c, c->n_args, count, &refused) && !refused)
+        outcome_nil_array(cx->out);
 }
 
-static void move_live(struct family *f, const struct command *c, const struct row *from)
+static void move_live(struct op_context *cx, const struct command *c, const struct row *from)
 {
     struct list l;
     const struct row *to;
-    if (!family_of_kind(f, c->args[1], KIND_LIST, &to))
+    if (!key_find_of_kind(cx, c->args[1], KIND_LIST, &to))
         return;
-    from = family_live(f, c->args[0]);
-    list_open(f, c->args[0], from, &l);
+    from = key_find(cx, c->args[0]);
+    list_open(cx, c->args[0], from, &l);
     enum list_where end = where_of(c->nums[0]);
-    struct bytes e = family_kept_copy(f, KEEP_ELEMENT, list_at(&l, end == LIST_HEAD ? 0 : list_n(&l) - 1));
+    struct bytes e = op_scratch_copy(cx, SCRATCH_ELEMENT, list_at(&l, end == LIST_HEAD ? 0 : list_n(&l) - 1));
     list_cut(&l, end, 1);
     if (!bytes_equal(c->args[0], c->args[1])) {
         list_close(&l);
-        list_open(f, c->args[1], family_live_for_write(f, c->args[1]), &l);
+        list_open(cx, c->args[1], key_find_for_write(cx, c->args[1]), &l);
     }
     list_push(&l, where_of(c->nums[1]), e);
     list_close(&l);
-    notify_moved(f, c);
-    wait_note(f, c->args[1]);
-    outcome_bulk(f->out, e.base, e.len);
+    notify_moved(cx, c);
+    wait_note(cx, c->args[1]);
+    outcome_bulk(cx->out, e.base, e.len);
 }
 
-static void list_op_move(struct family *f, const struct command *c)
+static void list_op_move(struct op_context *cx, const struct command *c)
 {
-    const struct row *from = family_live_for_write(f, c->args[0]);
+    const struct row *from = key_find_for_write(cx, c->args[0]);
     if (from == NULL)
-        outcome_nil(f->out);
+        outcome_nil(cx->out);
     else
-        move_live(f, c, from);
+        move_live(cx, c, from);
 }
 
 /* ---- Popping, or waiting until there is something ---- */
@@ -155,23 +155,23 @@ static void list_op_move(struct family *f, const struct command *c)
 /* nums of OP_BPOP and OP_BMOVE. */
 enum { BPOP_TIMEOUT = 1, BPOP_COUNT = 2, BMOVE_TIMEOUT = 2 };
 
-static void list_op_bpop(struct family *f, const struct command *c)
+static void list_op_bpop(struct op_context *cx, const struct command *c)
 {
     bool refused;
-    if (pop_first(f, c, c->n_args, c->nums[BPOP_COUNT], &refused) || refused)
+    if (pop_first(cx, c, c->n_args, c->nums[BPOP_COUNT], &refused) || refused)
         return;
-    if (f->at_once) {
-        outcome_nil_array(f->out);
+    if (cx->at_once) {
+        outcome_nil_array(cx->out);
         return;
     }
     const struct wait want = {
         .where = where_of(c->nums[0]), .count = c->nums[BPOP_COUNT], .keys = c->args, .n_keys = c->n_args};
-    wait_begin(f, &want, c->nums[BPOP_TIMEOUT]);
+    wait_begin(cx, &want, c->nums[BPOP_TIMEOUT]);
 }
 
-static void list_op_bmove(struct family *f, const struct command *c)
+static void list_op_bmove(struct op_context *cx, const struct command *c)
 {
-    const struct row *from = family_live_for_write(f, c->args[0]);
+    const struct row *from = key_find_for_write(cx, c->args[0]);
     const struct wait want = {.moves = true,
                               .where = where_of(c->nums[0]),
                               .to_where = where_of(c->nums[1]),
@@ -179,11 +179,11 @@ static void list_op_bmove(struct family *f, const struct command *c)
                               .n_keys = 1,
                               .to = c->args[1]};
     if (from != NULL)
-        move_live(f, c, from);
-    else if (f->at_once)
-        outcome_nil(f->out);
+        move_live(cx, c, from);
+    else if (cx->at_once)
+        outcome_nil(cx->out);
     else
-        wait_begin(f, &want, c->nums[BMOVE_TIMEOUT]);
+        wait_begin(cx, &want, c->nums[BMOVE_TIMEOUT]);
 }
 
 /* ---- Changing ---- */
@@ -196,37 +196,37 @@ static bool index_of(uint64_t n, int64_t index, uint64_t *ret)
     return index >= 0 ? *ret < n : from_tail <= n;
 }
 
-static void list_op_set(struct family *f, const struct command *c)
+static void list_op_set(struct op_context *cx, const struct command *c)
 {
     struct list l;
     uint64_t index;
-    const struct row *row = family_live_for_write(f, c->args[0]);
+    const struct row *row = key_find_for_write(cx, c->args[0]);
     if (row == NULL) {
-        family_refuse(f, REFUSAL_NO_SUCH_KEY);
+        op_refuse(cx, REFUSAL_NO_SUCH_KEY);
         return;
     }
-    list_open(f, c->args[0], row, &l);
+    list_open(cx, c->args[0], row, &l);
     if (index_of(list_n(&l), c->nums[0], &index)) {
         list_replace(&l, index, c->args[1]);
-        outcome_ok(f->out);
+        outcome_ok(cx->out);
     } else {
-        family_refuse(f, REFUSAL_INDEX);
+        op_refuse(cx, REFUSAL_INDEX);
     }
     list_close(&l);
 }
 
-static void list_op_rem(struct family *f, const struct command *c)
+static void list_op_rem(struct op_context *cx, const struct command *c)
 {
     struct list l;
     int64_t count = c->nums[0];
     uint64_t max = count == 0 ? UINT64_MAX : count > 0 ? (uint64_t)count : (uint64_t)0 - (uint64_t)count;
-    const struct row *row = family_live_for_write(f, c->args[0]);
+    const struct row *row = key_find_for_write(cx, c->args[0]);
     if (row == NULL) {
-        outcome_int(f->out, 0);
+        outcome_int(cx->out, 0);
         return;
     }
-    list_open(f, c->args[0], row, &l);
-    outcome_int(f->out, (int64_t)list_remove(&l, count < 0 ? LIST_TAIL : LIST_HEAD, max, c->args[1]));
+    list_open(cx, c->args[0], row, &l);
+    outcome_int(cx->out, (int64_t)list_remove(&l, count < 0 ? LIST_TAIL : LIST_HEAD, max, c->args[1]));
     list_close(&l);
 }
 
@@ -251,26 +251,26 @@ static size_t trim_footprint(const struct row *row, uint64_t n_kept)
     return (n - n_kept) / ((n + n_parts - 1) / n_parts) * ROWS_FOOTPRINT_BYTES;
 }
 
-static void list_op_trim(struct family *f, const struct command *c)
+static void list_op_trim(struct op_context *cx, const struct command *c)
 {
     struct list l;
     uint64_t first;
-    const struct row *row = family_live_for_write(f, c->args[0]);
+    const struct row *row = key_find_for_write(cx, c->args[0]);
     if (row == NULL) {
-        outcome_ok(f->out);
+        outcome_ok(cx->out);
         return;
     }
     uint64_t n = clamp(parts_head_read(row->value).n, c->nums[0], c->nums[1], &first);
-    if (n > 0 && !footprint_admit(f, trim_footprint(row, n)))
+    if (n > 0 && !footprint_admit(cx, trim_footprint(row, n)))
         return;
-    outcome_ok(f->out);
+    outcome_ok(cx->out);
     if (n == 0) {
-        family_delete(f, c->args[0], row);
+        key_delete(cx, c->args[0], row);
         return;
     }
-    list_open(f, c->args[0], row, &l);
+    list_open(cx, c->args[0], row, &l);
     if (n == list_n(&l))
-        notify_told(f, "ltrim", c->args[0]);
+        notify_told(cx, "ltrim", c->args[0]);
     list_cut(&l, LIST_TAIL, list_n(&l) - first - n);
     list_cut(&l, LIST_HEAD, first);
     list_close(&l);
@@ -278,37 +278,37 @@ static void list_op_trim(struct family *f, const struct command *c)
 
 /* ---- Reading ---- */
 
-void list_op_len(struct family *f, const struct command *c)
+void list_op_len(struct op_context *cx, const struct command *c)
 {
-    const struct row *row = family_live(f, c->args[0]);
-    outcome_int(f->out, row == NULL ? 0 : (int64_t)parts_head_read(row->value).n);
+    const struct row *row = key_find(cx, c->args[0]);
+    outcome_int(cx->out, row == NULL ? 0 : (int64_t)parts_head_read(row->value).n);
 }
 
-static void list_op_range(struct family *f, const struct command *c)
+static void list_op_range(struct op_context *cx, const struct command *c)
 {
     struct list l;
     uint64_t first, n;
-    const struct row *row = family_live(f, c->args[0]);
-    list_open(f, c->args[0], row, &l);
+    const struct row *row = key_find(cx, c->args[0]);
+    list_open(cx, c->args[0], row, &l);
     n = clamp(list_n(&l), c->nums[0], c->nums[1], &first);
-    outcome_array(f->out, (uint32_t)n);
-    for (uint64_t i = first; i < first + n && family_step(f, WORK_ELEMENT); i++) {
+    outcome_array(cx->out, (uint32_t)n);
+    for (uint64_t i = first; i < first + n && op_step(cx, WORK_ELEMENT); i++) {
         struct bytes e = list_at(&l, i);
-        outcome_bulk(f->out, e.base, e.len);
+        outcome_bulk(cx->out, e.base, e.len);
     }
 }
 
-static void list_op_index(struct family *f, const struct command *c)
+static void list_op_index(struct op_context *cx, const struct command *c)
 {
     struct list l;
     uint64_t index;
-    const struct row *row = family_live(f, c->args[0]);
-    list_open(f, c->args[0], row, &l);
+    const struct row *row = key_find(cx, c->args[0]);
+    list_open(cx, c->args[0], row, &l);
     if (index_of(list_n(&l), c->nums[0], &index)) {
         struct bytes e = list_at(&l, index);
-        outcome_bulk(f->out, e.base, e.len);
+        outcome_bulk(cx->out, e.base, e.len);
     } else {
-        outcome_nil(f->out);
+        outcome_nil(cx->out);
     }
 }
 
@@ -332,10 +332,10 @@ static struct search search_of(const struct command *c, uint64_t n)
 }
 
 /* The places of what is found, as outcomes. How many. */
-static uint32_t search(struct family *f, struct list *l, struct search s)
+static uint32_t search(struct op_context *cx, struct list *l, struct search s)
 {
     uint32_t n = 0;
-    for (uint64_t i = 0; i < s.look && n < s.max && family_step(f, WORK_ELEMENT); i++) {
+    for (uint64_t i = 0; i < s.look && n < s.max && op_step(cx, WORK_ELEMENT); i++) {
         uint64_t index = s.from_tail ? list_n(l) - 1 - i : i;
         if (!bytes_equal(list_at(l, index), s.element))
             continue;
@@ -343,26 +343,26 @@ static uint32_t search(struct family *f, struct list *l, struct search s)
             s.skip--;
             continue;
         }
-        outcome_int(f->out, (int64_t)index);
+        outcome_int(cx->out, (int64_t)index);
         n++;
     }
     return n;
 }
 
-static void list_op_pos(struct family *f, const struct command *c)
+static void list_op_pos(struct op_context *cx, const struct command *c)
 {
     struct list l;
     bool one = c->nums[1] < 0;
-    size_t at = f->out->len;
-    const struct row *row = family_live(f, c->args[0]);
-    list_open(f, c->args[0], row, &l);
+    size_t at = cx->out->len;
+    const struct row *row = key_find(cx, c->args[0]);
+    list_open(cx, c->args[0], row, &l);
     if (!one)
-        outcome_array(f->out, 0);
-    uint32_t n = search(f, &l, search_of(c, list_n(&l)));
+        outcome_array(cx->out, 0);
+    uint32_t n = search(cx, &l, search_of(c, list_n(&l)));
     if (!one)
-        outcome_array_recount(f->out, at, n);
+        outcome_array_recount(cx->out, at, n);
     else if (n == 0)
-        outcome_nil(f->out);
+        outcome_nil(cx->out);
 }
 
 const struct op_row list_ops[] = {

@@ -20,7 +20,7 @@ bool listing_is_valid(const struct command *c)
 /* ---- The page ---- */
 
 struct page {
-    struct family *f;
+    struct op_context *cx;
     const struct command *command;
     size_t entries_at;
     uint32_t n_entries;
@@ -29,61 +29,61 @@ struct page {
     bool has_next;
 };
 
-static struct page page_begin(struct family *f, const struct command *c)
+static struct page page_begin(struct op_context *cx, const struct command *c)
 {
-    outcome_array(f->out, 3);
-    struct page p = {.f = f, .command = c, .entries_at = f->out->len};
-    outcome_array(f->out, 0);
+    outcome_array(cx->out, 3);
+    struct page p = {.cx = cx, .command = c, .entries_at = cx->out->len};
+    outcome_array(cx->out, 0);
     return p;
 }
 
-static void put_entry(struct family *f, const struct row *row)
+static void put_entry(struct op_context *cx, const struct row *row)
 {
     enum value_kind kind = value_kind(row->type);
-    outcome_array(f->out, 5);
-    outcome_bulk(f->out, row->key, row->key_len);
+    outcome_array(cx->out, 5);
+    outcome_bulk(cx->out, row->key, row->key_len);
     if (kind == KIND_STRING)
-        outcome_bulk(f->out, row->value, row->value_len);
+        outcome_bulk(cx->out, row->value, row->value_len);
     else
-        outcome_nil(f->out);
-    outcome_simple(f->out, kind == KIND_STRING ? value_type_name(row->type) : value_kind_name(kind));
-    outcome_int(f->out, (int64_t)row->version);
-    outcome_int(f->out, family_left_ms(f, row));
+        outcome_nil(cx->out);
+    outcome_simple(cx->out, kind == KIND_STRING ? value_type_name(row->type) : value_kind_name(kind));
+    outcome_int(cx->out, (int64_t)row->version);
+    outcome_int(cx->out, expiry_left_ms(cx, row));
 }
 
 /* False: the page has ended. */
 static bool page_add(void *ctx, struct bytes name)
 {
     struct page *p = ctx;
-    struct family *f = p->f;
+    struct op_context *cx = p->cx;
     p->has_next = p->n_names == p->command->nums[NUM_COUNT] || p->name_bytes >= LISTING_BYTES_MAX ||
-                  f->out->len - p->entries_at >= LISTING_BYTES_MAX;
+                  cx->out->len - p->entries_at >= LISTING_BYTES_MAX;
     if (p->has_next) {
-        outcome_bulk(f->out, name.base, name.len);
+        outcome_bulk(cx->out, name.base, name.len);
         return false;
     }
-    size_t before = f->out->len;
-    const struct row *row = family_live(f, name);
+    size_t before = cx->out->len;
+    const struct row *row = key_find(cx, name);
     if (row != NULL && p->command->nums[NUM_KEYS_ONLY] != 0)
-        outcome_bulk(f->out, name.base, name.len);
+        outcome_bulk(cx->out, name.base, name.len);
     else if (row != NULL)
-        put_entry(f, row);
+        put_entry(cx, row);
     p->n_entries += row != NULL;
     p->n_names++;
     p->name_bytes += name.len;
-    return family_step(f, WORK_ROW_WALKED + (f->out->len - before) / WORK_BYTES_A_UNIT);
+    return op_step(cx, WORK_ROW_WALKED + (cx->out->len - before) / WORK_BYTES_A_UNIT);
 }
 
 /* next: where the next page starts, unless page_add() has ended this one; `base` is NULL after the last page. */
 static void page_end(const struct page *p, struct bytes next)
 {
-    struct outcome_buf *out = p->f->out;
+    struct outcome_buf *out = p->cx->out;
     outcome_array_recount(out, p->entries_at, p->n_entries);
     if (!p->has_next && next.base != NULL)
         outcome_bulk(out, next.base, next.len);
     else if (!p->has_next)
         outcome_nil(out);
-    outcome_int(out, (int64_t)*p->f->revision);
+    outcome_int(out, (int64_t)*p->cx->revision);
 }
 
 /* ---- Without the index ---- */
@@ -151,14 +151,14 @@ uint64_t listing_offer(struct listing *l, struct bytes name)
     return 2 * work + WORK_NAME_SORTED;
 }
 
-void listing_reply(struct listing *l, struct family *f)
+void listing_reply(struct listing *l, struct op_context *cx)
 {
     trim(l);
-    struct page p = page_begin(f, l->command);
+    struct page p = page_begin(cx, l->command);
     for (size_t i = 0; i < l->n && page_add(&p, l->names[i]);)
         i++;
     page_end(&p, l->end);
-    f->out->failed = f->out->failed || l->failed;
+    cx->out->failed = cx->out->failed || l->failed;
 }
 
 void listing_release(struct listing *l)
@@ -171,36 +171,36 @@ void listing_release(struct listing *l)
 }
 
 struct walk {
-    struct family *f;
+    struct op_context *cx;
     struct listing listing;
 };
 
 static bool offer_row(void *ctx, const struct row *row)
 {
     struct walk *w = ctx;
-    work_add(&w->f->work, listing_offer(&w->listing, bytes_at(row->key, row->key_len)));
-    return family_step_row(w->f, row);
+    work_add(&w->cx->work, listing_offer(&w->listing, bytes_at(row->key, row->key_len)));
+    return op_step_row(w->cx, row);
 }
 
-static void reply_by_walk(struct family *f, const struct command *c)
+static void reply_by_walk(struct op_context *cx, const struct command *c)
 {
-    struct walk w = {.f = f, .listing = {.command = c}};
-    if (!family_can_walk(f, rows_total(f->rows, f->keys).count))
+    struct walk w = {.cx = cx, .listing = {.command = c}};
+    if (!op_can_walk(cx, rows_total(cx->rows, cx->keys).count))
         return;
-    rows_walk_in(f->rows, f->keys, 0, offer_row, &w);
-    listing_reply(&w.listing, f);
+    rows_walk_in(cx->rows, cx->keys, 0, offer_row, &w);
+    listing_reply(&w.listing, cx);
     listing_release(&w.listing);
 }
 
-static void listing_run(struct family *f, const struct command *c)
+static void listing_run(struct op_context *cx, const struct command *c)
 {
-    struct name_tree *index = key_prefix_index(f);
-    if (f->level < LEVEL_THIRD || !listing_is_valid(c)) {
-        family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
+    struct name_tree *index = key_prefix_index(cx);
+    if (cx->level < LEVEL_THIRD || !listing_is_valid(c)) {
+        op_refuse(cx, REFUSAL_UNKNOWN_COMMAND);
     } else if (index == NULL) {
-        reply_by_walk(f, c);
+        reply_by_walk(cx, c);
     } else {
-        struct page p = page_begin(f, c);
+        struct page p = page_begin(cx, c);
         name_tree_walk(index, c->args[ARG_PREFIX], c->args[ARG_FROM], page_add, &p);
         page_end(&p, (struct bytes){0});
     }

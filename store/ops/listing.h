@@ -3,7 +3,7 @@
  * With the key index, a page costs what it returns. Without it, every key of the database is offered to a `struct
  * listing`, which keeps the smallest names. The page is then read from those. */
 #pragma once
-#include "store/context/family.h"
+#include "store/context/op.h"
 
 struct listing {
     const struct command *command; /* Borrowed. */
@@ -18,5 +18,5 @@ bool listing_is_valid(const struct command *c);
 /* A name may be offered twice, and its key may be deleted before the reply. Returns the work to charge. */
 uint64_t listing_offer(struct listing *l, struct bytes name);
 /* Every key that exists now must have been offered. */
-void listing_reply(struct listing *l, struct family *f);
+void listing_reply(struct listing *l, struct op_context *cx);
 void listing_release(struct listing *l);

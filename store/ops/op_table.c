@@ -5,36 +5,36 @@
  * transaction or a script is refused. */
 #include "store/ops/op_table.h"
 #include "store/codec/job_args.h"
-#include "store/context/family.h"
+#include "store/context/op.h"
 #include "store/ops/breaker.h"
 #include <assert.h>
 
 #define NESTING_MAX 4 /* Deeper than any encoder nests commands. */
 
-static void nop(struct family *f, const struct command *c)
+static void nop(struct op_context *cx, const struct command *c)
 {
     (void)c;
-    outcome_nil(f->out);
+    outcome_nil(cx->out);
 }
 
-static void reject(struct family *f, const struct command *c)
+static void reject(struct op_context *cx, const struct command *c)
 {
-    outcome_refusal(f->out, REFUSAL_TEXT, c->args[0].base, c->args[0].len);
+    outcome_refusal(cx->out, REFUSAL_TEXT, c->args[0].base, c->args[0].len);
 }
 
-static void script_run(struct family *f, const struct command *c)
+static void script_run(struct op_context *cx, const struct command *c)
 {
-    f->scripts->run(f, c);
+    cx->scripts->run(cx, c);
 }
 
-static void script_flush(struct family *f, const struct command *c)
+static void script_flush(struct op_context *cx, const struct command *c)
 {
-    f->scripts->flush(f, c);
+    cx->scripts->flush(cx, c);
 }
 
-static void script_exists(struct family *f, const struct command *c)
+static void script_exists(struct op_context *cx, const struct command *c)
 {
-    f->scripts->exists(f, c);
+    cx->scripts->exists(cx, c);
 }
 
 static const struct op_row own_ops[] = {

@@ -29,9 +29,9 @@ bool op_may_be_heavy(enum command_op op);
 
 /* Scripts call the other ops, so their module is above this one and supplies its functions. */
 struct script_ops {
-    void (*run)(struct family *f, const struct command *c); /* EVAL, EVAL_RO and SCRIPT LOAD. */
-    void (*flush)(struct family *f, const struct command *c);
-    void (*exists)(struct family *f, const struct command *c);
+    void (*run)(struct op_context *cx, const struct command *c); /* EVAL, EVAL_RO and SCRIPT LOAD. */
+    void (*flush)(struct op_context *cx, const struct command *c);
+    void (*exists)(struct op_context *cx, const struct command *c);
 };
 /* Is the command rejected on a full disk and over the quota? A frame or a transaction is judged by its contents. */
 bool op_adds_data(const struct command *c);

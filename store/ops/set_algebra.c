@@ -15,7 +15,7 @@
 #define WORK_MEMBER_STORED 180 /* An estimate, beside its bytes. */
 
 struct algebra {
-    struct family *f;
+    struct op_context *cx;
     enum set_operation operation;
     const struct bytes *keys;
     uint32_t n_keys;
@@ -32,7 +32,7 @@ static bool check_keys(struct algebra *a)
     uint64_t fewest = UINT64_MAX;
     for (uint32_t i = 0; i < a->n_keys; i++) {
         const struct row *row;
-        if (!family_of_kind(a->f, a->keys[i], KIND_SET, &row))
+        if (!key_find_of_kind(a->cx, a->keys[i], KIND_SET, &row))
             return false;
         uint64_t n = row == NULL ? 0 : parts_head_read(row->value).n;
         a->total += n;
@@ -44,13 +44,13 @@ static bool check_keys(struct algebra *a)
 
 static void open_key(const struct algebra *a, uint32_t i, struct set *ret)
 {
-    work_add(&a->f->work, WORK_ARGUMENT);
-    set_open(a->f, a->keys[i], family_live(a->f, a->keys[i]), ret);
+    work_add(&a->cx->work, WORK_ARGUMENT);
+    set_open(a->cx, a->keys[i], key_find(a->cx, a->keys[i]), ret);
 }
 
 static bool step(const struct algebra *a, uint64_t units)
 {
-    return family_step(a->f, units) && (a->out == NULL || (!a->out->full && !a->out->failed));
+    return op_step(a->cx, units) && (a->out == NULL || (!a->out->full && !a->out->failed));
 }
 
 /* The member at offset *at, which is advanced. */
@@ -70,10 +70,10 @@ static uint64_t load_chunk(const struct algebra *a, struct set *s, uint64_t rank
     chunk->len = 0;
     for (; rank + n < set_count(s) && n < CHUNK_MEMBERS && chunk->len < CHUNK_BYTES; n++) {
         struct bytes member = set_at(s, rank + n);
-        work_add(&a->f->work, WORK_ELEMENT + member.len / WORK_BYTES_A_UNIT);
+        work_add(&a->cx->work, WORK_ELEMENT + member.len / WORK_BYTES_A_UNIT);
         outcome_bulk(chunk, member.base, member.len);
     }
-    a->f->out->failed = a->f->out->failed || chunk->failed;
+    a->cx->out->failed = a->cx->out->failed || chunk->failed;
     return n;
 }
 
@@ -89,7 +89,7 @@ static uint64_t filter_chunk(const struct algebra *a, uint32_t i, struct outcome
         if (set_contains(&other, next_member(chunk, &at)) != (a->operation == SET_INTERSECTION))
             continue;
         memmove(chunk->base + kept_len, chunk->base + begin, at - begin);
-        work_add(&a->f->work, (at - begin) / WORK_PART_BYTES_A_UNIT);
+        work_add(&a->cx->work, (at - begin) / WORK_PART_BYTES_A_UNIT);
         kept_len += at - begin;
         n++;
     }
@@ -126,7 +126,7 @@ struct seen {
 
 static void add_if_new(struct algebra *a, struct seen *seen, struct bytes member)
 {
-    size_t slot = hash_order_hash(a->f, hash_order_seed(a->f), member) % seen->n_slots;
+    size_t slot = hash_order_hash(a->cx, hash_order_seed(a->cx), member) % seen->n_slots;
     for (; seen->slots[slot] != 0; slot = (slot + 1) % seen->n_slots) {
         size_t at = seen->begin + seen->slots[slot] - 1;
         if (!step(a, WORK_ELEMENT + member.len / WORK_BYTES_A_UNIT) || bytes_equal(next_member(a->out, &at), member))
@@ -143,7 +143,7 @@ static void unite(struct algebra *a)
     struct seen seen = {.n_slots = 2 * a->total + 1, .begin = a->out->len};
     if (!step(a, a->total * WORK_UNION_MEMBER)) /* This also bounds the table. */
         return;
-    seen.slots = family_scratch(a->f, seen.n_slots * sizeof *seen.slots);
+    seen.slots = op_allocate(a->cx, seen.n_slots * sizeof *seen.slots);
     if (seen.slots == NULL)
         return;
     memset(seen.slots, 0, seen.n_slots * sizeof *seen.slots);
@@ -167,53 +167,53 @@ static void compute(struct algebra *a, struct outcome_buf *out)
         filter(a);
 }
 
-static void set_algebra_reply(struct family *f, const struct command *c)
+static void set_algebra_reply(struct op_context *cx, const struct command *c)
 {
-    struct algebra a = {f, (enum set_operation)c->nums[0], c->args, c->n_args};
-    size_t head = f->out->len;
+    struct algebra a = {cx, (enum set_operation)c->nums[0], c->args, c->n_args};
+    size_t head = cx->out->len;
     if (!check_keys(&a))
         return;
-    outcome_set(f->out, 0);
-    size_t members = f->out->len;
-    compute(&a, f->out);
-    outcome_array_recount(f->out, head, (uint32_t)a.n);
-    set_order_integers(f, f->out, members, a.n);
+    outcome_set(cx->out, 0);
+    size_t members = cx->out->len;
+    compute(&a, cx->out);
+    outcome_array_recount(cx->out, head, (uint32_t)a.n);
+    set_order_integers(cx, cx->out, members, a.n);
 }
 
-static void set_algebra_count(struct family *f, const struct command *c)
+static void set_algebra_count(struct op_context *cx, const struct command *c)
 {
-    struct algebra a = {f, SET_INTERSECTION, c->args, c->n_args};
+    struct algebra a = {cx, SET_INTERSECTION, c->args, c->n_args};
     a.limit = c->nums[0] > 0 ? (uint64_t)c->nums[0] : UINT64_MAX;
     if (!check_keys(&a))
         return;
     filter(&a);
-    outcome_int(f->out, (int64_t)(a.n < a.limit ? a.n : a.limit));
+    outcome_int(cx->out, (int64_t)(a.n < a.limit ? a.n : a.limit));
 }
 
-static void store(struct family *f, struct bytes key, const struct outcome_buf *result, uint64_t n)
+static void store(struct op_context *cx, struct bytes key, const struct outcome_buf *result, uint64_t n)
 {
     struct set s;
-    struct bytes *members = family_scratch(f, n * sizeof *members);
+    struct bytes *members = op_allocate(cx, n * sizeof *members);
     if (members == NULL)
         return;
     for (size_t i = 0, at = 0; i < n; i++)
         members[i] = next_member(result, &at);
-    set_open(f, key, NULL, &s);
+    set_open(cx, key, NULL, &s);
     set_change_many(&s, set_add, members, n);
     set_close(&s);
-    outcome_int(f->out, (int64_t)n);
+    outcome_int(cx->out, (int64_t)n);
     free(members);
 }
 
-static void set_algebra_store(struct family *f, const struct command *c)
+static void set_algebra_store(struct op_context *cx, const struct command *c)
 {
-    struct algebra a = {f, (enum set_operation)c->nums[0], c->args + 1, c->n_args - 1};
-    struct outcome_buf result = {.bound = footprint_result_max(f)};
+    struct algebra a = {cx, (enum set_operation)c->nums[0], c->args + 1, c->n_args - 1};
+    struct outcome_buf result = {.bound = footprint_result_max(cx)};
     if (!check_keys(&a))
         return;
     compute(&a, &result);
-    if (family_may_store(f, &result, a.n * WORK_MEMBER_STORED + result.len / 2))
-        store(f, c->args[0], &result, a.n);
+    if (op_may_store(cx, &result, a.n * WORK_MEMBER_STORED + result.len / 2))
+        store(cx, c->args[0], &result, a.n);
     outcome_buf_release(&result);
 }
 

@@ -28,7 +28,7 @@ struct item {
 };
 
 struct sort {
-    struct family *f;
+    struct op_context *cx;
     struct sort_options options;
     struct outcome_buf values;
     struct item *items;
@@ -39,7 +39,7 @@ struct sort {
 
 static bool step(struct sort *s, uint64_t units)
 {
-    return family_step(s->f, units) && !s->values.full && !s->values.failed;
+    return op_step(s->cx, units) && !s->values.full && !s->values.failed;
 }
 
 /* The base is NULL for a nil. */
@@ -55,9 +55,9 @@ static struct bytes value_at(const struct sort *s, size_t at)
     return take_value(&s->values, &at);
 }
 
-static void put_value(struct family *f, struct outcome_buf *out, struct bytes value)
+static void put_value(struct op_context *cx, struct outcome_buf *out, struct bytes value)
 {
-    work_add(&f->work, value.len / WORK_BYTES_A_UNIT);
+    work_add(&cx->work, value.len / WORK_BYTES_A_UNIT);
     if (value.base == NULL)
         outcome_nil(out);
     else
@@ -81,9 +81,9 @@ static void load_sequence(struct sort *s, struct bytes key, const struct row *ro
     bool is_list = row->type == VALUE_LIST, is_reversed = s->options.is_unsorted && s->options.descending;
     uint64_t n = s->n, skipped = 0;
     if (is_list)
-        list_open(s->f, key, row, &list);
+        list_open(s->cx, key, row, &list);
     else
-        zset_open(s->f, key, row, &zset);
+        zset_open(s->cx, key, row, &zset);
     if (s->options.is_unsorted) {
         skipped = s->first;
         s->n = s->end -= skipped;
@@ -92,16 +92,16 @@ static void load_sequence(struct sort *s, struct bytes key, const struct row *ro
     for (uint64_t i = skipped; i < skipped + s->n && step(s, WORK_ELEMENT); i++) {
         uint64_t index = is_reversed ? n - 1 - i : i;
         struct bytes element = is_list ? list_at(&list, index) : zset_at(&zset, index).member;
-        put_value(s->f, &s->values, element.len > 0 ? element : bytes_at("", 0));
+        put_value(s->cx, &s->values, element.len > 0 ? element : bytes_at("", 0));
     }
 }
 
 static void load_set(struct sort *s, struct bytes key, const struct row *row)
 {
     struct set set;
-    set_open(s->f, key, row, &set);
+    set_open(s->cx, key, row, &set);
     set_write_members(&set, &s->values);
-    work_add(&s->f->work, s->values.len / WORK_BYTES_A_UNIT);
+    work_add(&s->cx->work, s->values.len / WORK_BYTES_A_UNIT);
 }
 
 static void load(struct sort *s, struct bytes key, const struct row *row)
@@ -112,7 +112,7 @@ static void load(struct sort *s, struct bytes key, const struct row *row)
         load_set(s, key, row);
     else
         load_sequence(s, key, row);
-    s->items = step(s, s->n * WORK_ITEM) ? family_scratch(s->f, s->n * sizeof *s->items) : NULL;
+    s->items = step(s, s->n * WORK_ITEM) ? op_allocate(s->cx, s->n * sizeof *s->items) : NULL;
     for (size_t i = 0, at = 0; s->items != NULL && i < s->n; i++) {
         s->items[i] = (struct item){.element = (uint32_t)at, .weight = (uint32_t)at};
         take_value(&s->values, &at);
@@ -133,14 +133,14 @@ static struct bytes split_field(struct bytes *suffix)
 
 /* The string or the hash field that the pattern names for this element. The base is NULL if there is none. The bytes
  * are valid until the next lookup. */
-static struct bytes look_up(struct family *f, struct bytes pattern, struct bytes element)
+static struct bytes look_up(struct op_context *cx, struct bytes pattern, struct bytes element)
 {
     const struct bytes none = bytes_at(NULL, 0);
     if (bytes_is_word(pattern, "#"))
         return element;
-    work_add(&f->work, WORK_LOOKUP + (pattern.len + element.len) / 4);
+    work_add(&cx->work, WORK_LOOKUP + (pattern.len + element.len) / 4);
     const uint8_t *star = memchr(pattern.base, '*', pattern.len);
-    uint8_t *key = star == NULL ? NULL : family_kept(f, KEEP_SORT_TEXT, pattern.len + element.len);
+    uint8_t *key = star == NULL ? NULL : op_scratch(cx, SCRATCH_SORT_TEXT, pattern.len + element.len);
     if (key == NULL)
         return none;
     size_t prefix_len = (size_t)(star - pattern.base);
@@ -148,11 +148,11 @@ static struct bytes look_up(struct family *f, struct bytes pattern, struct bytes
     memcpy(key, pattern.base, prefix_len);
     memcpy(key + prefix_len, element.base, element.len);
     memcpy(key + prefix_len + element.len, suffix.base, suffix.len);
-    const struct row *row = family_live(f, bytes_at(key, prefix_len + element.len + suffix.len));
+    const struct row *row = key_find(cx, bytes_at(key, prefix_len + element.len + suffix.len));
     if (row == NULL || value_kind(row->type) != (field.len > 0 ? KIND_HASH : KIND_STRING))
         return none;
-    value = family_value(row);
-    if (field.len > 0 && !hash_find(f, row, field, &value))
+    value = row_bytes(row);
+    if (field.len > 0 && !hash_find(cx, row, field, &value))
         return none;
     return value.len > 0 ? value : bytes_at("", 0);
 }
@@ -167,12 +167,12 @@ static bool underflows(const char *text)
 }
 
 /* Redis takes whatever strtod() accepts, including leading blanks and the empty string. */
-static bool read_score(struct family *f, struct bytes text, double *ret)
+static bool read_score(struct op_context *cx, struct bytes text, double *ret)
 {
-    char *copy = family_kept(f, KEEP_SORT_TEXT, text.len + 1), *end;
+    char *copy = op_scratch(cx, SCRATCH_SORT_TEXT, text.len + 1), *end;
     if (copy == NULL)
         return false;
-    work_add(&f->work, WORK_NUMBER + text.len);
+    work_add(&cx->work, WORK_NUMBER + text.len);
     memcpy(copy, text.base, text.len);
     copy[text.len] = '\0';
     errno = 0;
@@ -187,12 +187,12 @@ static void weigh(struct sort *s)
         struct item *item = &s->items[i];
         struct bytes weight = value_at(s, item->element);
         if (s->options.by != NULL)
-            weight = look_up(s->f, *s->options.by, weight);
+            weight = look_up(s->cx, *s->options.by, weight);
         if (!s->options.alpha) {
-            s->has_bad_number = weight.base != NULL && !read_score(s->f, weight, &item->score);
+            s->has_bad_number = weight.base != NULL && !read_score(s->cx, weight, &item->score);
         } else if (s->options.by != NULL) {
             item->weight = (uint32_t)s->values.len;
-            put_value(s->f, &s->values, weight);
+            put_value(s->cx, &s->values, weight);
         }
     }
 }
@@ -203,7 +203,7 @@ static int compare_values(struct sort *s, size_t a_at, size_t b_at)
     struct bytes a = value_at(s, a_at), b = value_at(s, b_at);
     if (a.base == NULL || b.base == NULL)
         return (a.base != NULL) - (b.base != NULL);
-    work_add(&s->f->work, WORK_ELEMENT + (a.len < b.len ? a.len : b.len) / WORK_PART_BYTES_A_UNIT);
+    work_add(&s->cx->work, WORK_ELEMENT + (a.len < b.len ? a.len : b.len) / WORK_PART_BYTES_A_UNIT);
     return bytes_compare(a, b);
 }
 
@@ -226,7 +226,7 @@ static void merge(struct sort *s, size_t begin, size_t middle, size_t end, struc
 /* A stable merge sort. qsort() could neither stop at the work limit, nor be charged alike on all nodes. */
 static void sort_items(struct sort *s)
 {
-    struct item *spare = family_scratch(s->f, s->n * sizeof *spare);
+    struct item *spare = op_allocate(s->cx, s->n * sizeof *spare);
     for (size_t width = 1; width < s->n && step(s, 0); width *= 2) {
         for (size_t begin = 0; begin < s->n; begin += 2 * width) {
             size_t middle = begin + width < s->n ? begin + width : s->n;
@@ -245,48 +245,48 @@ static void sort_items(struct sort *s)
 static uint64_t write_result(struct sort *s, const struct command *c, struct outcome_buf *out)
 {
     uint32_t n_gets = s->options.n_gets > 0 ? s->options.n_gets : 1;
-    struct bytes *gets = family_scratch(s->f, n_gets * sizeof *gets);
+    struct bytes *gets = op_allocate(s->cx, n_gets * sizeof *gets);
     if (gets == NULL)
         return 0;
     gets[0] = bytes_of_text("#");
     sort_options_gets(c->args + 1, c->n_args - 1, gets);
     for (size_t i = s->first; i < s->end && !out->full && step(s, 0); i++)
         for (uint32_t k = 0; k < n_gets && !out->full && step(s, WORK_ELEMENT); k++)
-            put_value(s->f, out, look_up(s->f, gets[k], value_at(s, s->items[i].element)));
+            put_value(s->cx, out, look_up(s->cx, gets[k], value_at(s, s->items[i].element)));
     free(gets);
     return (uint64_t)(s->end - s->first) * n_gets;
 }
 
 static void reply(struct sort *s, const struct command *c)
 {
-    struct outcome_buf *out = s->f->out;
+    struct outcome_buf *out = s->cx->out;
     size_t at = out->len;
     outcome_array(out, 0);
     outcome_array_recount(out, at, (uint32_t)write_result(s, c, out));
 }
 
-static void replace_by_list(struct family *f, struct bytes key, const struct outcome_buf *elements)
+static void replace_by_list(struct op_context *cx, struct bytes key, const struct outcome_buf *elements)
 {
     struct list list;
-    list_open(f, key, NULL, &list);
+    list_open(cx, key, NULL, &list);
     for (size_t at = 0; at < elements->len;) {
         struct bytes element = take_value(elements, &at);
-        work_add(&f->work, WORK_ELEMENT);
+        work_add(&cx->work, WORK_ELEMENT);
         list_push(&list, LIST_TAIL, element.base != NULL ? element : bytes_at("", 0));
     }
     list_close_replacing(&list);
     if (elements->len > 0)
-        wait_note(f, key);
+        wait_note(cx, key);
 }
 
 static void store(struct sort *s, const struct command *c)
 {
-    struct outcome_buf result = {.bound = footprint_result_max(s->f)};
+    struct outcome_buf result = {.bound = footprint_result_max(s->cx)};
     uint64_t n = write_result(s, c, &result);
     outcome_buf_release(&s->values); /* The new list needs as much memory again. */
-    if (family_may_store(s->f, &result, n * WORK_ITEM_STORED + result.len / 4)) {
-        replace_by_list(s->f, *s->options.store, &result);
-        outcome_int(s->f->out, (int64_t)n);
+    if (op_may_store(s->cx, &result, n * WORK_ITEM_STORED + result.len / 4)) {
+        replace_by_list(s->cx, *s->options.store, &result);
+        outcome_int(s->cx->out, (int64_t)n);
     }
     outcome_buf_release(&result);
 }
@@ -306,34 +306,34 @@ static void prepare(struct sort *s, const struct command *c, const struct row *r
         weigh(s);
     if (!s->options.is_unsorted && !s->has_bad_number && step(s, 0))
         sort_items(s);
-    s->f->out->failed = s->f->out->failed || s->values.failed;
+    s->cx->out->failed = s->cx->out->failed || s->values.failed;
 }
 
 static void finish(struct sort *s, const struct command *c)
 {
-    if (s->f->work.stopped)
-        family_reject_incomplete(s->f, s->f->out->len);
+    if (s->cx->work.stopped)
+        op_reject_incomplete(s->cx, s->cx->out->len);
     else if (s->values.full)
-        family_refuse_past(s->f, REFUSAL_SORT_TOO_LARGE, s->values.bound);
+        op_refuse_limit(s->cx, REFUSAL_SORT_TOO_LARGE, s->values.bound);
     else if (s->has_bad_number)
-        family_refuse(s->f, REFUSAL_SORT_NOT_NUMBERS);
+        op_refuse(s->cx, REFUSAL_SORT_NOT_NUMBERS);
     else if (s->options.store != NULL)
         store(s, c);
     else
         reply(s, c);
 }
 
-static void sort_run(struct family *f, const struct command *c)
+static void sort_run(struct op_context *cx, const struct command *c)
 {
-    struct sort s = {.f = f, .values = {.bound = footprint_result_max(f)}};
+    struct sort s = {.cx = cx, .values = {.bound = footprint_result_max(cx)}};
     if (sort_options_parse(c->args + 1, c->n_args - 1, &s.options) != SORT_OPTIONS_OK ||
         (s.options.store != NULL) != (c->op == OP_SORT_STORE)) {
-        family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
+        op_refuse(cx, REFUSAL_UNKNOWN_COMMAND);
         return;
     }
-    const struct row *row = family_live(f, c->args[0]);
+    const struct row *row = key_find(cx, c->args[0]);
     if (row != NULL && !value_is_sortable(row->type)) {
-        family_refuse(f, REFUSAL_WRONGTYPE);
+        op_refuse(cx, REFUSAL_WRONGTYPE);
         return;
     }
     if (row != NULL)

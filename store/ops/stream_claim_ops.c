@@ -18,11 +18,11 @@ struct claim {
     uint32_t n_claimed;
 };
 
-static bool open_group(struct family *f, const struct command *c, struct stream_visit *v)
+static bool open_group(struct op_context *cx, const struct command *c, struct stream_visit *v)
 {
-    if (stream_open_existing(f, c->args[0], &v->stream) && stream_group_find(&v->stream, c->args[1], &v->group))
-        return stream_check_name(f, c->args[2]);
-    stream_refuse_no_group(f, NO_KEY_OR_GROUP, c->args[0], c->args[1]);
+    if (stream_open_existing(cx, c->args[0], &v->stream) && stream_group_find(&v->stream, c->args[1], &v->group))
+        return stream_check_name(cx, c->args[2]);
+    stream_refuse_no_group(cx, NO_KEY_OR_GROUP, c->args[0], c->args[1]);
     return false;
 }
 
@@ -33,7 +33,7 @@ static bool has_space(const struct claim *claim)
 
 static bool is_idle(const struct stream_visit *v, const struct claim *claim, const struct stream_pending *pending)
 {
-    return stream_idle_ms(v->stream.value.f, pending->delivered) >= claim->min_idle_ms;
+    return stream_idle_ms(v->stream.value.cx, pending->delivered) >= claim->min_idle_ms;
 }
 
 /* The stream has the entry. */
@@ -58,16 +58,16 @@ struct claim_options {
     struct stream_id last_id;
 };
 
-static bool read_int(struct family *f, struct bytes arg, const char *what, int64_t *ret)
+static bool read_int(struct op_context *cx, struct bytes arg, const char *what, int64_t *ret)
 {
     bool is_valid = number_read_int(arg.base, arg.len, ret);
     if (!is_valid)
-        outcome_refusal(f->out, REFUSAL_STREAM_CLAIM_ARGUMENT, what, strlen(what));
+        outcome_refusal(cx->out, REFUSAL_STREAM_CLAIM_ARGUMENT, what, strlen(what));
     return is_valid;
 }
 
 /* Returns how many of the n args the option has. 0: the command is refused. */
-static uint32_t read_option(struct family *f, const struct bytes *args, uint32_t n, struct claim *claim,
+static uint32_t read_option(struct op_context *cx, const struct bytes *args, uint32_t n, struct claim *claim,
                             struct claim_options *o)
 {
     int64_t time_ms;
@@ -76,11 +76,11 @@ static uint32_t read_option(struct family *f, const struct bytes *args, uint32_t
         return 1;
     }
     if (n > 1 && bytes_is_word(args[0], "idle"))
-        return read_int(f, args[1], "IDLE option", &o->idle_ms) ? 2 : 0;
+        return read_int(cx, args[1], "IDLE option", &o->idle_ms) ? 2 : 0;
     if (n > 1 && bytes_is_word(args[0], "retrycount"))
-        return read_int(f, args[1], "RETRYCOUNT option", &claim->deliveries) ? 2 : 0;
+        return read_int(cx, args[1], "RETRYCOUNT option", &claim->deliveries) ? 2 : 0;
     if (n > 1 && bytes_is_word(args[0], "time")) {
-        if (!read_int(f, args[1], "TIME option", &time_ms))
+        if (!read_int(cx, args[1], "TIME option", &time_ms))
             return 0;
         o->idle_ms = time_ms >= 0 && time_ms < o->wall_ms ? o->wall_ms - time_ms : 0;
         return 2;
@@ -88,29 +88,29 @@ static uint32_t read_option(struct family *f, const struct bytes *args, uint32_t
     if (n > 1 && bytes_is_word(args[0], "lastid")) {
         if (stream_id_read(args[1], &o->last_id))
             return 2;
-        family_refuse(f, REFUSAL_STREAM_INVALID_ID);
+        op_refuse(cx, REFUSAL_STREAM_INVALID_ID);
         return 0;
     }
-    outcome_refusal(f->out, REFUSAL_STREAM_CLAIM_OPTION, args[0].base,
+    outcome_refusal(cx->out, REFUSAL_STREAM_CLAIM_OPTION, args[0].base,
                     args[0].len < OPTION_SHOWN_MAX ? args[0].len : OPTION_SHOWN_MAX);
     return 0;
 }
 
 /* Returns the position after the last ID. 0: the command is refused. */
-static uint32_t read_claim(struct family *f, const struct command *c, struct claim *claim, struct claim_options *o)
+static uint32_t read_claim(struct op_context *cx, const struct command *c, struct claim *claim, struct claim_options *o)
 {
     struct stream_id id;
     uint32_t end = XCLAIM_IDS_AT;
-    if (!read_int(f, c->args[3], "min-idle-time", &claim->min_idle_ms))
+    if (!read_int(cx, c->args[3], "min-idle-time", &claim->min_idle_ms))
         return 0;
     while (end < c->n_args && stream_id_read(c->args[end], &id))
         end++;
     for (uint32_t i = end, taken; i < c->n_args; i += taken)
-        if ((taken = read_option(f, c->args + i, c->n_args - i, claim, o)) == 0)
+        if ((taken = read_option(cx, c->args + i, c->n_args - i, claim, o)) == 0)
             return 0;
     if (end - XCLAIM_IDS_AT <= STREAM_CLAIM_IDS_MAX)
         return end;
-    family_refuse_past(f, REFUSAL_STREAM_TOO_MANY_IDS, STREAM_CLAIM_IDS_MAX);
+    op_refuse_limit(cx, REFUSAL_STREAM_TOO_MANY_IDS, STREAM_CLAIM_IDS_MAX);
     return 0;
 }
 
@@ -123,13 +123,13 @@ static void claim_id(struct stream_visit *v, struct claim *claim, struct stream_
         take(v, claim, &pending);
 }
 
-static void stream_op_claim(struct family *f, const struct command *c)
+static void stream_op_claim(struct op_context *cx, const struct command *c)
 {
     struct stream_visit v;
     struct stream_id id;
-    struct claim claim = {.deliveries = -1, .out = f->out, .at = f->out->len};
+    struct claim claim = {.deliveries = -1, .out = cx->out, .at = cx->out->len};
     struct claim_options o = {.wall_ms = c->nums[0]};
-    uint32_t end = open_group(f, c, &v) ? read_claim(f, c, &claim, &o) : 0;
+    uint32_t end = open_group(cx, c, &v) ? read_claim(cx, c, &claim, &o) : 0;
     if (end == 0)
         return;
     stream_visit_begin(&v, c->args[2], o.wall_ms);
@@ -137,11 +137,11 @@ static void stream_op_claim(struct family *f, const struct command *c)
     claim.delivered = (struct stream_time){v.now.clock_ms - idle_ms, v.now.wall_ms - idle_ms};
     if (stream_id_less(v.group.last_id, o.last_id))
         v.group.last_id = o.last_id;
-    outcome_array(f->out, 0);
+    outcome_array(cx->out, 0);
     for (uint32_t i = XCLAIM_IDS_AT;
-         i < end && footprint_may_continue(f) && has_space(&claim) && stream_id_read(c->args[i], &id); i++)
+         i < end && footprint_may_continue(cx) && has_space(&claim) && stream_id_read(c->args[i], &id); i++)
         claim_id(&v, &claim, id);
-    outcome_array_recount(f->out, claim.at, claim.n_claimed);
+    outcome_array_recount(cx->out, claim.at, claim.n_claimed);
     stream_visit_end(&v);
 }
 
@@ -198,10 +198,10 @@ static void reply_collected(struct outcome_buf *out, struct outcome_buf *items, 
     outcome_buf_release(items);
 }
 
-static void stream_op_autoclaim(struct family *f, const struct command *c)
+static void stream_op_autoclaim(struct op_context *cx, const struct command *c)
 {
     struct stream_visit v;
-    if (!open_group(f, c, &v))
+    if (!open_group(cx, c, &v))
         return;
     stream_visit_begin(&v, c->args[2], c->nums[5]);
     struct sweep s = {.count = (uint64_t)c->nums[3], .attempts_left = STREAM_BATCH_MAX};
@@ -211,10 +211,10 @@ static void stream_op_autoclaim(struct family *f, const struct command *c)
         .min_idle_ms = c->nums[0], .delivered = v.now, .deliveries = -1, .just_id = c->nums[4] != 0, .out = &s.claimed};
     struct stream_id next = sweep_from(&v, &s, stream_id_of_nums(&c->nums[1]));
     stream_visit_end(&v);
-    outcome_array(f->out, 3);
-    stream_reply_id(f->out, next);
-    reply_collected(f->out, &s.claimed, s.claim.n_claimed);
-    reply_collected(f->out, &s.deleted, s.n_deleted);
+    outcome_array(cx->out, 3);
+    stream_reply_id(cx->out, next);
+    reply_collected(cx->out, &s.claimed, s.claim.n_claimed);
+    reply_collected(cx->out, &s.deleted, s.n_deleted);
 }
 
 /* Consumers go on with a full disk, because they must finish entries before these can be trimmed. */

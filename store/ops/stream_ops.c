@@ -8,11 +8,11 @@
 #define TRIM_BLOCK_ENTRIES 100
 #define TRIM_BLOCK_BYTES 4096
 
-bool stream_open_existing(struct family *f, struct bytes key, struct stream *ret)
+bool stream_open_existing(struct op_context *cx, struct bytes key, struct stream *ret)
 {
-    const struct row *row = family_live(f, key);
+    const struct row *row = key_find(cx, key);
     if (row != NULL)
-        stream_open(f, key, row, ret);
+        stream_open(cx, key, row, ret);
     return row != NULL;
 }
 
@@ -22,18 +22,18 @@ static int compare_ids(const void *a, const void *b)
     return stream_id_less(*left, *right) ? -1 : stream_id_less(*right, *left);
 }
 
-struct stream_id *stream_sorted_ids(struct family *f, const struct bytes *args, size_t n)
+struct stream_id *stream_sorted_ids(struct op_context *cx, const struct bytes *args, size_t n)
 {
     if (n > STREAM_BATCH_MAX) {
-        family_refuse_past(f, REFUSAL_STREAM_TOO_MANY_IDS, STREAM_BATCH_MAX);
+        op_refuse_limit(cx, REFUSAL_STREAM_TOO_MANY_IDS, STREAM_BATCH_MAX);
         return NULL;
     }
-    struct stream_id *ids = family_kept(f, KEEP_STREAM, n * sizeof *ids);
+    struct stream_id *ids = op_scratch(cx, SCRATCH_STREAM, n * sizeof *ids);
     if (ids == NULL)
         return NULL;
     for (size_t i = 0; i < n; i++) {
         if (!stream_id_read(args[i], &ids[i])) {
-            family_refuse(f, REFUSAL_STREAM_INVALID_ID);
+            op_refuse(cx, REFUSAL_STREAM_INVALID_ID);
             return NULL;
         }
     }
@@ -70,15 +70,15 @@ static uint64_t trim(struct stream *s, const int64_t *nums)
     return n;
 }
 
-static void stream_op_trim(struct family *f, const struct command *c)
+static void stream_op_trim(struct op_context *cx, const struct command *c)
 {
     struct stream s;
     uint64_t n = 0;
-    if (stream_open_existing(f, c->args[0], &s)) {
+    if (stream_open_existing(cx, c->args[0], &s)) {
         n = trim(&s, c->nums);
         stream_close(&s);
     }
-    outcome_int(f->out, (int64_t)n);
+    outcome_int(cx->out, (int64_t)n);
 }
 
 /* ---- XADD, XDEL and XSETID ---- */
@@ -98,55 +98,55 @@ static bool choose_id(const struct command *c, struct stream_id last, struct str
 
 static void add_entry(struct stream *s, const struct command *c, const struct bytes *strings, size_t n)
 {
-    struct family *f = s->value.f;
+    struct op_context *cx = s->value.cx;
     struct stream_id id;
     if (!choose_id(c, s->last_id, &id)) {
         bool is_exhausted = stream_id_equal(s->last_id, STREAM_ID_MAX);
-        family_refuse(f, is_exhausted ? REFUSAL_STREAM_EXHAUSTED : REFUSAL_STREAM_ID_TOO_SMALL);
+        op_refuse(cx, is_exhausted ? REFUSAL_STREAM_EXHAUSTED : REFUSAL_STREAM_ID_TOO_SMALL);
         return;
     }
     stream_append(s, id, strings, n);
     bool was_trimmed = c->n_nums >= XADD_NUMS + XTRIM_NUMS && trim(s, c->nums + XADD_NUMS) > 0;
     stream_close(s);
     if (was_trimmed)
-        notify_told(f, "xtrim", c->args[0]);
-    stream_reply_id(f->out, id);
+        notify_told(cx, "xtrim", c->args[0]);
+    stream_reply_id(cx->out, id);
 }
 
-static void stream_op_add(struct family *f, const struct command *c)
+static void stream_op_add(struct op_context *cx, const struct command *c)
 {
     struct stream s;
     uint64_t at = (uint64_t)c->nums[XADD_FIELDS_AT];
     if (at == 0 || at >= c->n_args || (c->n_args - at) % 2 != 0) {
-        family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
+        op_refuse(cx, REFUSAL_UNKNOWN_COMMAND);
         return;
     }
     if (stream_entry_bytes(c->args + at, c->n_args - at) > STREAM_ENTRY_BYTES_MAX) {
-        family_refuse_past(f, REFUSAL_STREAM_ENTRY_TOO_LARGE, STREAM_ENTRY_BYTES_MAX);
+        op_refuse_limit(cx, REFUSAL_STREAM_ENTRY_TOO_LARGE, STREAM_ENTRY_BYTES_MAX);
         return;
     }
-    const struct row *row = family_live_for_write(f, c->args[0]);
+    const struct row *row = key_find_for_write(cx, c->args[0]);
     if (row == NULL && (c->flags & CMD_XX) != 0) {
-        outcome_nil(f->out);
+        outcome_nil(cx->out);
         return;
     }
-    stream_open(f, c->args[0], row, &s);
+    stream_open(cx, c->args[0], row, &s);
     add_entry(&s, c, c->args + at, c->n_args - at);
 }
 
-static void stream_op_delete(struct family *f, const struct command *c)
+static void stream_op_delete(struct op_context *cx, const struct command *c)
 {
     struct stream s;
     int64_t n = 0;
-    if (stream_open_existing(f, c->args[0], &s)) {
-        const struct stream_id *ids = stream_sorted_ids(f, c->args + 1, c->n_args - 1);
+    if (stream_open_existing(cx, c->args[0], &s)) {
+        const struct stream_id *ids = stream_sorted_ids(cx, c->args + 1, c->n_args - 1);
         if (ids == NULL)
             return;
-        for (uint32_t i = 0; i < c->n_args - 1 && footprint_may_continue(f); i++)
+        for (uint32_t i = 0; i < c->n_args - 1 && footprint_may_continue(cx); i++)
             n += stream_delete(&s, ids[i]);
         stream_close(&s);
     }
-    outcome_int(f->out, n);
+    outcome_int(cx->out, n);
 }
 
 /* 0: it may be set. */
@@ -159,15 +159,15 @@ static int why_id_cannot_be_set(struct stream *s, struct stream_id id, int64_t e
     return entries_added >= 0 && (uint64_t)entries_added < stream_length(s) ? REFUSAL_STREAM_SETID_FEW_ADDED : 0;
 }
 
-static void stream_op_set_id(struct family *f, const struct command *c)
+static void stream_op_set_id(struct op_context *cx, const struct command *c)
 {
     struct stream s;
     struct stream_id id = stream_id_of_nums(&c->nums[0]), max_deleted_id = stream_id_of_nums(&c->nums[3]);
     int64_t entries_added = c->nums[2];
-    bool exists = stream_open_existing(f, c->args[0], &s);
+    bool exists = stream_open_existing(cx, c->args[0], &s);
     int refusal = exists ? why_id_cannot_be_set(&s, id, entries_added) : REFUSAL_NO_SUCH_KEY;
     if (refusal != 0) {
-        family_refuse(f, (enum refusal)refusal);
+        op_refuse(cx, (enum refusal)refusal);
         return;
     }
     s.last_id = id;
@@ -177,25 +177,25 @@ static void stream_op_set_id(struct family *f, const struct command *c)
         s.max_deleted_id = max_deleted_id;
     s.value.changed = true;
     stream_close(&s);
-    outcome_ok(f->out);
+    outcome_ok(cx->out);
 }
 
 /* ---- Reading ---- */
 
-static void stream_op_length(struct family *f, const struct command *c)
+static void stream_op_length(struct op_context *cx, const struct command *c)
 {
-    const struct row *row = family_live(f, c->args[0]);
-    outcome_int(f->out, row == NULL ? 0 : (int64_t)parts_head_read(row->value).n);
+    const struct row *row = key_find(cx, c->args[0]);
+    outcome_int(cx->out, row == NULL ? 0 : (int64_t)parts_head_read(row->value).n);
 }
 
-static void stream_op_range(struct family *f, const struct command *c)
+static void stream_op_range(struct op_context *cx, const struct command *c)
 {
     struct stream s;
     int64_t count = c->nums[4];
-    if (!stream_open_existing(f, c->args[0], &s)) {
-        outcome_array(f->out, 0);
+    if (!stream_open_existing(cx, c->args[0], &s)) {
+        outcome_array(cx->out, 0);
     } else if (count == 0) {
-        outcome_nil_array(f->out);
+        outcome_nil_array(cx->out);
     } else {
         struct stream_span span = {.end = stream_count_through(&s, stream_id_of_nums(&c->nums[2]))};
         span.first = stream_count_before(&s, stream_id_of_nums(&c->nums[0]));
@@ -203,35 +203,34 @@ static void stream_op_range(struct family *f, const struct command *c)
     }
 }
 
-uint32_t stream_read_count_keys(struct family *f, const struct command *c)
+uint32_t stream_read_count_keys(struct op_context *cx, const struct command *c)
 {
     uint64_t at = (uint64_t)c->nums[XREAD_KEYS_AT];
     if (at < c->n_args && (c->n_args - at) % 2 == 0)
         return (uint32_t)(c->n_args - at) / 2;
-    family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
+    op_refuse(cx, REFUSAL_UNKNOWN_COMMAND);
     return 0;
 }
 
-static bool check_read(struct family *f, struct bytes key, struct bytes after)
+static bool check_read(struct op_context *cx, struct bytes key, struct bytes after)
 {
     const struct row *row;
     struct stream_id id;
-    if (!family_of_kind(f, key, KIND_STREAM, &row))
+    if (!key_find_of_kind(cx, key, KIND_STREAM, &row))
         return false;
     if (bytes_equal(after, bytes_of_text("$")) || stream_id_read(after, &id))
         return true;
-    family_refuse(f,
-                  bytes_equal(after, bytes_of_text(">")) ? REFUSAL_STREAM_ID_NEEDS_GROUP : REFUSAL_STREAM_INVALID_ID);
+    op_refuse(cx, bytes_equal(after, bytes_of_text(">")) ? REFUSAL_STREAM_ID_NEEDS_GROUP : REFUSAL_STREAM_INVALID_ID);
     return false;
 }
 
 /* "$" is not an ID, and nothing follows it yet. */
-static void read_stream(struct family *f, struct stream_read_reply *reply, struct bytes key, struct bytes after,
+static void read_stream(struct op_context *cx, struct stream_read_reply *reply, struct bytes key, struct bytes after,
                         uint64_t count)
 {
     struct stream s;
     struct stream_id id;
-    if (!stream_id_read(after, &id) || !stream_open_existing(f, key, &s))
+    if (!stream_id_read(after, &id) || !stream_open_existing(cx, key, &s))
         return;
     struct stream_span span = {stream_count_through(&s, id), stream_length(&s)};
     if (span.first == span.end)
@@ -240,18 +239,18 @@ static void read_stream(struct family *f, struct stream_read_reply *reply, struc
     stream_reply_span(&s, span, count, false);
 }
 
-void stream_op_read(struct family *f, const struct command *c)
+void stream_op_read(struct op_context *cx, const struct command *c)
 {
-    uint32_t n = stream_read_count_keys(f, c);
+    uint32_t n = stream_read_count_keys(cx, c);
     if (n == 0)
         return;
     const struct bytes *keys = c->args + c->nums[XREAD_KEYS_AT], *ids = keys + n;
     for (uint32_t i = 0; i < n; i++)
-        if (!check_read(f, keys[i], ids[i]))
+        if (!check_read(cx, keys[i], ids[i]))
             return;
-    struct stream_read_reply reply = stream_read_reply_begin(f, c);
-    for (uint32_t i = 0; i < n && family_step(f, WORK_ARGUMENT); i++)
-        read_stream(f, &reply, keys[i], ids[i], (uint64_t)c->nums[XREAD_COUNT]);
+    struct stream_read_reply reply = stream_read_reply_begin(cx, c);
+    for (uint32_t i = 0; i < n && op_step(cx, WORK_ARGUMENT); i++)
+        read_stream(cx, &reply, keys[i], ids[i], (uint64_t)c->nums[XREAD_COUNT]);
     stream_read_reply_end(&reply);
 }
 

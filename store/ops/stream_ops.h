@@ -52,7 +52,7 @@ enum {
 
 /* ---- stream_ops.c ---- */
 
-void stream_op_read(struct family *f, const struct command *c);
+void stream_op_read(struct op_context *cx, const struct command *c);
 
 /* The ID in two numbers of a command. */
 static inline struct stream_id stream_id_of_nums(const int64_t *nums)
@@ -61,12 +61,12 @@ static inline struct stream_id stream_id_of_nums(const int64_t *nums)
 }
 
 /* Opens the key if it exists. It must not hold another kind of value. */
-bool stream_open_existing(struct family *f, struct bytes key, struct stream *ret);
+bool stream_open_existing(struct op_context *cx, struct bytes key, struct stream *ret);
 /* The IDs in n args, in kept memory. They are sorted, so that each node of a tree is written once. NULL: they are
  * invalid or too many, and the command is refused; or there is no memory. */
-struct stream_id *stream_sorted_ids(struct family *f, const struct bytes *args, size_t n);
+struct stream_id *stream_sorted_ids(struct op_context *cx, const struct bytes *args, size_t n);
 /* The number of keys of OP_XREAD or OP_XREADGROUP. 0: the command is malformed, and refused. */
-uint32_t stream_read_count_keys(struct family *f, const struct command *c);
+uint32_t stream_read_count_keys(struct op_context *cx, const struct command *c);
 
 /* ---- stream_reply.c ---- */
 
@@ -83,19 +83,19 @@ struct stream_read_reply {
     uint32_t n;
     bool is_map;
 };
-struct stream_read_reply stream_read_reply_begin(struct family *f, const struct command *c);
+struct stream_read_reply stream_read_reply_begin(struct op_context *cx, const struct command *c);
 /* The caller then appends the ARRAY of entries. */
 void stream_read_reply_add(struct stream_read_reply *r, struct bytes key);
 void stream_read_reply_end(struct stream_read_reply *r);
 
 /* Redis has three texts for a missing group. */
 enum stream_no_group { NO_KEY_OR_GROUP, NO_KEY_OR_GROUP_TO_READ, NO_GROUP_IN_KEY };
-void stream_refuse_no_group(struct family *f, enum stream_no_group text, struct bytes key, struct bytes group);
+void stream_refuse_no_group(struct op_context *cx, enum stream_no_group text, struct bytes key, struct bytes group);
 
 /* ---- stream_group_ops.c ---- */
 
 /* May a group or a consumer have this name? If not, the command is refused. */
-bool stream_check_name(struct family *f, struct bytes name);
+bool stream_check_name(struct op_context *cx, struct bytes name);
 
 /* A consumer that reads or claims. */
 struct stream_visit {
@@ -113,10 +113,10 @@ void stream_visit_take(struct stream_visit *v, struct stream_id id, struct strea
 void stream_visit_end(struct stream_visit *v);
 
 /* Milliseconds since then, on the replicated clock. */
-static inline int64_t stream_idle_ms(const struct family *f, struct stream_time then)
+static inline int64_t stream_idle_ms(const struct op_context *cx, struct stream_time then)
 {
     int64_t ms;
-    if (__builtin_sub_overflow((int64_t)f->now_ms, then.clock_ms, &ms))
+    if (__builtin_sub_overflow((int64_t)cx->now_ms, then.clock_ms, &ms))
         return INT64_MAX;
     return ms > 0 ? ms : 0;
 }
@@ -124,9 +124,9 @@ static inline int64_t stream_idle_ms(const struct family *f, struct stream_time 
 /* ---- stream_read_group_ops.c ---- */
 
 /* Returns the number of keys of OP_XREADGROUP, and changes nothing. 0: the command is refused. */
-uint32_t stream_read_group_check(struct family *f, const struct command *c);
+uint32_t stream_read_group_check(struct op_context *cx, const struct command *c);
 /* Runs a command that has passed the check, without waiting. */
-void stream_read_group_deliver(struct family *f, const struct command *c, uint32_t n_keys);
+void stream_read_group_deliver(struct op_context *cx, const struct command *c, uint32_t n_keys);
 /* Does this ID argument select the consumer's pending entries, rather than new ones? */
 bool stream_read_group_wants_pending(struct bytes after, struct stream_id *ret_first);
 /* The number of entries that were added after the group's last ID. False: it is not known. */

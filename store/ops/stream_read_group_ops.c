@@ -117,23 +117,22 @@ static void deliver_pending(struct delivery *d, struct stream_visit *v, struct s
     outcome_array_recount(d->reply.out, at, n);
 }
 
-static bool check_read(struct family *f, struct bytes key, struct bytes group, struct bytes after)
+static bool check_read(struct op_context *cx, struct bytes key, struct bytes group, struct bytes after)
 {
     const struct row *row;
     struct stream s;
     struct stream_group g;
     struct stream_id id;
-    if (!family_of_kind(f, key, KIND_STREAM, &row))
+    if (!key_find_of_kind(cx, key, KIND_STREAM, &row))
         return false;
-    stream_open(f, key, row, &s);
+    stream_open(cx, key, row, &s);
     if (!stream_group_find(&s, group, &g)) {
-        stream_refuse_no_group(f, NO_KEY_OR_GROUP_TO_READ, key, group);
+        stream_refuse_no_group(cx, NO_KEY_OR_GROUP_TO_READ, key, group);
         return false;
     }
     if (bytes_equal(after, bytes_of_text(">")) || stream_id_read(after, &id))
         return true;
-    family_refuse(f,
-                  bytes_equal(after, bytes_of_text("$")) ? REFUSAL_STREAM_ID_NOT_FOR_GROUP : REFUSAL_STREAM_INVALID_ID);
+    op_refuse(cx, bytes_equal(after, bytes_of_text("$")) ? REFUSAL_STREAM_ID_NOT_FOR_GROUP : REFUSAL_STREAM_INVALID_ID);
     return false;
 }
 
@@ -143,13 +142,13 @@ bool stream_read_group_wants_pending(struct bytes after, struct stream_id *ret_f
     return stream_id_read(after, ret_first) && stream_id_increment(ret_first);
 }
 
-static void read_stream(struct family *f, const struct command *c, struct delivery *d, struct bytes key,
+static void read_stream(struct op_context *cx, const struct command *c, struct delivery *d, struct bytes key,
                         struct bytes after)
 {
     struct stream_visit v;
     struct stream_id id;
     const struct bytes *names = c->args + c->nums[XREADGROUP_GROUP_AT];
-    if (!stream_open_existing(f, key, &v.stream) || !stream_group_find(&v.stream, names[0], &v.group))
+    if (!stream_open_existing(cx, key, &v.stream) || !stream_group_find(&v.stream, names[0], &v.group))
         return;
     stream_visit_begin(&v, names[1], c->nums[XREADGROUP_WALL]);
     if (stream_read_group_wants_pending(after, &id))
@@ -159,37 +158,37 @@ static void read_stream(struct family *f, const struct command *c, struct delive
     stream_visit_end(&v);
 }
 
-static bool check_command(struct family *f, const struct command *c, const struct bytes *keys, uint32_t n)
+static bool check_command(struct op_context *cx, const struct command *c, const struct bytes *keys, uint32_t n)
 {
     uint64_t at = (uint64_t)c->nums[XREADGROUP_GROUP_AT];
     if (at >= c->n_args - 1) {
-        family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
+        op_refuse(cx, REFUSAL_UNKNOWN_COMMAND);
         return false;
     }
     if (n > STREAM_READ_GROUP_KEYS_MAX) {
-        family_refuse_past(f, REFUSAL_STREAM_TOO_MANY_KEYS, STREAM_READ_GROUP_KEYS_MAX);
+        op_refuse_limit(cx, REFUSAL_STREAM_TOO_MANY_KEYS, STREAM_READ_GROUP_KEYS_MAX);
         return false;
     }
     for (uint32_t i = 0; i < n; i++)
-        if (!check_read(f, keys[i], c->args[at], keys[n + i]))
+        if (!check_read(cx, keys[i], c->args[at], keys[n + i]))
             return false;
-    return stream_check_name(f, c->args[at + 1]);
+    return stream_check_name(cx, c->args[at + 1]);
 }
 
-uint32_t stream_read_group_check(struct family *f, const struct command *c)
+uint32_t stream_read_group_check(struct op_context *cx, const struct command *c)
 {
-    uint32_t n = stream_read_count_keys(f, c);
-    return n > 0 && check_command(f, c, c->args + c->nums[XREAD_KEYS_AT], n) ? n : 0;
+    uint32_t n = stream_read_count_keys(cx, c);
+    return n > 0 && check_command(cx, c, c->args + c->nums[XREAD_KEYS_AT], n) ? n : 0;
 }
 
-void stream_read_group_deliver(struct family *f, const struct command *c, uint32_t n)
+void stream_read_group_deliver(struct op_context *cx, const struct command *c, uint32_t n)
 {
     const struct bytes *keys = c->args + c->nums[XREAD_KEYS_AT];
-    struct delivery d = {.reply = stream_read_reply_begin(f, c),
+    struct delivery d = {.reply = stream_read_reply_begin(cx, c),
                          .count = c->nums[XREAD_COUNT] > 0 ? (uint64_t)c->nums[XREAD_COUNT] : UINT64_MAX,
                          .left = STREAM_BATCH_MAX,
                          .needs_ack = c->nums[XREADGROUP_NOACK] == 0};
-    for (uint32_t i = 0; i < n && may_deliver(&d, 0) && footprint_fits(f, 0); i++)
-        read_stream(f, c, &d, keys[i], keys[n + i]);
+    for (uint32_t i = 0; i < n && may_deliver(&d, 0) && footprint_fits(cx, 0); i++)
+        read_stream(cx, c, &d, keys[i], keys[n + i]);
     stream_read_reply_end(&d.reply);
 }

@@ -21,29 +21,29 @@ void stream_reply_entry(struct outcome_buf *out, const struct stream *s, struct 
     for (; stream_next_field(s, &entry, &name, &value); n += 2) {
         outcome_bulk(out, name.base, name.len);
         outcome_bulk(out, value.base, value.len);
-        work_add(&s->value.f->work, 2 * WORK_ELEMENT + (name.len + value.len) / WORK_BYTES_A_UNIT);
+        work_add(&s->value.cx->work, 2 * WORK_ELEMENT + (name.len + value.len) / WORK_BYTES_A_UNIT);
     }
     outcome_array_recount(out, at, n);
 }
 
 void stream_reply_span(struct stream *s, struct stream_span span, uint64_t count, bool is_reversed)
 {
-    struct family *f = s->value.f;
+    struct op_context *cx = s->value.cx;
     struct stream_entry entry;
     uint64_t n = span.end > span.first ? span.end - span.first : 0;
     n = count > 0 && count < n ? count : n;
-    outcome_array(f->out, (uint32_t)n);
-    for (uint64_t i = 0; i < n && family_step(f, 2 * WORK_ELEMENT); i++) {
+    outcome_array(cx->out, (uint32_t)n);
+    for (uint64_t i = 0; i < n && op_step(cx, 2 * WORK_ELEMENT); i++) {
         if (stream_at(s, is_reversed ? span.end - 1 - i : span.first + i, &entry))
-            stream_reply_entry(f->out, s, entry);
+            stream_reply_entry(cx->out, s, entry);
         else
-            outcome_nil(f->out); /* It could not be read. The store has recorded that error. */
+            outcome_nil(cx->out); /* It could not be read. The store has recorded that error. */
     }
 }
 
-struct stream_read_reply stream_read_reply_begin(struct family *f, const struct command *c)
+struct stream_read_reply stream_read_reply_begin(struct op_context *cx, const struct command *c)
 {
-    struct stream_read_reply r = {.out = f->out, .at = f->out->len, .is_map = c->nums[XREAD_AS_MAP] != 0};
+    struct stream_read_reply r = {.out = cx->out, .at = cx->out->len, .is_map = c->nums[XREAD_AS_MAP] != 0};
     if (r.is_map)
         outcome_map(r.out, 0);
     else
@@ -74,7 +74,7 @@ static int shown(struct bytes name)
     return name.len < NAME_SHOWN_MAX ? (int)name.len : NAME_SHOWN_MAX;
 }
 
-void stream_refuse_no_group(struct family *f, enum stream_no_group text, struct bytes key, struct bytes group)
+void stream_refuse_no_group(struct op_context *cx, enum stream_no_group text, struct bytes key, struct bytes group)
 {
     char detail[2 * NAME_SHOWN_MAX + 100];
     const char *key_text = (const char *)key.base, *group_text = (const char *)group.base;
@@ -84,5 +84,5 @@ void stream_refuse_no_group(struct family *f, enum stream_no_group text, struct 
     else
         snprintf(detail, sizeof detail, "No such key '%.*s' or consumer group '%.*s'%s", shown(key), key_text,
                  shown(group), group_text, text == NO_KEY_OR_GROUP_TO_READ ? " in XREADGROUP with GROUP option" : "");
-    outcome_refusal(f->out, REFUSAL_STREAM_NO_GROUP, detail, strlen(detail));
+    outcome_refusal(cx->out, REFUSAL_STREAM_NO_GROUP, detail, strlen(detail));
 }

@@ -18,15 +18,15 @@ static bool is_patch_cheaper(const struct string_edit *e, size_t n_writes)
     return e->row != NULL && row_is_patchable(e->row) && n_writes <= e->len / (2 * ROW_BLOCK_BYTES + e->key.len);
 }
 
-bool string_edit_begin(struct string_edit *e, struct family *f, struct bytes key, const struct row *row, size_t len,
-                       size_t n_writes)
+bool string_edit_begin(struct string_edit *e, struct op_context *cx, struct bytes key, const struct row *row,
+                       size_t len, size_t n_writes)
 {
-    struct bytes old = row == NULL ? bytes_at("", 0) : family_value(row);
+    struct bytes old = row == NULL ? bytes_at("", 0) : row_bytes(row);
     assert(len >= old.len);
-    *e = (struct string_edit){.value = old, .f = f, .key = key, .row = row, .len = len};
+    *e = (struct string_edit){.value = old, .cx = cx, .key = key, .row = row, .len = len};
     if (is_patch_cheaper(e, n_writes))
         return true;
-    e->copy = family_scratch(f, len);
+    e->copy = op_allocate(cx, len);
     if (e->copy == NULL)
         return false;
     memcpy(e->copy, old.base, old.len);
@@ -38,25 +38,25 @@ bool string_edit_begin(struct string_edit *e, struct family *f, struct bytes key
 /* All patches of an edit share one revision. */
 static void patch_row(struct string_edit *e, size_t offset, struct bytes piece)
 {
-    struct family *f = e->f;
-    if (!e->is_written && version_rule_of(f, e->key) != NULL) {
-        version_note_before(f, e->key);
-        const struct row *again = family_live(f, e->key);
-        f->out->failed |= again == NULL; /* The disk has failed, and the store stops. */
+    struct op_context *cx = e->cx;
+    if (!e->is_written && version_rule_of(cx, e->key) != NULL) {
+        version_note_before(cx, e->key);
+        const struct row *again = key_find(cx, e->key);
+        cx->out->failed |= again == NULL; /* The disk has failed, and the store stops. */
         e->row = again != NULL ? again : e->row;
     }
     const struct row_patch patch = {.len = e->len, .offset = offset, .piece = piece};
     size_t hashed = e->key.len + piece.len + e->len - e->row->value_len;
-    work_add(&f->work, family_patch_work(f, e->row) + hashed / WORK_BYTES_A_UNIT);
-    *f->revision += !e->is_written;
-    const struct row *row = rows_patch_in(f->rows, f->keys, e->key.base, e->key.len, &patch, *f->revision,
+    work_add(&cx->work, row_patch_work(cx, e->row) + hashed / WORK_BYTES_A_UNIT);
+    *cx->revision += !e->is_written;
+    const struct row *row = rows_patch_in(cx->rows, cx->keys, e->key.base, e->key.len, &patch, *cx->revision,
                                           e->row->expire_ms, e->row->wall_ms);
     if (row == NULL) {
-        f->out->failed = true;
+        cx->out->failed = true;
         return;
     }
     e->row = row;
-    e->value = family_value(row);
+    e->value = row_bytes(row);
 }
 
 void string_edit_write(struct string_edit *e, size_t offset, struct bytes piece)
@@ -71,11 +71,11 @@ void string_edit_write(struct string_edit *e, size_t offset, struct bytes piece)
 
 static void store_copy(const struct string_edit *e)
 {
-    struct expiry expiry = e->row == NULL ? EXPIRY_NEVER : family_expiry_of(e->row);
-    if (e->f->level >= LEVEL_FOURTH && e->len >= ROW_PATCHABLE_BYTES_MIN)
-        family_put_patchable(e->f, e->key, e->row, e->value, expiry);
+    struct expiry expiry = e->row == NULL ? EXPIRY_NEVER : expiry_of_row(e->row);
+    if (e->cx->level >= LEVEL_FOURTH && e->len >= ROW_PATCHABLE_BYTES_MIN)
+        key_put_patchable(e->cx, e->key, e->row, e->value, expiry);
     else
-        family_put(e->f, e->key, e->row, VALUE_RAW, e->value, expiry);
+        key_put(e->cx, e->key, e->row, VALUE_RAW, e->value, expiry);
 }
 
 void string_edit_end(struct string_edit *e)
@@ -85,10 +85,10 @@ void string_edit_end(struct string_edit *e)
     if (e->is_written && e->copy != NULL) {
         store_copy(e);
     } else if (e->is_written) {
-        notify_value(e->f, VALUE_RAW, e->value);
-        notify_put(e->f, e->key, e->row->expire_ms != ROW_NO_EXPIRY);
-        if (version_rule_of(e->f, e->key) != NULL)
-            version_note_after(e->f, e->key, NULL);
+        notify_value(e->cx, VALUE_RAW, e->value);
+        notify_put(e->cx, e->key, e->row->expire_ms != ROW_NO_EXPIRY);
+        if (version_rule_of(e->cx, e->key) != NULL)
+            version_note_after(e->cx, e->key, NULL);
     }
     free(e->copy);
 }

@@ -16,185 +16,185 @@ static bool strings_set_wanted(const struct row *row, const struct command *c)
     if ((c->flags & CMD_XX) != 0 && row == NULL)
         return false;
     if ((c->flags & CMD_IFNE) != 0)
-        return row == NULL || !bytes_equal(family_value(row), c->args[2]);
-    return (c->flags & CMD_IFEQ) == 0 || (row != NULL && bytes_equal(family_value(row), c->args[2]));
+        return row == NULL || !bytes_equal(row_bytes(row), c->args[2]);
+    return (c->flags & CMD_IFEQ) == 0 || (row != NULL && bytes_equal(row_bytes(row), c->args[2]));
 }
 
-static struct expiry strings_set_expiry(const struct family *f, const struct row *row, const struct command *c)
+static struct expiry strings_set_expiry(const struct op_context *cx, const struct row *row, const struct command *c)
 {
     if ((c->flags & CMD_EXPIRE) != 0)
-        return family_expiry(f, c->nums[0], c->nums[1]);
-    return (c->flags & CMD_KEEPTTL) != 0 && row != NULL ? family_expiry_of(row) : EXPIRY_NEVER;
+        return expiry_from_now(cx, c->nums[0], c->nums[1]);
+    return (c->flags & CMD_KEEPTTL) != 0 && row != NULL ? expiry_of_row(row) : EXPIRY_NEVER;
 }
 
-static void strings_set(struct family *f, const struct command *c)
+static void strings_set(struct op_context *cx, const struct command *c)
 {
     if ((c->flags & (CMD_IFEQ | CMD_IFNE)) != 0 && c->n_args < 3) {
-        family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
+        op_refuse(cx, REFUSAL_UNKNOWN_COMMAND);
         return;
     }
     struct bytes key = c->args[0];
-    const struct row *row = family_live_for_write(f, key);
+    const struct row *row = key_find_for_write(cx, key);
     if ((c->flags & (CMD_GET | CMD_IFEQ | CMD_IFNE)) != 0 && row != NULL && value_kind(row->type) != KIND_STRING) {
-        family_refuse(f, REFUSAL_WRONGTYPE);
+        op_refuse(cx, REFUSAL_WRONGTYPE);
         return;
     }
     bool wanted = strings_set_wanted(row, c);
     if ((c->flags & CMD_GET) != 0)
-        family_answer_value(f, row);
+        op_reply_value(cx, row);
     else if (wanted)
-        outcome_ok(f->out);
+        outcome_ok(cx->out);
     else
-        outcome_nil(f->out);
+        outcome_nil(cx->out);
     if (!wanted)
         return;
     bool at_once_gone = (c->flags & CMD_EXPIRE) != 0 && c->nums[0] <= 0;
     if (!at_once_gone && (c->flags & CMD_KEEPTTL) != 0)
-        family_put(f, key, row, VALUE_RAW, c->args[1], strings_set_expiry(f, row, c));
+        key_put(cx, key, row, VALUE_RAW, c->args[1], strings_set_expiry(cx, row, c));
     else if (!at_once_gone)
-        family_overwrite(f, key, row, VALUE_RAW, c->args[1], strings_set_expiry(f, row, c), 0);
+        key_overwrite(cx, key, row, VALUE_RAW, c->args[1], strings_set_expiry(cx, row, c), 0);
     else if (row != NULL)
-        family_delete(f, key, row);
+        key_delete(cx, key, row);
     if (at_once_gone)
-        notify_set_past(f, key);
+        notify_set_past(cx, key);
 }
 
-static bool strings_any_exists(struct family *f, const struct command *c)
+static bool strings_any_exists(struct op_context *cx, const struct command *c)
 {
     for (uint32_t i = 0; i < c->n_args; i += 2)
-        if (family_live(f, c->args[i]) != NULL)
+        if (key_find(cx, c->args[i]) != NULL)
             return true;
     return false;
 }
 
-static void strings_mset(struct family *f, const struct command *c)
+static void strings_mset(struct op_context *cx, const struct command *c)
 {
     bool only_new = (c->flags & CMD_NX) != 0;
     if (c->n_args % 2 != 0) {
-        family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
+        op_refuse(cx, REFUSAL_UNKNOWN_COMMAND);
         return;
     }
-    if (only_new && strings_any_exists(f, c)) {
-        outcome_int(f->out, 0);
+    if (only_new && strings_any_exists(cx, c)) {
+        outcome_int(cx->out, 0);
         return;
     }
-    if (!version_notes_admit(f, c, 2))
+    if (!version_notes_admit(cx, c, 2))
         return;
-    for (uint32_t i = 0; i < c->n_args && footprint_may_continue(f); i += 2) {
-        const struct row *row = family_live_for_write(f, c->args[i]);
-        family_overwrite(f, c->args[i], row, VALUE_RAW, c->args[i + 1], EXPIRY_NEVER, 0);
+    for (uint32_t i = 0; i < c->n_args && footprint_may_continue(cx); i += 2) {
+        const struct row *row = key_find_for_write(cx, c->args[i]);
+        key_overwrite(cx, c->args[i], row, VALUE_RAW, c->args[i + 1], EXPIRY_NEVER, 0);
     }
     if (only_new)
-        outcome_int(f->out, 1);
+        outcome_int(cx->out, 1);
     else
-        outcome_ok(f->out);
+        outcome_ok(cx->out);
 }
 
 /* Writes the piece, and replies with the new length. */
-static void strings_write(struct family *f, struct bytes key, const struct row *row, size_t len, size_t offset,
+static void strings_write(struct op_context *cx, struct bytes key, const struct row *row, size_t len, size_t offset,
                           struct bytes piece)
 {
     struct string_edit e;
-    if (!string_edit_begin(&e, f, key, row, len, 1))
+    if (!string_edit_begin(&e, cx, key, row, len, 1))
         return;
     string_edit_write(&e, offset, piece);
     string_edit_end(&e);
-    outcome_int(f->out, (int64_t)len);
+    outcome_int(cx->out, (int64_t)len);
 }
 
-static void strings_append(struct family *f, const struct command *c)
+static void strings_append(struct op_context *cx, const struct command *c)
 {
     struct bytes key = c->args[0], tail = c->args[1];
-    const struct row *row = family_live_for_write(f, key);
-    struct bytes old = row == NULL ? (struct bytes){0} : family_value(row);
-    if (tail.len > f->value_bytes_max || old.len > f->value_bytes_max - tail.len) {
-        family_refuse_too_long(f, f->value_bytes_max);
+    const struct row *row = key_find_for_write(cx, key);
+    struct bytes old = row == NULL ? (struct bytes){0} : row_bytes(row);
+    if (tail.len > cx->value_bytes_max || old.len > cx->value_bytes_max - tail.len) {
+        op_refuse_too_long(cx, cx->value_bytes_max);
         return;
     }
-    strings_write(f, key, row, old.len + tail.len, old.len, tail);
+    strings_write(cx, key, row, old.len + tail.len, old.len, tail);
 }
 
-static void strings_setrange(struct family *f, const struct command *c)
+static void strings_setrange(struct op_context *cx, const struct command *c)
 {
     struct bytes key = c->args[0], piece = c->args[1];
     if (c->nums[0] < 0) {
-        family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
+        op_refuse(cx, REFUSAL_UNKNOWN_COMMAND);
         return;
     }
-    const struct row *row = family_live_for_write(f, key);
-    struct bytes old = row == NULL ? (struct bytes){0} : family_value(row);
+    const struct row *row = key_find_for_write(cx, key);
+    struct bytes old = row == NULL ? (struct bytes){0} : row_bytes(row);
     if (piece.len == 0) { /* Changes nothing, wherever it is put. */
-        outcome_int(f->out, (int64_t)old.len);
+        outcome_int(cx->out, (int64_t)old.len);
         return;
     }
     uint64_t offset = (uint64_t)c->nums[0];
-    if (piece.len > f->value_bytes_max || offset > f->value_bytes_max - piece.len) {
-        family_refuse_too_long(f, f->value_bytes_max);
+    if (piece.len > cx->value_bytes_max || offset > cx->value_bytes_max - piece.len) {
+        op_refuse_too_long(cx, cx->value_bytes_max);
         return;
     }
     size_t len = offset + piece.len > old.len ? offset + piece.len : old.len;
-    if (family_may_grow(f, len - old.len))
-        strings_write(f, key, row, len, offset, piece);
+    if (footprint_may_grow(cx, len - old.len))
+        strings_write(cx, key, row, len, offset, piece);
 }
 
-static void strings_getdel(struct family *f, const struct command *c)
+static void strings_getdel(struct op_context *cx, const struct command *c)
 {
-    const struct row *row = family_live_for_write(f, c->args[0]);
-    family_answer_value(f, row);
+    const struct row *row = key_find_for_write(cx, c->args[0]);
+    op_reply_value(cx, row);
     if (row != NULL)
-        family_delete(f, c->args[0], row);
+        key_delete(cx, c->args[0], row);
 }
 
-static void strings_getex(struct family *f, const struct command *c)
+static void strings_getex(struct op_context *cx, const struct command *c)
 {
     struct bytes key = c->args[0];
-    const struct row *row = family_live_for_write(f, key);
-    family_answer_value(f, row);
+    const struct row *row = key_find_for_write(cx, key);
+    op_reply_value(cx, row);
     if (row == NULL)
         return;
     if ((c->flags & CMD_EXPIRE) != 0) {
         if (c->nums[0] <= 0)
-            family_delete(f, key, row);
+            key_delete(cx, key, row);
         else
-            family_set_expiry(f, key, row, family_expiry(f, c->nums[0], c->nums[1]));
+            key_set_expiry(cx, key, row, expiry_from_now(cx, c->nums[0], c->nums[1]));
     } else if ((c->flags & CMD_PERSIST) != 0 && row->expire_ms != ROW_NO_EXPIRY) {
-        family_set_expiry(f, key, row, EXPIRY_NEVER);
+        key_set_expiry(cx, key, row, EXPIRY_NEVER);
     }
 }
 
-static void strings_delif(struct family *f, const struct command *c)
+static void strings_delif(struct op_context *cx, const struct command *c)
 {
-    const struct row *row = family_live_for_write(f, c->args[0]);
-    bool same = row != NULL && bytes_equal(family_value(row), c->args[1]);
+    const struct row *row = key_find_for_write(cx, c->args[0]);
+    bool same = row != NULL && bytes_equal(row_bytes(row), c->args[1]);
     bool wanted = row != NULL && same == ((c->flags & CMD_IFNE) == 0);
     if (wanted)
-        family_delete(f, c->args[0], row);
-    outcome_int(f->out, wanted);
+        key_delete(cx, c->args[0], row);
+    outcome_int(cx->out, wanted);
 }
 
-static void strings_get(struct family *f, const struct command *c)
+static void strings_get(struct op_context *cx, const struct command *c)
 {
-    family_answer_value(f, family_live(f, c->args[0]));
+    op_reply_value(cx, key_find(cx, c->args[0]));
 }
 
 /* The live row, or NULL when there is none or it holds no string. */
-static const struct row *strings_live(struct family *f, struct bytes key)
+static const struct row *strings_live(struct op_context *cx, struct bytes key)
 {
-    const struct row *row = family_live(f, key);
+    const struct row *row = key_find(cx, key);
     return row == NULL || value_kind(row->type) != KIND_STRING ? NULL : row;
 }
 
-static void strings_mget(struct family *f, const struct command *c)
+static void strings_mget(struct op_context *cx, const struct command *c)
 {
-    outcome_array(f->out, c->n_args);
-    for (uint32_t i = 0; i < c->n_args && family_step(f, 0); i++)
-        family_answer_value(f, strings_live(f, c->args[i]));
+    outcome_array(cx->out, c->n_args);
+    for (uint32_t i = 0; i < c->n_args && op_step(cx, 0); i++)
+        op_reply_value(cx, strings_live(cx, c->args[i]));
 }
 
-static void strings_strlen(struct family *f, const struct command *c)
+static void strings_strlen(struct op_context *cx, const struct command *c)
 {
-    const struct row *row = family_live(f, c->args[0]);
-    outcome_int(f->out, row == NULL ? 0 : (int64_t)row->value_len);
+    const struct row *row = key_find(cx, c->args[0]);
+    outcome_int(cx->out, row == NULL ? 0 : (int64_t)row->value_len);
 }
 
 /* The part from start to end, both counted from the end where negative, clamped; empty when they cross. */
@@ -215,12 +215,12 @@ static struct bytes strings_part(struct bytes value, int64_t start, int64_t end)
     return (struct bytes){.base = value.base + start, .len = (size_t)(end - start + 1)};
 }
 
-static void strings_getrange(struct family *f, const struct command *c)
+static void strings_getrange(struct op_context *cx, const struct command *c)
 {
-    const struct row *row = family_live(f, c->args[0]);
-    struct bytes value = row == NULL ? (struct bytes){0} : family_value(row);
+    const struct row *row = key_find(cx, c->args[0]);
+    struct bytes value = row == NULL ? (struct bytes){0} : row_bytes(row);
     struct bytes part = strings_part(value, c->nums[0], c->nums[1]);
-    outcome_bulk(f->out, part.base, part.len);
+    outcome_bulk(cx->out, part.base, part.len);
 }
 
 /* cells[i * (b.len + 1) + j] is the length of the longest common subsequence of a's first i and b's first j bytes. */
@@ -259,55 +259,55 @@ static void strings_lcs_trace(const uint32_t *cells, struct bytes a, struct byte
     }
 }
 
-static void strings_lcs_answer(struct family *f, struct bytes a, struct bytes b, bool only_length)
+static void strings_lcs_answer(struct op_context *cx, struct bytes a, struct bytes b, bool only_length)
 {
     if ((a.len + 1) > STRINGS_LCS_CELLS_MAX / (b.len + 1)) {
-        if (f->level >= LEVEL_THIRD)
-            family_refuse_past(f, REFUSAL_LCS_TOO_LARGE, STRINGS_LCS_CELLS_MAX);
+        if (cx->level >= LEVEL_THIRD)
+            op_refuse_limit(cx, REFUSAL_LCS_TOO_LARGE, STRINGS_LCS_CELLS_MAX);
         else
-            family_refuse_too_long(f, STRINGS_LCS_CELLS_MAX * sizeof(uint32_t));
+            op_refuse_too_long(cx, STRINGS_LCS_CELLS_MAX * sizeof(uint32_t));
         return;
     }
     size_t n_cells = (a.len + 1) * (b.len + 1);
-    if (!family_step(f, n_cells / 2))
+    if (!op_step(cx, n_cells / 2))
         return;
-    uint32_t *cells = family_scratch(f, n_cells * sizeof *cells + a.len);
+    uint32_t *cells = op_allocate(cx, n_cells * sizeof *cells + a.len);
     if (cells == NULL)
         return;
     strings_lcs_fill(cells, a, b);
     uint32_t len = cells[n_cells - 1];
     uint8_t *common = (uint8_t *)(cells + n_cells);
     if (only_length) {
-        outcome_int(f->out, len);
+        outcome_int(cx->out, len);
     } else {
         strings_lcs_trace(cells, a, b, common);
-        outcome_bulk(f->out, common, len);
+        outcome_bulk(cx->out, common, len);
     }
     free(cells);
 }
 
-static void strings_lcs(struct family *f, const struct command *c)
+static void strings_lcs(struct op_context *cx, const struct command *c)
 {
     const struct row *row;
     for (int i = 0; i < 2; i++) {
-        row = family_live(f, c->args[i]);
+        row = key_find(cx, c->args[i]);
         if (row != NULL && value_kind(row->type) != KIND_STRING) {
-            family_refuse(f, REFUSAL_NOT_STRINGS);
+            op_refuse(cx, REFUSAL_NOT_STRINGS);
             return;
         }
     }
-    row = family_live(f, c->args[0]);
-    struct bytes a = row == NULL ? (struct bytes){0} : family_value(row);
-    work_add(&f->work, a.len / WORK_BYTES_A_UNIT);
-    uint8_t *copy = family_scratch(f, a.len); /* The second look-up ends the first row's loan. */
+    row = key_find(cx, c->args[0]);
+    struct bytes a = row == NULL ? (struct bytes){0} : row_bytes(row);
+    work_add(&cx->work, a.len / WORK_BYTES_A_UNIT);
+    uint8_t *copy = op_allocate(cx, a.len); /* The second look-up ends the first row's loan. */
     if (copy == NULL)
         return;
     if (a.len > 0)
         memcpy(copy, a.base, a.len);
     a.base = copy;
-    row = family_live(f, c->args[1]);
-    struct bytes b = row == NULL ? (struct bytes){0} : family_value(row);
-    strings_lcs_answer(f, a, b, c->nums[0] != 0);
+    row = key_find(cx, c->args[1]);
+    struct bytes b = row == NULL ? (struct bytes){0} : row_bytes(row);
+    strings_lcs_answer(cx, a, b, c->nums[0] != 0);
     free(copy);
 }
 

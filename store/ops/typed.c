@@ -24,7 +24,7 @@ static bool typed_vset_wanted(const struct row *row, const struct command *c)
         return false;
     if ((c->flags & CMD_IFVER) != 0 && version != c->nums[VSET_IFVER])
         return false;
-    return (c->flags & CMD_IFEQ) == 0 || (row != NULL && bytes_equal(family_value(row), c->args[2]));
+    return (c->flags & CMD_IFEQ) == 0 || (row != NULL && bytes_equal(row_bytes(row), c->args[2]));
 }
 
 /* What the write will do to the row; its version is known before it is done, so that the old row can be answered
@@ -38,21 +38,21 @@ static enum typed_change typed_vset_change(const struct row *row, const struct c
     return row == NULL ? TYPED_NOTHING : TYPED_DELETE;
 }
 
-static void typed_vset_do(struct family *f, const struct row *row, const struct command *c, enum typed_change change,
-                          uint64_t owner)
+static void typed_vset_do(struct op_context *cx, const struct row *row, const struct command *c,
+                          enum typed_change change, uint64_t owner)
 {
     enum value_type type = (enum value_type)c->nums[VSET_TYPE];
     struct expiry expiry = EXPIRY_NEVER;
     if ((c->flags & CMD_EXPIRE) != 0)
-        expiry = family_expiry(f, c->nums[VSET_LEFT], c->nums[VSET_WALL]);
+        expiry = expiry_from_now(cx, c->nums[VSET_LEFT], c->nums[VSET_WALL]);
     else if ((c->flags & CMD_KEEPTTL) != 0 && row != NULL)
-        expiry = family_expiry_of(row);
+        expiry = expiry_of_row(row);
     if (change == TYPED_PUT && owner == 0 && (c->flags & CMD_KEEPTTL) != 0)
-        family_put(f, c->args[0], row, type, c->args[1], expiry);
+        key_put(cx, c->args[0], row, type, c->args[1], expiry);
     else if (change == TYPED_PUT)
-        family_overwrite(f, c->args[0], row, type, c->args[1], expiry, owner);
+        key_overwrite(cx, c->args[0], row, type, c->args[1], expiry, owner);
     else if (change == TYPED_DELETE)
-        family_delete(f, c->args[0], row);
+        key_delete(cx, c->args[0], row);
 }
 
 static bool typed_is_stored(int64_t type)
@@ -61,47 +61,47 @@ static bool typed_is_stored(int64_t type)
 }
 
 /* owner: the session that is to own the key, or 0. */
-static void typed_vset_for(struct family *f, const struct command *c, uint64_t owner)
+static void typed_vset_for(struct op_context *cx, const struct command *c, uint64_t owner)
 {
     if (!typed_is_stored(c->nums[VSET_TYPE]) || ((c->flags & CMD_IFEQ) != 0 && c->n_args < 3)) {
-        family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
+        op_refuse(cx, REFUSAL_UNKNOWN_COMMAND);
         return;
     }
-    const struct row *row = family_live_for_write(f, c->args[0]);
+    const struct row *row = key_find_for_write(cx, c->args[0]);
     if ((c->flags & (CMD_GET | CMD_IFEQ)) != 0 && row != NULL && value_kind(row->type) != KIND_STRING) {
-        family_refuse(f, REFUSAL_WRONGTYPE);
+        op_refuse(cx, REFUSAL_WRONGTYPE);
         return;
     }
     bool wanted = typed_vset_wanted(row, c);
     enum typed_change change = wanted ? typed_vset_change(row, c) : TYPED_NOTHING;
     if (owner != 0 && change == TYPED_PUT) {
-        if (!session_keys_make_room(f, owner, c->args[0]))
+        if (!session_keys_make_room(cx, owner, c->args[0]))
             return;
-        row = family_live(f, c->args[0]); /* Other rows were looked up meanwhile. */
+        row = key_find(cx, c->args[0]); /* Other rows were looked up meanwhile. */
     }
     if ((c->flags & CMD_GET) != 0)
-        outcome_array(f->out, 2);
+        outcome_array(cx->out, 2);
     if (wanted)
-        outcome_int(f->out, (int64_t)(*f->revision + (change != TYPED_NOTHING)));
+        outcome_int(cx->out, (int64_t)(*cx->revision + (change != TYPED_NOTHING)));
     else
-        outcome_nil(f->out);
+        outcome_nil(cx->out);
     if ((c->flags & CMD_GET) != 0)
-        family_answer_typed(f, row);
-    typed_vset_do(f, row, c, change, owner);
+        op_reply_typed(cx, row);
+    typed_vset_do(cx, row, c, change, owner);
 }
 
-static void typed_vset(struct family *f, const struct command *c)
+static void typed_vset(struct op_context *cx, const struct command *c)
 {
-    typed_vset_for(f, c, 0);
+    typed_vset_for(cx, c, 0);
 }
 
-static void typed_vset_session(struct family *f, const struct command *c)
+static void typed_vset_session(struct op_context *cx, const struct command *c)
 {
     uint64_t session = (uint64_t)c->nums[VSET_SESSION];
-    if (f->level < LEVEL_THIRD)
-        family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
-    else if (session_touch(f, session))
-        typed_vset_for(f, c, session);
+    if (cx->level < LEVEL_THIRD)
+        op_refuse(cx, REFUSAL_UNKNOWN_COMMAND);
+    else if (session_touch(cx, session))
+        typed_vset_for(cx, c, session);
 }
 
 /* A canonical float: what number_write_double() writes for the number that the text is. */
@@ -140,80 +140,80 @@ static bool typed_equal(int64_t type_a, struct bytes a, int64_t type_b, struct b
     return bytes_equal(a, b) || (as_a == VALUE_FLOAT && typed_same_float(a, b));
 }
 
-static void typed_cas_do(struct family *f, const struct row *row, const struct command *c)
+static void typed_cas_do(struct op_context *cx, const struct row *row, const struct command *c)
 {
-    struct expiry expiry = row == NULL ? EXPIRY_NEVER : family_expiry_of(row);
+    struct expiry expiry = row == NULL ? EXPIRY_NEVER : expiry_of_row(row);
     bool gone = c->nums[CAS_TNEW] == VALUE_NIL;
     if ((c->flags & CMD_EXPIRE) != 0) {
-        expiry = family_expiry(f, c->nums[CAS_LEFT], c->nums[CAS_WALL]);
+        expiry = expiry_from_now(cx, c->nums[CAS_LEFT], c->nums[CAS_WALL]);
         gone = gone || c->nums[CAS_LEFT] <= 0;
     }
     if (!gone)
-        family_put(f, c->args[0], row, (enum value_type)c->nums[CAS_TNEW], c->args[2], expiry);
+        key_put(cx, c->args[0], row, (enum value_type)c->nums[CAS_TNEW], c->args[2], expiry);
     else if (row != NULL)
-        family_delete(f, c->args[0], row);
+        key_delete(cx, c->args[0], row);
 }
 
-static void typed_cas(struct family *f, const struct command *c)
+static void typed_cas(struct op_context *cx, const struct command *c)
 {
     int64_t told = c->nums[CAS_TOLD], tnew = c->nums[CAS_TNEW];
     if ((told != VALUE_NIL && !typed_is_stored(told)) || (tnew != VALUE_NIL && !typed_is_stored(tnew))) {
-        family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
+        op_refuse(cx, REFUSAL_UNKNOWN_COMMAND);
         return;
     }
-    const struct row *row = family_live_for_write(f, c->args[0]);
-    bool same = row == NULL ? told == VALUE_NIL
-                            : told != VALUE_NIL && typed_equal(row->type, family_value(row), told, c->args[1]);
+    const struct row *row = key_find_for_write(cx, c->args[0]);
+    bool same =
+        row == NULL ? told == VALUE_NIL : told != VALUE_NIL && typed_equal(row->type, row_bytes(row), told, c->args[1]);
     if (same)
-        typed_cas_do(f, row, c);
-    outcome_int(f->out, same);
+        typed_cas_do(cx, row, c);
+    outcome_int(cx->out, same);
 }
 
 /* The length after appending, or SIZE_MAX when it is past the limit. */
-static size_t typed_append_len(const struct family *f, size_t old_len, size_t separator_len, size_t tail_len)
+static size_t typed_append_len(const struct op_context *cx, size_t old_len, size_t separator_len, size_t tail_len)
 {
-    size_t max = f->value_bytes_max;
+    size_t max = cx->value_bytes_max;
     if (tail_len > max || separator_len > max - tail_len || old_len > max - tail_len - separator_len)
         return SIZE_MAX;
     return old_len + separator_len + tail_len;
 }
 
-static void typed_vappend(struct family *f, const struct command *c)
+static void typed_vappend(struct op_context *cx, const struct command *c)
 {
     struct bytes tail = c->args[1], separator = c->args[2];
-    const struct row *row = family_live_for_write(f, c->args[0]);
-    struct bytes old = row == NULL ? (struct bytes){0} : family_value(row);
+    const struct row *row = key_find_for_write(cx, c->args[0]);
+    struct bytes old = row == NULL ? (struct bytes){0} : row_bytes(row);
     if (old.len == 0) /* Missing counts as "": nothing to separate from. */
         separator.len = 0;
-    size_t len = typed_append_len(f, old.len, separator.len, tail.len);
+    size_t len = typed_append_len(cx, old.len, separator.len, tail.len);
     if (len == SIZE_MAX) {
-        family_refuse_too_long(f, f->value_bytes_max);
+        op_refuse_too_long(cx, cx->value_bytes_max);
         return;
     }
-    uint8_t *scratch = family_scratch(f, len);
+    uint8_t *scratch = op_allocate(cx, len);
     if (scratch == NULL)
         return;
     if (old.len > 0)
         memcpy(scratch, old.base, old.len);
     memcpy(scratch + old.len, separator.base, separator.len);
     memcpy(scratch + old.len + separator.len, tail.base, tail.len);
-    family_put(f, c->args[0], row, VALUE_STR, (struct bytes){.base = scratch, .len = len},
-               row == NULL ? EXPIRY_NEVER : family_expiry_of(row));
-    outcome_int(f->out, (int64_t)len);
+    key_put(cx, c->args[0], row, VALUE_STR, (struct bytes){.base = scratch, .len = len},
+            row == NULL ? EXPIRY_NEVER : expiry_of_row(row));
+    outcome_int(cx->out, (int64_t)len);
     free(scratch);
 }
 
-static void typed_vget(struct family *f, const struct command *c)
+static void typed_vget(struct op_context *cx, const struct command *c)
 {
-    family_answer_typed(f, family_live(f, c->args[0]));
+    op_reply_typed(cx, key_find(cx, c->args[0]));
 }
 
-static void typed_vmget(struct family *f, const struct command *c)
+static void typed_vmget(struct op_context *cx, const struct command *c)
 {
-    outcome_array(f->out, c->n_args);
-    for (uint32_t i = 0; i < c->n_args && family_step(f, 0); i++) {
-        const struct row *row = family_live(f, c->args[i]);
-        family_answer_typed(f, row == NULL || value_kind(row->type) != KIND_STRING ? NULL : row);
+    outcome_array(cx->out, c->n_args);
+    for (uint32_t i = 0; i < c->n_args && op_step(cx, 0); i++) {
+        const struct row *row = key_find(cx, c->args[i]);
+        op_reply_typed(cx, row == NULL || value_kind(row->type) != KIND_STRING ? NULL : row);
     }
 }
 

@@ -16,28 +16,28 @@ static bool is_redis_list(const struct row *row)
 }
 
 /* Runs a list op on the first n_args arguments of the current command. Its events have the names of that op. */
-static void run_list_op(struct family *f, enum command_op op, enum list_where where, uint32_t n_args)
+static void run_list_op(struct op_context *cx, enum command_op op, enum list_where where, uint32_t n_args)
 {
-    const struct command *typed = f->command;
+    const struct command *typed = cx->command;
     const struct command plain = {
         .op = op, .database = typed->database, .n_nums = 2, .nums = {where, -1}, .args = typed->args, .n_args = n_args};
-    f->command = &plain;
-    op_table[op].run(f, &plain);
-    f->command = typed;
+    cx->command = &plain;
+    op_table[op].run(cx, &plain);
+    cx->command = typed;
 }
 
 /* A missing row is an empty array. False: the command has been rejected. */
-static bool scan_array(struct family *f, const struct row *row, struct json_text_array *ret)
+static bool scan_array(struct op_context *cx, const struct row *row, struct json_text_array *ret)
 {
     *ret = (struct json_text_array){0};
     if (row == NULL)
         return true;
     if (row->type == VALUE_JSON) {
-        work_add(&f->work, row->value_len / WORK_JSON_BYTES_A_UNIT);
-        if (json_text_scan_array(family_value(row), ret))
+        work_add(&cx->work, row->value_len / WORK_JSON_BYTES_A_UNIT);
+        if (json_text_scan_array(row_bytes(row), ret))
             return true;
     }
-    family_refuse(f, REFUSAL_WRONGTYPE);
+    op_refuse(cx, REFUSAL_WRONGTYPE);
     return false;
 }
 
@@ -46,20 +46,21 @@ static struct bytes slice(const struct row *row, size_t start, size_t end)
     return start == end ? bytes_at("", 0) : bytes_at(row->value + start, end - start);
 }
 
-/* family_kept() within the limit for a value. NULL: the command has failed. */
-static uint8_t *value_memory(struct family *f, enum family_keep which, size_t len)
+/* op_scratch() within the limit for a value. NULL: the command has failed. */
+static uint8_t *value_memory(struct op_context *cx, enum scratch_slot which, size_t len)
 {
-    if (len <= f->value_bytes_max)
-        return family_kept(f, which, len);
-    family_refuse_too_long(f, f->value_bytes_max);
+    if (len <= cx->value_bytes_max)
+        return op_scratch(cx, which, len);
+    op_refuse_too_long(cx, cx->value_bytes_max);
     return NULL;
 }
 
 /* Stores "[items,item]". Either part may be empty. The key keeps its TTL. False: the command has failed. */
-static bool put_array(struct family *f, struct bytes key, const struct row *row, struct bytes items, struct bytes item)
+static bool put_array(struct op_context *cx, struct bytes key, const struct row *row, struct bytes items,
+                      struct bytes item)
 {
     size_t comma = items.len > 0 && item.len > 0, len = items.len + comma + item.len + 2;
-    uint8_t *text = item.len > 0 ? value_memory(f, KEEP_VALUE, len) : family_kept(f, KEEP_VALUE, len);
+    uint8_t *text = item.len > 0 ? value_memory(cx, SCRATCH_VALUE, len) : op_scratch(cx, SCRATCH_VALUE, len);
     if (text == NULL)
         return false;
     text[0] = '[';
@@ -67,7 +68,7 @@ static bool put_array(struct family *f, struct bytes key, const struct row *row,
     text[1 + items.len] = ',';
     memcpy(text + 1 + items.len + comma, item.base, item.len);
     text[len - 1] = ']';
-    family_put(f, key, row, VALUE_JSON, bytes_at(text, len), row == NULL ? EXPIRY_NEVER : family_expiry_of(row));
+    key_put(cx, key, row, VALUE_JSON, bytes_at(text, len), row == NULL ? EXPIRY_NEVER : expiry_of_row(row));
     return true;
 }
 
@@ -80,14 +81,14 @@ static bool looks_like_integer(struct bytes text)
 }
 
 /* Converts a typed value to JSON text, which the caller validates. False: the command has failed. */
-static bool item_text(struct family *f, int64_t type, struct bytes value, struct bytes *ret)
+static bool item_text(struct op_context *cx, int64_t type, struct bytes value, struct bytes *ret)
 {
     *ret = value;
     bool is_string = type == VALUE_STR || type == VALUE_RAW;
     if (!is_string && !(type == VALUE_FLOAT && looks_like_integer(value)))
         return true;
     size_t len = is_string ? json_text_quote(NULL, value) : value.len + 2;
-    uint8_t *text = value_memory(f, KEEP_ELEMENT, len);
+    uint8_t *text = value_memory(cx, SCRATCH_ELEMENT, len);
     if (text == NULL)
         return false;
     if (is_string) {
@@ -100,41 +101,41 @@ static bool item_text(struct family *f, int64_t type, struct bytes value, struct
     return true;
 }
 
-static void push_to_array(struct family *f, const struct command *c, const struct row *row)
+static void push_to_array(struct op_context *cx, const struct command *c, const struct row *row)
 {
     struct json_text_array a;
     struct bytes item;
-    work_add(&f->work, c->args[1].len); /* Escaping and checking take several passes. */
-    if (!scan_array(f, row, &a) || !item_text(f, c->nums[0], c->args[1], &item))
+    work_add(&cx->work, c->args[1].len); /* Escaping and checking take several passes. */
+    if (!scan_array(cx, row, &a) || !item_text(cx, c->nums[0], c->args[1], &item))
         return;
     if (!json_text_is_item(item))
-        family_refuse_past(f, REFUSAL_NOT_JSON_ITEM, JSON_TEXT_DEPTH_MAX - 1);
-    else if (put_array(f, c->args[0], row, slice(row, a.first_start, a.last_end), item))
-        outcome_int(f->out, (int64_t)a.n + 1);
+        op_refuse_limit(cx, REFUSAL_NOT_JSON_ITEM, JSON_TEXT_DEPTH_MAX - 1);
+    else if (put_array(cx, c->args[0], row, slice(row, a.first_start, a.last_end), item))
+        outcome_int(cx->out, (int64_t)a.n + 1);
 }
 
-static void typed_lists_push(struct family *f, const struct command *c)
+static void typed_lists_push(struct op_context *cx, const struct command *c)
 {
-    const struct row *row = family_live_for_write(f, c->args[0]);
+    const struct row *row = key_find_for_write(cx, c->args[0]);
     if (is_redis_list(row))
-        run_list_op(f, OP_PUSH, LIST_TAIL, 2);
+        run_list_op(cx, OP_PUSH, LIST_TAIL, 2);
     else
-        push_to_array(f, c, row);
+        push_to_array(cx, c, row);
 }
 
 /* A session cannot repeat a very large reply, so a lost connection would lose the item. */
-static bool is_too_large_for_once(const struct family *f, struct bytes item)
+static bool is_too_large_for_once(const struct op_context *cx, struct bytes item)
 {
-    return f->once_session != 0 && !f->at_once && item.len > SESSION_ANSWERS_BYTES_MAX - REPLY_OVERHEAD_BYTES;
+    return cx->once_session != 0 && !cx->at_once && item.len > SESSION_ANSWERS_BYTES_MAX - REPLY_OVERHEAD_BYTES;
 }
 
-static void pop_from_array(struct family *f, struct bytes key, const struct row *row, enum list_where where)
+static void pop_from_array(struct op_context *cx, struct bytes key, const struct row *row, enum list_where where)
 {
     struct json_text_array a;
-    if (!scan_array(f, row, &a))
+    if (!scan_array(cx, row, &a))
         return;
     if (a.n == 0) {
-        outcome_nil(f->out);
+        outcome_nil(cx->out);
         return;
     }
     bool is_head = where == LIST_HEAD;
@@ -142,37 +143,37 @@ static void pop_from_array(struct family *f, struct bytes key, const struct row 
     struct bytes rest = a.n == 1  ? bytes_at("", 0)
                         : is_head ? slice(row, a.second_start, a.last_end)
                                   : slice(row, a.first_start, a.before_last_end);
-    if (is_too_large_for_once(f, item)) {
-        family_refuse_past(f, REFUSAL_ITEM_TOO_LARGE, SESSION_ANSWERS_BYTES_MAX - REPLY_OVERHEAD_BYTES);
+    if (is_too_large_for_once(cx, item)) {
+        op_refuse_limit(cx, REFUSAL_ITEM_TOO_LARGE, SESSION_ANSWERS_BYTES_MAX - REPLY_OVERHEAD_BYTES);
         return;
     }
-    outcome_array(f->out, 2);
-    outcome_bulk(f->out, item.base, item.len);
-    outcome_simple(f->out, value_type_name(VALUE_JSON));
-    put_array(f, key, row, rest, bytes_at("", 0));
+    outcome_array(cx->out, 2);
+    outcome_bulk(cx->out, item.base, item.len);
+    outcome_simple(cx->out, value_type_name(VALUE_JSON));
+    put_array(cx, key, row, rest, bytes_at("", 0));
 }
 
-static void typed_lists_pop(struct family *f, const struct command *c)
+static void typed_lists_pop(struct op_context *cx, const struct command *c)
 {
     enum list_where where = c->nums[0] == LIST_HEAD ? LIST_HEAD : LIST_TAIL;
-    const struct row *row = family_live_for_write(f, c->args[0]);
+    const struct row *row = key_find_for_write(cx, c->args[0]);
     if (!is_redis_list(row)) {
-        pop_from_array(f, c->args[0], row, where);
+        pop_from_array(cx, c->args[0], row, where);
         return;
     }
-    outcome_array(f->out, 2); /* A Redis list is never empty. */
-    run_list_op(f, OP_POP, where, 1);
-    outcome_simple(f->out, value_type_name(VALUE_RAW));
+    outcome_array(cx->out, 2); /* A Redis list is never empty. */
+    run_list_op(cx, OP_POP, where, 1);
+    outcome_simple(cx->out, value_type_name(VALUE_RAW));
 }
 
-static void typed_lists_length(struct family *f, const struct command *c)
+static void typed_lists_length(struct op_context *cx, const struct command *c)
 {
     struct json_text_array a;
-    const struct row *row = family_live(f, c->args[0]);
+    const struct row *row = key_find(cx, c->args[0]);
     if (is_redis_list(row))
-        list_op_len(f, c);
-    else if (scan_array(f, row, &a))
-        outcome_int(f->out, (int64_t)a.n);
+        list_op_len(cx, c);
+    else if (scan_array(cx, row, &a))
+        outcome_int(cx->out, (int64_t)a.n);
 }
 
 const struct op_row typed_lists_ops[] = {

@@ -20,7 +20,7 @@ struct source {
 };
 
 struct combination {
-    struct family *f;
+    struct op_context *cx;
     enum zset_combination how;
     enum zset_aggregate aggregate;
     struct source *sources;
@@ -38,15 +38,15 @@ struct reader {
     };
 };
 
-static void reader_open(struct family *f, const struct source *source, struct reader *ret)
+static void reader_open(struct op_context *cx, const struct source *source, struct reader *ret)
 {
-    const struct row *row = family_live(f, source->key);
-    work_add(&f->work, WORK_ARGUMENT);
+    const struct row *row = key_find(cx, source->key);
+    work_add(&cx->work, WORK_ARGUMENT);
     ret->is_set = row != NULL && row->type == VALUE_SET;
     if (ret->is_set)
-        set_open(f, source->key, row, &ret->set);
+        set_open(cx, source->key, row, &ret->set);
     else
-        zset_open(f, source->key, row, &ret->zset);
+        zset_open(cx, source->key, row, &ret->zset);
 }
 
 static struct zset_item reader_at(struct reader *r, uint64_t rank)
@@ -68,18 +68,18 @@ static bool has_args(const struct command *c, int64_t first)
 }
 
 /* False: the error has been replied. */
-static bool read_source(struct family *f, const struct command *c, uint32_t i, struct source *ret)
+static bool read_source(struct op_context *cx, const struct command *c, uint32_t i, struct source *ret)
 {
     int64_t weights = c->nums[ZCOMBINE_FIRST_WEIGHT];
     *ret = (struct source){.key = c->args[c->nums[ZCOMBINE_FIRST_KEY] + i], .weight = 1, .position = i};
-    work_add(&f->work, WORK_SOURCE + (weights != 0 ? c->args[weights + i].len : 0));
+    work_add(&cx->work, WORK_SOURCE + (weights != 0 ? c->args[weights + i].len : 0));
     if (weights != 0 && !score_read(c->args[weights + i], &ret->weight)) {
-        family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
+        op_refuse(cx, REFUSAL_UNKNOWN_COMMAND);
         return false;
     }
-    const struct row *row = family_live(f, ret->key);
+    const struct row *row = key_find(cx, ret->key);
     if (row != NULL && row->type != VALUE_ZSET && row->type != VALUE_SET) {
-        family_refuse(f, REFUSAL_WRONGTYPE);
+        op_refuse(cx, REFUSAL_WRONGTYPE);
         return false;
     }
     ret->count = row == NULL ? 0 : parts_head_read(row->value).n;
@@ -96,22 +96,22 @@ static int compare_sources(const void *a, const void *b)
 
 /* The smallest source comes first. Redis adds scores in that order too, which decides how their sum is rounded.
  * False: the error has been replied. Call combination_release() either way. */
-static bool combination_init(struct family *f, const struct command *c, struct combination *ret)
+static bool combination_init(struct op_context *cx, const struct command *c, struct combination *ret)
 {
-    *ret = (struct combination){.f = f,
+    *ret = (struct combination){.cx = cx,
                                 .how = (enum zset_combination)c->nums[ZCOMBINE_HOW],
                                 .aggregate = (enum zset_aggregate)c->nums[ZCOMBINE_AGGREGATE],
                                 .n_sources = (uint32_t)c->nums[ZCOMBINE_KEYS],
-                                .result = {.f = f}};
+                                .result = {.cx = cx}};
     if (!has_args(c, c->nums[ZCOMBINE_FIRST_KEY]) || !has_args(c, c->nums[ZCOMBINE_FIRST_WEIGHT])) {
-        family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
+        op_refuse(cx, REFUSAL_UNKNOWN_COMMAND);
         return false;
     }
-    ret->sources = family_scratch(f, ret->n_sources * sizeof *ret->sources);
+    ret->sources = op_allocate(cx, ret->n_sources * sizeof *ret->sources);
     if (ret->sources == NULL)
         return false;
     for (uint32_t i = 0; i < ret->n_sources; i++)
-        if (!read_source(f, c, i, &ret->sources[i]))
+        if (!read_source(cx, c, i, &ret->sources[i]))
             return false;
     if (ret->how != ZSET_DIFF)
         qsort(ret->sources, ret->n_sources, sizeof *ret->sources, compare_sources);
@@ -157,7 +157,7 @@ struct table {
 static void merge_item(struct combination *c, const struct table *table, struct zset_item item)
 {
     struct zset_result *r = &c->result;
-    size_t slot = hash_order_hash(c->f, hash_order_seed(c->f), item.member) % table->n_slots;
+    size_t slot = hash_order_hash(c->cx, hash_order_seed(c->cx), item.member) % table->n_slots;
     for (; table->slots[slot] != 0; slot = (slot + 1) % table->n_slots) {
         size_t i = table->slots[slot] - 1;
         if (!zset_result_step(r, WORK_ELEMENT + item.member.len / WORK_BYTES_A_UNIT))
@@ -177,12 +177,12 @@ static void unite(struct combination *c)
     uint64_t total = 0;
     for (uint32_t i = 0; i < c->n_sources; i++)
         total += c->sources[i].count;
-    if (!family_step(c->f, total * WORK_UNION_MEMBER)) /* This also bounds the table. */
+    if (!op_step(c->cx, total * WORK_UNION_MEMBER)) /* This also bounds the table. */
         return;
     struct table table = {.slots = calloc(2 * total + 1, sizeof *table.slots), .n_slots = 2 * total + 1};
-    c->f->out->failed = c->f->out->failed || table.slots == NULL;
+    c->cx->out->failed = c->cx->out->failed || table.slots == NULL;
     for (uint32_t i = 0; table.slots != NULL && i < c->n_sources && zset_result_step(&c->result, 0); i++) {
-        reader_open(c->f, &c->sources[i], &reader);
+        reader_open(c->cx, &c->sources[i], &reader);
         for (uint64_t rank = 0; rank < c->sources[i].count && zset_result_step(&c->result, 0); rank++)
             merge_item(c, &table, weighted_at(&reader, &c->sources[i], rank));
     }
@@ -196,7 +196,7 @@ static uint64_t load_first(struct combination *c, uint64_t rank, size_t members_
 {
     struct reader reader;
     struct zset_result *r = &c->result;
-    reader_open(c->f, &c->sources[0], &reader);
+    reader_open(c->cx, &c->sources[0], &reader);
     for (; rank < c->sources[0].count && r->n < members_max && r->members.len < bytes_max; rank++)
         if (!zset_result_add(r, weighted_at(&reader, &c->sources[0], rank)))
             break;
@@ -207,7 +207,7 @@ static void filter_by(struct combination *c, const struct source *source)
 {
     struct reader reader;
     struct zset_result *r = &c->result;
-    reader_open(c->f, source, &reader);
+    reader_open(c->cx, source, &reader);
     for (size_t i = 0; i < r->n && zset_result_step(r, WORK_ELEMENT); i++) {
         double score, *so_far = &r->entries[i].score;
         bool found = reader_score(&reader, zset_result_member(r, i), &score);
@@ -239,20 +239,20 @@ static void combine(struct combination *c)
     filter_by_others(c);
 }
 
-static void zset_op_combine(struct family *f, const struct command *c)
+static void zset_op_combine(struct op_context *cx, const struct command *c)
 {
     struct combination combination;
-    if (combination_init(f, c, &combination)) {
+    if (combination_init(cx, c, &combination)) {
         combine(&combination);
         zset_result_reply(&combination.result, (enum zset_shape)c->nums[ZCOMBINE_SHAPE]);
     }
     combination_release(&combination);
 }
 
-static void zset_op_combine_store(struct family *f, const struct command *c)
+static void zset_op_combine_store(struct op_context *cx, const struct command *c)
 {
     struct combination combination;
-    if (combination_init(f, c, &combination)) {
+    if (combination_init(cx, c, &combination)) {
         combine(&combination);
         zset_result_store(&combination.result, c->args[0]);
     }
@@ -268,16 +268,16 @@ static uint64_t count_intersection(struct combination *c, uint64_t limit)
         filter_by_others(c);
         n += c->result.n;
     }
-    c->f->out->full = c->f->out->full || c->result.members.full;
+    c->cx->out->full = c->cx->out->full || c->result.members.full;
     return n < limit ? n : limit;
 }
 
-static void zset_op_intercard(struct family *f, const struct command *c)
+static void zset_op_intercard(struct op_context *cx, const struct command *c)
 {
     struct combination combination;
     uint64_t limit = c->nums[ZCOMBINE_LIMIT] > 0 ? (uint64_t)c->nums[ZCOMBINE_LIMIT] : UINT64_MAX;
-    if (combination_init(f, c, &combination))
-        outcome_int(f->out, (int64_t)count_intersection(&combination, limit));
+    if (combination_init(cx, c, &combination))
+        outcome_int(cx->out, (int64_t)count_intersection(&combination, limit));
     combination_release(&combination);
 }
 

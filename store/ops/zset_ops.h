@@ -47,12 +47,12 @@ enum {
 };
 
 /* zset_ops.c */
-void zset_op_mpop(struct family *f, const struct command *c);
+void zset_op_mpop(struct op_context *cx, const struct command *c);
 /* nums[0] is the enum zset_end. */
 const char *zset_event_pop(const struct command *c, struct bytes key);
 
 /* The head of an array of n items, and one of its items. */
-void zset_reply_array(struct family *f, uint64_t n, enum zset_shape shape);
-void zset_reply_item(struct family *f, struct zset_item item, enum zset_shape shape);
+void zset_reply_array(struct op_context *cx, uint64_t n, enum zset_shape shape);
+void zset_reply_item(struct op_context *cx, struct zset_item item, enum zset_shape shape);
 /* Removes up to `max` members from one end, and replies with an array of them. */
 void zset_pop(struct zset *z, enum zset_end end, uint64_t max, enum zset_shape shape);

@@ -72,32 +72,32 @@ static struct span span_of(struct zset *z, const struct command *c)
     return apply_limit(c, span_between_bounds(z, c));
 }
 
-static void zset_op_count(struct family *f, const struct command *c)
+static void zset_op_count(struct op_context *cx, const struct command *c)
 {
     struct zset z;
-    zset_open(f, c->args[0], family_live(f, c->args[0]), &z);
-    outcome_int(f->out, (int64_t)span_of(&z, c).n);
+    zset_open(cx, c->args[0], key_find(cx, c->args[0]), &z);
+    outcome_int(cx->out, (int64_t)span_of(&z, c).n);
 }
 
-static void zset_op_range(struct family *f, const struct command *c)
+static void zset_op_range(struct op_context *cx, const struct command *c)
 {
     struct zset z;
     enum zset_shape shape = (enum zset_shape)c->nums[ZRANGE_SHAPE];
-    zset_open(f, c->args[0], family_live(f, c->args[0]), &z);
+    zset_open(cx, c->args[0], key_find(cx, c->args[0]), &z);
     struct span span = span_of(&z, c);
-    zset_reply_array(f, span.n, shape);
-    for (uint64_t i = 0; i < span.n && family_step(f, WORK_ELEMENT); i++)
-        zset_reply_item(f, zset_at(&z, span.first + (has_option(c, ZRANGE_REVERSE) ? span.n - 1 - i : i)), shape);
+    zset_reply_array(cx, span.n, shape);
+    for (uint64_t i = 0; i < span.n && op_step(cx, WORK_ELEMENT); i++)
+        zset_reply_item(cx, zset_at(&z, span.first + (has_option(c, ZRANGE_REVERSE) ? span.n - 1 - i : i)), shape);
 }
 
-static void zset_op_rangestore(struct family *f, const struct command *c)
+static void zset_op_rangestore(struct op_context *cx, const struct command *c)
 {
     struct zset z;
-    struct zset_result result = {.f = f};
+    struct zset_result result = {.cx = cx};
     const struct row *row;
-    if (!family_of_kind(f, c->args[1], KIND_ZSET, &row))
+    if (!key_find_of_kind(cx, c->args[1], KIND_ZSET, &row))
         return;
-    zset_open(f, c->args[1], row, &z);
+    zset_open(cx, c->args[1], row, &z);
     struct span span = span_of(&z, c);
     for (uint64_t i = 0; i < span.n && zset_result_step(&result, WORK_ELEMENT); i++)
         zset_result_add(&result, zset_at(&z, span.first + i));
@@ -105,14 +105,14 @@ static void zset_op_rangestore(struct family *f, const struct command *c)
     zset_result_release(&result);
 }
 
-static void zset_op_remrange(struct family *f, const struct command *c)
+static void zset_op_remrange(struct op_context *cx, const struct command *c)
 {
     struct zset z;
-    zset_open(f, c->args[0], family_live_for_write(f, c->args[0]), &z);
+    zset_open(cx, c->args[0], key_find_for_write(cx, c->args[0]), &z);
     struct span span = span_of(&z, c);
     zset_remove_range(&z, span.first, span.n);
     zset_close(&z);
-    outcome_int(f->out, (int64_t)span.n);
+    outcome_int(cx->out, (int64_t)span.n);
 }
 
 static const char *zset_event_remrange(const struct command *c, struct bytes key)

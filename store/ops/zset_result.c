@@ -21,17 +21,17 @@ void zset_result_clear(struct zset_result *r)
 
 bool zset_result_step(struct zset_result *r, uint64_t units)
 {
-    return family_step(r->f, units) && !r->members.full;
+    return op_step(r->cx, units) && !r->members.full;
 }
 
 bool zset_result_add(struct zset_result *r, struct zset_item item)
 {
     size_t at = r->members.len;
-    r->members.bound = footprint_result_max(r->f);
+    r->members.bound = footprint_result_max(r->cx);
     if (item.member.len > 0)
         outcome_append(&r->members, item.member.base, item.member.len);
     if (r->members.failed || !vec_reserve(&r->entries, &r->cap, r->n + 1))
-        r->f->out->failed = true;
+        r->cx->out->failed = true;
     if (!zset_result_step(r, WORK_ITEM_ADDED + item.member.len / 4))
         return false;
     r->entries[r->n++] = (struct zset_result_entry){item.score, (uint32_t)at, (uint32_t)item.member.len};
@@ -47,7 +47,7 @@ struct bytes zset_result_member(const struct zset_result *r, size_t i)
 void zset_result_compact(struct zset_result *r)
 {
     size_t kept = 0;
-    work_add(&r->f->work, r->n);
+    work_add(&r->cx->work, r->n);
     for (size_t i = 0; i < r->n; i++)
         if (!isnan(r->entries[i].score))
             r->entries[kept++] = r->entries[i];
@@ -65,37 +65,37 @@ static int compare_items(const void *a, const void *b, void *work)
 /* The caller frees them. NULL: memory ran out. */
 static struct zset_item *sorted_items(const struct zset_result *r)
 {
-    struct zset_item *items = family_scratch(r->f, r->n * sizeof *items);
+    struct zset_item *items = op_allocate(r->cx, r->n * sizeof *items);
     if (items == NULL)
         return NULL;
     for (size_t i = 0; i < r->n; i++)
         items[i] = (struct zset_item){r->entries[i].score, zset_result_member(r, i)};
-    qsort_r(items, r->n, sizeof *items, compare_items, &r->f->work);
+    qsort_r(items, r->n, sizeof *items, compare_items, &r->cx->work);
     return items;
 }
 
 void zset_result_reply(struct zset_result *r, enum zset_shape shape)
 {
-    struct family *f = r->f;
-    f->out->full = f->out->full || r->members.full;
-    struct zset_item *items = family_step(f, 0) ? sorted_items(r) : NULL;
-    zset_reply_array(f, r->n, shape);
-    for (size_t i = 0; items != NULL && i < r->n && family_step(f, WORK_ELEMENT); i++)
-        zset_reply_item(f, items[i], shape);
+    struct op_context *cx = r->cx;
+    cx->out->full = cx->out->full || r->members.full;
+    struct zset_item *items = op_step(cx, 0) ? sorted_items(r) : NULL;
+    zset_reply_array(cx, r->n, shape);
+    for (size_t i = 0; items != NULL && i < r->n && op_step(cx, WORK_ELEMENT); i++)
+        zset_reply_item(cx, items[i], shape);
     free(items);
 }
 
 void zset_result_store(struct zset_result *r, struct bytes key)
 {
     struct zset z;
-    if (!family_may_store(r->f, &r->members, r->n * WORK_ITEM_STORED + r->members.len / 2))
+    if (!op_may_store(r->cx, &r->members, r->n * WORK_ITEM_STORED + r->members.len / 2))
         return;
     struct zset_item *items = sorted_items(r);
     if (items == NULL)
         return;
-    zset_open(r->f, key, NULL, &z);
+    zset_open(r->cx, key, NULL, &z);
     zset_fill(&z, items, r->n);
     zset_close(&z);
     free(items);
-    outcome_int(r->f->out, (int64_t)r->n);
+    outcome_int(r->cx->out, (int64_t)r->n);
 }

@@ -25,7 +25,7 @@ static void remove_batch(struct job_queue *q, struct bytes batch)
 void empty_batches_put(struct job_queue *q, struct bytes batch, int64_t keep_ms)
 {
     struct job_key name, until, time = {0};
-    int64_t due_ms = jobs_after_ms(q->f, keep_ms > JOB_KEPT_MS_MIN ? keep_ms : JOB_KEPT_MS_MIN);
+    int64_t due_ms = jobs_after_ms(q->cx, keep_ms > JOB_KEPT_MS_MIN ? keep_ms : JOB_KEPT_MS_MIN);
     remove_batch(q, batch);
     job_key_add_number(&time, (uint64_t)due_ms, 8);
     btree_put(queue_tree(q, TREE_REST), named_key(KEY_EMPTY_BATCH, batch, &name), job_key_bytes(&time), NULL);
@@ -37,7 +37,7 @@ bool empty_batches_have(struct job_queue *q, struct bytes batch)
 {
     struct job_key name;
     struct btree_entry entry;
-    return q->f->level >= LEVEL_FIFTH &&
+    return q->cx->level >= LEVEL_FIFTH &&
            btree_get(queue_tree(q, TREE_REST), named_key(KEY_EMPTY_BATCH, batch, &name), &entry);
 }
 
@@ -65,7 +65,7 @@ void empty_batches_expire(struct job_queue *q)
     struct job_name batch;
     int64_t due_ms;
     for (unsigned n = 0; empty_batches_at(q, 0, &batch, &due_ms); n++) {
-        if (due_ms > jobs_after_ms(q->f, 0) || n == QUEUE_TIMER_JOBS_MAX) {
+        if (due_ms > jobs_after_ms(q->cx, 0) || n == QUEUE_TIMER_JOBS_MAX) {
             job_queue_lower_timer(q, due_ms);
             return;
         }

@@ -6,12 +6,12 @@
 
 static const struct author nobody;
 
-struct run_event run_event_now(struct family *f, enum run_action action, enum run_via via)
+struct run_event run_event_now(struct op_context *cx, enum run_action action, enum run_via via)
 {
     return (struct run_event){.action = action,
                               .via = via,
-                              .time_ms = f->level >= LEVEL_FIFTH ? jobs_time_ms(f) : 0,
-                              .author = via < VIA_PARENT ? users_author(f) : nobody};
+                              .time_ms = cx->level >= LEVEL_FIFTH ? jobs_time_ms(cx) : 0,
+                              .author = via < VIA_PARENT ? users_author(cx) : nobody};
 }
 
 struct bytes run_event_encode(const struct run_event *event, struct job_key *ret)
@@ -51,9 +51,9 @@ bool run_event_next(struct bytes *text, struct run_event *ret)
 void job_author_note(struct job_queue *q, const struct job *job, enum run_via via, bool has_author)
 {
     struct job_key buffer;
-    if (q->f->level < LEVEL_FIFTH || (!q->fields[QUEUE_DEFINED] && job->sequence > QUEUE_FIRST_AUTHORS_MAX))
+    if (q->cx->level < LEVEL_FIFTH || (!q->fields[QUEUE_DEFINED] && job->sequence > QUEUE_FIRST_AUTHORS_MAX))
         return;
-    struct run_event event = run_event_now(q->f, RUN_STARTED, via);
+    struct run_event event = run_event_now(q->cx, RUN_STARTED, via);
     event.author = has_author ? event.author : nobody;
     job_queue_set_text(q, job, JOB_AUTHOR, run_event_encode(&event, &buffer));
 }

@@ -28,7 +28,7 @@ struct run_event {
 };
 
 /* An event of the running command. */
-struct run_event run_event_now(struct family *f, enum run_action action, enum run_via via);
+struct run_event run_event_now(struct op_context *cx, enum run_action action, enum run_via via);
 struct bytes run_event_encode(const struct run_event *event, struct job_key *ret);
 /* Reads the first event of a text, and removes it from *text. The event borrows from the text. False: there is none. */
 bool run_event_next(struct bytes *text, struct run_event *ret);

@@ -49,11 +49,11 @@ static void count_in_batch(struct job_batch *b, enum job_state state, int change
     b->canceled += (uint64_t)(state == JOB_CANCELED ? change : 0);
 }
 
-static void note_times(struct family *f, struct job_batch *b, bool was_pending)
+static void note_times(struct op_context *cx, struct job_batch *b, bool was_pending)
 {
-    if (f->level < LEVEL_FOURTH || was_pending == (job_batch_pending(b) > 0))
+    if (cx->level < LEVEL_FOURTH || was_pending == (job_batch_pending(b) > 0))
         return;
-    int64_t now_ms = jobs_time_ms(f);
+    int64_t now_ms = jobs_time_ms(cx);
     if (was_pending)
         b->settled_ms = now_ms;
     else if (b->settled_ms != 0 && now_ms - b->settled_ms > PAUSE_MS_MAX)
@@ -78,23 +78,23 @@ void job_batches_update(struct job_queue *q, const struct job *job, enum job_sta
     count_in_batch(&b, to, 1);
     b.total += from == JOB_STATES;
     b.kept += (uint64_t)((from == JOB_STATES) - (to == JOB_STATES));
-    note_times(q->f, &b, was_pending);
+    note_times(q->cx, &b, was_pending);
     if (b.kept == 0)
         btree_delete(queue_tree(q, TREE_REST), named_key(KEY_BATCH, name, &key));
     else
         btree_put(queue_tree(q, TREE_REST), named_key(KEY_BATCH, name, &key), job_record_encode_batch(&b, &value),
                   NULL);
     if (job_batch_pending(&b) == 0)
-        jobs_wake(q->f, (struct job_topic){.kind = TOPIC_BATCH, .name = q->name, .detail = name});
+        jobs_wake(q->cx, (struct job_topic){.kind = TOPIC_BATCH, .name = q->name, .detail = name});
 }
 
 int64_t job_batches_keep_ms(struct job_queue *q, const struct job *job)
 {
     struct job_batch b;
-    if (q->f->level < LEVEL_FOURTH || job->batch.len == 0 || !job_queue_batch(q, job_name_bytes(&job->batch), &b) ||
+    if (q->cx->level < LEVEL_FOURTH || job->batch.len == 0 || !job_queue_batch(q, job_name_bytes(&job->batch), &b) ||
         job->finished_ms < b.opened_ms || job_queue_count_kept(q, job->state) > q->fields[QUEUE_MAX_JOBS])
         return 0;
-    int64_t now_ms = jobs_time_ms(q->f);
+    int64_t now_ms = jobs_time_ms(q->cx);
     if (job_batch_pending(&b) > 0) { /* The intervals grow, so a job is examined O(log t) times. */
         int64_t ms = (now_ms - job->finished_ms) / 2;
         return ms < JOB_KEPT_MS_MIN ? JOB_KEPT_MS_MIN : ms < JOB_MS_MAX ? ms : JOB_MS_MAX;

@@ -22,7 +22,7 @@ bool job_groups_will_hold(struct job_queue *q, const struct job *job, enum job_s
         !((job->flags & JOB_HOLDS_GROUP) || (from == JOB_ACTIVE && job_groups_is_ordered(q, job))))
         return false;
     bool may_continue = (job->flags & JOB_IS_RUN) && job->start_limit_ms == 0; /* A start timeout fails the run. */
-    return to == JOB_DELAYED || (to == JOB_WAITING && q->f->level >= LEVEL_FIFTH) ||
+    return to == JOB_DELAYED || (to == JOB_WAITING && q->cx->level >= LEVEL_FIFTH) ||
            (to == JOB_DEAD && may_continue && (from == JOB_STATES || job_owner(q)->work_of(q, job).is_unfinished));
 }
 

@@ -7,18 +7,18 @@
 #define RECORD bytes_of_text(JOB_IDS_RECORD)
 #define AUTO_ID_MAX (1ll << 53) /* No queue counts that far by itself. */
 
-static bool uses_revision(struct family *f)
+static bool uses_revision(struct op_context *cx)
 {
-    return f->level >= LEVEL_FOURTH &&
-           (*f->revision >= REVISION_LEAP || jobs_record(f, JOB_KIND_SHARED, RECORD) != NULL);
+    return cx->level >= LEVEL_FOURTH &&
+           (*cx->revision >= REVISION_LEAP || jobs_record(cx, JOB_KIND_SHARED, RECORD) != NULL);
 }
 
 /* Both counters grow with each job, so their maximum does too. */
 void job_ids_generate(struct job_queue *q, struct job *job)
 {
     uint64_t n = job->sequence;
-    if (uses_revision(q->f) && ++*q->f->revision > n)
-        n = *q->f->revision;
+    if (uses_revision(q->cx) && ++*q->cx->revision > n)
+        n = *q->cx->revision;
     job_name_set(&job->id, bytes_of_text(JOB_AUTO_ID_PREFIX));
     job->id.len += (uint8_t)number_write_int((char *)job->id.base + job->id.len, (int64_t)n);
 }
@@ -29,18 +29,18 @@ void job_ids_reserve(struct job_queue *q, struct bytes id)
     int64_t n;
     if (!bytes_begin(id, JOB_AUTO_ID_PREFIX) || !number_read_int(id.base + len, id.len - len, &n) || n > AUTO_ID_MAX)
         return;
-    if (n > q->fields[QUEUE_SEQUENCE] && !(uses_revision(q->f) && (uint64_t)n <= *q->f->revision))
+    if (n > q->fields[QUEUE_SEQUENCE] && !(uses_revision(q->cx) && (uint64_t)n <= *q->cx->revision))
         q->fields[QUEUE_SEQUENCE] = n - 1;
 }
 
 void job_ids_retire(struct job_queue *q)
 {
-    struct family *f = q->f;
+    struct op_context *cx = q->cx;
     int64_t sequence = q->fields[QUEUE_SEQUENCE];
-    if (f->level < LEVEL_FOURTH || sequence == 0)
+    if (cx->level < LEVEL_FOURTH || sequence == 0)
         return;
-    if ((uint64_t)sequence > *f->revision && sequence <= STAGED_REVISION_MAX)
-        *f->revision = (uint64_t)sequence;
-    if (!uses_revision(f))
-        jobs_put_record(f, JOB_KIND_SHARED, RECORD, bytes_of_text("1"), ROW_NO_EXPIRY);
+    if ((uint64_t)sequence > *cx->revision && sequence <= STAGED_REVISION_MAX)
+        *cx->revision = (uint64_t)sequence;
+    if (!uses_revision(cx))
+        jobs_put_record(cx, JOB_KIND_SHARED, RECORD, bytes_of_text("1"), ROW_NO_EXPIRY);
 }

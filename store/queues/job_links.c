@@ -39,5 +39,5 @@ bool job_links_parent(struct job_queue *q, const struct job *job, struct map_lin
 
 bool job_links_is_bad_result(const struct job_queue *q, const struct job *job, struct bytes reason)
 {
-    return q->f->level >= LEVEL_FIFTH && (job->flags & JOB_IS_ITEM) && bytes_begin(reason, "BADRESULT ");
+    return q->cx->level >= LEVEL_FIFTH && (job->flags & JOB_IS_ITEM) && bytes_begin(reason, "BADRESULT ");
 }

@@ -33,7 +33,7 @@ struct job_owner {
     /* The session of the active job's worker has ended. May lower job->attempt, so that the attempt does not count. */
     void (*worker_lost)(struct job_queue *q, struct job *job);
     /* The attempt with this token is ending for any reason, including the deletion of the queue. */
-    void (*attempt_ended)(struct family *f, uint64_t token);
+    void (*attempt_ended)(struct op_context *cx, uint64_t token);
     /* An existing job has changed its state, and has been stored. */
     void (*moved)(struct job_queue *q, const struct job *job, enum job_state from);
     /* An active job has been given back to the queue. The owner may finish the job instead. */
@@ -42,7 +42,7 @@ struct job_owner {
 
 static inline const struct job_owner *job_owner(const struct job_queue *q)
 {
-    return q->f->hooks->job_owner;
+    return q->cx->hooks->job_owner;
 }
 
 /* Must this finished job stay, because its work can be retried only with this job? */

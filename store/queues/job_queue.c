@@ -63,12 +63,12 @@ static size_t offset_of_field(size_t field)
     return 8 * index + (field < QUEUE_FIELDS_AT_LEVEL_3 ? 0 : REFS_BYTES);
 }
 
-bool job_queue_open(struct family *f, struct bytes name, struct job_queue *ret)
+bool job_queue_open(struct op_context *cx, struct bytes name, struct job_queue *ret)
 {
-    const struct row *row = jobs_record(f, JOB_KIND_QUEUE, name);
+    const struct row *row = jobs_record(cx, JOB_KIND_QUEUE, name);
     assert(row == NULL || row->value_len == RECORD_BYTES_MIN || row->value_len == RECORD_BYTES_AT_LEVEL_4 ||
            row->value_len == RECORD_BYTES_MAX);
-    ret->f = f;
+    ret->cx = cx;
     ret->name = name;
     ret->exists = row != NULL;
     ret->due_ms = row == NULL ? ROW_NO_EXPIRY : row->expire_ms;
@@ -77,7 +77,7 @@ bool job_queue_open(struct family *f, struct bytes name, struct job_queue *ret)
         ret->fields[i] = is_stored ? (int64_t)little_u64(row->value + offset_of_field(i)) : defaults[i];
     }
     for (size_t i = 0; i < QUEUE_TREES; i++)
-        job_tree_open(f, row == NULL ? NULL : row->value + QUEUE_RECORD_TREES_AT + i * JOB_TREE_REF_BYTES,
+        job_tree_open(cx, row == NULL ? NULL : row->value + QUEUE_RECORD_TREES_AT + i * JOB_TREE_REF_BYTES,
                       &ret->trees[i]);
     return ret->exists;
 }
@@ -95,12 +95,12 @@ void job_queue_close(struct job_queue *q)
     }
     for (size_t i = 0; i < QUEUE_TREES; i++)
         job_tree_close(&q->trees[i], value + QUEUE_RECORD_TREES_AT + i * JOB_TREE_REF_BYTES);
-    jobs_put_record(q->f, JOB_KIND_QUEUE, q->name, bytes_at(value, len), q->due_ms);
+    jobs_put_record(q->cx, JOB_KIND_QUEUE, q->name, bytes_at(value, len), q->due_ms);
     bool has_jobs = job_queue_available(q) > 0;
     if (has_jobs)
-        jobs_wake(q->f, (struct job_topic){.kind = TOPIC_TAKE, .name = q->name});
+        jobs_wake(q->cx, (struct job_topic){.kind = TOPIC_TAKE, .name = q->name});
     if (has_jobs || job_queue_unfinished(q) == 0)
-        jobs_wake(q->f, (struct job_topic){.kind = TOPIC_TAKE_OR_EMPTY, .name = q->name});
+        jobs_wake(q->cx, (struct job_topic){.kind = TOPIC_TAKE_OR_EMPTY, .name = q->name});
 }
 
 bool job_queue_is_unused(const struct job_queue *q)
@@ -124,23 +124,23 @@ void job_queue_configure(struct job_queue *q, enum queue_field setting, int64_t 
     if (setting == QUEUE_PER_GROUP && value != old)
         job_groups_apply_limit(q, old);
     if (setting >= QUEUE_KEEP_MS && value != old)
-        q->due_ms = jobs_after_ms(q->f, 0);
+        q->due_ms = jobs_after_ms(q->cx, 0);
 }
 
 void job_queue_delete(struct job_queue *q)
 {
     struct job job;
     for (struct job_cursor at = {0}; job_queue_seek(q, JOB_ACTIVE, at, &job);) {
-        job_holds_remove(q->f, job.session, job.token);
-        job_owner(q)->attempt_ended(q->f, job.token);
+        job_holds_remove(q->cx, job.session, job.token);
+        job_owner(q)->attempt_ended(q->cx, job.token);
         at = (struct job_cursor){job.at_ms, job.sequence + 1};
     }
     for (size_t i = 0; i < QUEUE_TREES; i++)
         job_tree_discard(&q->trees[i]);
-    jobs_delete_record(q->f, JOB_KIND_QUEUE, q->name);
-    job_names_remove(q->f, JOB_KIND_QUEUE, q->name);
-    if (q->f->level < LEVEL_FOURTH || !job_queue_is_unused(q)) /* Otherwise nothing changes for its waiters. */
-        jobs_wake_all(q->f);
+    jobs_delete_record(q->cx, JOB_KIND_QUEUE, q->name);
+    job_names_remove(q->cx, JOB_KIND_QUEUE, q->name);
+    if (q->cx->level < LEVEL_FOURTH || !job_queue_is_unused(q)) /* Otherwise nothing changes for its waiters. */
+        jobs_wake_all(q->cx);
 }
 
 /* ---- Changes of state ---- */
@@ -157,7 +157,7 @@ int64_t job_queue_removal_ms(struct job_queue *q, enum job_state state, int64_t 
 
 static void wake_job(struct job_queue *q, const struct job *job, uint64_t token)
 {
-    jobs_wake(q->f, (struct job_topic){TOPIC_JOB, q->name, job_name_bytes(&job->id), token});
+    jobs_wake(q->cx, (struct job_topic){TOPIC_JOB, q->name, job_name_bytes(&job->id), token});
 }
 
 static void leave_state(struct job_queue *q, const struct job *job)
@@ -175,8 +175,8 @@ static void leave_state(struct job_queue *q, const struct job *job)
         btree_delete(queue_tree(q, TREE_WAITING), order_key(job, &key));
         start_timeouts_remove(q, job);
     } else if (job->state == JOB_ACTIVE) {
-        job_holds_remove(q->f, job->session, job->token);
-        job_owner(q)->attempt_ended(q->f, job->token);
+        job_holds_remove(q->cx, job->session, job->token);
+        job_owner(q)->attempt_ended(q->cx, job->token);
         wake_job(q, job, job->token);
     }
 }
@@ -203,7 +203,7 @@ static void enter_state(struct job_queue *q, const struct job *job)
         job_queue_lower_timer(q, job->at_ms);
     }
     if (job->state == JOB_ACTIVE)
-        job_holds_add(q->f, job->session, job->token, JOB_KIND_QUEUE, q->name, id);
+        job_holds_add(q->cx, job->session, job->token, JOB_KIND_QUEUE, q->name, id);
 }
 
 static bool affects_ready(const struct job *job, enum job_state state)
@@ -288,7 +288,7 @@ void job_queue_requeue(struct job_queue *q, struct job *job, int64_t delay_ms)
     if (job->unique.len > 0 && was_active && job_queue_find_unique(q, job_name_bytes(&job->unique), &newer))
         job_queue_finish(q, job, JOB_CANCELED);
     else
-        job_queue_move(q, job, delay_ms > 0 ? JOB_DELAYED : JOB_WAITING, jobs_after_ms(q->f, delay_ms));
+        job_queue_move(q, job, delay_ms > 0 ? JOB_DELAYED : JOB_WAITING, jobs_after_ms(q->cx, delay_ms));
     if (was_active)
         job_owner(q)->requeued(q, job);
 }
@@ -296,14 +296,14 @@ void job_queue_requeue(struct job_queue *q, struct job *job, int64_t delay_ms)
 void job_queue_finish(struct job_queue *q, struct job *job, enum job_state state)
 {
     struct job newer;
-    bool has_key = q->f->level >= LEVEL_FIFTH && job_holds_unique_key(job);
+    bool has_key = q->cx->level >= LEVEL_FIFTH && job_holds_unique_key(job);
     if (state == JOB_DEAD && job->unique.len > 0 && !has_key &&
         job_queue_find_unique(q, job_name_bytes(&job->unique), &newer))
         state = JOB_CANCELED;
     q->fields[QUEUE_TOTAL_DONE] += state == JOB_DONE;
     q->fields[QUEUE_TOTAL_DEAD] += state == JOB_DEAD;
-    job->finished_ms = jobs_time_ms(q->f);
-    job_queue_move(q, job, state, jobs_after_ms(q->f, 0));
+    job->finished_ms = jobs_time_ms(q->cx);
+    job_queue_move(q, job, state, jobs_after_ms(q->cx, 0));
 }
 
 void job_queue_remove(struct job_queue *q, const struct job *job)
@@ -319,6 +319,6 @@ void job_queue_remove(struct job_queue *q, const struct job *job)
     job_batches_update(q, job, job->state, JOB_STATES);
     for (unsigned which = 0; which < (job->flags != 0 ? JOB_AUTHOR : JOB_HISTORY); which++)
         btree_delete(queue_tree(q, TREE_JOBS), job_text_key(job_name_bytes(&job->id), which, &key));
-    if (q->f->level >= LEVEL_FIFTH)
+    if (q->cx->level >= LEVEL_FIFTH)
         job_queue_clear_text(q, job, JOB_AUTHOR);
 }

@@ -142,7 +142,7 @@ enum queue_field {
 enum queue_tree { TREE_JOBS, TREE_WAITING, TREE_LIVE, TREE_REST, QUEUE_TREES };
 
 struct job_queue {
-    struct family *f;
+    struct op_context *cx;
     struct bytes name; /* Must stay valid until the queue is closed. */
     bool exists;
     int64_t fields[QUEUE_FIELDS];
@@ -151,10 +151,10 @@ struct job_queue {
 };
 
 /* Returns whether the queue exists. If not, it reads as empty, and must be created before it is changed. */
-bool job_queue_open(struct family *f, struct bytes name, struct job_queue *ret);
-static inline unsigned job_queues_max(const struct family *f)
+bool job_queue_open(struct op_context *cx, struct bytes name, struct job_queue *ret);
+static inline unsigned job_queues_max(const struct op_context *cx)
 {
-    return f->level >= LEVEL_FOURTH ? QUEUES_MAX : QUEUES_MAX_AT_LEVEL_3;
+    return cx->level >= LEVEL_FOURTH ? QUEUES_MAX : QUEUES_MAX_AT_LEVEL_3;
 }
 /* False: the cluster has too many queues. Does nothing if the queue exists. */
 bool job_queue_create(struct job_queue *q);

@@ -28,7 +28,7 @@ bool job_queue_find_unique(struct job_queue *q, struct bytes unique, struct job 
 static void put_entry(struct job_queue *q, struct bytes key, struct bytes value)
 {
     if (btree_is_long(key.len, value.len))
-        work_add(&q->f->work, WORK_NEW_ROW);
+        work_add(&q->cx->work, WORK_NEW_ROW);
     btree_put(queue_tree(q, TREE_JOBS), key, value, NULL);
 }
 
@@ -102,7 +102,7 @@ int64_t job_queue_count_kept(struct job_queue *q, enum job_state state)
     const uint8_t first = (uint8_t)state;
     struct job_key key;
     struct btree *t = queue_tree(q, TREE_REST);
-    if (q->f->level < LEVEL_FOURTH || !job_state_is_finished(state))
+    if (q->cx->level < LEVEL_FOURTH || !job_state_is_finished(state))
         return 0;
     uint64_t rank = btree_rank(t, state_key(state, (struct job_cursor){JOB_KEPT_FOR_BATCH, 0}, &key), NULL);
     return (int64_t)(btree_rank_after_prefix(t, bytes_at(&first, 1)) - rank);

@@ -27,7 +27,7 @@ static void add_job(struct invariants *c, struct job_queue *q, const struct job 
     invariant(c, job->sequence > 0 && job->sequence <= (uint64_t)q->fields[QUEUE_SEQUENCE],
               "queue: no job is past the last sequence number");
     invariant(c, job_queue_text(q, job, JOB_PAYLOAD, &payload), "queue: every job has a payload");
-    if (job->state != JOB_WAITING && q->due_ms > jobs_after_ms(c->f, 0))
+    if (job->state != JOB_WAITING && q->due_ms > jobs_after_ms(c->cx, 0))
         invariant(c, is_finished ? q->due_ms != ROW_NO_EXPIRY : q->due_ms <= job->at_ms,
                   "queue: the timer covers every deadline");
     d->fields[job->state]++;
@@ -137,7 +137,7 @@ void job_queue_check_invariants(struct invariants *c, struct bytes name)
     struct job_queue q;
     struct btree_entry entry;
     struct derived d = {0};
-    job_queue_open(c->f, name, &q);
+    job_queue_open(c->cx, name, &q);
     for (size_t i = 0; i < QUEUE_TREES; i++)
         btree_check_invariants(c, &q.trees[i].tree);
     add_jobs(c, &q, &d);

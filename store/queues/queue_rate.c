@@ -30,7 +30,7 @@ static uint64_t rank_at(struct job_queue *q, int64_t at_ms)
 
 void queue_rate_expire(struct job_queue *q)
 {
-    int64_t from_ms = jobs_after_ms(q->f, 0) - q->fields[QUEUE_RATE_PERIOD_MS] + 1;
+    int64_t from_ms = jobs_after_ms(q->cx, 0) - q->fields[QUEUE_RATE_PERIOD_MS] + 1;
     if (q->fields[QUEUE_RECENT_STARTS] == 0 || from_ms <= 0)
         return;
     uint64_t first = rank_at(q, 0), n = rank_at(q, from_ms) - first;
@@ -45,7 +45,7 @@ void queue_rate_count(struct job_queue *q, uint64_t token)
     if (q->fields[QUEUE_RATE] == 0)
         return;
     queue_rate_expire(q);
-    btree_put(queue_tree(q, TREE_REST), start_key(jobs_after_ms(q->f, 0), token, &key), bytes_of_text(""), NULL);
+    btree_put(queue_tree(q, TREE_REST), start_key(jobs_after_ms(q->cx, 0), token, &key), bytes_of_text(""), NULL);
     q->fields[QUEUE_RECENT_STARTS]++;
 }
 

@@ -19,109 +19,109 @@
 static void reply_stored(struct job_queue *q, const struct job *job, const char *name, enum job_text which)
 {
     struct bytes text;
-    jobs_reply_name(q->f, name);
+    jobs_reply_name(q->cx, name);
     if (job_queue_text(q, job, which, &text))
-        outcome_bulk(q->f->out, text.base, text.len);
+        outcome_bulk(q->cx->out, text.base, text.len);
     else
-        outcome_nil(q->f->out);
-    work_add(&q->f->work, text.len / WORK_BYTES_A_UNIT);
+        outcome_nil(q->cx->out);
+    work_add(&q->cx->work, text.len / WORK_BYTES_A_UNIT);
 }
 
 static void reply_payload(struct job_queue *q, const struct job *job)
 {
     reply_stored(q, job, "payload", JOB_PAYLOAD);
-    jobs_reply_text(q->f, "type", bytes_of_text(value_type_name(job->payload_type)));
+    jobs_reply_text(q->cx, "type", bytes_of_text(value_type_name(job->payload_type)));
 }
 
 /* Seven pairs. */
 static void reply_attempt(struct job_queue *q, const struct job *job)
 {
-    struct family *f = q->f;
-    jobs_reply_text(f, "id", job_name_bytes(&job->id));
-    jobs_reply_int_or_nil(f, "token", (int64_t)job->token);
-    jobs_reply_int(f, "attempt", job->attempt);
-    jobs_reply_int(f, "attempts", queue_attempts_of(q, job));
-    jobs_reply_int_or_nil(f, "timeout", queue_timeout_ms_of(q, job));
-    jobs_reply_text_or_nil(f, "group", job_name_bytes(&job->group));
-    jobs_reply_text_or_nil(f, "batch", job_name_bytes(&job->batch));
+    struct op_context *cx = q->cx;
+    jobs_reply_text(cx, "id", job_name_bytes(&job->id));
+    jobs_reply_int_or_nil(cx, "token", (int64_t)job->token);
+    jobs_reply_int(cx, "attempt", job->attempt);
+    jobs_reply_int(cx, "attempts", queue_attempts_of(q, job));
+    jobs_reply_int_or_nil(cx, "timeout", queue_timeout_ms_of(q, job));
+    jobs_reply_text_or_nil(cx, "group", job_name_bytes(&job->group));
+    jobs_reply_text_or_nil(cx, "batch", job_name_bytes(&job->batch));
 }
 
 void queue_reply_taken(struct job_queue *q, const struct job *job, bool names_queue)
 {
-    bool is_run = q->f->level >= LEVEL_FIFTH && (q->fields[QUEUE_DEFINED] || (job->flags & JOB_IS_RUN));
-    outcome_map(q->f->out, 9 + names_queue + is_run);
+    bool is_run = q->cx->level >= LEVEL_FIFTH && (q->fields[QUEUE_DEFINED] || (job->flags & JOB_IS_RUN));
+    outcome_map(q->cx->out, 9 + names_queue + is_run);
     reply_attempt(q, job);
     reply_payload(q, job);
     if (names_queue)
-        jobs_reply_text(q->f, "queue", q->name);
+        jobs_reply_text(q->cx, "queue", q->name);
     if (is_run)
-        jobs_reply_int(q->f, "defined", 1);
+        jobs_reply_int(q->cx, "defined", 1);
 }
 
 /* The time until a delayed job can be taken, or until a waiting or active one times out. */
-static void reply_time_left(struct family *f, const struct job *job)
+static void reply_time_left(struct op_context *cx, const struct job *job)
 {
     int64_t limit_ms = job->state == JOB_WAITING ? job->start_limit_ms : 0;
-    int64_t left_ms = job->at_ms + limit_ms - (int64_t)f->now_ms;
-    jobs_reply_name(f, "due-in");
+    int64_t left_ms = job->at_ms + limit_ms - (int64_t)cx->now_ms;
+    jobs_reply_name(cx, "due-in");
     if (job->state == JOB_DELAYED || limit_ms != 0 || (job->state == JOB_ACTIVE && job->at_ms != ROW_NO_EXPIRY))
-        outcome_int(f->out, left_ms > 0 ? left_ms : 0);
+        outcome_int(cx->out, left_ms > 0 ? left_ms : 0);
     else
-        outcome_nil(f->out);
+        outcome_nil(cx->out);
 }
 
 static void reply_job(struct job_queue *q, const struct job *job, bool is_brief, bool with_history)
 {
-    struct family *f = q->f;
+    struct op_context *cx = q->cx;
     struct bytes history;
     struct job_key run;
     struct map_link parent;
-    bool has_run = job_links_run(q, job, &run) && users_caller_sees(f, job_key_bytes(&run));
-    bool has_parent = job_links_parent(q, job, &parent) && users_caller_sees(f, job_key_bytes(&parent.run));
-    outcome_map(f->out, (is_brief ? 16 : 20) + has_run + has_parent + (job->unique.len > 0) + with_history);
+    bool has_run = job_links_run(q, job, &run) && users_caller_sees(cx, job_key_bytes(&run));
+    bool has_parent = job_links_parent(q, job, &parent) && users_caller_sees(cx, job_key_bytes(&parent.run));
+    outcome_map(cx->out, (is_brief ? 16 : 20) + has_run + has_parent + (job->unique.len > 0) + with_history);
     reply_attempt(q, job);
-    jobs_reply_text(f, "state", bytes_of_text(job_state_name(job->state)));
-    jobs_reply_int(f, "priority", job->priority);
-    jobs_reply_name(f, "worker");
+    jobs_reply_text(cx, "state", bytes_of_text(job_state_name(job->state)));
+    jobs_reply_int(cx, "priority", job->priority);
+    jobs_reply_name(cx, "worker");
     if (job->state == JOB_ACTIVE)
-        session_put_name(f, job->session);
+        session_put_name(cx, job->session);
     else
-        outcome_nil(f->out);
-    reply_time_left(f, job);
-    jobs_reply_int_or_nil(f, "created-at", job->created_ms);
-    jobs_reply_int_or_nil(f, "started-at", job->started_ms);
-    jobs_reply_int_or_nil(f, "finished-at", job->finished_ms);
+        outcome_nil(cx->out);
+    reply_time_left(cx, job);
+    jobs_reply_int_or_nil(cx, "created-at", job->created_ms);
+    jobs_reply_int_or_nil(cx, "started-at", job->started_ms);
+    jobs_reply_int_or_nil(cx, "finished-at", job->finished_ms);
     reply_stored(q, job, "progress", JOB_PROGRESS);
     reply_stored(q, job, "error", JOB_ERROR);
     if (job->unique.len > 0)
-        jobs_reply_text(f, "unique", job_name_bytes(&job->unique));
+        jobs_reply_text(cx, "unique", job_name_bytes(&job->unique));
     if (has_run)
-        jobs_reply_text(f, "workflow", job_key_bytes(&run));
+        jobs_reply_text(cx, "workflow", job_key_bytes(&run));
     if (has_parent)
-        jobs_reply_text(f, "parent", job_key_bytes(&parent.run));
+        jobs_reply_text(cx, "parent", job_key_bytes(&parent.run));
     if (with_history) {
         job_queue_text(q, job, JOB_HISTORY, &history);
-        attempt_history_reply(f, history);
+        attempt_history_reply(cx, history);
     }
     if (is_brief)
         return;
     reply_payload(q, job);
     reply_stored(q, job, "result", JOB_RESULT);
-    jobs_reply_text(f, "result-type", bytes_of_text(value_type_name(job->result_type)));
+    jobs_reply_text(cx, "result-type", bytes_of_text(value_type_name(job->result_type)));
 }
 
-static void queue_op_get(struct family *f, const struct command *c)
+static void queue_op_get(struct op_context *cx, const struct command *c)
 {
     struct job_args a;
     struct job_queue q;
     struct job job;
-    if (!jobs_read_args(f, c, &a))
+    if (!jobs_read_args(cx, c, &a))
         return;
-    job_queue_open(f, a.text[ARG_NAME], &q);
+    job_queue_open(cx, a.text[ARG_NAME], &q);
     if (job_queue_find(&q, a.text[ARG_ID], &job))
         reply_job(&q, &job, a.has[ARG_BRIEF], a.has[ARG_HISTORY]);
     else
-        outcome_nil(f->out);
+        outcome_nil(cx->out);
 }
 
 /* token: 0 waits for the job to finish, and another number for that attempt to end. */
@@ -130,18 +130,18 @@ static bool wait_is_over(const struct job *job, uint64_t token)
     return token == 0 ? job_state_is_finished(job->state) : !queue_job_is_held(job, token);
 }
 
-static void queue_op_wait(struct family *f, const struct command *c)
+static void queue_op_wait(struct op_context *cx, const struct command *c)
 {
     struct job_args a;
     struct job_queue q;
     struct job job;
-    if (!jobs_read_args(f, c, &a) || !queue_demand_job(f, &a, &q, &job))
+    if (!jobs_read_args(cx, c, &a) || !queue_demand_job(cx, &a, &q, &job))
         return;
     uint64_t token = (uint64_t)a.number[ARG_TOKEN];
     if (wait_is_over(&job, token))
         reply_job(&q, &job, token != 0, false);
     else
-        jobs_wait(f, (struct job_topic){TOPIC_JOB, q.name, a.text[ARG_ID], token}, a.number[ARG_WAIT]);
+        jobs_wait(cx, (struct job_topic){TOPIC_JOB, q.name, a.text[ARG_ID], token}, a.number[ARG_WAIT]);
 }
 
 /* ---- Listing jobs ---- */
@@ -169,14 +169,14 @@ static bool seek(struct job_queue *q, const struct job_args *a, struct job_curso
     return a->has[ARG_REVERSE] ? job_queue_seek_back(q, state, from, ret) : job_queue_seek(q, state, from, ret);
 }
 
-/* Appends the jobs to f->out and counts them. Returns whether there are more, from *at on. */
+/* Appends the jobs to cx->out and counts them. Returns whether there are more, from *at on. */
 static bool reply_page(struct job_queue *q, const struct job_args *a, struct job_cursor *at, uint32_t *n)
 {
     struct job job;
     int64_t count = a->has[ARG_COUNT] ? a->number[ARG_COUNT] : PAGE_DEFAULT;
-    uint64_t work_max = a->has[ARG_MATCH] || a->has[ARG_SEARCH] ? q->f->work.done + JOBS_PAGE_WORK : UINT64_MAX;
-    while (family_step(q->f, WORK_ROW_WALKED) && seek(q, a, *at, &job)) {
-        if (*n == count || q->f->out->len > PAGE_BYTES_MAX || q->f->work.done > work_max)
+    uint64_t work_max = a->has[ARG_MATCH] || a->has[ARG_SEARCH] ? q->cx->work.done + JOBS_PAGE_WORK : UINT64_MAX;
+    while (op_step(q->cx, WORK_ROW_WALKED) && seek(q, a, *at, &job)) {
+        if (*n == count || q->cx->out->len > PAGE_BYTES_MAX || q->cx->work.done > work_max)
             return true;
         if (queue_job_is_selected(q, &job, a)) {
             reply_job(q, &job, a->has[ARG_BRIEF], false);
@@ -187,33 +187,33 @@ static bool reply_page(struct job_queue *q, const struct job_args *a, struct job
     return false;
 }
 
-static void queue_op_jobs(struct family *f, const struct command *c)
+static void queue_op_jobs(struct op_context *cx, const struct command *c)
 {
     struct job_args a;
     struct job_queue q;
     struct job_cursor at;
-    struct outcome_buf page = {0}, *out = f->out;
+    struct outcome_buf page = {0}, *out = cx->out;
     char cursor[CURSOR_BYTES_MAX] = "0";
     uint32_t n = 0;
-    if (!jobs_read_args(f, c, &a))
+    if (!jobs_read_args(cx, c, &a))
         return;
     if (a.has[ARG_STATE] == a.has[ARG_BATCH]) {
-        jobs_refuse(f, "ERR syntax error: give either STATE or BATCH");
+        jobs_refuse(cx, "ERR syntax error: give either STATE or BATCH");
         return;
     }
     if (a.has[ARG_BATCH] && a.has[ARG_REVERSE]) {
-        jobs_refuse(f, "ERR syntax error: REVERSE cannot be combined with BATCH");
+        jobs_refuse(cx, "ERR syntax error: REVERSE cannot be combined with BATCH");
         return;
     }
     if (!read_cursor(a.text[ARG_CURSOR], &at)) {
-        family_refuse(f, REFUSAL_INVALID_CURSOR);
+        op_refuse(cx, REFUSAL_INVALID_CURSOR);
         return;
     }
-    job_queue_open(f, a.text[ARG_NAME], &q);
-    f->out = &page;
+    job_queue_open(cx, a.text[ARG_NAME], &q);
+    cx->out = &page;
     if (reply_page(&q, &a, &at, &n))
         snprintf(cursor, sizeof cursor, "%lld-%llu", (long long)at.at_ms, (unsigned long long)at.sequence);
-    f->out = out;
+    cx->out = out;
     outcome_array(out, 2);
     outcome_bulk_text(out, cursor);
     jobs_reply_items(out, &page, n);
@@ -222,25 +222,25 @@ static void queue_op_jobs(struct family *f, const struct command *c)
 /* ---- Batches ---- */
 
 /* QUEUE BATCH and QUEUE WAITBATCH. */
-static void queue_op_batch(struct family *f, const struct command *c)
+static void queue_op_batch(struct op_context *cx, const struct command *c)
 {
     struct job_args a;
     struct job_queue q;
     struct job_batch b;
-    if (!jobs_read_args(f, c, &a))
+    if (!jobs_read_args(cx, c, &a))
         return;
-    job_queue_open(f, a.text[ARG_NAME], &q);
+    job_queue_open(cx, a.text[ARG_NAME], &q);
     if (!job_queue_batch(&q, a.text[ARG_BATCH], &b) && !empty_batches_have(&q, a.text[ARG_BATCH])) {
-        jobs_refuse(f, "NOTFOUND queue '%.*s' has no batch '%.*s'", SHOW(q.name), SHOW(a.text[ARG_BATCH]));
+        jobs_refuse(cx, "NOTFOUND queue '%.*s' has no batch '%.*s'", SHOW(q.name), SHOW(a.text[ARG_BATCH]));
     } else if (a.has[ARG_WAIT] && job_batch_pending(&b) > 0) {
-        jobs_wait(f, (struct job_topic){TOPIC_BATCH, q.name, a.text[ARG_BATCH], 0}, a.number[ARG_WAIT]);
+        jobs_wait(cx, (struct job_topic){TOPIC_BATCH, q.name, a.text[ARG_BATCH], 0}, a.number[ARG_WAIT]);
     } else {
-        outcome_map(f->out, 5);
-        jobs_reply_int(f, "total", (int64_t)b.total);
-        jobs_reply_int(f, "pending", (int64_t)job_batch_pending(&b));
-        jobs_reply_int(f, "done", (int64_t)b.done);
-        jobs_reply_int(f, "dead", (int64_t)b.dead);
-        jobs_reply_int(f, "canceled", (int64_t)b.canceled);
+        outcome_map(cx->out, 5);
+        jobs_reply_int(cx, "total", (int64_t)b.total);
+        jobs_reply_int(cx, "pending", (int64_t)job_batch_pending(&b));
+        jobs_reply_int(cx, "done", (int64_t)b.done);
+        jobs_reply_int(cx, "dead", (int64_t)b.dead);
+        jobs_reply_int(cx, "canceled", (int64_t)b.canceled);
     }
 }
 
@@ -249,12 +249,12 @@ static void queue_op_batch(struct family *f, const struct command *c)
 static int64_t oldest_waiting_ms(struct job_queue *q)
 {
     struct job job;
-    int64_t now_ms = (int64_t)q->f->now_ms;
+    int64_t now_ms = (int64_t)q->cx->now_ms;
     bool has_job = job_queue_seek(q, JOB_WAITING, (struct job_cursor){0}, &job);
     return has_job && now_ms > job.at_ms ? now_ms - job.at_ms : 0;
 }
 
-static bool reply_queue(struct family *f, struct bytes name, const struct job_args *unused)
+static bool reply_queue(struct op_context *cx, struct bytes name, const struct job_args *unused)
 {
     static const char *const names[QUEUE_SETTINGS_END] = {
         [QUEUE_SEQUENCE] = "total-put",
@@ -282,46 +282,46 @@ static bool reply_queue(struct family *f, struct bytes name, const struct job_ar
     };
     struct job_queue q;
     (void)unused;
-    if (!job_queue_open(f, name, &q))
+    if (!job_queue_open(cx, name, &q))
         return false;
-    enum queue_field end = f->level >= LEVEL_FIFTH    ? QUEUE_SETTINGS_END
-                           : f->level >= LEVEL_FOURTH ? QUEUE_START_TIMEOUT_MS
-                                                      : QUEUE_FIELDS_AT_LEVEL_3;
-    const struct user_name user = job_names_user(f, JOB_KIND_QUEUE, name);
-    outcome_map(f->out, 2 + JOB_STATES + end - QUEUE_SEQUENCE + (user.len > 0));
-    jobs_reply_text(f, "name", name);
+    enum queue_field end = cx->level >= LEVEL_FIFTH    ? QUEUE_SETTINGS_END
+                           : cx->level >= LEVEL_FOURTH ? QUEUE_START_TIMEOUT_MS
+                                                       : QUEUE_FIELDS_AT_LEVEL_3;
+    const struct user_name user = job_names_user(cx, JOB_KIND_QUEUE, name);
+    outcome_map(cx->out, 2 + JOB_STATES + end - QUEUE_SEQUENCE + (user.len > 0));
+    jobs_reply_text(cx, "name", name);
     for (enum job_state state = JOB_WAITING; state < JOB_STATES; state++)
-        jobs_reply_int(f, job_state_name(state), q.fields[state]);
-    jobs_reply_int(f, "oldest", oldest_waiting_ms(&q));
+        jobs_reply_int(cx, job_state_name(state), q.fields[state]);
+    jobs_reply_int(cx, "oldest", oldest_waiting_ms(&q));
     for (enum queue_field field = QUEUE_SEQUENCE; field < end; field++)
-        jobs_reply_int(f, names[field], q.fields[field]);
+        jobs_reply_int(cx, names[field], q.fields[field]);
     if (user.len > 0)
-        jobs_reply_text(f, "user", user_name_bytes(&user));
+        jobs_reply_text(cx, "user", user_name_bytes(&user));
     return true;
 }
 
-static void queue_op_info(struct family *f, const struct command *c)
+static void queue_op_info(struct op_context *cx, const struct command *c)
 {
     struct job_args a;
-    if (jobs_read_args(f, c, &a) && !reply_queue(f, a.text[ARG_NAME], &a))
-        outcome_nil(f->out);
+    if (jobs_read_args(cx, c, &a) && !reply_queue(cx, a.text[ARG_NAME], &a))
+        outcome_nil(cx->out);
 }
 
-static void queue_op_list(struct family *f, const struct command *c)
+static void queue_op_list(struct op_context *cx, const struct command *c)
 {
     struct job_args a;
-    if (jobs_read_args(f, c, &a))
-        job_names_reply(f, JOB_KIND_QUEUE, &a, reply_queue);
+    if (jobs_read_args(cx, c, &a))
+        job_names_reply(cx, JOB_KIND_QUEUE, &a, reply_queue);
 }
 
 /* ---- Waiters ---- */
 
-uint64_t queue_supply(struct family *f, struct job_topic topic)
+uint64_t queue_supply(struct op_context *cx, struct job_topic topic)
 {
     struct job_queue q;
     struct job job;
     struct job_batch batch;
-    job_queue_open(f, topic.name, &q);
+    job_queue_open(cx, topic.name, &q);
     if (topic.kind == TOPIC_JOB)
         return !job_queue_find(&q, topic.detail, &job) || wait_is_over(&job, topic.number) ? WAKEUP_EVERYBODY : 0;
     if (topic.kind == TOPIC_BATCH)

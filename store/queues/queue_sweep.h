@@ -8,5 +8,5 @@
 #define QUEUE_SWEEP_RECORD "queue-sweep" /* Of JOB_KIND_SHARED. */
 
 /* A queue has been created. Starts the sweep if the cluster has many queues now. */
-void queue_sweep_start(struct family *f);
-void queue_sweep_timer(struct family *f);
+void queue_sweep_start(struct op_context *cx);
+void queue_sweep_timer(struct op_context *cx);

@@ -26,7 +26,7 @@ static bool find_next(struct job_queue *q, struct job *ret)
             return true;
         job_queue_requeue(q, ret, HELD_BACK_MS);
         job_queue_close(q);
-        job_queue_open(q->f, q->name, q);
+        job_queue_open(q->cx, q->name, q);
     }
     return false;
 }
@@ -34,42 +34,42 @@ static bool find_next(struct job_queue *q, struct job *ret)
 /* Replies with the job. */
 static void begin_attempt(struct job_queue *q, struct job *job, uint64_t session, bool names_queue)
 {
-    struct family *f = q->f;
+    struct op_context *cx = q->cx;
     int64_t timeout_ms = queue_timeout_ms_of(q, job);
     job->attempt++;
     job->session = session;
-    job->token = ++*f->revision;
-    job->started_ms = jobs_time_ms(f);
+    job->token = ++*cx->revision;
+    job->started_ms = jobs_time_ms(cx);
     job_queue_clear_text(q, job, JOB_PROGRESS);
-    job_queue_move(q, job, JOB_ACTIVE, timeout_ms == 0 ? ROW_NO_EXPIRY : jobs_after_ms(f, timeout_ms));
+    job_queue_move(q, job, JOB_ACTIVE, timeout_ms == 0 ? ROW_NO_EXPIRY : jobs_after_ms(cx, timeout_ms));
     queue_rate_count(q, job->token);
     queue_reply_taken(q, job, names_queue);
 }
 
-static void open_for_worker(struct family *f, struct bytes name, uint64_t session, struct job_queue *ret)
+static void open_for_worker(struct op_context *cx, struct bytes name, uint64_t session, struct job_queue *ret)
 {
-    if (job_queue_open(f, name, ret) && queue_roster_note(ret, session)) {
+    if (job_queue_open(cx, name, ret) && queue_roster_note(ret, session)) {
         job_queue_close(ret);
-        job_queue_open(f, name, ret);
+        job_queue_open(cx, name, ret);
     }
 }
 
-static void queue_op_take(struct family *f, const struct command *c)
+static void queue_op_take(struct op_context *cx, const struct command *c)
 {
     struct job_args a;
     struct job_queue q;
     struct job job;
     uint64_t session = (uint64_t)c->nums[JOB_NUM_SESSION];
-    if (!jobs_read_args(f, c, &a) || !session_touch(f, session) || !job_holds_have_room(f, session))
+    if (!jobs_read_args(cx, c, &a) || !session_touch(cx, session) || !job_holds_have_room(cx, session))
         return;
-    open_for_worker(f, a.text[ARG_NAME], session, &q);
+    open_for_worker(cx, a.text[ARG_NAME], session, &q);
     if (a.has[ARG_UNTILEMPTY] && job_queue_unfinished(&q) == 0) {
-        outcome_simple(f->out, "EMPTY");
+        outcome_simple(cx->out, "EMPTY");
         return;
     }
     if (!find_next(&q, &job)) {
         enum job_topic_kind kind = a.has[ARG_UNTILEMPTY] ? TOPIC_TAKE_OR_EMPTY : TOPIC_TAKE;
-        jobs_wait(f, (struct job_topic){.kind = kind, .name = q.name}, a.number[ARG_WAIT]);
+        jobs_wait(cx, (struct job_topic){.kind = kind, .name = q.name}, a.number[ARG_WAIT]);
         return;
     }
     begin_attempt(&q, &job, session, false);
@@ -77,10 +77,10 @@ static void queue_op_take(struct family *f, const struct command *c)
 }
 
 /* For one of several queues. True: the job has been replied. False: *q has none, and needs no closing. */
-static bool take_from(struct family *f, struct bytes name, uint64_t session, struct job_queue *q)
+static bool take_from(struct op_context *cx, struct bytes name, uint64_t session, struct job_queue *q)
 {
     struct job job;
-    open_for_worker(f, name, session, q);
+    open_for_worker(cx, name, session, q);
     if (!find_next(q, &job))
         return false;
     begin_attempt(q, &job, session, true);
@@ -89,69 +89,70 @@ static bool take_from(struct family *f, struct bytes name, uint64_t session, str
 }
 
 /* The command is woken when one more queue becomes empty, and then returns nil unless all are. */
-static void queue_op_take_any(struct family *f, const struct command *c)
+static void queue_op_take_any(struct op_context *cx, const struct command *c)
 {
     struct job_args a;
     struct job_queue q;
     struct job_topic topics[QUEUE_TAKE_ANY_MAX];
     uint64_t session = (uint64_t)c->nums[JOB_NUM_SESSION];
-    if (!jobs_read_args(f, c, &a))
+    if (!jobs_read_args(cx, c, &a))
         return;
     if (!a.has[ARG_QUEUES]) {
-        jobs_refuse(f, "ERR syntax error: QUEUES is missing");
+        jobs_refuse(cx, "ERR syntax error: QUEUES is missing");
         return;
     }
-    if (!session_touch(f, session) || !job_holds_have_room(f, session))
+    if (!session_touch(cx, session) || !job_holds_have_room(cx, session))
         return;
     bool ends = a.has[ARG_UNTILEMPTY];
     for (uint32_t i = 0; i < a.n_rest; i++) {
-        if (take_from(f, a.rest[i], session, &q))
+        if (take_from(cx, a.rest[i], session, &q))
             return;
         bool awaits_end = a.has[ARG_UNTILEMPTY] && job_queue_unfinished(&q) > 0;
         topics[i] = (struct job_topic){.kind = awaits_end ? TOPIC_TAKE_OR_EMPTY : TOPIC_TAKE, .name = q.name};
         ends = ends && !awaits_end;
     }
     if (ends)
-        outcome_simple(f->out, "EMPTY");
+        outcome_simple(cx->out, "EMPTY");
     else
-        jobs_wait_any(f, topics, a.n_rest, a.number[ARG_WAIT]);
+        jobs_wait_any(cx, topics, a.n_rest, a.number[ARG_WAIT]);
 }
 
 /* ---- The worker ends its attempt ---- */
 
 /* Reads the arguments, and finds the job that the token holds. False: the error has been replied. */
-static bool demand_held(struct family *f, const struct command *c, struct job_args *a, struct job_queue *q,
+static bool demand_held(struct op_context *cx, const struct command *c, struct job_args *a, struct job_queue *q,
                         struct job *job)
 {
-    if (!jobs_read_args(f, c, a))
+    if (!jobs_read_args(cx, c, a))
         return false;
     uint64_t token = (uint64_t)a->number[ARG_TOKEN];
-    job_queue_open(f, a->text[ARG_NAME], q);
+    job_queue_open(cx, a->text[ARG_NAME], q);
     bool exists = job_queue_find(q, a->text[ARG_ID], job);
     if (exists && queue_job_is_held(job, token))
         return true;
     if (exists && job->state == JOB_DONE && job->token == token)
-        jobs_refuse(f, "COMPLETED job '%.*s' of queue '%.*s' was already completed with this token", SHOW(job->id),
+        jobs_refuse(cx, "COMPLETED job '%.*s' of queue '%.*s' was already completed with this token", SHOW(job->id),
                     SHOW(q->name));
     else
-        jobs_refuse(f, "STALETOKEN token %llu does not hold job '%.*s' of queue '%.*s', which is %s%s",
+        jobs_refuse(cx, "STALETOKEN token %llu does not hold job '%.*s' of queue '%.*s', which is %s%s",
                     (unsigned long long)token, SHOW(job->id), SHOW(q->name),
                     exists ? job_state_name(job->state) : "gone",
                     exists && job->state == JOB_ACTIVE ? " in another attempt" : "");
     return false;
 }
 
-static void queue_op_complete(struct family *f, const struct command *c)
+static void queue_op_complete(struct op_context *cx, const struct command *c)
 {
     struct job_args a;
     struct job_queue q;
     struct job job;
-    if (!demand_held(f, c, &a, &q, &job) || ((a.has[ARG_NEXT] || a.has[ARG_QUEUES]) && !session_touch(f, job.session)))
+    if (!demand_held(cx, c, &a, &q, &job) ||
+        ((a.has[ARG_NEXT] || a.has[ARG_QUEUES]) && !session_touch(cx, job.session)))
         return;
     uint64_t session = job.session;
     job.result_type = (enum value_type)a.number[ARG_TYPE];
     if (job.flags & JOB_IS_RUN) {
-        jobs_refuse(f, "REFUSED job '%.*s' of queue '%.*s' is the run of a defined workflow; use WORKFLOW RESUME",
+        jobs_refuse(cx, "REFUSED job '%.*s' of queue '%.*s' is the run of a defined workflow; use WORKFLOW RESUME",
                     SHOW(job.id), SHOW(q.name));
         return;
     }
@@ -164,17 +165,17 @@ static void queue_op_complete(struct family *f, const struct command *c)
     if (a.has[ARG_QUEUES]) {
         job_queue_close(&q);
         for (uint32_t i = 0; i < a.n_rest; i++)
-            if (take_from(f, a.rest[i], session, &q))
+            if (take_from(cx, a.rest[i], session, &q))
                 return;
-        outcome_nil_array(f->out);
+        outcome_nil_array(cx->out);
         return;
     }
     if (!a.has[ARG_NEXT])
-        outcome_ok(f->out);
+        outcome_ok(cx->out);
     else if (find_next(&q, &job))
         begin_attempt(&q, &job, session, false);
     else
-        outcome_nil_array(f->out);
+        outcome_nil_array(cx->out);
     job_queue_close(&q);
 }
 
@@ -192,7 +193,7 @@ void queue_add_to_history(struct job_queue *q, struct job *job, const struct pas
 {
     struct bytes history;
     job_queue_text(q, job, JOB_HISTORY, &history);
-    job_queue_set_text(q, job, JOB_HISTORY, attempt_history_add(q->f, history, attempt));
+    job_queue_set_text(q, job, JOB_HISTORY, attempt_history_add(q->cx, history, attempt));
     job->flags |= JOB_HAS_HISTORY;
 }
 
@@ -201,12 +202,12 @@ static void record_failure(struct job_queue *q, struct job *job, struct past_att
 {
     struct job_name worker;
     job_queue_set_text(q, job, JOB_ERROR, jobs_truncate_reason(attempt.error));
-    if (q->f->level < LEVEL_FOURTH)
+    if (q->cx->level < LEVEL_FOURTH)
         return;
-    attempt.worker = job_holds_worker(q->f, job->session, &worker);
+    attempt.worker = job_holds_worker(q->cx, job->session, &worker);
     attempt.number = job->attempt;
     attempt.started_ms = job->started_ms;
-    attempt.ended_ms = jobs_time_ms(q->f);
+    attempt.ended_ms = jobs_time_ms(q->cx);
     queue_add_to_history(q, job, &attempt);
 }
 
@@ -223,58 +224,58 @@ static void fail_attempt(struct job_queue *q, struct job *job, struct past_attem
         job_queue_requeue(q, job, delay_ms);
 }
 
-static void queue_op_fail(struct family *f, const struct command *c)
+static void queue_op_fail(struct op_context *cx, const struct command *c)
 {
     struct job_args a;
     struct job_queue q;
     struct job job;
-    if (!demand_held(f, c, &a, &q, &job))
+    if (!demand_held(cx, c, &a, &q, &job))
         return;
     int64_t delay_ms = a.has[ARG_DELAY] ? a.number[ARG_DELAY] : backoff_ms(&q, &job);
     const struct past_attempt attempt = {ATTEMPT_FAILED, .error = a.text[ARG_REASON], .trace = a.text[ARG_TRACE]};
     bool is_final = a.has[ARG_DEAD] || job_links_is_bad_result(&q, &job, attempt.error);
     fail_attempt(&q, &job, attempt, is_final ? -1 : delay_ms);
     job_queue_close(&q);
-    outcome_simple(f->out, job_state_name(job.state));
+    outcome_simple(cx->out, job_state_name(job.state));
 }
 
-static void queue_op_release(struct family *f, const struct command *c)
+static void queue_op_release(struct op_context *cx, const struct command *c)
 {
     struct job_args a;
     struct job_queue q;
     struct job job;
-    if (!demand_held(f, c, &a, &q, &job))
+    if (!demand_held(cx, c, &a, &q, &job))
         return;
     job.attempt--;
     if (q.fields[QUEUE_DEFINED]) /* The worker may have been unable to start the run. */
         start_timeouts_arm(&q, &job);
     job_queue_requeue(&q, &job, a.number[ARG_DELAY]);
     job_queue_close(&q);
-    outcome_ok(f->out);
+    outcome_ok(cx->out);
 }
 
-static void queue_op_progress(struct family *f, const struct command *c)
+static void queue_op_progress(struct op_context *cx, const struct command *c)
 {
     struct job_args a;
     struct job_queue q;
     struct job job;
-    if (!demand_held(f, c, &a, &q, &job))
+    if (!demand_held(cx, c, &a, &q, &job))
         return;
     job_queue_set_text(&q, &job, JOB_PROGRESS, a.text[ARG_PROGRESS]);
     job_queue_close(&q);
-    outcome_ok(f->out);
+    outcome_ok(cx->out);
 }
 
 /* ---- The cluster ends the attempt ---- */
 
 /* There is no backoff, because the session's TTL has delayed the job already. */
-void queue_worker_lost(struct family *f, struct bytes name, struct bytes id)
+void queue_worker_lost(struct op_context *cx, struct bytes name, struct bytes id)
 {
     struct job_queue q;
     struct job job;
-    if (!job_queue_open(f, name, &q) || !job_queue_find(&q, id, &job))
+    if (!job_queue_open(cx, name, &q) || !job_queue_find(&q, id, &job))
         return; /* A read has failed, and the store stops. */
-    const char *reason = f->is_recovery ? JOB_RESTORED_REASON : "the worker's session ended";
+    const char *reason = cx->is_recovery ? JOB_RESTORED_REASON : "the worker's session ended";
     const struct past_attempt attempt = {ATTEMPT_LOST, .error = bytes_of_text(reason)};
     fail_attempt(&q, &job, attempt, 0);
     job_queue_close(&q);
@@ -283,7 +284,7 @@ void queue_worker_lost(struct family *f, struct bytes name, struct bytes id)
 static void time_out(struct job_queue *q, struct job *job)
 {
     const struct past_attempt attempt = {ATTEMPT_TIMEOUT, .error = bytes_of_text("the attempt exceeded its timeout")};
-    int64_t later_ms = jobs_deadline_after_outage(q->f, job->token);
+    int64_t later_ms = jobs_deadline_after_outage(q->cx, job->token);
     if (later_ms != 0)
         job_queue_postpone(q, job, later_ms);
     else
@@ -297,7 +298,7 @@ static void retire(struct job_queue *q, struct job *job)
         job_queue_remove(q, job);
         return;
     }
-    int64_t at_ms = jobs_after_ms(q->f, keep_ms) / KEPT_STEP_MS * KEPT_STEP_MS + KEPT_STEP_MS;
+    int64_t at_ms = jobs_after_ms(q->cx, keep_ms) / KEPT_STEP_MS * KEPT_STEP_MS + KEPT_STEP_MS;
     job_queue_postpone(q, job, JOB_KEPT_FOR_BATCH + at_ms);
 }
 
@@ -325,7 +326,7 @@ static void expire_state(struct job_queue *q, enum job_state state, int64_t from
     struct job job;
     for (unsigned n = 0; job_queue_seek(q, state, (struct job_cursor){from_ms, 0}, &job); n++) {
         int64_t due_ms = due_ms_of(q, &job);
-        if (due_ms > jobs_after_ms(q->f, 0) || n == QUEUE_TIMER_JOBS_MAX) {
+        if (due_ms > jobs_after_ms(q->cx, 0) || n == QUEUE_TIMER_JOBS_MAX) {
             job_queue_lower_timer(q, due_ms);
             return;
         }
@@ -340,7 +341,7 @@ static void expire_start_timeouts(struct job_queue *q)
     char reason[96];
     for (unsigned n = 0; start_timeouts_next(q, &job); n++) {
         int64_t due_ms = job.at_ms + job.start_limit_ms;
-        if (due_ms > jobs_after_ms(q->f, 0) || n == QUEUE_TIMER_JOBS_MAX) {
+        if (due_ms > jobs_after_ms(q->cx, 0) || n == QUEUE_TIMER_JOBS_MAX) {
             job_queue_lower_timer(q, due_ms);
             return;
         }
@@ -351,25 +352,25 @@ static void expire_start_timeouts(struct job_queue *q)
     }
 }
 
-void queue_timer(struct family *f, struct bytes name)
+void queue_timer(struct op_context *cx, struct bytes name)
 {
     struct job_queue q;
-    if (!job_queue_open(f, name, &q))
+    if (!job_queue_open(cx, name, &q))
         return;
     q.due_ms = ROW_NO_EXPIRY;
     for (enum job_state state = JOB_DELAYED; state < JOB_STATES; state++) {
         expire_state(&q, state, 0);
-        if (job_state_is_finished(state) && f->level >= LEVEL_FOURTH)
+        if (job_state_is_finished(state) && cx->level >= LEVEL_FOURTH)
             expire_state(&q, state, JOB_KEPT_FOR_BATCH);
     }
-    if (f->level >= LEVEL_FIFTH) {
+    if (cx->level >= LEVEL_FIFTH) {
         expire_start_timeouts(&q);
         empty_batches_expire(&q);
     }
     queue_rate_expire(&q);
     /* The earliest timers run first, so a backlog must continue behind those that have expired in the meantime. */
-    if (q.due_ms < jobs_after_ms(f, 0))
-        q.due_ms = jobs_after_ms(f, 0);
+    if (q.due_ms < jobs_after_ms(cx, 0))
+        q.due_ms = jobs_after_ms(cx, 0);
     job_queue_close(&q);
 }
 

@@ -56,11 +56,11 @@ static size_t encode(const struct past_attempt *attempt, uint8_t *to)
     return len;
 }
 
-struct bytes attempt_history_add(struct family *f, struct bytes history, const struct past_attempt *attempt)
+struct bytes attempt_history_add(struct op_context *cx, struct bytes history, const struct past_attempt *attempt)
 {
     struct past_attempt old;
     size_t len = 0;
-    uint8_t *to = family_kept(f, KEEP_JOB_TEXT, history.len + ATTEMPT_BYTES_MAX);
+    uint8_t *to = op_scratch(cx, SCRATCH_JOB_TEXT, history.len + ATTEMPT_BYTES_MAX);
     if (to == NULL)
         return bytes_of_text("");
     for (uint32_t n_newer = count(history); attempt_history_next(&history, &old); n_newer--) {
@@ -70,22 +70,22 @@ struct bytes attempt_history_add(struct family *f, struct bytes history, const s
     return bytes_at(to, len + encode(attempt, to + len));
 }
 
-void attempt_history_reply(struct family *f, struct bytes history)
+void attempt_history_reply(struct op_context *cx, struct bytes history)
 {
     static const char *const outcomes[] = {"failed", "timeout", "lost"};
     struct past_attempt attempt;
-    work_add(&f->work, history.len / WORK_BYTES_A_UNIT);
-    jobs_reply_name(f, "history");
-    outcome_array(f->out, count(history));
+    work_add(&cx->work, history.len / WORK_BYTES_A_UNIT);
+    jobs_reply_name(cx, "history");
+    outcome_array(cx->out, count(history));
     while (attempt_history_next(&history, &attempt)) {
-        outcome_map(f->out, 7);
-        jobs_reply_int(f, "attempt", attempt.number);
-        jobs_reply_text(f, "outcome", bytes_of_text(outcomes[attempt.outcome]));
-        jobs_reply_text_or_nil(f, "worker", attempt.worker);
-        jobs_reply_int_or_nil(f, "started-at", attempt.started_ms);
-        jobs_reply_int_or_nil(f, "ended-at", attempt.ended_ms);
-        jobs_reply_text(f, "error", attempt.error);
-        jobs_reply_text_or_nil(f, "trace", attempt.trace);
+        outcome_map(cx->out, 7);
+        jobs_reply_int(cx, "attempt", attempt.number);
+        jobs_reply_text(cx, "outcome", bytes_of_text(outcomes[attempt.outcome]));
+        jobs_reply_text_or_nil(cx, "worker", attempt.worker);
+        jobs_reply_int_or_nil(cx, "started-at", attempt.started_ms);
+        jobs_reply_int_or_nil(cx, "ended-at", attempt.ended_ms);
+        jobs_reply_text(cx, "error", attempt.error);
+        jobs_reply_text_or_nil(cx, "trace", attempt.trace);
     }
 }
 
@@ -94,7 +94,7 @@ bool attempt_history_export(struct job_export *e, enum item_kind kind, struct by
 {
     struct past_attempt attempt;
     bool ok = true;
-    history = family_kept_copy(e->f, KEEP_JOB_TEXT, history);
+    history = op_scratch_copy(e->cx, SCRATCH_JOB_TEXT, history);
     while (ok && attempt_history_next(&history, &attempt)) {
         job_export_begin(e, kind, name);
         job_export_nonempty(e, FIELD_ID, id);

@@ -15,12 +15,12 @@ struct past_attempt {
     struct bytes worker, error, trace;
 };
 
-/* Returns `history` with one more attempt, whose texts are truncated. The result is in KEEP_JOB_TEXT. */
-struct bytes attempt_history_add(struct family *f, struct bytes history, const struct past_attempt *attempt);
+/* Returns `history` with one more attempt, whose texts are truncated. The result is in SCRATCH_JOB_TEXT. */
+struct bytes attempt_history_add(struct op_context *cx, struct bytes history, const struct past_attempt *attempt);
 /* Reads the oldest attempt, and removes it from *history. False: there is none. */
 bool attempt_history_next(struct bytes *history, struct past_attempt *ret);
 /* Appends the name `history` and an array of maps. */
-void attempt_history_reply(struct family *f, struct bytes history);
+void attempt_history_reply(struct op_context *cx, struct bytes history);
 
 /* One item of that kind for each attempt. `id` is empty for a step. Returns whether the export goes on. */
 bool attempt_history_export(struct job_export *e, enum item_kind kind, struct bytes name, struct bytes id,

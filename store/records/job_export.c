@@ -37,15 +37,15 @@ void job_export_nonempty(struct job_export *e, enum item_field field, struct byt
 
 void job_export_time_left(struct job_export *e, enum item_field field, int64_t deadline_ms)
 {
-    int64_t ms = deadline_ms - (int64_t)e->f->clock_ms;
+    int64_t ms = deadline_ms - (int64_t)e->cx->clock_ms;
     job_export_number(e, field, ms < 0 ? 0 : ms > JOB_MS_MAX ? JOB_MS_MAX : ms);
 }
 
 bool job_export_end(struct job_export *e)
 {
-    struct family *f = e->f;
-    f->out->failed |= e->texts.failed;
-    if (f->out->failed || rows_failed(f->rows))
+    struct op_context *cx = e->cx;
+    cx->out->failed |= e->texts.failed;
+    if (cx->out->failed || rows_failed(cx->rows))
         return false;
     for (size_t i = 0; i < ITEM_FIELDS; i++)
         e->item.text[i].base = e->texts.base + (e->item.text[i].len > 0 ? e->text_at[i] : 0);

@@ -4,7 +4,7 @@
 #include "store/records/jobs.h"
 
 struct job_export {
-    struct family *f;
+    struct op_context *cx;
     void *ctx;
     bool (*wants)(void *ctx, struct bytes name);
     /* A head comes before its parts. The item is borrowed for the call. False ends the export. */

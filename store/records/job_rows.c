@@ -19,40 +19,40 @@ static struct bytes record_key(enum job_kind kind, struct bytes name, uint8_t ke
     return bytes_at(key, JOB_RECORD_HEAD_BYTES + name.len);
 }
 
-const struct row *jobs_row(struct family *f, struct bytes key)
+const struct row *jobs_row(struct op_context *cx, struct bytes key)
 {
-    const struct row *row = rows_get_in(f->rows, SPACE_JOBS, key.base, key.len);
-    work_add(&f->work, WORK_PART_READ + (row == NULL ? 0 : row->value_len) / WORK_PART_BYTES_A_UNIT);
+    const struct row *row = rows_get_in(cx->rows, SPACE_JOBS, key.base, key.len);
+    work_add(&cx->work, WORK_PART_READ + (row == NULL ? 0 : row->value_len) / WORK_PART_BYTES_A_UNIT);
     return row;
 }
 
-const struct row *jobs_record(struct family *f, enum job_kind kind, struct bytes name)
+const struct row *jobs_record(struct op_context *cx, enum job_kind kind, struct bytes name)
 {
     uint8_t key[RECORD_KEY_BYTES_MAX];
-    return jobs_row(f, record_key(kind, name, key));
+    return jobs_row(cx, record_key(kind, name, key));
 }
 
-void jobs_write_record(struct family *f, enum job_kind kind, struct bytes name, struct bytes value, int64_t due_ms)
+void jobs_write_record(struct op_context *cx, enum job_kind kind, struct bytes name, struct bytes value, int64_t due_ms)
 {
     uint8_t buffer[RECORD_KEY_BYTES_MAX];
     struct bytes key = record_key(kind, name, buffer);
-    family_put_in(f, SPACE_JOBS, key, jobs_row(f, key), VALUE_RAW, value, (struct expiry){.ms = due_ms});
+    space_put(cx, SPACE_JOBS, key, jobs_row(cx, key), VALUE_RAW, value, (struct expiry){.ms = due_ms});
 }
 
-void jobs_delete_record(struct family *f, enum job_kind kind, struct bytes name)
+void jobs_delete_record(struct op_context *cx, enum job_kind kind, struct bytes name)
 {
     uint8_t buffer[RECORD_KEY_BYTES_MAX];
     struct bytes key = record_key(kind, name, buffer);
-    family_delete_in(f, SPACE_JOBS, key, jobs_row(f, key));
+    space_delete(cx, SPACE_JOBS, key, jobs_row(cx, key));
 }
 
-void jobs_expire_timer(struct family *f, enum job_kind kind, struct bytes name)
+void jobs_expire_timer(struct op_context *cx, enum job_kind kind, struct bytes name)
 {
     uint8_t buffer[RECORD_KEY_BYTES_MAX];
     struct bytes key = record_key(kind, name, buffer);
-    const struct row *row = jobs_row(f, key);
-    if (row != NULL && !family_row_due(f, row))
-        family_set_expiry_in(f, SPACE_JOBS, key, row, (struct expiry){.ms = family_expiry(f, 0, 0).ms});
+    const struct row *row = jobs_row(cx, key);
+    if (row != NULL && !row_has_expired(cx, row))
+        space_set_expiry(cx, SPACE_JOBS, key, row, (struct expiry){.ms = expiry_from_now(cx, 0, 0).ms});
 }
 
 enum due_kind jobs_due_kind(struct bytes key)

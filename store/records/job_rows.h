@@ -1,6 +1,6 @@
 /* job_rows.h - the records of SPACE_JOBS as rows. jobs.h describes records. */
 #pragma once
-#include "store/context/family.h"
+#include "store/context/op.h"
 #include "store/coordination/session_kill.h"
 #include "store/rows/due.h"
 
@@ -26,11 +26,12 @@ enum job_kind {
 enum due_kind jobs_due_kind(struct bytes key);
 
 /* Any row of SPACE_JOBS, or NULL. Charges the lookup. */
-const struct row *jobs_row(struct family *f, struct bytes key);
+const struct row *jobs_row(struct op_context *cx, struct bytes key);
 /* NULL: there is none. A record whose timer has expired is returned, too. */
-const struct row *jobs_record(struct family *f, enum job_kind kind, struct bytes name);
+const struct row *jobs_record(struct op_context *cx, enum job_kind kind, struct bytes name);
 /* Use jobs_put_record(), which also starts the cluster's Unix time. */
-void jobs_write_record(struct family *f, enum job_kind kind, struct bytes name, struct bytes value, int64_t due_ms);
-void jobs_delete_record(struct family *f, enum job_kind kind, struct bytes name);
+void jobs_write_record(struct op_context *cx, enum job_kind kind, struct bytes name, struct bytes value,
+                       int64_t due_ms);
+void jobs_delete_record(struct op_context *cx, enum job_kind kind, struct bytes name);
 /* Lets the timer of a record expire now, if the record exists. */
-void jobs_expire_timer(struct family *f, enum job_kind kind, struct bytes name);
+void jobs_expire_timer(struct op_context *cx, enum job_kind kind, struct bytes name);

@@ -17,16 +17,16 @@ struct job_time {
 };
 
 /* False: the time has not been started. */
-bool job_time_load(struct family *f, struct job_time *ret);
+bool job_time_load(struct op_context *cx, struct job_time *ret);
 /* Unless next_name is empty, the record's timer expires now, so that the correction continues. */
-void job_time_store(struct family *f, const struct job_time *t, struct bytes next_name);
+void job_time_store(struct op_context *cx, const struct job_time *t, struct bytes next_name);
 
 /* Starts the time from the running command, unless it has been started. Invalidates borrowed rows. */
-void job_time_start(struct family *f);
+void job_time_start(struct op_context *cx);
 /* False: the time has not been started, or is provisional. */
-bool job_time_offset(struct family *f, int64_t *ret_ms);
-bool job_time_is_provisional(struct family *f);
+bool job_time_offset(struct op_context *cx, int64_t *ret_ms);
+bool job_time_is_provisional(struct op_context *cx);
 /* Converts a reading of the provisional time to what the confirmed time was at that moment. */
-int64_t job_time_confirmed_ms(struct family *f, int64_t provisional_ms);
+int64_t job_time_confirmed_ms(struct op_context *cx, int64_t provisional_ms);
 /* The timer of a record that is to expire at this Unix time. */
-int64_t job_time_timer_ms(struct family *f, int64_t unix_ms);
+int64_t job_time_timer_ms(struct op_context *cx, int64_t unix_ms);

@@ -12,20 +12,20 @@
 #define WORK_LONG_NAME (75 * WORK_A_US) /* It is a row of its own, and a search reads such rows, often from disk. */
 #define NAMES_PAGE_DEFAULT 100
 
-static void open_head(struct family *f, uint64_t id, uint64_t next, struct job_tree *ret)
+static void open_head(struct op_context *cx, uint64_t id, uint64_t next, struct job_tree *ret)
 {
     ret->head = (struct parts_head){.id = id, .next = next};
-    btree_open(f, &ret->head, ROOT, bytes_at(NULL, 0), &ret->tree);
+    btree_open(cx, &ret->head, ROOT, bytes_at(NULL, 0), &ret->tree);
 }
 
-void job_tree_create(struct family *f, struct job_tree *ret)
+void job_tree_create(struct op_context *cx, struct job_tree *ret)
 {
-    open_head(f, parts_new_id(f) | PARTS_OF_JOBS, PARTS_TREES_MAX + 1, ret);
+    open_head(cx, parts_new_id(cx) | PARTS_OF_JOBS, PARTS_TREES_MAX + 1, ret);
 }
 
-void job_tree_open(struct family *f, const uint8_t *ref, struct job_tree *ret)
+void job_tree_open(struct op_context *cx, const uint8_t *ref, struct job_tree *ret)
 {
-    open_head(f, ref == NULL ? 0 : little_u64(ref), ref == NULL ? 0 : little_u64(ref + 8), ret);
+    open_head(cx, ref == NULL ? 0 : little_u64(ref), ref == NULL ? 0 : little_u64(ref + 8), ret);
 }
 
 void job_tree_close(struct job_tree *t, uint8_t ret_ref[JOB_TREE_REF_BYTES])
@@ -40,7 +40,7 @@ void job_tree_discard(struct job_tree *t)
 {
     if (t->tree.changed)
         btree_flush(&t->tree);
-    btree_parts_discard(t->tree.f, t->head.id);
+    btree_parts_discard(t->tree.cx, t->head.id);
 }
 
 bool job_tree_seek(struct job_tree *t, struct bytes prefix, struct bytes from, struct btree_entry *ret,
@@ -52,13 +52,13 @@ bool job_tree_seek(struct job_tree *t, struct bytes prefix, struct bytes from, s
     return btree_at(&t->tree, rank, ret) && bytes_have_prefix(ret->key, prefix);
 }
 
-void job_tree_open_shared(struct family *f, const char *name, bool for_writing, struct job_tree *ret)
+void job_tree_open_shared(struct op_context *cx, const char *name, bool for_writing, struct job_tree *ret)
 {
-    const struct row *row = jobs_record(f, JOB_KIND_SHARED, bytes_of_text(name));
+    const struct row *row = jobs_record(cx, JOB_KIND_SHARED, bytes_of_text(name));
     if (row == NULL && for_writing)
-        job_tree_create(f, ret);
+        job_tree_create(cx, ret);
     else
-        job_tree_open(f, row == NULL ? NULL : row->value, ret);
+        job_tree_open(cx, row == NULL ? NULL : row->value, ret);
 }
 
 void job_tree_close_shared(struct job_tree *t, const char *name)
@@ -66,9 +66,9 @@ void job_tree_close_shared(struct job_tree *t, const char *name)
     uint8_t buffer[JOB_TREE_REF_BYTES];
     job_tree_close(t, buffer);
     struct bytes ref = bytes_at(buffer, sizeof buffer);
-    const struct row *row = jobs_record(t->tree.f, JOB_KIND_SHARED, bytes_of_text(name));
-    if (row == NULL || !bytes_equal(family_value(row), ref))
-        jobs_put_record(t->tree.f, JOB_KIND_SHARED, bytes_of_text(name), ref, ROW_NO_EXPIRY);
+    const struct row *row = jobs_record(t->tree.cx, JOB_KIND_SHARED, bytes_of_text(name));
+    if (row == NULL || !bytes_equal(row_bytes(row), ref))
+        jobs_put_record(t->tree.cx, JOB_KIND_SHARED, bytes_of_text(name), ref, ROW_NO_EXPIRY);
 }
 
 /* ---- Keys ---- */
@@ -132,18 +132,18 @@ static struct bytes name_key(enum job_kind kind, struct bytes name, struct job_k
     return job_key_bytes(ret);
 }
 
-uint64_t job_names_count_with(struct family *f, enum job_kind kind, struct bytes prefix)
+uint64_t job_names_count_with(struct op_context *cx, enum job_kind kind, struct bytes prefix)
 {
     struct job_tree t;
     struct job_key key;
     struct bytes first = name_key(kind, prefix, &key);
-    job_tree_open_shared(f, NAMES, false, &t);
+    job_tree_open_shared(cx, NAMES, false, &t);
     return btree_rank_after_prefix(&t.tree, first) - btree_rank(&t.tree, first, NULL);
 }
 
-uint64_t job_names_count(struct family *f, enum job_kind kind)
+uint64_t job_names_count(struct op_context *cx, enum job_kind kind)
 {
-    return job_names_count_with(f, kind, bytes_of_text(""));
+    return job_names_count_with(cx, kind, bytes_of_text(""));
 }
 
 enum holding job_names_holding(enum job_kind kind)
@@ -166,55 +166,55 @@ enum holding job_names_holding(enum job_kind kind)
     }
 }
 
-bool job_names_allow(struct family *f, enum job_kind kind, uint64_t max)
+bool job_names_allow(struct op_context *cx, enum job_kind kind, uint64_t max)
 {
-    return holdings_allow(f, job_names_holding(kind), job_names_count(f, kind), max);
+    return holdings_allow(cx, job_names_holding(kind), job_names_count(cx, kind), max);
 }
 
-struct holdings_reason job_names_reason(struct family *f, enum job_kind kind, uint64_t max)
+struct holdings_reason job_names_reason(struct op_context *cx, enum job_kind kind, uint64_t max)
 {
-    if (f->level < LEVEL_FIFTH) /* Counting is charged as work, which must not change below that level. */
+    if (cx->level < LEVEL_FIFTH) /* Counting is charged as work, which must not change below that level. */
         return (struct holdings_reason){""};
-    return holdings_reason(f, job_names_holding(kind), job_names_count(f, kind), max);
+    return holdings_reason(cx, job_names_holding(kind), job_names_count(cx, kind), max);
 }
 
-struct user_name job_names_user(struct family *f, enum job_kind kind, struct bytes name)
+struct user_name job_names_user(struct op_context *cx, enum job_kind kind, struct bytes name)
 {
     struct job_tree t;
     struct job_key key;
     struct btree_entry entry;
-    if (job_names_holding(kind) == HOLDING_NONE || !holdings_exist(f))
+    if (job_names_holding(kind) == HOLDING_NONE || !holdings_exist(cx))
         return (struct user_name){0};
-    job_tree_open_shared(f, NAMES, false, &t);
+    job_tree_open_shared(cx, NAMES, false, &t);
     return btree_get(&t.tree, name_key(kind, name, &key), &entry) ? user_name_copy(entry.value) : (struct user_name){0};
 }
 
-static void charge_name(struct family *f, struct bytes name)
+static void charge_name(struct op_context *cx, struct bytes name)
 {
     if (btree_is_long(1 + name.len, 0))
-        work_add(&f->work, WORK_LONG_NAME);
+        work_add(&cx->work, WORK_LONG_NAME);
 }
 
-void job_names_add(struct family *f, enum job_kind kind, struct bytes name)
+void job_names_add(struct op_context *cx, enum job_kind kind, struct bytes name)
 {
     struct job_tree t;
     struct job_key key;
     enum holding holding = job_names_holding(kind);
-    const struct user_name user = holding != HOLDING_NONE ? holdings_add(f, holding, name) : (struct user_name){0};
-    job_tree_open_shared(f, NAMES, true, &t);
-    charge_name(f, name);
+    const struct user_name user = holding != HOLDING_NONE ? holdings_add(cx, holding, name) : (struct user_name){0};
+    job_tree_open_shared(cx, NAMES, true, &t);
+    charge_name(cx, name);
     btree_put(&t.tree, name_key(kind, name, &key), user_name_bytes(&user), NULL);
     job_tree_close_shared(&t, NAMES);
 }
 
-void job_names_remove(struct family *f, enum job_kind kind, struct bytes name)
+void job_names_remove(struct op_context *cx, enum job_kind kind, struct bytes name)
 {
     struct job_tree t;
     struct job_key key;
-    const struct user_name user = job_names_user(f, kind, name);
-    holdings_remove(f, job_names_holding(kind), user_name_bytes(&user), name);
-    job_tree_open_shared(f, NAMES, true, &t);
-    charge_name(f, name);
+    const struct user_name user = job_names_user(cx, kind, name);
+    holdings_remove(cx, job_names_holding(kind), user_name_bytes(&user), name);
+    job_tree_open_shared(cx, NAMES, true, &t);
+    charge_name(cx, name);
     btree_delete(&t.tree, name_key(kind, name, &key));
     job_tree_close_shared(&t, NAMES);
 }
@@ -230,37 +230,37 @@ static bool name_at(struct job_tree *t, uint64_t rank, struct bytes prefix, stru
     return true;
 }
 
-bool job_names_seek(struct family *f, enum job_kind kind, struct bytes from, struct job_key *ret)
+bool job_names_seek(struct op_context *cx, enum job_kind kind, struct bytes from, struct job_key *ret)
 {
     struct job_tree t;
     struct job_key key;
     const uint8_t first = (uint8_t)kind;
-    job_tree_open_shared(f, NAMES, false, &t);
+    job_tree_open_shared(cx, NAMES, false, &t);
     return name_at(&t, btree_rank(&t.tree, name_key(kind, from, &key), NULL), bytes_at(&first, 1), ret);
 }
 
 /* A page ends only at a name that the caller may read, because the next FROM reveals that name. */
-void job_names_reply(struct family *f, enum job_kind kind, const struct job_args *a,
-                     bool (*describe)(struct family *f, struct bytes name, const struct job_args *a))
+void job_names_reply(struct op_context *cx, enum job_kind kind, const struct job_args *a,
+                     bool (*describe)(struct op_context *cx, struct bytes name, const struct job_args *a))
 {
     struct job_tree t;
     struct job_key prefix_key, name;
     struct btree_entry entry;
-    struct outcome_buf items = {.bound = FAMILY_REPLY_BYTES_MAX}, *out = f->out;
+    struct outcome_buf items = {.bound = OP_REPLY_BYTES_MAX}, *out = cx->out;
     struct bytes prefix = name_key(kind, a->text[ARG_PREFIX], &prefix_key);
     uint32_t n = 0, count = a->has[ARG_COUNT] ? (uint32_t)a->number[ARG_COUNT] : NAMES_PAGE_DEFAULT;
     uint64_t rank;
     bool has_more = false;
-    job_tree_open_shared(f, NAMES, false, &t);
+    job_tree_open_shared(cx, NAMES, false, &t);
     job_tree_seek(&t, prefix, name_key(kind, a->text[ARG_FROM], &name), &entry, &rank);
-    f->out = &items;
-    while (!has_more && family_step(f, WORK_ROW_WALKED) && name_at(&t, rank++, prefix, &name)) {
-        if (!users_caller_sees(f, job_key_bytes(&name)))
+    cx->out = &items;
+    while (!has_more && op_step(cx, WORK_ROW_WALKED) && name_at(&t, rank++, prefix, &name)) {
+        if (!users_caller_sees(cx, job_key_bytes(&name)))
             continue;
-        has_more = n == count || family_page_is_full(f);
-        n += !has_more && describe(f, job_key_bytes(&name), a);
+        has_more = n == count || op_page_is_full(cx);
+        n += !has_more && describe(cx, job_key_bytes(&name), a);
     }
-    f->out = out;
+    cx->out = out;
     outcome_array(out, 2);
     if (has_more)
         outcome_bulk(out, name.base, name.len);

@@ -17,9 +17,9 @@ struct job_tree {
 };
 
 /* Opens a new, empty tree. */
-void job_tree_create(struct family *f, struct job_tree *ret);
+void job_tree_create(struct op_context *cx, struct job_tree *ret);
 /* `ref` may point into a row. NULL opens an empty tree, only for reading. */
-void job_tree_open(struct family *f, const uint8_t *ref, struct job_tree *ret);
+void job_tree_open(struct op_context *cx, const uint8_t *ref, struct job_tree *ret);
 /* Writes what has changed. The caller must store the new reference. */
 void job_tree_close(struct job_tree *t, uint8_t ret_ref[JOB_TREE_REF_BYTES]);
 /* Instead of closing: frees the tree incrementally. */
@@ -29,7 +29,7 @@ bool job_tree_seek(struct job_tree *t, struct bytes prefix, struct bytes from, s
                    uint64_t *ret_rank);
 
 /* A tree of which the cluster has one. It is created when it is first opened for writing. */
-void job_tree_open_shared(struct family *f, const char *name, bool for_writing, struct job_tree *ret);
+void job_tree_open_shared(struct op_context *cx, const char *name, bool for_writing, struct job_tree *ret);
 void job_tree_close_shared(struct job_tree *t, const char *name);
 
 /* ---- Keys and values, built from left to right. Numbers are big-endian, so that keys sort by them. ---- */
@@ -65,20 +65,20 @@ static inline struct bytes job_name_bytes(const struct job_name *name)
 
 /* ---- The names of all queues, all workflows or all schedules ---- */
 
-uint64_t job_names_count(struct family *f, enum job_kind kind);
-uint64_t job_names_count_with(struct family *f, enum job_kind kind, struct bytes prefix);
+uint64_t job_names_count(struct op_context *cx, enum job_kind kind);
+uint64_t job_names_count_with(struct op_context *cx, enum job_kind kind, struct bytes prefix);
 /* The limit that names of this kind count against, or HOLDING_NONE. */
 enum holding job_names_holding(enum job_kind kind);
 /* May the running command add a name, if there may be `max` of this kind? If not, the reason ends the error. */
-bool job_names_allow(struct family *f, enum job_kind kind, uint64_t max);
-struct holdings_reason job_names_reason(struct family *f, enum job_kind kind, uint64_t max);
+bool job_names_allow(struct op_context *cx, enum job_kind kind, uint64_t max);
+struct holdings_reason job_names_reason(struct op_context *cx, enum job_kind kind, uint64_t max);
 /* The user under whom the name is recorded (holdings.h), or an empty name. */
-struct user_name job_names_user(struct family *f, enum job_kind kind, struct bytes name);
-void job_names_add(struct family *f, enum job_kind kind, struct bytes name);
-void job_names_remove(struct family *f, enum job_kind kind, struct bytes name);
+struct user_name job_names_user(struct op_context *cx, enum job_kind kind, struct bytes name);
+void job_names_add(struct op_context *cx, enum job_kind kind, struct bytes name);
+void job_names_remove(struct op_context *cx, enum job_kind kind, struct bytes name);
 /* Copies the first name that is not less than `from`, which may point into *ret. False: there is none. */
-bool job_names_seek(struct family *f, enum job_kind kind, struct bytes from, struct job_key *ret);
+bool job_names_seek(struct op_context *cx, enum job_kind kind, struct bytes from, struct job_key *ret);
 /* Replies to LIST [PREFIX prefix] [FROM name] [COUNT count] with the next FROM or nil, and an array. `describe` appends
  * one value for a name, or nothing if it returns false. Names that the caller may not read are left out. */
-void job_names_reply(struct family *f, enum job_kind kind, const struct job_args *a,
-                     bool (*describe)(struct family *f, struct bytes name, const struct job_args *a));
+void job_names_reply(struct op_context *cx, enum job_kind kind, const struct job_args *a,
+                     bool (*describe)(struct op_context *cx, struct bytes name, const struct job_args *a));

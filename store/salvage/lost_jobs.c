@@ -27,7 +27,7 @@ struct leaf {
 };
 
 struct rebuild {
-    struct family from, to;
+    struct op_context from, to;
     struct losses *losses;
     struct leaf *leaves; /* Sorted. A leaf is found here even if the nodes above it are lost. */
     size_t n_leaves, leaves_cap;
@@ -83,7 +83,7 @@ static void each_entry(struct queue_copy *c, enum queue_tree which,
         leaf--;
     for (; leaf != NULL && leaf < r->leaves + r->n_leaves && leaf->tree == wanted.tree; leaf++) {
         const struct row *row = parts_get(&r->from, leaf->tree, leaf->number);
-        btree_node_load(&node, row != NULL ? family_value(row) : bytes_at(NULL, 0));
+        btree_node_load(&node, row != NULL ? row_bytes(row) : bytes_at(NULL, 0));
         for (unsigned at = 0; at < btree_node_n(&node); at++) {
             struct btree_cell cell = btree_node_cell(&node, at);
             struct btree_entry entry = {.key = cell.key, .value = cell.value};
@@ -244,7 +244,7 @@ static bool copy_record(struct rebuild *r, enum job_kind kind, struct bytes name
 {
     const struct row *row = jobs_record(&r->from, kind, name);
     if (row != NULL)
-        jobs_put_record(&r->to, kind, name, family_value(row), row->expire_ms);
+        jobs_put_record(&r->to, kind, name, row_bytes(row), row->expire_ms);
     return row != NULL;
 }
 
@@ -333,15 +333,15 @@ int lost_jobs_rebuild(struct losses *l, sqlite3 *db, const struct meta *m, int64
     struct outcome_buf out = {0};
     uint64_t revision = SCRATCH_REVISION, databases = m->databases;
     struct rebuild r = {.losses = l};
-    r.from = r.to = (struct family){.level = (unsigned)m->level,
-                                    .revision = &revision,
-                                    .databases = &databases,
-                                    .clock_ms = m->clock_ms,
-                                    .now_ms = m->clock_ms,
-                                    .command = &wall_clock,
-                                    .out = &out};
+    r.from = r.to = (struct op_context){.level = (unsigned)m->level,
+                                        .revision = &revision,
+                                        .databases = &databases,
+                                        .clock_ms = m->clock_ms,
+                                        .now_ms = m->clock_ms,
+                                        .command = &wall_clock,
+                                        .out = &out};
     struct versions old_versions = {0}, new_versions = {0};
-    struct family_keeps keeps = {0};
+    struct op_scratch keeps = {0};
     r.from.versions = &old_versions;
     r.to.versions = &new_versions;
     r.to.keeps = &keeps;
@@ -356,6 +356,6 @@ int lost_jobs_rebuild(struct losses *l, sqlite3 *db, const struct meta *m, int64
     free(r.leaves);
     versions_release(&old_versions);
     versions_release(&new_versions);
-    family_keeps_release(&keeps);
+    op_scratch_release(&keeps);
     return rc;
 }

@@ -11,9 +11,9 @@ struct period_claim {
 };
 
 /* False: there is none. */
-bool period_claim_load(struct family *f, struct bytes name, struct period_claim *ret);
+bool period_claim_load(struct op_context *cx, struct bytes name, struct period_claim *ret);
 /* Creates or replaces a claim, as in an import. False: the claim is invalid or there are too many, nothing has
  * changed, and the error has been replied. */
-bool period_claim_restore(struct family *f, struct bytes name, const struct period_claim *claim);
+bool period_claim_restore(struct op_context *cx, struct bytes name, const struct period_claim *claim);
 
-void period_claim_timer(struct family *f, struct bytes name);
+void period_claim_timer(struct op_context *cx, struct bytes name);

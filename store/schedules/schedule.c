@@ -15,14 +15,14 @@
 
 /* ---- The record ---- */
 
-static bool parse(struct family *f, struct schedule *s, char error[CRON_ERROR_BYTES])
+static bool parse(struct op_context *cx, struct schedule *s, char error[CRON_ERROR_BYTES])
 {
     int64_t zone[ZONE_NUMS_MAX];
-    work_add(&f->work, WORK_PARSE);
+    work_add(&cx->work, WORK_PARSE);
     snprintf(error, CRON_ERROR_BYTES, "ERR the rule of the time zone is invalid");
     memcpy(zone, &s->fields[SCHEDULE_ZONE_RULE], ZONE_NUMS * sizeof *zone);
     memcpy(zone + ZONE_NUMS, &s->fields[SCHEDULE_ZONE_LISTED], ZONE_LISTED_MAX * sizeof *zone);
-    return zone_unpack(zone, &s->zone) && cron_parse(f->level, schedule_text(s, SCHEDULE_CRON), &s->cron, error);
+    return zone_unpack(zone, &s->zone) && cron_parse(cx->level, schedule_text(s, SCHEDULE_CRON), &s->cron, error);
 }
 
 void schedule_set_zone(struct schedule *s, const struct zone_edition *edition)
@@ -85,12 +85,12 @@ static struct bytes encode(const struct schedule *s, unsigned level, uint8_t to[
     return bytes_at(to, (size_t)(at - to));
 }
 
-static void follow_time(struct family *f, struct schedule *s)
+static void follow_time(struct op_context *cx, struct schedule *s)
 {
-    int64_t *cursor_s = &s->fields[SCHEDULE_CURSOR_S], now_s = jobs_time_ms(f) / 1000;
-    if (s->fields[SCHEDULE_PROVISIONAL] && !job_time_is_provisional(f)) {
+    int64_t *cursor_s = &s->fields[SCHEDULE_CURSOR_S], now_s = jobs_time_ms(cx) / 1000;
+    if (s->fields[SCHEDULE_PROVISIONAL] && !job_time_is_provisional(cx)) {
         /* A small step must not move the cursor over a slot, or before the one that was promised as the first. */
-        int64_t confirmed_s = job_time_confirmed_ms(f, *cursor_s * 1000) / 1000;
+        int64_t confirmed_s = job_time_confirmed_ms(cx, *cursor_s * 1000) / 1000;
         if (confirmed_s > *cursor_s + SCHEDULE_LATE_S_MAX || confirmed_s < *cursor_s - SCHEDULE_LATE_S_MAX)
             *cursor_s = s->fields[SCHEDULE_WATCHED_S] = confirmed_s;
         s->fields[SCHEDULE_PROVISIONAL] = false;
@@ -101,63 +101,63 @@ static void follow_time(struct family *f, struct schedule *s)
         s->fields[SCHEDULE_WATCHED_S] = now_s;
 }
 
-bool schedule_load(struct family *f, struct bytes name, struct schedule *ret)
+bool schedule_load(struct op_context *cx, struct bytes name, struct schedule *ret)
 {
     char error[CRON_ERROR_BYTES];
-    const struct row *row = jobs_record(f, JOB_KIND_SCHEDULE, name);
+    const struct row *row = jobs_record(cx, JOB_KIND_SCHEDULE, name);
     if (row == NULL)
         return false;
     ret->name = name;
-    decode(family_value(row), ret);
-    bool is_valid = parse(f, ret, error);
+    decode(row_bytes(row), ret);
+    bool is_valid = parse(cx, ret, error);
     assert(is_valid);
-    follow_time(f, ret);
+    follow_time(cx, ret);
     return true;
 }
 
-struct bytes schedule_payload(struct family *f, struct bytes name)
+struct bytes schedule_payload(struct op_context *cx, struct bytes name)
 {
-    const struct row *row = jobs_record(f, JOB_KIND_SCHEDULE_PAYLOAD, name);
-    return row == NULL ? bytes_of_text("") : family_value(row);
+    const struct row *row = jobs_record(cx, JOB_KIND_SCHEDULE_PAYLOAD, name);
+    return row == NULL ? bytes_of_text("") : row_bytes(row);
 }
 
 /* The provisional time comes from one node's clock, which may be wrong. Its confirmation starts the timers. */
-static int64_t timer_of(struct family *f, const struct schedule *s)
+static int64_t timer_of(struct op_context *cx, const struct schedule *s)
 {
-    if (s->fields[SCHEDULE_PAUSED] || job_time_is_provisional(f))
+    if (s->fields[SCHEDULE_PAUSED] || job_time_is_provisional(cx))
         return ROW_NO_EXPIRY;
     if (s->fields[SCHEDULE_OBSTACLE] != OBSTACLE_NONE)
-        return jobs_after_ms(f, RETRY_MS);
-    int64_t slot_s = schedule_next_s(f, s, s->fields[SCHEDULE_CURSOR_S]);
-    return slot_s == CRON_NEVER ? ROW_NO_EXPIRY : job_time_timer_ms(f, slot_s * 1000);
+        return jobs_after_ms(cx, RETRY_MS);
+    int64_t slot_s = schedule_next_s(cx, s, s->fields[SCHEDULE_CURSOR_S]);
+    return slot_s == CRON_NEVER ? ROW_NO_EXPIRY : job_time_timer_ms(cx, slot_s * 1000);
 }
 
-void schedule_store(struct family *f, const struct schedule *s)
+void schedule_store(struct op_context *cx, const struct schedule *s)
 {
     uint8_t value[RECORD_BYTES_MAX];
-    jobs_put_record(f, JOB_KIND_SCHEDULE, s->name, encode(s, f->level, value), timer_of(f, s));
+    jobs_put_record(cx, JOB_KIND_SCHEDULE, s->name, encode(s, cx->level, value), timer_of(cx, s));
 }
 
-void schedule_store_state(struct family *f, const struct schedule *s)
+void schedule_store_state(struct op_context *cx, const struct schedule *s)
 {
     uint8_t value[RECORD_BYTES_MAX];
-    const struct row *row = jobs_record(f, JOB_KIND_SCHEDULE, s->name);
+    const struct row *row = jobs_record(cx, JOB_KIND_SCHEDULE, s->name);
     if (row != NULL) /* Otherwise a read has failed. */
-        jobs_put_record(f, JOB_KIND_SCHEDULE, s->name, encode(s, f->level, value), row->expire_ms);
+        jobs_put_record(cx, JOB_KIND_SCHEDULE, s->name, encode(s, cx->level, value), row->expire_ms);
 }
 
-void schedule_begin_now(struct family *f, struct schedule *s)
+void schedule_begin_now(struct op_context *cx, struct schedule *s)
 {
-    s->fields[SCHEDULE_CURSOR_S] = s->fields[SCHEDULE_WATCHED_S] = jobs_time_ms(f) / 1000;
-    s->fields[SCHEDULE_PROVISIONAL] = job_time_is_provisional(f);
+    s->fields[SCHEDULE_CURSOR_S] = s->fields[SCHEDULE_WATCHED_S] = jobs_time_ms(cx) / 1000;
+    s->fields[SCHEDULE_PROVISIONAL] = job_time_is_provisional(cx);
     s->fields[SCHEDULE_OBSTACLE] = OBSTACLE_NONE;
 }
 
-void schedule_retime(struct family *f, struct bytes name)
+void schedule_retime(struct op_context *cx, struct bytes name)
 {
     struct schedule s;
-    if (schedule_load(f, name, &s) && !s.fields[SCHEDULE_PAUSED])
-        schedule_store(f, &s);
+    if (schedule_load(cx, name, &s) && !s.fields[SCHEDULE_PAUSED])
+        schedule_store(cx, &s);
 }
 
 /* ---- Creating and deleting ---- */
@@ -196,72 +196,72 @@ static bool texts_are_valid(const struct schedule *s)
     return s->name.len > 0 && s->texts[SCHEDULE_QUEUE].len > 0;
 }
 
-bool schedule_define(struct family *f, struct schedule *s, struct bytes payload)
+bool schedule_define(struct op_context *cx, struct schedule *s, struct bytes payload)
 {
     char error[CRON_ERROR_BYTES];
     if (s->name.len > SCHEDULE_NAME_BYTES_MAX) {
-        jobs_refuse(f, "TOOLARGE the name of the schedule has %zu bytes (limit: %d)", s->name.len,
+        jobs_refuse(cx, "TOOLARGE the name of the schedule has %zu bytes (limit: %d)", s->name.len,
                     SCHEDULE_NAME_BYTES_MAX);
         return false;
     }
     if (!texts_are_valid(s) || !fields_are_valid(s->fields) || payload.len > JOB_PAYLOAD_BYTES_MAX) {
-        jobs_refuse(f, "ERR the record of schedule '%.*s' is invalid", SHOW(s->name));
+        jobs_refuse(cx, "ERR the record of schedule '%.*s' is invalid", SHOW(s->name));
         return false;
     }
-    if (!parse(f, s, error)) {
-        jobs_refuse(f, "%s", error);
+    if (!parse(cx, s, error)) {
+        jobs_refuse(cx, "%s", error);
         return false;
     }
-    bool is_new = jobs_record(f, JOB_KIND_SCHEDULE, s->name) == NULL;
-    if (is_new && !job_names_allow(f, JOB_KIND_SCHEDULE, SCHEDULES_MAX)) {
-        jobs_refuse(f, "REFUSED cannot create schedule '%.*s': the cluster has too many schedules (limit: %d)%s",
-                    SHOW(s->name), SCHEDULES_MAX, job_names_reason(f, JOB_KIND_SCHEDULE, SCHEDULES_MAX).text);
+    bool is_new = jobs_record(cx, JOB_KIND_SCHEDULE, s->name) == NULL;
+    if (is_new && !job_names_allow(cx, JOB_KIND_SCHEDULE, SCHEDULES_MAX)) {
+        jobs_refuse(cx, "REFUSED cannot create schedule '%.*s': the cluster has too many schedules (limit: %d)%s",
+                    SHOW(s->name), SCHEDULES_MAX, job_names_reason(cx, JOB_KIND_SCHEDULE, SCHEDULES_MAX).text);
         return false;
     }
     if (is_new)
-        job_names_add(f, JOB_KIND_SCHEDULE, s->name);
-    jobs_put_record(f, JOB_KIND_SCHEDULE_PAYLOAD, s->name, payload.len > 0 ? payload : bytes_of_text(""),
+        job_names_add(cx, JOB_KIND_SCHEDULE, s->name);
+    jobs_put_record(cx, JOB_KIND_SCHEDULE_PAYLOAD, s->name, payload.len > 0 ? payload : bytes_of_text(""),
                     ROW_NO_EXPIRY);
-    schedule_store(f, s);
+    schedule_store(cx, s);
     return true;
 }
 
-void schedule_delete(struct family *f, struct bytes name)
+void schedule_delete(struct op_context *cx, struct bytes name)
 {
-    jobs_delete_record(f, JOB_KIND_SCHEDULE, name);
-    jobs_delete_record(f, JOB_KIND_SCHEDULE_PAYLOAD, name);
-    job_names_remove(f, JOB_KIND_SCHEDULE, name);
+    jobs_delete_record(cx, JOB_KIND_SCHEDULE, name);
+    jobs_delete_record(cx, JOB_KIND_SCHEDULE_PAYLOAD, name);
+    job_names_remove(cx, JOB_KIND_SCHEDULE, name);
 }
 
 /* ---- Slots ---- */
 
-static int64_t next_of_cron(struct family *f, const struct schedule *s, int64_t after_s)
+static int64_t next_of_cron(struct op_context *cx, const struct schedule *s, int64_t after_s)
 {
     int64_t slot_s = cron_next(&s->cron, &s->zone, after_s);
-    work_add(&f->work, WORK_SLOT + (slot_s == CRON_NEVER ? 0 : (uint64_t)(slot_s - after_s) / MONTH_S * WORK_MONTH));
+    work_add(&cx->work, WORK_SLOT + (slot_s == CRON_NEVER ? 0 : (uint64_t)(slot_s - after_s) / MONTH_S * WORK_MONTH));
     return slot_s;
 }
 
-int64_t schedule_next_s(struct family *f, const struct schedule *s, int64_t after_s)
+int64_t schedule_next_s(struct op_context *cx, const struct schedule *s, int64_t after_s)
 {
     const int64_t *range = &s->fields[SCHEDULE_RANGES];
-    int64_t slot_s = next_of_cron(f, s, after_s);
+    int64_t slot_s = next_of_cron(cx, s, after_s);
     for (int64_t i = 0; i < s->fields[SCHEDULE_N_RANGES]; i++, range += 2)
         if (slot_s >= range[0] && slot_s <= range[1])
-            slot_s = next_of_cron(f, s, range[1]);
+            slot_s = next_of_cron(cx, s, range[1]);
     return slot_s;
 }
 
-int64_t schedule_overdue_s(struct family *f, const struct schedule *s)
+int64_t schedule_overdue_s(struct op_context *cx, const struct schedule *s)
 {
     int64_t slot_s = s->fields[SCHEDULE_WATCHED_S];
-    if (f->level < LEVEL_FOURTH || s->fields[SCHEDULE_PAUSED])
+    if (cx->level < LEVEL_FOURTH || s->fields[SCHEDULE_PAUSED])
         return 0;
     for (int i = 0; i < 2; i++)
-        if ((slot_s = next_of_cron(f, s, slot_s)) == CRON_NEVER)
+        if ((slot_s = next_of_cron(cx, s, slot_s)) == CRON_NEVER)
             return 0;
     int64_t overdue_s = slot_s + s->fields[SCHEDULE_DELAY_MS] / 1000 + SCHEDULE_LATE_S_MAX;
-    return overdue_s <= jobs_time_ms(f) / 1000 ? overdue_s : 0;
+    return overdue_s <= jobs_time_ms(cx) / 1000 ? overdue_s : 0;
 }
 
 /* The gap between range i and the one before it. */

@@ -68,31 +68,31 @@ static inline struct bytes schedule_text(const struct schedule *s, enum schedule
 }
 
 /* False: there is no such schedule. The cursor of the result is not after the current time. */
-bool schedule_load(struct family *f, struct bytes name, struct schedule *ret);
+bool schedule_load(struct op_context *cx, struct bytes name, struct schedule *ret);
 /* Borrowed from a row. */
-struct bytes schedule_payload(struct family *f, struct bytes name);
+struct bytes schedule_payload(struct op_context *cx, struct bytes name);
 /* Writes a schedule that exists, and sets its timer. */
-void schedule_store(struct family *f, const struct schedule *s);
+void schedule_store(struct op_context *cx, const struct schedule *s);
 /* The same, for a change that does not affect the slots. Keeps the timer. */
-void schedule_store_state(struct family *f, const struct schedule *s);
+void schedule_store_state(struct op_context *cx, const struct schedule *s);
 /* Creates or replaces a schedule from its name, fields and texts, which may come from outside, as in an import. False:
  * they are invalid or there are too many schedules, nothing has changed, and the error has been replied. */
-bool schedule_define(struct family *f, struct schedule *s, struct bytes payload);
-void schedule_delete(struct family *f, struct bytes name);
+bool schedule_define(struct op_context *cx, struct schedule *s, struct bytes payload);
+void schedule_delete(struct op_context *cx, struct bytes name);
 /* Moves the cursor to the current time. */
-void schedule_begin_now(struct family *f, struct schedule *s);
+void schedule_begin_now(struct op_context *cx, struct schedule *s);
 /* The time has been corrected. */
-void schedule_retime(struct family *f, struct bytes name);
+void schedule_retime(struct op_context *cx, struct bytes name);
 
 /* The first slot after after_s that has never run, or CRON_NEVER. */
-int64_t schedule_next_s(struct family *f, const struct schedule *s, int64_t after_s);
+int64_t schedule_next_s(struct op_context *cx, const struct schedule *s, int64_t after_s);
 /* The time at which the schedule became overdue, or 0 if it is not. It is overdue when a whole period has passed
  * without a success: that is, shortly after the second slot since its last success. */
-int64_t schedule_overdue_s(struct family *f, const struct schedule *s);
+int64_t schedule_overdue_s(struct op_context *cx, const struct schedule *s);
 /* Sets the zone's fields, and nothing else. */
 void schedule_set_zone(struct schedule *s, const struct zone_edition *edition);
 /* Records that the slot has run, and moves the cursor to it. */
 void schedule_mark_run(struct schedule *s, int64_t slot_s);
 
 /* schedule_timer.c */
-void schedule_timer(struct family *f, struct bytes name);
+void schedule_timer(struct op_context *cx, struct bytes name);

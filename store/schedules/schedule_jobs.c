@@ -39,8 +39,8 @@ static bool cut_number(struct bytes *text, const char *mark, int64_t *ret)
 
 static bool load_if_owner(struct job_queue *q, struct bytes name, struct schedule *ret)
 {
-    return schedule_load(q->f, name, ret) && (bytes_equal(q->name, schedule_text(ret, SCHEDULE_QUEUE)) ||
-                                              bytes_equal(q->name, job_key_bytes(&ret->former_queue)));
+    return schedule_load(q->cx, name, ret) && (bytes_equal(q->name, schedule_text(ret, SCHEDULE_QUEUE)) ||
+                                               bytes_equal(q->name, job_key_bytes(&ret->former_queue)));
 }
 
 /* The schedule's name points into the job. */
@@ -71,7 +71,7 @@ static bool is_unfinished(const struct schedule *s, struct job_queue *q, struct 
     return job_queue_find(q, job_name_bytes(&id), job) &&
            (!job_state_is_finished(job->state) ||
             ((job->flags & JOB_IS_RUN) && job_owner(q)->work_of(q, job).is_unfinished) ||
-            (q->f->level >= LEVEL_FIFTH && job->state == JOB_DEAD && job_owner(q)->work_of(q, job).has_stopped));
+            (q->cx->level >= LEVEL_FIFTH && job->state == JOB_DEAD && job_owner(q)->work_of(q, job).has_stopped));
 }
 
 static bool find_unfinished(const struct schedule *s, struct job_queue *q, struct job *ret)
@@ -86,7 +86,7 @@ static bool find_unfinished_in(const struct schedule *s, struct bytes queue, str
     struct job_queue other;
     if (bytes_equal(queue, open->name))
         return find_unfinished(s, open, ret);
-    return queue.len > 0 && job_queue_open(open->f, queue, &other) && find_unfinished(s, &other, ret);
+    return queue.len > 0 && job_queue_open(open->cx, queue, &other) && find_unfinished(s, &other, ret);
 }
 
 bool schedule_overlaps(const struct schedule *s, struct job_queue *q, struct job *ret)
@@ -95,19 +95,19 @@ bool schedule_overlaps(const struct schedule *s, struct job_queue *q, struct job
                                               find_unfinished_in(s, job_key_bytes(&s->former_queue), q, ret));
 }
 
-void schedule_keep_former_queue(struct family *f, const struct schedule *old, struct schedule *s)
+void schedule_keep_former_queue(struct op_context *cx, const struct schedule *old, struct schedule *s)
 {
     struct job_queue q;
     struct bytes queue = schedule_text(old, SCHEDULE_QUEUE);
     s->former_queue = old->former_queue;
-    if (!bytes_equal(queue, schedule_text(s, SCHEDULE_QUEUE)) && job_queue_open(f, queue, &q) &&
+    if (!bytes_equal(queue, schedule_text(s, SCHEDULE_QUEUE)) && job_queue_open(cx, queue, &q) &&
         find_unfinished(old, &q, &(struct job){0}))
         s->former_queue = old->texts[SCHEDULE_QUEUE];
 }
 
 /* ---- Putting ---- */
 
-static void describe_job(struct family *f, const struct schedule *s, struct schedule_job which, struct job *ret)
+static void describe_job(struct op_context *cx, const struct schedule *s, struct schedule_job which, struct job *ret)
 {
     int64_t delay_ms = which.run == 0 ? s->fields[SCHEDULE_DELAY_MS] : 0;
     *ret = (struct job){.state = delay_ms > 0 ? JOB_DELAYED : JOB_WAITING,
@@ -115,8 +115,8 @@ static void describe_job(struct family *f, const struct schedule *s, struct sche
                         .priority = (int32_t)s->fields[SCHEDULE_PRIORITY],
                         .attempts = (uint32_t)s->fields[SCHEDULE_ATTEMPTS],
                         .timeout_ms = s->fields[SCHEDULE_TIMEOUT_MS],
-                        .at_ms = jobs_after_ms(f, delay_ms),
-                        .created_ms = jobs_time_ms(f)};
+                        .at_ms = jobs_after_ms(cx, delay_ms),
+                        .created_ms = jobs_time_ms(cx)};
     schedule_job_id(s, which, &ret->id);
     job_name_set(&ret->group, schedule_text(s, SCHEDULE_GROUP));
     job_name_set(&ret->batch, schedule_text(s, SCHEDULE_BATCH));
@@ -125,14 +125,14 @@ static void describe_job(struct family *f, const struct schedule *s, struct sche
 enum schedule_obstacle schedule_put_job(const struct schedule *s, struct job_queue *q, struct schedule_job which)
 {
     struct job job, existing;
-    describe_job(q->f, s, which, &job);
+    describe_job(q->cx, s, which, &job);
     if (job_queue_find(q, job_name_bytes(&job.id), &existing))
         return OBSTACLE_NONE;
     if (job_queue_unfinished(q) >= q->fields[QUEUE_MAX_JOBS])
         return OBSTACLE_QUEUE_FULL;
     if (!job_queue_create(q))
         return OBSTACLE_TOO_MANY_QUEUES;
-    job_queue_add(q, &job, family_kept_copy(q->f, KEEP_SCHEDULE_PAYLOAD, schedule_payload(q->f, s->name)));
+    job_queue_add(q, &job, op_scratch_copy(q->cx, SCRATCH_SCHEDULE_PAYLOAD, schedule_payload(q->cx, s->name)));
     job_author_note(q, &job, VIA_SCHEDULE, which.run != 0);
     job_queue_close(q);
     return OBSTACLE_NONE;
@@ -151,7 +151,7 @@ bool schedule_admits_revival(struct job_queue *q, const struct job *job)
         return false;
     s.fields[SCHEDULE_EXTRA_S] = which.at_s;
     s.fields[SCHEDULE_EXTRA_RUN] = which.run;
-    schedule_store_state(q->f, &s);
+    schedule_store_state(q->cx, &s);
     return true;
 }
 
@@ -161,6 +161,6 @@ void schedule_job_done(struct job_queue *q, const struct job *job)
     struct schedule_job which;
     if (!find_owner(q, job, &s, &which))
         return;
-    s.fields[SCHEDULE_SUCCESS_S] = s.fields[SCHEDULE_WATCHED_S] = jobs_time_ms(q->f) / 1000;
-    schedule_store_state(q->f, &s);
+    s.fields[SCHEDULE_SUCCESS_S] = s.fields[SCHEDULE_WATCHED_S] = jobs_time_ms(q->cx) / 1000;
+    schedule_store_state(q->cx, &s);
 }

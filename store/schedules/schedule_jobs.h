@@ -23,7 +23,7 @@ bool schedule_overlaps(const struct schedule *s, struct job_queue *q, struct job
  * counts instead. */
 enum schedule_obstacle schedule_put_job(const struct schedule *s, struct job_queue *q, struct schedule_job which);
 /* For a new definition `s` of the schedule `old`: remembers the queue of an unfinished job. */
-void schedule_keep_former_queue(struct family *f, const struct schedule *old, struct schedule *s);
+void schedule_keep_former_queue(struct op_context *cx, const struct schedule *old, struct schedule *s);
 
 /* ---- For the queues, from feature level 4. Neither function replies or changes the queue. Both invalidate borrowed
  * rows. ---- */

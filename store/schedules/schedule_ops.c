@@ -62,7 +62,7 @@ static bool read_edition(const struct command *c, struct zone_edition *ret)
 
 /* From feature level 4, only the zone's name belongs to the definition. A schedule that has the zone already keeps its
  * offsets, unless the receiving node has a later release. `old` may be NULL. False: the error has been replied. */
-static bool choose_zone(struct family *f, const struct command *c, struct schedule *old, struct schedule *s)
+static bool choose_zone(struct op_context *cx, const struct command *c, struct schedule *old, struct schedule *s)
 {
     struct zone_edition edition;
     struct bytes name = schedule_text(s, SCHEDULE_ZONE);
@@ -70,11 +70,11 @@ static bool choose_zone(struct family *f, const struct command *c, struct schedu
     if (old != NULL && bytes_equal(name, schedule_text(old, SCHEDULE_ZONE))) {
         if (is_found && edition.release > old->fields[SCHEDULE_ZONE_RELEASE] && schedule_zone_is_stale(old, &edition)) {
             schedule_zone_follow(old, &edition);
-            schedule_store(f, old);
+            schedule_store(cx, old);
         }
         edition = (struct zone_edition){old->zone, old->fields[SCHEDULE_ZONE_RELEASE]};
     } else if (!is_found) {
-        jobs_refuse(f,
+        jobs_refuse(cx,
                     "ERR unknown time zone '%.*s'; expected a name such as Europe/Berlin from the server's zone "
                     "database (package tzdata)",
                     SHOW(name));
@@ -84,81 +84,81 @@ static bool choose_zone(struct family *f, const struct command *c, struct schedu
     return true;
 }
 
-static void schedule_op_set(struct family *f, const struct command *c)
+static void schedule_op_set(struct op_context *cx, const struct command *c)
 {
     struct job_args a;
     struct schedule old, s;
-    if (!jobs_read_args(f, c, &a))
+    if (!jobs_read_args(cx, c, &a))
         return;
     read_definition(c, &a, &s);
-    bool exists = schedule_load(f, s.name, &old);
-    if (f->level >= LEVEL_FOURTH && !choose_zone(f, c, exists ? &old : NULL, &s))
+    bool exists = schedule_load(cx, s.name, &old);
+    if (cx->level >= LEVEL_FOURTH && !choose_zone(cx, c, exists ? &old : NULL, &s))
         return;
-    if (exists && has_same_definition(&old, &s) && bytes_equal(schedule_payload(f, s.name), a.text[ARG_PAYLOAD])) {
-        outcome_int(f->out, 0);
+    if (exists && has_same_definition(&old, &s) && bytes_equal(schedule_payload(cx, s.name), a.text[ARG_PAYLOAD])) {
+        outcome_int(cx->out, 0);
         return;
     }
     for (size_t i = SCHEDULE_DEFINITION_FIELDS; exists && i < SCHEDULE_ZONE_RELEASE; i++)
         s.fields[i] = old.fields[i];
-    if (exists && f->level >= LEVEL_FOURTH)
-        schedule_keep_former_queue(f, &old, &s);
+    if (exists && cx->level >= LEVEL_FOURTH)
+        schedule_keep_former_queue(cx, &old, &s);
     if (!exists || !has_same_slots(&old, &s))
-        schedule_begin_now(f, &s);
-    if (schedule_define(f, &s, a.text[ARG_PAYLOAD]))
-        outcome_int(f->out, 1);
+        schedule_begin_now(cx, &s);
+    if (schedule_define(cx, &s, a.text[ARG_PAYLOAD]))
+        outcome_int(cx->out, 1);
 }
 
 /* Reads the arguments, and loads the schedule that they name. False: the error has been replied. */
-static bool demand_schedule(struct family *f, const struct command *c, struct schedule *ret)
+static bool demand_schedule(struct op_context *cx, const struct command *c, struct schedule *ret)
 {
     struct job_args a;
-    if (!jobs_read_args(f, c, &a))
+    if (!jobs_read_args(cx, c, &a))
         return false;
-    if (schedule_load(f, a.text[ARG_NAME], ret))
+    if (schedule_load(cx, a.text[ARG_NAME], ret))
         return true;
-    jobs_refuse(f, "NOTFOUND there is no schedule '%.*s'", SHOW(a.text[ARG_NAME]));
+    jobs_refuse(cx, "NOTFOUND there is no schedule '%.*s'", SHOW(a.text[ARG_NAME]));
     return false;
 }
 
 /* The command does not name the queue, so the receiving node cannot check the permission to write it. */
 static bool may_run(const struct schedule *s, struct job_queue *q)
 {
-    struct family *f = q->f;
+    struct op_context *cx = q->cx;
     struct job job;
     bool overlaps = schedule_overlaps(s, q, &job);
-    if (!users_caller_may(f, 'W', &q->name))
-        jobs_refuse(f, "NOPERM the user may not write '%.*s', the queue of schedule '%.*s'", SHOW(q->name),
+    if (!users_caller_may(cx, 'W', &q->name))
+        jobs_refuse(cx, "NOPERM the user may not write '%.*s', the queue of schedule '%.*s'", SHOW(q->name),
                     SHOW(s->name));
     else if (overlaps && job.state == JOB_DEAD)
         jobs_refuse(
-            f,
+            cx,
             "REFUSED schedule '%.*s' allows no overlap, and the workflow of its job '%.*s' has stopped; retry or "
             "cancel that workflow",
             SHOW(s->name), SHOW(job.id));
     else if (overlaps)
-        jobs_refuse(f,
+        jobs_refuse(cx,
                     "REFUSED schedule '%.*s' allows no overlap, and its job '%.*s' is %s; wait for that job, or cancel "
                     "it and wait until its worker has stopped",
                     SHOW(s->name), SHOW(job.id), job_state_name(job.state));
     else if (job_queue_unfinished(q) >= q->fields[QUEUE_MAX_JOBS])
-        jobs_refuse(f, "QUEUEFULL queue '%.*s' of schedule '%.*s' is full (limit: %lld); add workers or raise MAXJOBS",
+        jobs_refuse(cx, "QUEUEFULL queue '%.*s' of schedule '%.*s' is full (limit: %lld); add workers or raise MAXJOBS",
                     SHOW(q->name), SHOW(s->name), (long long)q->fields[QUEUE_MAX_JOBS]);
     else
         return queue_demand(q);
     return false;
 }
 
-static void schedule_op_run(struct family *f, const struct command *c)
+static void schedule_op_run(struct op_context *cx, const struct command *c)
 {
     struct schedule s;
     struct job_queue q;
     struct job_name id;
-    if (!demand_schedule(f, c, &s))
+    if (!demand_schedule(cx, c, &s))
         return;
-    job_queue_open(f, schedule_text(&s, SCHEDULE_QUEUE), &q);
+    job_queue_open(cx, schedule_text(&s, SCHEDULE_QUEUE), &q);
     if (!may_run(&s, &q))
         return;
-    struct schedule_job which = {.at_s = jobs_time_ms(f) / 1000, .run = s.fields[SCHEDULE_RUNS]};
+    struct schedule_job which = {.at_s = jobs_time_ms(cx) / 1000, .run = s.fields[SCHEDULE_RUNS]};
     do { /* A deleted schedule of the same name may have used the ID in this second. */
         which.run++;
         schedule_job_id(&s, which, &id);
@@ -166,33 +166,33 @@ static void schedule_op_run(struct family *f, const struct command *c)
     schedule_put_job(&s, &q, which);
     s.fields[SCHEDULE_RUNS] = s.fields[SCHEDULE_EXTRA_RUN] = which.run;
     s.fields[SCHEDULE_EXTRA_S] = which.at_s;
-    schedule_store_state(f, &s);
-    outcome_bulk(f->out, id.base, id.len);
+    schedule_store_state(cx, &s);
+    outcome_bulk(cx->out, id.base, id.len);
 }
 
-static void schedule_op_pause(struct family *f, const struct command *c)
+static void schedule_op_pause(struct op_context *cx, const struct command *c)
 {
     struct schedule s;
-    if (!demand_schedule(f, c, &s))
+    if (!demand_schedule(cx, c, &s))
         return;
     int64_t paused = c->op == OP_SCHEDULE_PAUSE;
-    outcome_int(f->out, s.fields[SCHEDULE_PAUSED] != paused);
+    outcome_int(cx->out, s.fields[SCHEDULE_PAUSED] != paused);
     if (s.fields[SCHEDULE_PAUSED] == paused)
         return;
     s.fields[SCHEDULE_PAUSED] = paused;
-    schedule_begin_now(f, &s);
-    schedule_store(f, &s);
+    schedule_begin_now(cx, &s);
+    schedule_store(cx, &s);
 }
 
-static void schedule_op_delete(struct family *f, const struct command *c)
+static void schedule_op_delete(struct op_context *cx, const struct command *c)
 {
     struct job_args a;
-    if (!jobs_read_args(f, c, &a))
+    if (!jobs_read_args(cx, c, &a))
         return;
-    bool exists = jobs_record(f, JOB_KIND_SCHEDULE, a.text[ARG_NAME]) != NULL;
+    bool exists = jobs_record(cx, JOB_KIND_SCHEDULE, a.text[ARG_NAME]) != NULL;
     if (exists)
-        schedule_delete(f, a.text[ARG_NAME]);
-    outcome_int(f->out, exists);
+        schedule_delete(cx, a.text[ARG_NAME]);
+    outcome_int(cx->out, exists);
 }
 
 /* ---- Reads ---- */
@@ -203,18 +203,18 @@ static void schedule_op_delete(struct family *f, const struct command *c)
 #define SUCCESS_PAIRS 2
 #define PAYLOAD_PAIRS 2
 
-static void reply_definition(struct family *f, const struct schedule *s)
+static void reply_definition(struct op_context *cx, const struct schedule *s)
 {
     static const char *const policies[] = {[MISSED_LAST] = "last", [MISSED_ALL] = "all", [MISSED_SKIP] = "skip"};
-    jobs_reply_text(f, "name", s->name);
-    jobs_reply_text(f, "cron", schedule_text(s, SCHEDULE_CRON));
-    jobs_reply_text(f, "queue", schedule_text(s, SCHEDULE_QUEUE));
-    jobs_reply_text(f, "zone", schedule_text(s, SCHEDULE_ZONE));
-    jobs_reply_text(f, "missed", bytes_of_text(policies[s->fields[SCHEDULE_MISSED]]));
-    jobs_reply_int(f, "overlap", !s->fields[SCHEDULE_NO_OVERLAP]);
+    jobs_reply_text(cx, "name", s->name);
+    jobs_reply_text(cx, "cron", schedule_text(s, SCHEDULE_CRON));
+    jobs_reply_text(cx, "queue", schedule_text(s, SCHEDULE_QUEUE));
+    jobs_reply_text(cx, "zone", schedule_text(s, SCHEDULE_ZONE));
+    jobs_reply_text(cx, "missed", bytes_of_text(policies[s->fields[SCHEDULE_MISSED]]));
+    jobs_reply_int(cx, "overlap", !s->fields[SCHEDULE_NO_OVERLAP]);
 }
 
-static void reply_state(struct family *f, const struct schedule *s)
+static void reply_state(struct op_context *cx, const struct schedule *s)
 {
     static const char *const obstacles[] = {
         [OBSTACLE_NONE] = "",
@@ -222,79 +222,79 @@ static void reply_state(struct family *f, const struct schedule *s)
         [OBSTACLE_TOO_MANY_QUEUES] = "cannot create the queue: the cluster has too many queues",
     };
     struct job_name last_job = {0};
-    int64_t next_s = s->fields[SCHEDULE_PAUSED] ? CRON_NEVER : schedule_next_s(f, s, s->fields[SCHEDULE_CURSOR_S]);
+    int64_t next_s = s->fields[SCHEDULE_PAUSED] ? CRON_NEVER : schedule_next_s(cx, s, s->fields[SCHEDULE_CURSOR_S]);
     if (s->fields[SCHEDULE_LAST_S] != 0)
         schedule_job_id(s, (struct schedule_job){.at_s = s->fields[SCHEDULE_LAST_S]}, &last_job);
-    jobs_reply_int(f, "paused", s->fields[SCHEDULE_PAUSED]);
-    jobs_reply_int_or_nil(f, "next-at", next_s == CRON_NEVER ? 0 : next_s * 1000);
-    jobs_reply_int_or_nil(f, "last-at", s->fields[SCHEDULE_LAST_S] * 1000);
-    jobs_reply_text_or_nil(f, "last-job", job_name_bytes(&last_job));
-    jobs_reply_int(f, "total-put", s->fields[SCHEDULE_TOTAL_PUT]);
-    jobs_reply_int(f, "total-missed", s->fields[SCHEDULE_TOTAL_MISSED]);
-    jobs_reply_int(f, "total-overlapped", s->fields[SCHEDULE_TOTAL_OVERLAPPED]);
-    jobs_reply_int_or_nil(f, "skipped-at", s->fields[SCHEDULE_SKIPPED_S] * 1000);
-    jobs_reply_text_or_nil(f, "error", bytes_of_text(obstacles[s->fields[SCHEDULE_OBSTACLE]]));
+    jobs_reply_int(cx, "paused", s->fields[SCHEDULE_PAUSED]);
+    jobs_reply_int_or_nil(cx, "next-at", next_s == CRON_NEVER ? 0 : next_s * 1000);
+    jobs_reply_int_or_nil(cx, "last-at", s->fields[SCHEDULE_LAST_S] * 1000);
+    jobs_reply_text_or_nil(cx, "last-job", job_name_bytes(&last_job));
+    jobs_reply_int(cx, "total-put", s->fields[SCHEDULE_TOTAL_PUT]);
+    jobs_reply_int(cx, "total-missed", s->fields[SCHEDULE_TOTAL_MISSED]);
+    jobs_reply_int(cx, "total-overlapped", s->fields[SCHEDULE_TOTAL_OVERLAPPED]);
+    jobs_reply_int_or_nil(cx, "skipped-at", s->fields[SCHEDULE_SKIPPED_S] * 1000);
+    jobs_reply_text_or_nil(cx, "error", bytes_of_text(obstacles[s->fields[SCHEDULE_OBSTACLE]]));
 }
 
-static void reply_options(struct family *f, const struct schedule *s)
+static void reply_options(struct op_context *cx, const struct schedule *s)
 {
-    jobs_reply_int(f, "delay", s->fields[SCHEDULE_DELAY_MS]);
-    jobs_reply_int(f, "priority", s->fields[SCHEDULE_PRIORITY]);
-    jobs_reply_text_or_nil(f, "group", schedule_text(s, SCHEDULE_GROUP));
-    jobs_reply_text_or_nil(f, "batch", schedule_text(s, SCHEDULE_BATCH));
-    jobs_reply_int_or_nil(f, "attempts", s->fields[SCHEDULE_ATTEMPTS]);
-    jobs_reply_name(f, "timeout");
+    jobs_reply_int(cx, "delay", s->fields[SCHEDULE_DELAY_MS]);
+    jobs_reply_int(cx, "priority", s->fields[SCHEDULE_PRIORITY]);
+    jobs_reply_text_or_nil(cx, "group", schedule_text(s, SCHEDULE_GROUP));
+    jobs_reply_text_or_nil(cx, "batch", schedule_text(s, SCHEDULE_BATCH));
+    jobs_reply_int_or_nil(cx, "attempts", s->fields[SCHEDULE_ATTEMPTS]);
+    jobs_reply_name(cx, "timeout");
     if (s->fields[SCHEDULE_TIMEOUT_MS] < 0)
-        outcome_nil(f->out);
+        outcome_nil(cx->out);
     else
-        outcome_int(f->out, s->fields[SCHEDULE_TIMEOUT_MS]);
+        outcome_int(cx->out, s->fields[SCHEDULE_TIMEOUT_MS]);
 }
 
-static bool reply_schedule(struct family *f, struct bytes name, const struct job_args *a)
+static bool reply_schedule(struct op_context *cx, struct bytes name, const struct job_args *a)
 {
     struct schedule s;
-    if (!schedule_load(f, name, &s))
+    if (!schedule_load(cx, name, &s))
         return false;
-    bool has_successes = f->level >= LEVEL_FOURTH;
-    const struct user_name user = job_names_user(f, JOB_KIND_SCHEDULE, name);
-    outcome_map(f->out, (user.len > 0) + DEFINITION_PAIRS + STATE_PAIRS + OPTION_PAIRS +
-                            (has_successes ? SUCCESS_PAIRS : 0) + (a->has[ARG_BRIEF] ? 0 : PAYLOAD_PAIRS));
-    reply_definition(f, &s);
-    reply_state(f, &s);
-    reply_options(f, &s);
+    bool has_successes = cx->level >= LEVEL_FOURTH;
+    const struct user_name user = job_names_user(cx, JOB_KIND_SCHEDULE, name);
+    outcome_map(cx->out, (user.len > 0) + DEFINITION_PAIRS + STATE_PAIRS + OPTION_PAIRS +
+                             (has_successes ? SUCCESS_PAIRS : 0) + (a->has[ARG_BRIEF] ? 0 : PAYLOAD_PAIRS));
+    reply_definition(cx, &s);
+    reply_state(cx, &s);
+    reply_options(cx, &s);
     if (user.len > 0)
-        jobs_reply_text(f, "user", user_name_bytes(&user));
+        jobs_reply_text(cx, "user", user_name_bytes(&user));
     if (!a->has[ARG_BRIEF]) {
-        jobs_reply_text(f, "payload", schedule_payload(f, name));
-        jobs_reply_text(f, "type", bytes_of_text(value_type_name((int)s.fields[SCHEDULE_PAYLOAD_TYPE])));
+        jobs_reply_text(cx, "payload", schedule_payload(cx, name));
+        jobs_reply_text(cx, "type", bytes_of_text(value_type_name((int)s.fields[SCHEDULE_PAYLOAD_TYPE])));
     }
     if (has_successes) {
-        jobs_reply_int_or_nil(f, "succeeded-at", s.fields[SCHEDULE_SUCCESS_S] * 1000);
-        jobs_reply_int_or_nil(f, "overdue-at", schedule_overdue_s(f, &s) * 1000);
+        jobs_reply_int_or_nil(cx, "succeeded-at", s.fields[SCHEDULE_SUCCESS_S] * 1000);
+        jobs_reply_int_or_nil(cx, "overdue-at", schedule_overdue_s(cx, &s) * 1000);
     }
     return true;
 }
 
-static void schedule_op_get(struct family *f, const struct command *c)
+static void schedule_op_get(struct op_context *cx, const struct command *c)
 {
     struct job_args a;
-    if (jobs_read_args(f, c, &a) && !reply_schedule(f, a.text[ARG_NAME], &a))
-        outcome_nil(f->out);
+    if (jobs_read_args(cx, c, &a) && !reply_schedule(cx, a.text[ARG_NAME], &a))
+        outcome_nil(cx->out);
 }
 
-static void schedule_op_list(struct family *f, const struct command *c)
+static void schedule_op_list(struct op_context *cx, const struct command *c)
 {
     struct job_args a;
-    if (!jobs_read_args(f, c, &a))
+    if (!jobs_read_args(cx, c, &a))
         return;
     a.has[ARG_BRIEF] = true;
-    job_names_reply(f, JOB_KIND_SCHEDULE, &a, reply_schedule);
+    job_names_reply(cx, JOB_KIND_SCHEDULE, &a, reply_schedule);
 }
 
-static void schedule_op_now(struct family *f, const struct command *c)
+static void schedule_op_now(struct op_context *cx, const struct command *c)
 {
     (void)c;
-    outcome_int(f->out, jobs_time_ms(f));
+    outcome_int(cx->out, jobs_time_ms(cx));
 }
 
 const struct op_row schedule_ops[] = {

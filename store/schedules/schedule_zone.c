@@ -55,19 +55,19 @@ static bool decode(const struct command *c, struct zone_edition *ret)
     return zone_unpack(nums, &ret->zone);
 }
 
-void schedule_zone_op(struct family *f, const struct command *c)
+void schedule_zone_op(struct op_context *cx, const struct command *c)
 {
     struct zone_edition edition;
     struct schedule s;
     if (!decode(c, &edition)) {
-        family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
+        op_refuse(cx, REFUSAL_UNKNOWN_COMMAND);
         return;
     }
-    bool is_stale = schedule_load(f, c->args[0], &s) && bytes_equal(schedule_text(&s, SCHEDULE_ZONE), c->args[1]) &&
+    bool is_stale = schedule_load(cx, c->args[0], &s) && bytes_equal(schedule_text(&s, SCHEDULE_ZONE), c->args[1]) &&
                     schedule_zone_is_stale(&s, &edition);
     if (is_stale) {
         schedule_zone_follow(&s, &edition);
-        schedule_store(f, &s);
+        schedule_store(cx, &s);
     }
-    outcome_int(f->out, is_stale);
+    outcome_int(cx->out, is_stale);
 }

@@ -13,4 +13,4 @@ void schedule_zone_follow(struct schedule *s, const struct zone_edition *edition
 void schedule_zone_encode(const struct schedule *s, const struct zone_edition *edition, struct buf *batch);
 /* Its nums are the release. Its args are the names of the schedule and the zone, and the packed zone as i64. It
  * replies 1 if the schedule has changed, or else 0. */
-void schedule_zone_op(struct family *f, const struct command *c);
+void schedule_zone_op(struct op_context *cx, const struct command *c);

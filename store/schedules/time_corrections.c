@@ -8,49 +8,49 @@
 #define VISITS_A_TIMER 200
 
 /* Copies the name of the first schedule that is not less than `from`, which may point into *ret. Empty: none. */
-static struct bytes seek_schedule(struct family *f, struct bytes from, struct job_key *ret)
+static struct bytes seek_schedule(struct op_context *cx, struct bytes from, struct job_key *ret)
 {
-    return job_names_seek(f, JOB_KIND_SCHEDULE, from, ret) ? job_key_bytes(ret) : bytes_of_text("");
+    return job_names_seek(cx, JOB_KIND_SCHEDULE, from, ret) ? job_key_bytes(ret) : bytes_of_text("");
 }
 
-static void visit_schedules(struct family *f, const struct job_time *t, struct bytes from)
+static void visit_schedules(struct op_context *cx, const struct job_time *t, struct bytes from)
 {
     struct job_key key;
-    struct bytes name = seek_schedule(f, from, &key);
+    struct bytes name = seek_schedule(cx, from, &key);
     for (int i = 0; i < VISITS_A_TIMER && name.len > 0; i++) {
-        schedule_retime(f, name);
+        schedule_retime(cx, name);
         job_key_add_number(&key, 0, 1); /* The least name after it. */
-        name = seek_schedule(f, job_key_bytes(&key), &key);
+        name = seek_schedule(cx, job_key_bytes(&key), &key);
     }
-    job_time_store(f, t, name);
+    job_time_store(cx, t, name);
 }
 
-static void job_time_op_set(struct family *f, const struct command *c)
+static void job_time_op_set(struct op_context *cx, const struct command *c)
 {
     struct job_time t;
     int64_t offset_ms = c->nums[0];
-    if (f->level < LEVEL_THIRD || offset_ms < -JOB_TIME_MS_MAX || offset_ms > JOB_TIME_MS_MAX) {
-        family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
+    if (cx->level < LEVEL_THIRD || offset_ms < -JOB_TIME_MS_MAX || offset_ms > JOB_TIME_MS_MAX) {
+        op_refuse(cx, REFUSAL_UNKNOWN_COMMAND);
         return;
     }
     /* If the time began in an earlier term, the step may be an outage, and the provisional readings were right. */
-    if (job_time_load(f, &t) && !t.is_confirmed && c->nums[1] == 0)
+    if (job_time_load(cx, &t) && !t.is_confirmed && c->nums[1] == 0)
         t.first_step_ms = offset_ms - t.offset_ms;
     t.offset_ms = offset_ms;
     t.is_confirmed = true;
-    job_time_store(f, &t, bytes_of_text(""));
-    visit_schedules(f, &t, bytes_of_text(""));
-    outcome_ok(f->out);
+    job_time_store(cx, &t, bytes_of_text(""));
+    visit_schedules(cx, &t, bytes_of_text(""));
+    outcome_ok(cx->out);
 }
 
-void job_time_timer(struct family *f)
+void job_time_timer(struct op_context *cx)
 {
     struct job_time t;
     struct job_key from = {0};
-    bool exists = job_time_load(f, &t);
+    bool exists = job_time_load(cx, &t);
     assert(exists);
     job_key_add(&from, t.next_name);
-    visit_schedules(f, &t, job_key_bytes(&from));
+    visit_schedules(cx, &t, job_key_bytes(&from));
 }
 
 const struct op_row job_time_ops[] = {

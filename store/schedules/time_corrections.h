@@ -3,4 +3,4 @@
 #include "store/records/jobs.h"
 
 /* The timer of the shared record, which moves the timers of the schedules after a correction. */
-void job_time_timer(struct family *f);
+void job_time_timer(struct op_context *cx);

@@ -121,9 +121,9 @@ static void push_nil(lua_State *L)
 static void push_refusal(lua_State *L, const struct outcome *o)
 {
     char text[SCRIPT_ERROR_MAX];
-    const struct family *f = script_of(L)->f;
+    const struct op_context *cx = script_of(L)->cx;
     rates_charge(L, RATE_ERROR);
-    f->host->words(o, f->level, text);
+    cx->host->words(o, cx->level, text);
     script_push_error(L, text);
 }
 
@@ -202,31 +202,32 @@ static bool take_arg(lua_State *L, int at, struct bytes *ret)
 static void end_trial(lua_State *L)
 {
     struct script_run *run = script_of(L);
-    if (run->f->trial == TRIAL_NONE)
+    if (run->cx->trial == TRIAL_NONE)
         return;
-    run->f->trial = TRIAL_WRITES;
+    run->cx->trial = TRIAL_WRITES;
     script_stop(L, SCRIPT_STOP_TRIAL);
 }
 
 static uint64_t next_time(const struct script_run *run)
 {
-    struct family *f = run->f;
-    const struct script_node *node = f->script_node;
-    if (f->effects == NULL && f->wall_us == 0 && node != NULL && node->wall_us != NULL)
-        f->wall_us = node->wall_us(node->ctx);
-    bool is_unknown = f->wall_us == 0 && f->script_time->last_us == 0;
-    uint64_t us = script_time_next(f->script_time, f->now_ms, is_unknown ? (uint64_t)run->wall_ms * 1000 : f->wall_us);
-    if (f->effects != NULL && f->level >= LEVEL_FIFTH)
-        f->effects->time = *f->script_time;
+    struct op_context *cx = run->cx;
+    const struct script_node *node = cx->script_node;
+    if (cx->effects == NULL && cx->wall_us == 0 && node != NULL && node->wall_us != NULL)
+        cx->wall_us = node->wall_us(node->ctx);
+    bool is_unknown = cx->wall_us == 0 && cx->script_time->last_us == 0;
+    uint64_t us =
+        script_time_next(cx->script_time, cx->now_ms, is_unknown ? (uint64_t)run->wall_ms * 1000 : cx->wall_us);
+    if (cx->effects != NULL && cx->level >= LEVEL_FIFTH)
+        cx->effects->time = *cx->script_time;
     return us;
 }
 
 /* A script may compute an expiry from TIME, so its absolute times then count from its first reading. */
 static uint64_t read_time(struct script_run *run)
 {
-    uint64_t us = inputs_is_rerun(run->f) ? run->time_us + 1 : next_time(run);
+    uint64_t us = inputs_is_rerun(run->cx) ? run->time_us + 1 : next_time(run);
     if (run->time_us == 0) { /* Later readings follow it without gaps, so they are no inputs. */
-        us = (uint64_t)inputs_pass_number(run->f, (int64_t)us);
+        us = (uint64_t)inputs_pass_number(run->cx, (int64_t)us);
         run->wall_ms = (int64_t)(us / 1000);
     }
     return run->time_us = us;
@@ -255,7 +256,7 @@ static bool select_database(lua_State *L, struct bytes arg)
     int64_t database, databases = script_of(L)->level < LEVEL_DATABASES ? 1 : DATABASES;
     if (!number_read_int(arg.base, arg.len, &database) || database < 0 || database >= databases)
         return false;
-    family_enter(script_of(L)->f, (unsigned)database);
+    op_enter_database(script_of(L)->cx, (unsigned)database);
     push_status(L, "OK", 2);
     return true;
 }
@@ -299,43 +300,43 @@ static size_t args_bytes(const struct bytes *args, size_t n)
 /* The state machine replies 0 to PUBLISH in a script. From level 4, the script may learn more than the state knows. */
 static void count_subscribers(struct script_run *run)
 {
-    const struct script_node *node = run->f->script_node;
+    const struct script_node *node = run->cx->script_node;
     const struct command *c = &run->command;
     if ((c->op != OP_PUBLISH && c->op != OP_SPUBLISH) || run->level < LEVEL_FOURTH || node == NULL ||
         run->out.base[0] != OUTCOME_INT)
         return;
     run->out.len = 0;
     outcome_int(&run->out,
-                inputs_pass_number(run->f, node->count_subscribers(node->ctx, c->args[0], c->op == OP_SPUBLISH)));
+                inputs_pass_number(run->cx, node->count_subscribers(node->ctx, c->args[0], c->op == OP_SPUBLISH)));
 }
 
 /* Run what is encoded; its outcome is in run->out. */
 static void run_encoded(lua_State *L, struct script_run *run)
 {
-    struct outcome_buf *out = run->f->out;
+    struct outcome_buf *out = run->cx->out;
     if (op_is_write(run->command.op))
         end_trial(L);
     if (run->lacks_space && op_adds_data(&run->command))
         script_stop(L, SCRIPT_STOP_SPACE);
-    const struct effects *e = run->f->effects;
+    const struct effects *e = run->cx->effects;
     if (e != NULL && e->is_recording && e->recorded.len + run->encoded.len > e->quota_room &&
         op_adds_data(&run->command))
         script_stop(L, SCRIPT_STOP_QUOTA);
     script_require_budget(L, op_is_write(run->command.op) ? 2 * run->encoded.len : 0); /* A row and the record. */
-    uint64_t cost = cost_of(run->f, &run->command), written = run->savepoint.undo.written;
+    uint64_t cost = cost_of(run->cx, &run->command), written = run->savepoint.undo.written;
     run->out.len = 0;
-    bool at_once = run->f->at_once;
-    run->f->out = &run->out;
-    run->f->at_once = true;
-    if (run->f->effects != NULL || inputs_is_rerun(run->f))
-        effects_run(run->f, &run->command, buf_bytes(&run->encoded));
+    bool at_once = run->cx->at_once;
+    run->cx->out = &run->out;
+    run->cx->at_once = true;
+    if (run->cx->effects != NULL || inputs_is_rerun(run->cx))
+        effects_run(run->cx, &run->command, buf_bytes(&run->encoded));
     else
-        family_run(run->f, &run->command);
-    run->f->at_once = at_once;
-    run->f->out = out;
+        op_run(run->cx, &run->command);
+    run->cx->at_once = at_once;
+    run->cx->out = out;
     if (run->out.failed || run->savepoint.undo.failed)
         script_stop(L, SCRIPT_STOP_SYSTEM);
-    if (run->f->must_roll_back)
+    if (run->cx->must_roll_back)
         script_stop(L, script_budget_stop(run, SCRIPT_STOP_FOOTPRINT));
     if (run->savepoint.undo.len > SCRIPT_UNDO_BYTES_MAX)
         script_stop(L, SCRIPT_STOP_UNDO);
@@ -351,15 +352,15 @@ static void run_encoded(lua_State *L, struct script_run *run)
 
 static bool ask_node(lua_State *L, struct script_run *run, const struct bytes *args, size_t n)
 {
-    const struct script_node *node = run->f->script_node;
+    const struct script_node *node = run->cx->script_node;
     end_trial(L);
     run->out.len = 0;
-    if (node == NULL || !node->ask(node->ctx, run->f->caller.rights, args, n, &run->out))
+    if (node == NULL || !node->ask(node->ctx, run->cx->caller.rights, args, n, &run->out))
         return false;
-    inputs_pass(run->f, &run->out);
+    inputs_pass(run->cx, &run->out);
     if (run->out.failed)
         script_stop(L, SCRIPT_STOP_SYSTEM);
-    work_report(&run->f->work);
+    work_report(&run->cx->work);
     script_charge(L, run->out.len / CALL_BYTES_A_STEP);
     return true;
 }
@@ -370,16 +371,16 @@ static const char *prepare(lua_State *L, struct script_run *run, const struct by
 {
     struct script_request r = {.args = args,
                                .n = n,
-                               .database = run->f->database,
+                               .database = run->cx->database,
                                .level = run->level,
                                .proto = has_resp3_types(L) ? 3 : 2,
-                               .value_bytes_max = run->f->value_bytes_max,
+                               .value_bytes_max = run->cx->value_bytes_max,
                                .wall_ms = run->wall_ms,
                                .chance = script_chance(&run->chance)};
     bool writes = false;
     size_t used;
     run->encoded.len = 0;
-    enum script_verdict verdict = run->f->host->encode(&r, &run->encoded, &writes, error);
+    enum script_verdict verdict = run->cx->host->encode(&r, &run->encoded, &writes, error);
     if (run->encoded.failed)
         script_stop(L, SCRIPT_STOP_SYSTEM);
     if (verdict == SCRIPT_ASKS_NODE)
@@ -400,20 +401,20 @@ static const char *prepare(lua_State *L, struct script_run *run, const struct by
  * level 4 it stands still, because every node must get the same result. */
 static uint64_t report_and_check_limit(void *ctx)
 {
-    struct family *f = ctx;
-    work_report(&f->work);
-    return f->level >= LEVEL_FOURTH && work_is_over_limit(&f->work) ? UINT64_MAX : 1;
+    struct op_context *cx = ctx;
+    work_report(&cx->work);
+    return cx->level >= LEVEL_FOURTH && work_is_over_limit(&cx->work) ? UINT64_MAX : 1;
 }
 
 static const char *forbids(lua_State *L, const struct bytes *args, size_t n)
 {
-    struct family *f = script_of(L)->f;
-    if (f->caller.rights.len == 0)
+    struct op_context *cx = script_of(L)->cx;
+    if (cx->caller.rights.len == 0)
         return NULL;
-    script_charge(L, n * f->caller.rights.len / CALL_BYTES_A_STEP);
-    struct slice slice = {report_and_check_limit, f, .length_us = 1, .begun_us = 1};
+    script_charge(L, n * cx->caller.rights.len / CALL_BYTES_A_STEP);
+    struct slice slice = {report_and_check_limit, cx, .length_us = 1, .begun_us = 1};
     glob_use_slice(&slice);
-    const char *why = f->host->forbids(f->caller.rights, args, n, script_of(L)->level);
+    const char *why = cx->host->forbids(cx->caller.rights, args, n, script_of(L)->level);
     glob_use_slice(NULL);
     if (slice.is_over)
         script_charge(L, 1); /* Stops the script. */
@@ -423,12 +424,12 @@ static const char *forbids(lua_State *L, const struct bytes *args, size_t n)
 int script_acl_check_cmd(lua_State *L)
 {
     const struct script_run *run = script_of(L);
-    bool is_restricted = run->f->caller.rights.len > 0, checks_name = run->level >= LEVEL_THIRD;
+    bool is_restricted = run->cx->caller.rights.len > 0, checks_name = run->level >= LEVEL_THIRD;
     int n = is_restricted || checks_name ? lua_gettop(L) : 0;
     struct bytes *args = n > 0 ? lua_newuserdatauv(L, (size_t)n * sizeof *args, 0) : NULL;
     for (int i = 1; i <= n; i++)
         luaL_argcheck(L, take_arg(L, i, &args[i - 1]), i, "a string or a number is expected");
-    if (checks_name && (n == 0 || !run->f->host->has_command(args[0], run->level)))
+    if (checks_name && (n == 0 || !run->cx->host->has_command(args[0], run->level)))
         return command_failed(L, true, "ERR Invalid command passed to redis.acl_check_cmd()");
     lua_pushboolean(L, n == 0 || !is_restricted || forbids(L, args, (size_t)n) == NULL);
     return 1;
@@ -438,9 +439,9 @@ int script_acl_check_cmd(lua_State *L)
 static int reject_command(lua_State *L, bool raise, const struct bytes *args, size_t n, const char *why)
 {
     struct script_run *run = script_of(L);
-    const struct script_host *host = run->f->host;
+    const struct script_host *host = run->cx->host;
     if (run->level >= LEVEL_THIRD && n > 0 && host->changes_jobs != NULL && host->changes_jobs(args, n))
-        run->f->all_or_nothing = true;
+        run->cx->all_or_nothing = true;
     return command_failed(L, raise, why);
 }
 

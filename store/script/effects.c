@@ -151,13 +151,13 @@ static int decode_whole(struct bytes command, struct command *c)
     return rc == 0 && used != command.len ? COMMAND_EMALFORMED : rc;
 }
 
-int effects_begin_recording(struct family *f, struct bytes command, size_t room, struct command *c)
+int effects_begin_recording(struct op_context *cx, struct bytes command, size_t room, struct command *c)
 {
-    struct effects *e = f->effects;
+    struct effects *e = cx->effects;
     e->is_recording = true;
     e->blocked_sha[0] = '\0';
-    e->revision = *f->revision;
-    e->state_hash = rows_state_hash(f->rows);
+    e->revision = *cx->revision;
+    e->state_hash = rows_state_hash(cx->rows);
     e->command_len = command.len;
     e->time = (struct script_time){0};
     e->command.len = e->recorded.len = e->n_scripts = 0;
@@ -190,11 +190,11 @@ static void add_field(struct buf *b, struct bytes field)
     buf_append(b, field.base, field.len);
 }
 
-void effects_reject(struct family *f, const char *error)
+void effects_reject(struct op_context *cx, const char *error)
 {
-    outcome_refusal(f->out, REFUSAL_TEXT, error, strlen(error));
-    if (f->effects != NULL)
-        f->effects->rejection = error;
+    outcome_refusal(cx->out, REFUSAL_TEXT, error, strlen(error));
+    if (cx->effects != NULL)
+        cx->effects->rejection = error;
 }
 
 /* The record has the most work that a command can have, so that other clients get their turn after it. */
@@ -245,16 +245,16 @@ int effects_begin_replay(struct effects *e, uint64_t revision, unsigned level, s
 /* ---- Both ways ---- */
 
 /* A replay skips the script's reads, so they must leave no trace in the count of rereads. */
-static void forget_reads(struct family *f)
+static void forget_reads(struct op_context *cx)
 {
-    if (f->rereads != NULL)
-        rereads_begin(f->rereads, f->rereads->budget);
+    if (cx->rereads != NULL)
+        rereads_begin(cx->rereads, cx->rereads->budget);
 }
 
-static void run_command(struct family *f, const struct command *c)
+static void run_command(struct op_context *cx, const struct command *c)
 {
-    forget_reads(f);
-    family_run(f, c);
+    forget_reads(cx);
+    op_run(cx, c);
 }
 
 /* Into e->decoded. */
@@ -267,43 +267,43 @@ static int decode_script(struct effects *e, const struct command *placeholder)
 
 /* ---- Recording ---- */
 
-const struct command *effects_open_record(struct family *f, const struct command *placeholder)
+const struct command *effects_open_record(struct op_context *cx, const struct command *placeholder)
 {
-    struct effects *e = f->effects;
+    struct effects *e = cx->effects;
     int rc = decode_script(e, placeholder);
     e->record_at = e->recorded.len;
-    e->work_before = f->work.done;
-    e->ready_before = *f->ready;
-    f->out->failed = f->out->failed || rc == COMMAND_ENOMEM || buf_extend(&e->recorded, RECORD_HEAD_BYTES) == NULL;
-    if (rc == 0 && !f->out->failed)
+    e->work_before = cx->work.done;
+    e->ready_before = *cx->ready;
+    cx->out->failed = cx->out->failed || rc == COMMAND_ENOMEM || buf_extend(&e->recorded, RECORD_HEAD_BYTES) == NULL;
+    if (rc == 0 && !cx->out->failed)
         return &e->decoded;
-    family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
+    op_refuse(cx, REFUSAL_UNKNOWN_COMMAND);
     return NULL;
 }
 
 /* Differs after every command that has changed a row, sent an event or a message, or woken a waiter. */
-static uint64_t state_sum(const struct family *f)
+static uint64_t state_sum(const struct op_context *cx)
 {
-    return rows_state_hash(f->rows) + (*f->revision << 32) + rows_footprint(f->rows) + f->ready->lists.len +
-           f->ready->wakeups.len;
+    return rows_state_hash(cx->rows) + (*cx->revision << 32) + rows_footprint(cx->rows) + cx->ready->lists.len +
+           cx->ready->wakeups.len;
 }
 
-void effects_run(struct family *f, const struct command *c, struct bytes encoded)
+void effects_run(struct op_context *cx, const struct command *c, struct bytes encoded)
 {
-    struct effects *e = f->effects;
+    struct effects *e = cx->effects;
     uint8_t work[4];
     if (!op_is_write(c->op)) {
-        family_run(f, c);
+        op_run(cx, c);
         return;
     }
     if (e == NULL) {
-        run_command(f, c);
+        run_command(cx, c);
         return;
     }
-    uint64_t before = state_sum(f);
-    little_put_u32(work, (uint32_t)(f->work.done - e->work_before));
-    run_command(f, c);
-    if (state_sum(f) == before)
+    uint64_t before = state_sum(cx);
+    little_put_u32(work, (uint32_t)(cx->work.done - e->work_before));
+    run_command(cx, c);
+    if (state_sum(cx) == before)
         return;
     buf_append(&e->recorded, work, sizeof work);
     buf_append(&e->recorded, encoded.base, encoded.len);
@@ -324,32 +324,32 @@ void effects_reserve(struct effects *e, size_t bytes)
     e->recorded_max -= bytes;
 }
 
-void effects_drop_writes(struct family *f)
+void effects_drop_writes(struct op_context *cx)
 {
-    struct effects *e = f->effects;
+    struct effects *e = cx->effects;
     e->recorded.len = e->record_at + RECORD_HEAD_BYTES;
-    f->ready->lists.len = e->ready_before.lists.len;
-    f->ready->wakeups.len = e->ready_before.wakeups.len;
+    cx->ready->lists.len = e->ready_before.lists.len;
+    cx->ready->wakeups.len = e->ready_before.wakeups.len;
 }
 
-static bool omits_reply(const struct family *f, size_t len)
+static bool omits_reply(const struct op_context *cx, size_t len)
 {
-    const struct script_inputs *inputs = f->script_inputs;
+    const struct script_inputs *inputs = cx->script_inputs;
     if (inputs == NULL || inputs->noted.full || inputs->noted.failed)
         return false;
     return len > inputs->noted.len + LOGGED_REPLY_BYTES_MAX &&
-           (f->once_session == 0 || len > SESSION_ANSWERS_BYTES_MAX);
+           (cx->once_session == 0 || len > SESSION_ANSWERS_BYTES_MAX);
 }
 
-static void add_reply(struct family *f, struct bytes reply)
+static void add_reply(struct op_context *cx, struct bytes reply)
 {
-    struct buf *b = &f->effects->recorded;
+    struct buf *b = &cx->effects->recorded;
     uint8_t head[4 + OMITTED_AT_INPUTS] = {0};
-    if (!omits_reply(f, reply.len)) {
+    if (!omits_reply(cx, reply.len)) {
         add_field(b, reply);
         return;
     }
-    const struct outcome_buf *inputs = &f->script_inputs->noted;
+    const struct outcome_buf *inputs = &cx->script_inputs->noted;
     little_put_u32(head, (uint32_t)(OMITTED_AT_INPUTS + inputs->len));
     little_put_u32(head + 4 + OMITTED_AT_LEN, (uint32_t)reply.len);
     little_put_u64(head + 4 + OMITTED_AT_HASH, XXH3_64bits(reply.base, reply.len));
@@ -357,25 +357,25 @@ static void add_reply(struct family *f, struct bytes reply)
     buf_append(b, inputs->base, inputs->len);
 }
 
-void effects_close_record(struct family *f, struct bytes stored_change, size_t reply_at)
+void effects_close_record(struct op_context *cx, struct bytes stored_change, size_t reply_at)
 {
-    struct effects *e = f->effects;
-    if (f->out->failed || e->recorded.failed) {
-        f->out->failed = true;
+    struct effects *e = cx->effects;
+    if (cx->out->failed || e->recorded.failed) {
+        cx->out->failed = true;
         return;
     }
     uint8_t *head = e->recorded.base + e->record_at;
-    little_put_u64(head + AT_REVISION, *f->revision);
-    little_put_u64(head + AT_HASH, rows_state_hash(f->rows));
-    little_put_u64(head + AT_FOOTPRINT, rows_footprint(f->rows));
-    e->script_work += f->work.done - e->work_before;
-    little_put_u64(head + AT_WORK, f->work.done - e->work_before);
+    little_put_u64(head + AT_REVISION, *cx->revision);
+    little_put_u64(head + AT_HASH, rows_state_hash(cx->rows));
+    little_put_u64(head + AT_FOOTPRINT, rows_footprint(cx->rows));
+    e->script_work += cx->work.done - e->work_before;
+    little_put_u64(head + AT_WORK, cx->work.done - e->work_before);
     little_put_u32(head + AT_WRITES_LEN, (uint32_t)(effects_record_bytes(e) - RECORD_HEAD_BYTES));
     e->recorded_max += stored_change.len; /* It was reserved. */
     add_field(&e->recorded, stored_change);
-    add_reply(f, bytes_at(f->out->base + reply_at, f->out->len - reply_at));
-    forget_reads(f);
-    stored_apply(f, stored_change);
+    add_reply(cx, bytes_at(cx->out->base + reply_at, cx->out->len - reply_at));
+    forget_reads(cx);
+    stored_apply(cx, stored_change);
 }
 
 /* ---- Replaying ---- */
@@ -412,16 +412,17 @@ static bool take_record(struct bytes *from, unsigned level, struct record *ret)
     bool is_omitted = level >= LEVEL_FIFTH && ret->reply.len >= OMITTED_AT_INPUTS && ret->reply.base[0] == 0;
     ret->omitted_len = is_omitted ? little_u32(ret->reply.base + OMITTED_AT_LEN) : 0;
     if (is_omitted)
-        return ret->omitted_len > LOGGED_REPLY_BYTES_MAX && ret->omitted_len <= FAMILY_BATCH_BYTES_MAX;
+        return ret->omitted_len > LOGGED_REPLY_BYTES_MAX && ret->omitted_len <= OP_BATCH_REPLIES_BYTES_MAX;
     return ret->reply.base[0] != OUTCOME_LATER && outcome_span(ret->reply.base, ret->reply.len) == ret->reply.len;
 }
 
-const struct command *effects_find_rerun(struct family *f, const struct command *placeholder, struct bytes *ret_inputs)
+const struct command *effects_find_rerun(struct op_context *cx, const struct command *placeholder,
+                                         struct bytes *ret_inputs)
 {
-    struct effects *e = f->effects;
+    struct effects *e = cx->effects;
     struct bytes records = e->records;
     struct record r;
-    if (e->original.len == 0 || !take_record(&records, f->level, &r) || r.omitted_len == 0)
+    if (e->original.len == 0 || !take_record(&records, cx->level, &r) || r.omitted_len == 0)
         return NULL;
     if (e->n_scripts == 0) {
         struct buf unused = {0};
@@ -432,14 +433,14 @@ const struct command *effects_find_rerun(struct family *f, const struct command 
     return decode_script(e, placeholder) == 0 ? &e->decoded : NULL;
 }
 
-static void put_reply(struct family *f, const struct record *r, size_t at)
+static void put_reply(struct op_context *cx, const struct record *r, size_t at)
 {
-    struct outcome_buf *out = f->out;
+    struct outcome_buf *out = cx->out;
     if (r->omitted_len == 0) {
         outcome_append(out, r->reply.base, r->reply.len);
         return;
     }
-    f->effects->has_omitted = true;
+    cx->effects->has_omitted = true;
     if (out->len - at == r->omitted_len &&
         XXH3_64bits(out->base + at, r->omitted_len) == little_u64(r->reply.base + OMITTED_AT_HASH))
         return;
@@ -447,9 +448,9 @@ static void put_reply(struct family *f, const struct record *r, size_t at)
     outcome_padded_refusal(out, REFUSAL_REPLY_OMITTED, r->omitted_len);
 }
 
-static bool replay_write(struct family *f, struct bytes *writes)
+static bool replay_write(struct op_context *cx, struct bytes *writes)
 {
-    struct effects *e = f->effects;
+    struct effects *e = cx->effects;
     size_t used;
     const uint8_t *work = take(writes, 4);
     int rc = work != NULL ? command_decode(writes->base, writes->len, &e->decoded, &used) : COMMAND_EMALFORMED;
@@ -457,53 +458,53 @@ static bool replay_write(struct family *f, struct bytes *writes)
     if (rc != 0 || op_is(e->decoded.op, TRAIT_NO_SCRIPT | TRAIT_ALONE))
         return false;
     take(writes, used);
-    f->work.done = e->work_before + little_u32(work);
+    cx->work.done = e->work_before + little_u32(work);
     e->out.len = 0;
-    run_command(f, &e->decoded);
-    return !e->out.failed && !f->must_roll_back;
+    run_command(cx, &e->decoded);
+    return !e->out.failed && !cx->must_roll_back;
 }
 
 /* The savepoint is also needed when all goes well, because writes measure its undo log. */
-static bool replay_writes(struct family *f, const struct record *r)
+static bool replay_writes(struct op_context *cx, const struct record *r)
 {
-    struct effects *e = f->effects;
-    struct outcome_buf *out = f->out;
+    struct effects *e = cx->effects;
+    struct outcome_buf *out = cx->out;
     struct savepoint savepoint;
-    bool at_once = f->at_once, ok = true;
-    savepoint_begin(&savepoint, f);
-    f->out = &e->out;
-    f->at_once = true;
-    f->depth++;
+    bool at_once = cx->at_once, ok = true;
+    savepoint_begin(&savepoint, cx);
+    cx->out = &e->out;
+    cx->at_once = true;
+    cx->depth++;
     for (struct bytes writes = r->writes; ok && writes.len > 0;)
-        ok = replay_write(f, &writes);
-    f->depth--;
-    f->at_once = at_once;
-    f->out = out;
+        ok = replay_write(cx, &writes);
+    cx->depth--;
+    cx->at_once = at_once;
+    cx->out = out;
     out->failed = out->failed || e->out.failed;
     if (e->out.cap > BUFFER_KEPT_BYTES)
         outcome_buf_release(&e->out);
-    savepoint_end(&savepoint, f, !ok);
+    savepoint_end(&savepoint, cx, !ok);
     return ok;
 }
 
-void effects_replay(struct family *f, size_t reply_at)
+void effects_replay(struct op_context *cx, size_t reply_at)
 {
-    struct effects *e = f->effects;
+    struct effects *e = cx->effects;
     struct record r;
-    e->work_before = f->work.done;
-    if (!take_record(&e->records, f->level, &r) || !replay_writes(f, &r)) {
-        f->out->len = reply_at;
+    e->work_before = cx->work.done;
+    if (!take_record(&e->records, cx->level, &r) || !replay_writes(cx, &r)) {
+        cx->out->len = reply_at;
         e->mismatches++;
-        family_refuse(f, REFUSAL_SCRIPT_MISMATCH);
+        op_refuse(cx, REFUSAL_SCRIPT_MISMATCH);
         return;
     }
     uint64_t work = little_u64(r.head + AT_WORK);
     e->mismatches +=
-        *f->revision != little_u64(r.head + AT_REVISION) || rows_state_hash(f->rows) != little_u64(r.head + AT_HASH);
+        *cx->revision != little_u64(r.head + AT_REVISION) || rows_state_hash(cx->rows) != little_u64(r.head + AT_HASH);
     e->script_work += work;
-    f->work.done = e->work_before + work;
-    rows_footprint_set(f->rows, (size_t)little_u64(r.head + AT_FOOTPRINT));
-    put_reply(f, &r, reply_at);
-    forget_reads(f);
-    stored_apply(f, r.stored_change);
+    cx->work.done = e->work_before + work;
+    rows_footprint_set(cx->rows, (size_t)little_u64(r.head + AT_FOOTPRINT));
+    put_reply(cx, &r, reply_at);
+    forget_reads(cx);
+    stored_apply(cx, r.stored_change);
 }

@@ -22,7 +22,7 @@
  * A write can depend on the meters of work and footprint, so a replay sets them to what the dry run has seen.
  * The revisions and the hash only detect faults: a node whose state differs still applies the effects, as the others do. */
 #pragma once
-#include "store/context/family.h"
+#include "store/context/op.h"
 #include "store/coordination/wait.h"
 #include "store/script/script.h"
 #include "store/script/script_time.h"
@@ -65,7 +65,7 @@ void effects_add_cut(struct buf *batch);
 /* Both prepare a command of the log, and decode its form with placeholders into *c. They return 0, COMMAND_ENOMEM, or
  * COMMAND_EMALFORMED if the batch must be cut before the command. */
 /* `room` is the limit on the length of the resulting OP_EFFECTS. */
-int effects_begin_recording(struct family *f, struct bytes command, size_t room, struct command *c);
+int effects_begin_recording(struct op_context *cx, struct bytes command, size_t room, struct command *c);
 /* *c is a command that is OP_EFFECTS or has a script. */
 int effects_begin_replay(struct effects *e, uint64_t revision, unsigned level, struct command *c);
 /* Replaces the command that is being recorded, *c, by one placeholder with the same user. */
@@ -76,26 +76,27 @@ void effects_end_recording(struct effects *e, struct command *c, struct buf *bat
 /* Replies to a script with a temporary error, a string constant. In a dry run, the log then gets only that error instead
  * of the whole command: no part of a transaction runs, and ONCE stores nothing. The state of the dry run no longer
  * matches the log, so no further command may be recorded. */
-void effects_reject(struct family *f, const char *error);
+void effects_reject(struct op_context *cx, const char *error);
 
-/* ---- One script. f->effects is not NULL. ---- */
+/* ---- One script. cx->effects is not NULL. ---- */
 
 /* Starts a record, and returns the script that the placeholder stands for. NULL: an error has been replied. */
-const struct command *effects_open_record(struct family *f, const struct command *placeholder);
+const struct command *effects_open_record(struct op_context *cx, const struct command *placeholder);
 /* Runs a command of the script, and records it if it has changed something or sent an event. A rerun, for which
- * f->effects is NULL, records nothing. */
-void effects_run(struct family *f, const struct command *c, struct bytes encoded);
+ * cx->effects is NULL, records nothing. */
+void effects_run(struct op_context *cx, const struct command *c, struct bytes encoded);
 /* The size of the current record, and how many more bytes the log entry has room for. */
 size_t effects_record_bytes(const struct effects *e);
 size_t effects_room(const struct effects *e);
 /* Keeps room for the change of the stored scripts, which is at most effects_room() bytes long. */
 void effects_reserve(struct effects *e, size_t bytes);
 /* The script has been rolled back. */
-void effects_drop_writes(struct family *f);
-/* Applies the change of the stored scripts, and ends the record. The reply begins at offset reply_at of f->out. */
-void effects_close_record(struct family *f, struct bytes stored_change, size_t reply_at);
+void effects_drop_writes(struct op_context *cx);
+/* Applies the change of the stored scripts, and ends the record. The reply begins at offset reply_at of cx->out. */
+void effects_close_record(struct op_context *cx, struct bytes stored_change, size_t reply_at);
 
 /* On the origin: the script of the next record if its reply is omitted, and its inputs. Otherwise NULL. */
-const struct command *effects_find_rerun(struct family *f, const struct command *placeholder, struct bytes *ret_inputs);
-/* Applies the next record, and writes its reply at offset reply_at of f->out, where a rerun has left its own. */
-void effects_replay(struct family *f, size_t reply_at);
+const struct command *effects_find_rerun(struct op_context *cx, const struct command *placeholder,
+                                         struct bytes *ret_inputs);
+/* Applies the next record, and writes its reply at offset reply_at of cx->out, where a rerun has left its own. */
+void effects_replay(struct op_context *cx, size_t reply_at);

@@ -8,33 +8,33 @@ static struct bytes take(struct script_inputs *inputs)
     return next;
 }
 
-void inputs_pass(struct family *f, struct outcome_buf *value)
+void inputs_pass(struct op_context *cx, struct outcome_buf *value)
 {
-    if (inputs_is_rerun(f)) {
-        struct bytes noted = take(f->script_inputs);
+    if (inputs_is_rerun(cx)) {
+        struct bytes noted = take(cx->script_inputs);
         if (noted.len == 0)
             return;
         value->len = 0;
         outcome_append(value, noted.base, noted.len);
-    } else if (f->script_inputs != NULL) {
-        outcome_append(&f->script_inputs->noted, value->base, value->len);
+    } else if (cx->script_inputs != NULL) {
+        outcome_append(&cx->script_inputs->noted, value->base, value->len);
     }
 }
 
-int64_t inputs_pass_number(struct family *f, int64_t n)
+int64_t inputs_pass_number(struct op_context *cx, int64_t n)
 {
     struct outcome o;
-    if (inputs_is_rerun(f)) {
-        struct bytes noted = take(f->script_inputs);
+    if (inputs_is_rerun(cx)) {
+        struct bytes noted = take(cx->script_inputs);
         return outcome_next(noted.base, noted.len, &o) > 0 && o.tag == OUTCOME_INT ? o.n : n;
     }
-    if (f->script_inputs != NULL)
-        outcome_int(&f->script_inputs->noted, n);
+    if (cx->script_inputs != NULL)
+        outcome_int(&cx->script_inputs->noted, n);
     return n;
 }
 
-void inputs_forbid_rerun(struct family *f)
+void inputs_forbid_rerun(struct op_context *cx)
 {
-    if (f->script_inputs != NULL)
-        f->script_inputs->noted.full = true;
+    if (cx->script_inputs != NULL)
+        cx->script_inputs->noted.full = true;
 }

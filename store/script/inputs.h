@@ -2,7 +2,7 @@
  * counts of PUBLISH. A dry run notes these inputs, so that another node can run the script again and get the same
  * reply (effects.h). */
 #pragma once
-#include "store/context/family.h"
+#include "store/context/op.h"
 
 #define SCRIPT_INPUTS_BYTES_MAX (64u << 10)
 
@@ -13,12 +13,12 @@ struct script_inputs {
 };
 
 /* A dry run notes the outcome in *value. A rerun replaces it by the noted one. */
-void inputs_pass(struct family *f, struct outcome_buf *value);
-int64_t inputs_pass_number(struct family *f, int64_t n);
+void inputs_pass(struct op_context *cx, struct outcome_buf *value);
+int64_t inputs_pass_number(struct op_context *cx, int64_t n);
 /* The script depends on something that cannot be noted. */
-void inputs_forbid_rerun(struct family *f);
+void inputs_forbid_rerun(struct op_context *cx);
 
-static inline bool inputs_is_rerun(const struct family *f)
+static inline bool inputs_is_rerun(const struct op_context *cx)
 {
-    return f->script_inputs != NULL && f->script_inputs->is_rerun;
+    return cx->script_inputs != NULL && cx->script_inputs->is_rerun;
 }

@@ -20,7 +20,7 @@ static void on_instructions(lua_State *L, lua_Debug *ar)
         limits_set_hook(L);
     run->refund -= refund;
     watchdog_feed(&run->watchdog);
-    work_report(&run->f->work);
+    work_report(&run->cx->work);
     script_charge(L, step - refund);
 }
 
@@ -32,11 +32,11 @@ void limits_set_hook(lua_State *L)
 void limits_report(lua_State *L)
 {
     struct script_run *run = script_of(L);
-    run->f->work.done += run->unreported / ESTIMATED_UNITS_A_UNIT;
+    run->cx->work.done += run->unreported / ESTIMATED_UNITS_A_UNIT;
     run->unreported = 0;
     run->watchdog.has_ticked = false;
     watchdog_feed(&run->watchdog);
-    work_report(&run->f->work);
+    work_report(&run->cx->work);
     script_charge(L, 0);
 }
 
@@ -49,7 +49,7 @@ void *limits_allocate(void *ctx, void *ptr, size_t old_size, size_t size)
         if (is_string && size > run->longest_string)
             run->longest_string = size;
         watchdog_start(&run->watchdog);
-        work_report(&run->f->work);
+        work_report(&run->cx->work);
     }
     return state_allocate(run, ptr, old_size, size);
 }

@@ -39,10 +39,10 @@ void script_charge(lua_State *L, uint64_t cost)
 {
     struct script_run *run = script_of(L);
     run->cost += cost;
-    work_add(&run->f->work, cost);
+    work_add(&run->cx->work, cost);
     if (run->cost > COST_MAX)
         script_stop(L, SCRIPT_STOP_COST);
-    if (work_is_over_limit(&run->f->work))
+    if (work_is_over_limit(&run->cx->work))
         script_stop(L, SCRIPT_STOP_WORK);
     if (run->stop != SCRIPT_RUNS)
         script_stop(L, run->stop);
@@ -50,7 +50,7 @@ void script_charge(lua_State *L, uint64_t cost)
 
 enum script_stop script_check_effects(const struct script_run *run, size_t more_bytes)
 {
-    const struct effects *e = run->f->effects;
+    const struct effects *e = run->cx->effects;
     if (e == NULL)
         return SCRIPT_RUNS;
     if (run->lacks_space && effects_record_bytes(e) + more_bytes > NO_SPACE_RECORD_BYTES_MAX)
@@ -61,11 +61,11 @@ enum script_stop script_check_effects(const struct script_run *run, size_t more_
 /* When the script has ended, Lua's memory is freed, and the record and the reply are each copied once. */
 bool script_has_budget(struct script_run *run, size_t more)
 {
-    const struct effects *e = run->f->effects;
+    const struct effects *e = run->cx->effects;
     size_t results = run->reply->len + (e != NULL ? e->recorded.len : 0);
     size_t temporary = run->bytes + run->scratch.cap + run->encoded.cap + run->out.cap;
     run->budget.script_bytes = results + (temporary > results ? temporary : results);
-    return budget_allows(run->f, more);
+    return budget_allows(run->cx, more);
 }
 
 void script_require_budget(lua_State *L, size_t more)
@@ -122,7 +122,7 @@ static const char *stop_words(enum script_stop why, unsigned level)
 
 /* Feeds the CPU time of a script into the work meter, which then enforces the time limit too. */
 struct timer {
-    struct family *f;
+    struct op_context *cx;
     struct work_observer observer;
     uint64_t work_before;
     bool has_expired, is_stalled;
@@ -132,9 +132,9 @@ struct timer {
  * that limit on a slow machine or with cold data thus keeps working. */
 static uint64_t timer_work(const struct timer *t)
 {
-    const struct script_node *node = t->f->script_node;
-    uint64_t counted = t->f->work.done - t->work_before,
-             cpu = node->cpu_work(node->ctx) / (inputs_is_rerun(t->f) ? RERUN_TIME_FACTOR : 1);
+    const struct script_node *node = t->cx->script_node;
+    uint64_t counted = t->cx->work.done - t->work_before,
+             cpu = node->cpu_work(node->ctx) / (inputs_is_rerun(t->cx) ? RERUN_TIME_FACTOR : 1);
     uint64_t earned = (SCRIPT_TIME_FACTOR_MAX - 1) * (counted < WORK_COMMAND_MAX ? counted : WORK_COMMAND_MAX);
     return t->work_before + (cpu > earned + counted ? cpu - earned : counted);
 }
@@ -143,11 +143,11 @@ static uint64_t timer_work(const struct timer *t)
 static void on_progress(void *ctx)
 {
     struct timer *t = ctx;
-    struct work *work = &t->f->work;
+    struct work *work = &t->cx->work;
     if (t->observer.progress != NULL)
         t->observer.progress(t->observer.ctx);
     uint64_t timed = timer_work(t);
-    if (timed <= work->limit && t->f->script_node->is_stalled(t->f->script_node->ctx)) {
+    if (timed <= work->limit && t->cx->script_node->is_stalled(t->cx->script_node->ctx)) {
         t->is_stalled = true;
         timed = work->limit + 1;
     }
@@ -158,9 +158,9 @@ static void on_progress(void *ctx)
 }
 
 /* NULL unless the timer of the running script has stopped it. */
-static const struct timer *expired_timer(const struct family *f)
+static const struct timer *expired_timer(const struct op_context *cx)
 {
-    const struct timer *t = f->work.observer.progress == on_progress ? f->work.observer.ctx : NULL;
+    const struct timer *t = cx->work.observer.progress == on_progress ? cx->work.observer.ctx : NULL;
     return t != NULL && t->has_expired ? t : NULL;
 }
 
@@ -199,38 +199,38 @@ static int do_answer(lua_State *L)
     return 0;
 }
 
-static void run_init(struct script_run *run, struct family *f, const struct command *c, const char *sha)
+static void run_init(struct script_run *run, struct op_context *cx, const struct command *c, const char *sha)
 {
     uint64_t seed = c->n_nums > 1 ? (uint64_t)c->nums[1] : 0;
-    *run = (struct script_run){.f = f, .resp = 2, .wall_ms = c->n_nums > 0 ? c->nums[0] : 0};
-    run->chance = seed ^ *f->revision ^ f->clock_ms << 20;
+    *run = (struct script_run){.cx = cx, .resp = 2, .wall_ms = c->n_nums > 0 ? c->nums[0] : 0};
+    run->chance = seed ^ *cx->revision ^ cx->clock_ms << 20;
     run->resize_chance = ~run->chance;
     run->hash_seed = (unsigned)script_chance(&run->resize_chance);
     run->collects = (c->flags & CMD_NX) != 0;
     /* Logs from before there were levels tell by that flag alone. */
-    run->level = run->collects && f->level < LEVEL_DATABASES ? LEVEL_DATABASES : f->level;
-    uint64_t identity = f->identity;
+    run->level = run->collects && cx->level < LEVEL_DATABASES ? LEVEL_DATABASES : cx->level;
+    uint64_t identity = cx->identity;
     if (run->level >= LEVEL_THIRD) /* The seed is part of an image, which serves many entries. */
         run->hash_seed = (unsigned)script_chance(&identity);
-    run->work_before = f->work.done;
-    run->reply = f->out;
-    run->budget.limit = inputs_is_rerun(f) ? SIZE_MAX : budget_bytes(f); /* The leader has checked it. */
-    f->budget = f->level >= LEVEL_FOURTH ? &run->budget : NULL;
+    run->work_before = cx->work.done;
+    run->reply = cx->out;
+    run->budget.limit = inputs_is_rerun(cx) ? SIZE_MAX : budget_bytes(cx); /* The leader has checked it. */
+    cx->budget = cx->level >= LEVEL_FOURTH ? &run->budget : NULL;
     run->read_only = c->op == OP_EVAL_RO;
-    run->lacks_space = f->level >= LEVEL_FOURTH && (c->flags & CMD_NO_SPACE) != 0;
+    run->lacks_space = cx->level >= LEVEL_FOURTH && (c->flags & CMD_NO_SPACE) != 0;
     memcpy(run->sha, sha, sizeof run->sha);
 }
 
 static void run_release(struct script_run *run)
 {
     if (run->level < LEVEL_FOURTH)
-        run->f->cost += run->cost;
+        run->cx->cost += run->cost;
     /* What Lua allocates can depend on addresses and on its version, so the exact point of these stops may differ
      * from node to node. Below level 4, the work meter must not. */
     if (run->level < LEVEL_FOURTH &&
         (run->stop == SCRIPT_STOP_COST || run->stop == SCRIPT_STOP_MEMORY || run->stop == SCRIPT_STOP_WORK))
-        run->f->work.reported = run->f->work.done = run->work_before + COST_MAX;
-    run->f->budget = NULL;
+        run->cx->work.reported = run->cx->work.done = run->work_before + COST_MAX;
+    run->cx->budget = NULL;
     state_close(run);
     buf_release(&run->encoded);
     buf_release(&run->scratch);
@@ -238,21 +238,21 @@ static void run_release(struct script_run *run)
     outcome_buf_release(&run->out);
 }
 
-static void refuse(struct family *f, const char *words)
+static void refuse(struct op_context *cx, const char *words)
 {
-    outcome_refusal(f->out, REFUSAL_SCRIPT, words, strlen(words));
+    outcome_refusal(cx->out, REFUSAL_SCRIPT, words, strlen(words));
 }
 
 /* The error at the top, as the answer. */
-static void refuse_with_top(struct family *f, lua_State *L)
+static void refuse_with_top(struct op_context *cx, lua_State *L)
 {
     size_t len = 0;
     const char *text = lua_tolstring(L, -1, &len);
     if (text == NULL)
-        refuse(f, f->level >= LEVEL_THIRD ? "ERR the script raised an error that is not a string"
-                                          : "ERR the script ended with an error that is no text");
+        refuse(cx, cx->level >= LEVEL_THIRD ? "ERR the script raised an error that is not a string"
+                                            : "ERR the script ended with an error that is no text");
     else
-        outcome_refusal(f->out, REFUSAL_SCRIPT, text, len < SCRIPT_ERROR_MAX ? len : SCRIPT_ERROR_MAX);
+        outcome_refusal(cx->out, REFUSAL_SCRIPT, text, len < SCRIPT_ERROR_MAX ? len : SCRIPT_ERROR_MAX);
 }
 
 /* The compiled function is at the top. */
@@ -279,40 +279,40 @@ static void refuse_stopped(struct script_run *run)
         return; /* The second run replies. */
     if (run->stop == SCRIPT_STOP_MEMORY)
         run->stop = script_budget_stop(run, run->stop);
-    if (run->stop == SCRIPT_STOP_SYSTEM && run->f->level >= LEVEL_FOURTH) {
-        effects_reject(run->f, SCRIPT_ERROR_NO_MEMORY);
+    if (run->stop == SCRIPT_STOP_SYSTEM && run->cx->level >= LEVEL_FOURTH) {
+        effects_reject(run->cx, SCRIPT_ERROR_NO_MEMORY);
         return;
     }
     if (run->stop == SCRIPT_STOP_TRIAL) {
-        outcome_nil(run->f->out); /* The store replaces the reply of the whole command. */
+        outcome_nil(run->cx->out); /* The store replaces the reply of the whole command. */
         return;
     }
     if (run->stop == SCRIPT_STOP_QUOTA) {
-        effects_reject(run->f, "MISCONF quota exceeded: the script writes more than the quota has space for, and "
-                               "nothing was changed; write less, delete data or raise the quota");
+        effects_reject(run->cx, "MISCONF quota exceeded: the script writes more than the quota has space for, and "
+                                "nothing was changed; write less, delete data or raise the quota");
         return;
     }
     if (run->stop == SCRIPT_STOP_SPACE) {
-        family_refuse(run->f, REFUSAL_SCRIPT_NO_SPACE);
+        op_refuse(run->cx, REFUSAL_SCRIPT_NO_SPACE);
         return;
     }
-    const struct timer *timer = run->stop == SCRIPT_STOP_WORK ? expired_timer(run->f) : NULL;
+    const struct timer *timer = run->stop == SCRIPT_STOP_WORK ? expired_timer(run->cx) : NULL;
     if (timer != NULL && timer->is_stalled) {
-        effects_reject(run->f, ERROR_STALLED);
+        effects_reject(run->cx, ERROR_STALLED);
         return;
     }
     if (timer != NULL)
         run->stop = SCRIPT_STOP_TIME;
     snprintf(words, sizeof words, "ERR script stopped: %s; nothing was changed. script: %s, on " SOURCE_CHUNK_NAME ".",
-             stop_words(run->stop, run->f->level), run->sha);
-    refuse(run->f, words);
+             stop_words(run->stop, run->cx->level), run->sha);
+    refuse(run->cx, words);
 }
 
 /* False: the error has been written as the reply. */
 static bool run_open(struct script_run *run, const struct state_request *request)
 {
     struct state_error error;
-    struct outcome_buf *out = run->f->out;
+    struct outcome_buf *out = run->cx->out;
     if (state_open(run, request, &error))
         return true;
     if (run->stop != SCRIPT_RUNS)
@@ -320,40 +320,40 @@ static bool run_open(struct script_run *run, const struct state_request *request
     else
         outcome_refusal(out, REFUSAL_SCRIPT, error.text.base,
                         error.text.len < SCRIPT_ERROR_MAX ? error.text.len : SCRIPT_ERROR_MAX);
-    out->failed |= run->stop == SCRIPT_STOP_SYSTEM && run->f->level < LEVEL_FOURTH;
+    out->failed |= run->stop == SCRIPT_STOP_SYSTEM && run->cx->level < LEVEL_FOURTH;
     return false;
 }
 
 static void run_compiled(struct script_run *run)
 {
-    struct family *f = run->f;
-    struct outcome_buf *out = f->out;
+    struct op_context *cx = run->cx;
+    struct outcome_buf *out = cx->out;
     size_t at = out->len;
-    const struct command *command = f->command;
-    unsigned depth = f->depth++, database = f->database;
-    savepoint_begin(&run->savepoint, f);
-    f->all_or_nothing = false;
+    const struct command *command = cx->command;
+    unsigned depth = cx->depth++, database = cx->database;
+    savepoint_begin(&run->savepoint, cx);
+    cx->all_or_nothing = false;
     int rc = execute(run->L, out);
-    f->out = out; /* An error may have leapt out of a command. */
-    f->depth = depth;
-    f->command = command;
-    family_enter(f, database);
+    cx->out = out; /* An error may have leapt out of a command. */
+    cx->depth = depth;
+    cx->command = command;
+    op_enter_database(cx, database);
     if ((rc == LUA_ERRMEM || run->short_of != 0) && run->stop == SCRIPT_RUNS)
         run->stop = SCRIPT_STOP_MEMORY;
     if (run->stop == SCRIPT_RUNS)
         run->stop = script_check_effects(run, rc == LUA_OK ? out->len - at : 0);
-    bool rolls_back = run->stop != SCRIPT_RUNS || (rc != LUA_OK && f->all_or_nothing) || inputs_is_rerun(f);
-    savepoint_end(&run->savepoint, f, rolls_back);
-    if (rolls_back && f->effects != NULL)
-        effects_drop_writes(f);
+    bool rolls_back = run->stop != SCRIPT_RUNS || (rc != LUA_OK && cx->all_or_nothing) || inputs_is_rerun(cx);
+    savepoint_end(&run->savepoint, cx, rolls_back);
+    if (rolls_back && cx->effects != NULL)
+        effects_drop_writes(cx);
     if (rc == LUA_OK && run->stop == SCRIPT_RUNS)
         return;
     out->len = at;
     if (run->stop != SCRIPT_RUNS)
         refuse_stopped(run);
     else
-        refuse_with_top(f, run->L);
-    out->failed |= run->stop == SCRIPT_STOP_SYSTEM && run->f->level < LEVEL_FOURTH;
+        refuse_with_top(cx, run->L);
+    out->failed |= run->stop == SCRIPT_STOP_SYSTEM && run->cx->level < LEVEL_FOURTH;
 }
 
 /* ---- EVAL and SCRIPT LOAD ---- */
@@ -369,91 +369,91 @@ static bool sha_from(struct bytes text, char ret[SCRIPT_SHA_LEN + 1])
 }
 
 /* Fills in the source of the request, which may point into a borrowed row. False: answered. */
-static bool find_source(struct family *f, const struct command *c, struct state_request *ret)
+static bool find_source(struct op_context *cx, const struct command *c, struct state_request *ret)
 {
     struct script_source *source = &ret->source;
-    bool by_sha = c->op != OP_SCRIPT_LOAD && (c->flags & CMD_BY_SHA) != 0, has_images = f->level >= LEVEL_THIRD;
+    bool by_sha = c->op != OP_SCRIPT_LOAD && (c->flags & CMD_BY_SHA) != 0, has_images = cx->level >= LEVEL_THIRD;
     *source = (struct script_source){.text = c->args[0]};
     if (!by_sha && !script_sha1(source->text.base, source->text.len, source->sha)) {
-        f->out->failed = true;
+        cx->out->failed = true;
         return false;
     }
     if (!by_sha && has_images)
-        work_add(&f->work, source->text.len / WORK_SHA_BYTES_A_UNIT);
-    bool all_fit = f->level >= LEVEL_FOURTH || (has_images && script_cache_fits_stored(f->script_cache, f->rows));
-    const struct row *row = !by_sha || sha_from(c->args[0], source->sha) ? stored_find(f, source->sha) : NULL;
+        work_add(&cx->work, source->text.len / WORK_SHA_BYTES_A_UNIT);
+    bool all_fit = cx->level >= LEVEL_FOURTH || (has_images && script_cache_fits_stored(cx->script_cache, cx->rows));
+    const struct row *row = !by_sha || sha_from(c->args[0], source->sha) ? stored_find(cx, source->sha) : NULL;
     if (by_sha && row == NULL) {
-        refuse(f, "NOSCRIPT No matching script. Please use EVAL.");
+        refuse(cx, "NOSCRIPT No matching script. Please use EVAL.");
         return false;
     }
     if (by_sha)
-        source->text = family_value(row);
-    if (by_sha || (row != NULL && bytes_equal(family_value(row), source->text)))
+        source->text = row_bytes(row);
+    if (by_sha || (row != NULL && bytes_equal(row_bytes(row), source->text)))
         source->version = row->version;
     ret->is_resident = all_fit && source->version != 0 && source->text.len <= SCRIPT_RESIDENT_SOURCE_BYTES_MAX;
     return true;
 }
 
-static void refuse_not_stored(struct family *f, struct bytes source)
+static void refuse_not_stored(struct op_context *cx, struct bytes source)
 {
     char text[sizeof(struct holdings_reason) + 128];
-    if (f->level < LEVEL_THIRD) {
-        refuse(f, "TOOLARGE a script of more than 1 MiB, or more than 10000 kept scripts: see SCRIPT FLUSH");
+    if (cx->level < LEVEL_THIRD) {
+        refuse(cx, "TOOLARGE a script of more than 1 MiB, or more than 10000 kept scripts: see SCRIPT FLUSH");
     } else if (source.len > SCRIPT_SOURCE_BYTES_MAX) {
-        refuse(f, "TOOLARGE the script is too large to store (limit: 1 MiB)");
+        refuse(cx, "TOOLARGE the script is too large to store (limit: 1 MiB)");
     } else {
-        uint64_t used = f->level >= LEVEL_FIFTH ? stored_count_permanent(f) : SCRIPT_KEPT_MAX;
+        uint64_t used = cx->level >= LEVEL_FIFTH ? stored_count_permanent(cx) : SCRIPT_KEPT_MAX;
         snprintf(text, sizeof text, "TOOLARGE too many stored scripts (limit: %d)%s; remove them with SCRIPT FLUSH",
-                 SCRIPT_KEPT_MAX, holdings_reason(f, HOLDING_SCRIPTS, used, SCRIPT_KEPT_MAX).text);
-        refuse(f, text);
+                 SCRIPT_KEPT_MAX, holdings_reason(cx, HOLDING_SCRIPTS, used, SCRIPT_KEPT_MAX).text);
+        refuse(cx, text);
     }
 }
 
 /* Stores a script that has compiled, or plans that in a dry run. False: a limit prevents it. */
 static bool store_source(struct script_run *run, const struct command *c, struct buf *change)
 {
-    struct family *f = run->f;
+    struct op_context *cx = run->cx;
     bool loads = c->op == OP_SCRIPT_LOAD;
-    if (f->effects == NULL)
-        return stored_add_old(f, run->sha, c->args[0], loads ? SCRIPT_KEPT_MAX : SCRIPT_KEPT_BY_EVAL_MAX);
+    if (cx->effects == NULL)
+        return stored_add_old(cx, run->sha, c->args[0], loads ? SCRIPT_KEPT_MAX : SCRIPT_KEPT_BY_EVAL_MAX);
     if (!loads)
-        stored_plan_eval(f, run->sha, c->args[0], change);
-    bool ok = !loads || stored_plan_load(f, run->sha, c->args[0], change);
-    if (change->len > effects_room(f->effects)) {
+        stored_plan_eval(cx, run->sha, c->args[0], change);
+    bool ok = !loads || stored_plan_load(cx, run->sha, c->args[0], change);
+    if (change->len > effects_room(cx->effects)) {
         run->stop = SCRIPT_STOP_EFFECTS;
         change->len = 0;
     }
-    effects_reserve(f->effects, change->len);
+    effects_reserve(cx->effects, change->len);
     return ok;
 }
 
 /* Returns whether the script has been rolled back, and is to be run again with STRINGS_CHARGED. */
-static bool run_once(struct family *f, const struct command *c, const struct state_request *request,
+static bool run_once(struct op_context *cx, const struct command *c, const struct state_request *request,
                      enum script_strings strings, struct buf *change)
 {
     struct script_run run;
-    run_init(&run, f, c, request->source.sha);
+    run_init(&run, cx, c, request->source.sha);
     run.strings = strings;
     if (run_open(&run, request)) {
-        bool may_store = c->op != OP_EVAL_RO && f->trial == TRIAL_NONE && !inputs_is_rerun(f);
+        bool may_store = c->op != OP_EVAL_RO && cx->trial == TRIAL_NONE && !inputs_is_rerun(cx);
         bool is_stored = may_store && store_source(&run, c, change);
         if (run.stop != SCRIPT_RUNS)
             refuse_stopped(&run);
         else if (c->op != OP_SCRIPT_LOAD)
             run_compiled(&run);
         else if (is_stored)
-            outcome_bulk(f->out, run.sha, SCRIPT_SHA_LEN);
+            outcome_bulk(cx->out, run.sha, SCRIPT_SHA_LEN);
         else
-            refuse_not_stored(f, c->args[0]);
+            refuse_not_stored(cx, c->args[0]);
     }
-    bool reruns = run.stop == SCRIPT_STOP_RERUN && !f->out->failed;
+    bool reruns = run.stop == SCRIPT_STOP_RERUN && !cx->out->failed;
     run_release(&run);
     return reruns;
 }
 
-static void refuse_blocked(struct family *f, const char *sha)
+static void refuse_blocked(struct op_context *cx, const char *sha)
 {
-    outcome_refusal(f->out, REFUSAL_SCRIPT_BLOCKED, sha, SCRIPT_SHA_LEN);
+    outcome_refusal(cx->out, REFUSAL_SCRIPT_BLOCKED, sha, SCRIPT_SHA_LEN);
 }
 
 static bool find_sha(const struct command *c, char ret[SCRIPT_SHA_LEN + 1])
@@ -464,10 +464,10 @@ static bool find_sha(const struct command *c, char ret[SCRIPT_SHA_LEN + 1])
     return by_sha ? sha_from(c->args[0], ret) : script_sha1(c->args[0].base, c->args[0].len, ret);
 }
 
-int script_reject_blocked(struct family *f, struct command *c)
+int script_reject_blocked(struct op_context *cx, struct command *c)
 {
-    const struct script_node *node = f->script_node;
-    struct effects *e = f->effects;
+    const struct script_node *node = cx->script_node;
+    struct effects *e = cx->effects;
     char sha[SCRIPT_SHA_LEN + 1];
     size_t used, n = node != NULL && node->is_blocked(node->ctx, NULL) ? e->n_scripts : 0;
     for (size_t i = 0; i < n; i++) {
@@ -480,20 +480,20 @@ int script_reject_blocked(struct family *f, struct command *c)
     return 0;
 }
 
-static void run_timed(struct family *f, const struct command *c, const struct state_request *request,
+static void run_timed(struct op_context *cx, const struct command *c, const struct state_request *request,
                       struct buf *change)
 {
-    const struct script_node *node = f->script_node;
-    struct timer timer = {.f = f, .observer = f->work.observer, .work_before = f->work.done};
-    if (f->effects == NULL && !inputs_is_rerun(f) && node->is_blocked(node->ctx, request->source.sha)) {
-        refuse_blocked(f, request->source.sha);
+    const struct script_node *node = cx->script_node;
+    struct timer timer = {.cx = cx, .observer = cx->work.observer, .work_before = cx->work.done};
+    if (cx->effects == NULL && !inputs_is_rerun(cx) && node->is_blocked(node->ctx, request->source.sha)) {
+        refuse_blocked(cx, request->source.sha);
         return;
     }
     node->begin(node->ctx, request->source.sha, c->op != OP_SCRIPT_LOAD);
-    f->work.observer = (struct work_observer){on_progress, &timer};
-    run_once(f, c, request, STRINGS_FREE, change);
-    f->work.observer = timer.observer;
-    f->work.done = timer_work(&timer);
+    cx->work.observer = (struct work_observer){on_progress, &timer};
+    run_once(cx, c, request, STRINGS_FREE, change);
+    cx->work.observer = timer.observer;
+    cx->work.done = timer_work(&timer);
     node->end(node->ctx);
 }
 
@@ -510,73 +510,73 @@ static bool read_arguments(const struct command *c, struct state_request *ret)
 }
 
 /* Other nodes run the script of a log entry, so this node must not continue without it. */
-static void refuse_without_seed(struct family *f)
+static void refuse_without_seed(struct op_context *cx)
 {
-    bool is_in_log = f->ready != NULL;
-    refuse(f, SCRIPT_ERROR_NO_SEED);
-    f->lacks_hash_seed = is_in_log;
-    f->out->failed |= is_in_log;
+    bool is_in_log = cx->ready != NULL;
+    refuse(cx, SCRIPT_ERROR_NO_SEED);
+    cx->lacks_hash_seed = is_in_log;
+    cx->out->failed |= is_in_log;
 }
 
 /* Ends a trial if the call changes the stored scripts. */
-static bool has_trial_ended(struct family *f, const struct command *c, const struct state_request *request)
+static bool has_trial_ended(struct op_context *cx, const struct command *c, const struct state_request *request)
 {
     struct buf change = {0};
-    if (f->trial == TRIAL_RUNS && c->op == OP_EVAL)
-        stored_plan_eval(f, request->source.sha, c->args[0], &change);
+    if (cx->trial == TRIAL_RUNS && c->op == OP_EVAL)
+        stored_plan_eval(cx, request->source.sha, c->args[0], &change);
     if (change.len > 0)
-        f->trial = TRIAL_STORES;
+        cx->trial = TRIAL_STORES;
     buf_release(&change);
-    return f->trial > TRIAL_RUNS;
+    return cx->trial > TRIAL_RUNS;
 }
 
 /* `change` gets the planned change of the stored scripts in a dry run. */
-static void run_script(struct family *f, const struct command *c, struct buf *change)
+static void run_script(struct op_context *cx, const struct command *c, struct buf *change)
 {
     struct state_request request = {0};
-    bool runs = c->op != OP_SCRIPT_LOAD, watches_strings = runs && f->work.limit != 0 && f->level < LEVEL_FOURTH;
-    if (runs && (f->host == NULL || !read_arguments(c, &request))) {
-        family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
+    bool runs = c->op != OP_SCRIPT_LOAD, watches_strings = runs && cx->work.limit != 0 && cx->level < LEVEL_FOURTH;
+    if (runs && (cx->host == NULL || !read_arguments(c, &request))) {
+        op_refuse(cx, REFUSAL_UNKNOWN_COMMAND);
         return;
     }
-    if (!find_source(f, c, &request))
+    if (!find_source(cx, c, &request))
         return;
-    if (f->level < LEVEL_FOURTH && !script_can_seed_lua())
-        refuse_without_seed(f);
-    else if (has_trial_ended(f, c, &request))
-        outcome_nil(f->out);
-    else if (f->level >= LEVEL_FOURTH && f->script_node != NULL)
-        run_timed(f, c, &request, change);
-    else if (run_once(f, c, &request, watches_strings ? STRINGS_WATCHED : STRINGS_FREE, change) &&
-             find_source(f, c, &request))
-        run_once(f, c, &request, STRINGS_CHARGED, change);
+    if (cx->level < LEVEL_FOURTH && !script_can_seed_lua())
+        refuse_without_seed(cx);
+    else if (has_trial_ended(cx, c, &request))
+        outcome_nil(cx->out);
+    else if (cx->level >= LEVEL_FOURTH && cx->script_node != NULL)
+        run_timed(cx, c, &request, change);
+    else if (run_once(cx, c, &request, watches_strings ? STRINGS_WATCHED : STRINGS_FREE, change) &&
+             find_source(cx, c, &request))
+        run_once(cx, c, &request, STRINGS_CHARGED, change);
 }
 
-static void record_script(struct family *f, const struct command *placeholder)
+static void record_script(struct op_context *cx, const struct command *placeholder)
 {
     struct buf change = {0};
     struct script_inputs inputs = {.noted.bound = SCRIPT_INPUTS_BYTES_MAX};
-    size_t at = f->out->len;
-    f->script_inputs = f->level >= LEVEL_FIFTH ? &inputs : NULL;
-    const struct command *c = effects_open_record(f, placeholder);
-    if (c != NULL && f->effects->blocked_sha[0] != '\0')
-        refuse_blocked(f, f->effects->blocked_sha);
+    size_t at = cx->out->len;
+    cx->script_inputs = cx->level >= LEVEL_FIFTH ? &inputs : NULL;
+    const struct command *c = effects_open_record(cx, placeholder);
+    if (c != NULL && cx->effects->blocked_sha[0] != '\0')
+        refuse_blocked(cx, cx->effects->blocked_sha);
     else if (c != NULL)
-        run_script(f, c, &change);
-    f->out->failed = f->out->failed || change.failed;
-    effects_close_record(f, buf_bytes(&change), at);
-    f->script_inputs = NULL;
+        run_script(cx, c, &change);
+    cx->out->failed = cx->out->failed || change.failed;
+    effects_close_record(cx, buf_bytes(&change), at);
+    cx->script_inputs = NULL;
     outcome_buf_release(&inputs.noted);
     buf_release(&change);
 }
 
 /* Appends the script's reply, and leaves no other trace: like a dry run, it is hidden from listeners and waiters. */
-static void rerun_script(const struct family *f, const struct command *c, struct bytes noted)
+static void rerun_script(const struct op_context *cx, const struct command *c, struct bytes noted)
 {
     struct script_inputs inputs = {.is_rerun = true, .left = noted};
     struct wait_ready ready = {0};
-    struct family rerun = *f;
-    size_t footprint = rows_footprint(f->rows);
+    struct op_context rerun = *cx;
+    size_t footprint = rows_footprint(cx->rows);
     rerun.effects = NULL;
     rerun.due = NULL;
     rerun.feed = NULL;
@@ -584,53 +584,53 @@ static void rerun_script(const struct family *f, const struct command *c, struct
     rerun.ready = &ready;
     rerun.script_inputs = &inputs;
     run_script(&rerun, c, NULL);
-    rows_footprint_set(f->rows, footprint);
+    rows_footprint_set(cx->rows, footprint);
     wait_ready_release(&ready);
 }
 
-static void replay_script(struct family *f, const struct command *placeholder)
+static void replay_script(struct op_context *cx, const struct command *placeholder)
 {
     struct bytes noted;
-    size_t at = f->out->len;
-    const struct command *c = effects_find_rerun(f, placeholder, &noted);
+    size_t at = cx->out->len;
+    const struct command *c = effects_find_rerun(cx, placeholder, &noted);
     if (c != NULL)
-        rerun_script(f, c, noted);
-    effects_replay(f, at);
+        rerun_script(cx, c, noted);
+    effects_replay(cx, at);
 }
 
-static void script_run(struct family *f, const struct command *c)
+static void script_run(struct op_context *cx, const struct command *c)
 {
-    bool is_in_log = f->ready != NULL;
-    if (f->effects != NULL && f->effects->is_recording)
-        record_script(f, c);
-    else if (f->effects != NULL)
-        replay_script(f, c);
-    else if (is_in_log && f->level >= LEVEL_FOURTH)
-        family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
+    bool is_in_log = cx->ready != NULL;
+    if (cx->effects != NULL && cx->effects->is_recording)
+        record_script(cx, c);
+    else if (cx->effects != NULL)
+        replay_script(cx, c);
+    else if (is_in_log && cx->level >= LEVEL_FOURTH)
+        op_refuse(cx, REFUSAL_UNKNOWN_COMMAND);
     else
-        run_script(f, c, NULL);
+        run_script(cx, c, NULL);
 }
 
 /* ---- The rest of SCRIPT ---- */
 
-static void script_flush(struct family *f, const struct command *c)
+static void script_flush(struct op_context *cx, const struct command *c)
 {
     (void)c;
-    if (rows_total(f->rows, SPACE_SCRIPTS).count > 0) {
-        ++*f->revision;
-        rows_clear_in(f->rows, SPACE_SCRIPTS);
-        holdings_remove_all(f, HOLDING_SCRIPTS);
+    if (rows_total(cx->rows, SPACE_SCRIPTS).count > 0) {
+        ++*cx->revision;
+        rows_clear_in(cx->rows, SPACE_SCRIPTS);
+        holdings_remove_all(cx, HOLDING_SCRIPTS);
     }
-    script_cache_release(f->script_cache);
-    outcome_ok(f->out);
+    script_cache_release(cx->script_cache);
+    outcome_ok(cx->out);
 }
 
-static void script_exists(struct family *f, const struct command *c)
+static void script_exists(struct op_context *cx, const struct command *c)
 {
     char sha[SCRIPT_SHA_LEN + 1];
-    outcome_array(f->out, c->n_args);
+    outcome_array(cx->out, c->n_args);
     for (uint32_t i = 0; i < c->n_args; i++)
-        outcome_int(f->out, sha_from(c->args[i], sha) && stored_find(f, sha) != NULL);
+        outcome_int(cx->out, sha_from(c->args[i], sha) && stored_find(cx, sha) != NULL);
 }
 
 const struct script_ops script_ops = {.run = script_run, .flush = script_flush, .exists = script_exists};

@@ -80,8 +80,8 @@ bool script_can_seed_lua(void);
 
 /* After effects_begin_recording(): if one of the scripts is blocked, replaces the command *c by one that only replies
  * with an error. No part of a transaction runs then, and ONCE stores nothing. 0 or COMMAND_ENOMEM. */
-struct family;
-int script_reject_blocked(struct family *f, struct command *c);
+struct op_context;
+int script_reject_blocked(struct op_context *cx, struct command *c);
 
 /* EVAL and SCRIPT, for the table of operations (ops.h). */
 extern const struct script_ops script_ops;

@@ -37,7 +37,7 @@ enum script_stop {
 enum script_strings { STRINGS_FREE, STRINGS_WATCHED, STRINGS_CHARGED };
 
 struct script_run {
-    struct family *f;
+    struct op_context *cx;
     lua_State *L;
     struct heap heap;
     char sha[41];

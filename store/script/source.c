@@ -94,7 +94,7 @@ static const char *read_chunk(lua_State *L, void *ctx, size_t *ret_len)
 int source_compile(lua_State *L, struct bytes lua, uint64_t jumps, const char *name)
 {
     struct script_run *run = script_of(L);
-    struct chunk_reader reader = {lua, &run->f->work};
+    struct chunk_reader reader = {lua, &run->cx->work};
     run->jump_work = jumps * jumps / JUMP_PAIRS_A_UNIT;
     work_add(reader.work, run->jump_work);
     if (!work_is_over_limit(reader.work))
@@ -119,7 +119,7 @@ int source_load(lua_State *L, struct bytes source, const char *name)
 {
     struct script_run *run = script_of(L);
     struct translation text = {0};
-    bool is_valid = translate(source, &run->f->work, &text);
+    bool is_valid = translate(source, &run->cx->work, &text);
     buf_release(&run->translation);
     run->translation = text.lua; /* The run owns it, in case the compiler never returns. */
     if (text.lua.failed)

@@ -12,16 +12,16 @@
 
 enum { CHANGE_EVAL = 'E', CHANGE_LOAD = 'L' };
 
-const struct row *stored_find(struct family *f, const char *sha)
+const struct row *stored_find(struct op_context *cx, const char *sha)
 {
-    return rows_get_in(f->rows, SPACE_SCRIPTS, sha, SCRIPT_SHA_LEN);
+    return rows_get_in(cx->rows, SPACE_SCRIPTS, sha, SCRIPT_SHA_LEN);
 }
 
 /* Borrowed from its row. */
-static struct bytes find_list(struct family *f)
+static struct bytes find_list(struct op_context *cx)
 {
-    const struct row *row = rows_get_in(f->rows, SPACE_SCRIPTS, LIST_KEY, strlen(LIST_KEY));
-    return row != NULL ? family_value(row) : bytes_of_text("");
+    const struct row *row = rows_get_in(cx->rows, SPACE_SCRIPTS, LIST_KEY, strlen(LIST_KEY));
+    return row != NULL ? row_bytes(row) : bytes_of_text("");
 }
 
 /* The offset of the SHA-1 in the list, or the length of the list. */
@@ -33,31 +33,31 @@ static size_t find_in_list(struct bytes list, const char *sha)
     return list.len;
 }
 
-uint64_t stored_count_permanent(struct family *f)
+uint64_t stored_count_permanent(struct op_context *cx)
 {
-    size_t n_evictable = find_list(f).len / SCRIPT_SHA_LEN;
-    return rows_total(f->rows, SPACE_SCRIPTS).count - n_evictable - (n_evictable > 0);
+    size_t n_evictable = find_list(cx).len / SCRIPT_SHA_LEN;
+    return rows_total(cx->rows, SPACE_SCRIPTS).count - n_evictable - (n_evictable > 0);
 }
 
-static void put(struct family *f, struct bytes key, struct bytes value)
+static void put(struct op_context *cx, struct bytes key, struct bytes value)
 {
-    ++*f->revision;
-    rows_put_in(f->rows, SPACE_SCRIPTS, key.base, key.len, 0, value.base, value.len, *f->revision, ROW_NO_EXPIRY, 0);
+    ++*cx->revision;
+    rows_put_in(cx->rows, SPACE_SCRIPTS, key.base, key.len, 0, value.base, value.len, *cx->revision, ROW_NO_EXPIRY, 0);
 }
 
-static void drop(struct family *f, struct bytes key)
+static void drop(struct op_context *cx, struct bytes key)
 {
-    ++*f->revision;
-    rows_delete_in(f->rows, SPACE_SCRIPTS, key.base, key.len);
+    ++*cx->revision;
+    rows_delete_in(cx->rows, SPACE_SCRIPTS, key.base, key.len);
 }
 
-bool stored_add_old(struct family *f, const char *sha, struct bytes source, uint64_t max)
+bool stored_add_old(struct op_context *cx, const char *sha, struct bytes source, uint64_t max)
 {
-    if (stored_find(f, sha) != NULL)
+    if (stored_find(cx, sha) != NULL)
         return true;
-    if (source.len > SCRIPT_SOURCE_BYTES_MAX || rows_total(f->rows, SPACE_SCRIPTS).count >= max)
+    if (source.len > SCRIPT_SOURCE_BYTES_MAX || rows_total(cx->rows, SPACE_SCRIPTS).count >= max)
         return false;
-    put(f, bytes_at(sha, SCRIPT_SHA_LEN), source);
+    put(cx, bytes_at(sha, SCRIPT_SHA_LEN), source);
     return true;
 }
 
@@ -68,37 +68,37 @@ static void plan(char kind, const char *sha, struct bytes source, struct buf *ch
     buf_append(change, source.base, source.len);
 }
 
-void stored_plan_eval(struct family *f, const char *sha, struct bytes source, struct buf *change)
+void stored_plan_eval(struct op_context *cx, const char *sha, struct bytes source, struct buf *change)
 {
-    if (stored_find(f, sha) == NULL) {
+    if (stored_find(cx, sha) == NULL) {
         if (source.len <= SCRIPT_SOURCE_BYTES_MAX)
             plan(CHANGE_EVAL, sha, source, change);
         return;
     }
-    struct bytes list = find_list(f);
+    struct bytes list = find_list(cx);
     if (list.len - find_in_list(list, sha) > LIST_BYTES_MAX / 2)
         plan(CHANGE_EVAL, sha, bytes_of_text(""), change);
 }
 
-bool stored_plan_load(struct family *f, const char *sha, struct bytes source, struct buf *change)
+bool stored_plan_load(struct op_context *cx, const char *sha, struct bytes source, struct buf *change)
 {
-    bool exists = stored_find(f, sha) != NULL;
-    struct bytes list = find_list(f);
+    bool exists = stored_find(cx, sha) != NULL;
+    struct bytes list = find_list(cx);
     if (exists && find_in_list(list, sha) == list.len)
         return true;
-    bool is_evictable = users_caller_is_reader(f) && holdings_of_caller(f, HOLDING_SCRIPTS) >= READER_SCRIPTS_MAX;
+    bool is_evictable = users_caller_is_reader(cx) && holdings_of_caller(cx, HOLDING_SCRIPTS) >= READER_SCRIPTS_MAX;
     if (source.len > SCRIPT_SOURCE_BYTES_MAX ||
-        (!is_evictable && !holdings_allow(f, HOLDING_SCRIPTS, stored_count_permanent(f), SCRIPT_KEPT_MAX)))
+        (!is_evictable && !holdings_allow(cx, HOLDING_SCRIPTS, stored_count_permanent(cx), SCRIPT_KEPT_MAX)))
         return false;
     plan(is_evictable ? CHANGE_EVAL : CHANGE_LOAD, sha, exists ? bytes_of_text("") : source, change);
     return true;
 }
 
 /* Removes the script from the list. If it is evictable, it then goes to the end, and may push the first one out. */
-static void update_list(struct family *f, const char *sha, bool is_evictable)
+static void update_list(struct op_context *cx, const char *sha, bool is_evictable)
 {
     struct buf list = {0};
-    struct bytes old = find_list(f);
+    struct bytes old = find_list(cx);
     size_t at = find_in_list(old, sha), after = at < old.len ? at + SCRIPT_SHA_LEN : at;
     if (at == old.len && !is_evictable)
         return;
@@ -106,25 +106,25 @@ static void update_list(struct family *f, const char *sha, bool is_evictable)
     buf_append(&list, old.base + after, old.len - after);
     buf_append(&list, sha, is_evictable ? SCRIPT_SHA_LEN : 0);
     size_t evicted = list.len > LIST_BYTES_MAX ? SCRIPT_SHA_LEN : 0;
-    f->out->failed = f->out->failed || list.failed;
+    cx->out->failed = cx->out->failed || list.failed;
     if (evicted > 0)
-        drop(f, bytes_at(list.base, evicted));
+        drop(cx, bytes_at(list.base, evicted));
     if (list.len > 0)
-        put(f, bytes_of_text(LIST_KEY), bytes_at(list.base + evicted, list.len - evicted));
+        put(cx, bytes_of_text(LIST_KEY), bytes_at(list.base + evicted, list.len - evicted));
     else
-        drop(f, bytes_of_text(LIST_KEY));
+        drop(cx, bytes_of_text(LIST_KEY));
     buf_release(&list);
 }
 
-void stored_apply(struct family *f, struct bytes change)
+void stored_apply(struct op_context *cx, struct bytes change)
 {
     const size_t head = 1 + SCRIPT_SHA_LEN;
     if (change.len < head)
         return;
     const char *sha = (const char *)change.base + 1;
-    if (stored_find(f, sha) == NULL)
-        put(f, bytes_at(sha, SCRIPT_SHA_LEN), bytes_at(change.base + head, change.len - head));
-    update_list(f, sha, change.base[0] == CHANGE_EVAL);
+    if (stored_find(cx, sha) == NULL)
+        put(cx, bytes_at(sha, SCRIPT_SHA_LEN), bytes_at(change.base + head, change.len - head));
+    update_list(cx, sha, change.base[0] == CHANGE_EVAL);
     if (change.base[0] == CHANGE_LOAD)
-        holdings_add(f, HOLDING_SCRIPTS, bytes_at(sha, SCRIPT_SHA_LEN));
+        holdings_add(cx, HOLDING_SCRIPTS, bytes_at(sha, SCRIPT_SHA_LEN));
 }

@@ -43,10 +43,10 @@ static void draw_until_distinct(struct draws *d, uint64_t n, uint64_t k, uint64_
     }
 }
 
-uint64_t *draws_distinct(struct family *f, struct draws *d, uint64_t n, uint64_t k)
+uint64_t *draws_distinct(struct op_context *cx, struct draws *d, uint64_t n, uint64_t k)
 {
     assert(k <= n);
-    uint64_t *ranks = family_step(f, k * WORK_DISTINCT) ? family_scratch(f, k * sizeof *ranks) : NULL;
+    uint64_t *ranks = op_step(cx, k * WORK_DISTINCT) ? op_allocate(cx, k * sizeof *ranks) : NULL;
     if (ranks == NULL)
         return NULL;
     if (n / DENSE_RATIO < k)

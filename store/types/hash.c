@@ -21,7 +21,7 @@
 
 static bool ok(const struct hash *h)
 {
-    return !h->f->out->failed;
+    return !h->cx->out->failed;
 }
 
 static uint8_t *records(const struct hash_part *p)
@@ -119,7 +119,7 @@ static void record_write(uint8_t *at, struct bytes field, struct bytes value)
 static bool part_room(struct hash *h, size_t more)
 {
     size_t used = h->part.room == NULL ? 0 : PARTS_HEAD_BYTES + h->part.len;
-    uint8_t *room = family_kept_more(h->f, KEEP_CHUNK, used, PARTS_HEAD_BYTES + h->part.len + more);
+    uint8_t *room = op_scratch_grow(h->cx, SCRATCH_CHUNK, used, PARTS_HEAD_BYTES + h->part.len + more);
     if (room != NULL)
         h->part.room = room;
     return room != NULL;
@@ -138,9 +138,9 @@ static void part_fill(struct hash *h, uint64_t number, struct bytes from)
 static void part_put(struct hash *h, uint64_t number, struct bytes value)
 {
     if (value.len > 0)
-        parts_put(h->f, h->head.id, number, value);
-    else if (parts_get(h->f, h->head.id, number) != NULL)
-        parts_delete(h->f, h->head.id, number);
+        parts_put(h->cx, h->head.id, number, value);
+    else if (parts_get(h->cx, h->head.id, number) != NULL)
+        parts_delete(h->cx, h->head.id, number);
 }
 
 static void part_write(struct hash *h)
@@ -150,10 +150,10 @@ static void part_write(struct hash *h)
     h->part.changed = false;
 }
 
-static struct bytes part_value(struct family *f, const struct parts_head *head, uint64_t number)
+static struct bytes part_value(struct op_context *cx, const struct parts_head *head, uint64_t number)
 {
-    const struct row *row = parts_get(f, head->id, number);
-    return row == NULL ? (struct bytes){.len = 0} : family_value(row);
+    const struct row *row = parts_get(cx, head->id, number);
+    return row == NULL ? (struct bytes){.len = 0} : row_bytes(row);
 }
 
 static void part_open(struct hash *h, uint64_t number)
@@ -161,7 +161,7 @@ static void part_open(struct hash *h, uint64_t number)
     if (h->part.open && h->part.number == number)
         return;
     part_write(h);
-    part_fill(h, number, part_value(h->f, &h->head, number));
+    part_fill(h, number, part_value(h->cx, &h->head, number));
 }
 
 /* The part of this field is at hand; false: out of memory. */
@@ -186,7 +186,7 @@ static void split(struct hash *h)
     unsigned bits = bits_of(h->head.end);
     uint64_t from = h->head.end - ((uint64_t)1 << bits), to = h->head.end;
     part_open(h, from);
-    uint8_t *moved = ok(h) ? family_kept(h->f, KEEP_VALUE, h->part.len) : NULL;
+    uint8_t *moved = ok(h) ? op_scratch(h->cx, SCRATCH_VALUE, h->part.len) : NULL;
     if (moved == NULL)
         return;
     struct bytes all = part_records(&h->part);
@@ -208,7 +208,7 @@ static void split(struct hash *h)
 /* From now on it has parts. */
 static void promote(struct hash *h)
 {
-    h->head.id = parts_new_id(h->f);
+    h->head.id = parts_new_id(h->cx);
     h->head.next = h->head.id;
     h->head.end = 1;
     h->head.flags |= PARTS_LARGE;
@@ -229,12 +229,12 @@ static void grow(struct hash *h, struct bytes field, struct bytes value)
 
 /* ---- The calls ---- */
 
-void hash_open(struct family *f, struct bytes key, const struct row *row, struct hash *ret)
+void hash_open(struct op_context *cx, struct bytes key, const struct row *row, struct hash *ret)
 {
-    *ret = (struct hash){.f = f, .key = key, .expiry = EXPIRY_NEVER, .exists = row != NULL};
+    *ret = (struct hash){.cx = cx, .key = key, .expiry = EXPIRY_NEVER, .exists = row != NULL};
     struct bytes packed = {.len = 0};
     if (row != NULL) {
-        ret->expiry = family_expiry_of(row);
+        ret->expiry = expiry_of_row(row);
         ret->head = parts_head_read(row->value);
         packed = (struct bytes){.base = row->value + PARTS_HEAD_BYTES, .len = row->value_len - PARTS_HEAD_BYTES};
     }
@@ -249,16 +249,16 @@ void hash_close(struct hash *h)
     part_write(h);
     if (!h->changed || !ok(h))
         return;
-    const struct row *old = h->exists ? rows_get_in(h->f->rows, h->f->keys, h->key.base, h->key.len) : NULL;
+    const struct row *old = h->exists ? rows_get_in(h->cx->rows, h->cx->keys, h->key.base, h->key.len) : NULL;
     if (h->head.n == 0) {
         if (old != NULL)
-            family_delete(h->f, h->key, old);
+            key_delete(h->cx, h->key, old);
         return;
     }
     if (h->head.id == 0)
         value = (struct bytes){.base = h->part.room, .len = PARTS_HEAD_BYTES + h->part.len};
     parts_head_write((uint8_t *)value.base, &h->head);
-    family_put(h->f, h->key, old, VALUE_HASH, value, h->expiry);
+    key_put(h->cx, h->key, old, VALUE_HASH, value, h->expiry);
 }
 
 uint64_t hash_n(const struct hash *h)
@@ -334,22 +334,23 @@ static struct bytes packed_records(const struct row *row)
     return (struct bytes){.base = row->value + PARTS_HEAD_BYTES, .len = row->value_len - PARTS_HEAD_BYTES};
 }
 
-bool hash_find(struct family *f, const struct row *row, struct bytes field, struct bytes *ret)
+bool hash_find(struct op_context *cx, const struct row *row, struct bytes field, struct bytes *ret)
 {
     size_t at;
     struct hash_record r;
     struct parts_head head = parts_head_read(row->value);
     struct bytes all =
-        head.id == 0 ? packed_records(row) : part_value(f, &head, part_of(head.end, place_of(&head, field)));
+        head.id == 0 ? packed_records(row) : part_value(cx, &head, part_of(head.end, place_of(&head, field)));
     if (!find(all, field, &at, &r))
         return false;
     *ret = r.value;
     return true;
 }
 
-void hash_walk_begin(struct family *f, struct bytes key, const struct row *row, uint64_t place, struct hash_walk *ret)
+void hash_walk_begin(struct op_context *cx, struct bytes key, const struct row *row, uint64_t place,
+                     struct hash_walk *ret)
 {
-    *ret = (struct hash_walk){.f = f, .key = key, .head = parts_head_read(row->value), .place = place};
+    *ret = (struct hash_walk){.cx = cx, .key = key, .head = parts_head_read(row->value), .place = place};
 }
 
 bool hash_walk_next(struct hash_walk *w, struct bytes *ret_records)
@@ -358,23 +359,23 @@ bool hash_walk_next(struct hash_walk *w, struct bytes *ret_records)
     if (w->place >= end)
         return false;
     if (w->head.id == 0) {
-        const struct row *row = family_live(w->f, w->key);
+        const struct row *row = key_find(w->cx, w->key);
         *ret_records = row == NULL ? (struct bytes){.len = 0} : packed_records(row);
         w->place = end;
         return true;
     }
     uint64_t place = backwards(w->place);
     uint64_t width = (uint64_t)1 << (PLACE_BITS - depth_of(w->head.end, place));
-    *ret_records = part_value(w->f, &w->head, part_of(w->head.end, place));
+    *ret_records = part_value(w->cx, &w->head, part_of(w->head.end, place));
     w->place = (w->place & ~(width - 1)) + width;
     return true;
 }
 
-struct bytes hash_stretch(struct family *f, struct bytes key, uint64_t chance)
+struct bytes hash_stretch(struct op_context *cx, struct bytes key, uint64_t chance)
 {
-    const struct row *row = family_live(f, key);
+    const struct row *row = key_find(cx, key);
     if (row == NULL)
         return (struct bytes){.len = 0};
     struct parts_head head = parts_head_read(row->value);
-    return head.id == 0 ? packed_records(row) : part_value(f, &head, chance % head.end);
+    return head.id == 0 ? packed_records(row) : part_value(cx, &head, chance % head.end);
 }

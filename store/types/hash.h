@@ -17,7 +17,7 @@ struct hash_part {
 };
 
 struct hash {
-    struct family *f;
+    struct op_context *cx;
     struct bytes key;
     struct expiry expiry;
     struct parts_head head;
@@ -26,7 +26,7 @@ struct hash {
 };
 
 /* row: the live row of key, a hash, or NULL: an empty one, which comes to be when it is closed with something in it. */
-void hash_open(struct family *f, struct bytes key, const struct row *row, struct hash *ret);
+void hash_open(struct op_context *cx, struct bytes key, const struct row *row, struct hash *ret);
 /* Write what has changed; an empty hash is no more. */
 void hash_close(struct hash *h);
 uint64_t hash_n(const struct hash *h);
@@ -37,7 +37,7 @@ bool hash_set(struct hash *h, struct bytes field, struct bytes value);
 bool hash_delete(struct hash *h, struct bytes field);
 
 /* Reading alone, without a copy. row: a live hash. */
-bool hash_find(struct family *f, const struct row *row, struct bytes field, struct bytes *ret);
+bool hash_find(struct op_context *cx, const struct row *row, struct bytes field, struct bytes *ret);
 
 /* Records one after another. */
 struct hash_record {
@@ -48,14 +48,15 @@ bool hash_next(struct bytes records, size_t *at, struct hash_record *ret);
 /* The whole of a hash, a stretch of records at a time, in an order that does not change while fields come and go: what
  * is there throughout is met, from whatever place it is taken up again. */
 struct hash_walk {
-    struct family *f;
+    struct op_context *cx;
     struct bytes key;
     struct parts_head head;
     uint64_t place; /* Where the next stretch begins; begin with 0. */
 };
 /* row: the live row of key. False: there is nothing at or behind that place. */
-void hash_walk_begin(struct family *f, struct bytes key, const struct row *row, uint64_t place, struct hash_walk *ret);
+void hash_walk_begin(struct op_context *cx, struct bytes key, const struct row *row, uint64_t place,
+                     struct hash_walk *ret);
 /* The next stretch, which may be empty; false at the end. */
 bool hash_walk_next(struct hash_walk *w, struct bytes *ret_records);
 /* A stretch chosen by chance, all being equally likely, of the live hash at key. */
-struct bytes hash_stretch(struct family *f, struct bytes key, uint64_t chance);
+struct bytes hash_stretch(struct op_context *cx, struct bytes key, uint64_t chance);

@@ -7,12 +7,12 @@
 
 /* The seed for a new value, which must store it. Most values of a cluster get the same seed, so that a walk over one
  * set visits the members of another in order. */
-uint64_t hash_order_seed(const struct family *f);
+uint64_t hash_order_seed(const struct op_context *cx);
 /* Charges the work meter. */
-uint64_t hash_order_hash(struct family *f, uint64_t seed, struct bytes member);
-/* The hash followed by `rest`, in kept memory (KEEP_TREE_KEY). `rest` may come from a row or a tree's entry. The result
+uint64_t hash_order_hash(struct op_context *cx, uint64_t seed, struct bytes member);
+/* The hash followed by `rest`, in kept memory (SCRATCH_TREE_KEY). `rest` may come from a row or a tree's entry. The result
  * is empty if memory ran out. */
-struct bytes hash_order_key(struct family *f, uint64_t hash, struct bytes rest);
+struct bytes hash_order_key(struct op_context *cx, uint64_t hash, struct bytes rest);
 
 /* Appends what SCAN returns for an entry to `out`, and returns the number of values appended. */
 typedef uint32_t hash_order_visit(void *ctx, const struct btree_entry *entry, struct outcome_buf *out);

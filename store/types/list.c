@@ -21,7 +21,7 @@
 
 static bool ok(const struct list *l)
 {
-    return !l->f->out->failed;
+    return !l->cx->out->failed;
 }
 
 static uint8_t *elements(const struct list_part *p)
@@ -35,7 +35,7 @@ static uint8_t *elements(const struct list_part *p)
 static bool part_room(struct list *l, size_t more)
 {
     size_t used = l->part.room == NULL ? 0 : PARTS_HEAD_BYTES + l->part.len;
-    uint8_t *room = family_kept_more(l->f, KEEP_CHUNK, used, PARTS_HEAD_BYTES + l->part.len + more);
+    uint8_t *room = op_scratch_grow(l->cx, SCRATCH_CHUNK, used, PARTS_HEAD_BYTES + l->part.len + more);
     if (room != NULL)
         l->part.room = room;
     return room != NULL;
@@ -63,7 +63,7 @@ static void part_write(struct list *l)
         little_put_u64(value + AT_NEXT, p->next);
         little_put_u64(value + AT_PREVIOUS, p->previous);
         little_put_u32(value + AT_N, p->n);
-        parts_put(l->f, l->head.id, p->number, (struct bytes){.base = value, .len = PARTS_CHAIN_BYTES + p->len});
+        parts_put(l->cx, l->head.id, p->number, (struct bytes){.base = value, .len = PARTS_CHAIN_BYTES + p->len});
         p->changed = false;
     }
 }
@@ -75,9 +75,9 @@ static void part_open(struct list *l, uint64_t number, uint64_t at)
         return;
     part_write(l);
     l->part = (struct list_part){.number = number, .at = at};
-    const struct row *row = parts_get(l->f, l->head.id, number);
+    const struct row *row = parts_get(l->cx, l->head.id, number);
     if (row == NULL) { /* Only when reading failed. */
-        l->f->out->failed = true;
+        l->cx->out->failed = true;
         return;
     }
     l->part.next = little_u64(row->value + AT_NEXT);
@@ -88,16 +88,16 @@ static void part_open(struct list *l, uint64_t number, uint64_t at)
 /* A link in the row of a part that is not at hand. */
 static void part_link(struct list *l, uint64_t number, size_t at, uint64_t to)
 {
-    const struct row *row = ok(l) ? parts_get(l->f, l->head.id, number) : NULL;
+    const struct row *row = ok(l) ? parts_get(l->cx, l->head.id, number) : NULL;
     if (row == NULL)
         return;
-    struct bytes value = family_value(row);
-    uint8_t *copy = family_kept(l->f, KEEP_VALUE, value.len);
+    struct bytes value = row_bytes(row);
+    uint8_t *copy = op_scratch(l->cx, SCRATCH_VALUE, value.len);
     if (copy == NULL)
         return;
     memcpy(copy, value.base, value.len);
     little_put_u64(copy + at, to);
-    parts_put(l->f, l->head.id, number, (struct bytes){.base = copy, .len = value.len});
+    parts_put(l->cx, l->head.id, number, (struct bytes){.base = copy, .len = value.len});
 }
 
 /* What comes before a part has this one behind it, and the other way round; 0: the list's end. */
@@ -122,7 +122,7 @@ static void promote(struct list *l)
 {
     if (l->head.id != 0)
         return;
-    l->head.id = parts_new_id(l->f);
+    l->head.id = parts_new_id(l->cx);
     l->head.next = 2;
     l->part.number = l->head.first = l->head.end = 1;
     l->part.changed = true;
@@ -157,7 +157,7 @@ static void part_drop(struct list *l)
     if (gone.number == 0)
         return;
     l->part = (struct list_part){.open = false};
-    parts_delete(l->f, l->head.id, gone.number);
+    parts_delete(l->cx, l->head.id, gone.number);
     link_next(l, gone.previous, gone.next);
     link_previous(l, gone.next, gone.previous);
     if (l->head.first != 0)
@@ -171,9 +171,9 @@ static void part_drop(struct list *l)
 /* The number of elements of a part that is not changed at hand, and its links. */
 static uint32_t peek(struct list *l, uint64_t number, uint64_t *ret_previous, uint64_t *ret_next)
 {
-    const struct row *row = parts_get(l->f, l->head.id, number);
+    const struct row *row = parts_get(l->cx, l->head.id, number);
     if (row == NULL) {
-        l->f->out->failed = true;
+        l->cx->out->failed = true;
         return 0;
     }
     *ret_next = little_u64(row->value + AT_NEXT);
@@ -233,7 +233,7 @@ static bool list_offsets(struct list *l)
     struct list_part *p = &l->part;
     if (p->listed)
         return true;
-    l->offsets = family_kept(l->f, KEEP_OFFSETS, ((size_t)p->n + 1) * sizeof *l->offsets);
+    l->offsets = op_scratch(l->cx, SCRATCH_OFFSETS, ((size_t)p->n + 1) * sizeof *l->offsets);
     if (l->offsets == NULL)
         return false;
     size_t at = 0;
@@ -318,7 +318,7 @@ static void part_split(struct list *l, uint64_t i)
     struct list_part whole = l->part;
     size_t len = l->offsets[i];
     struct bytes rest = {.base = elements(&whole) + len, .len = whole.len - len};
-    rest = family_kept_copy(l->f, KEEP_ELEMENT, rest);
+    rest = op_scratch_copy(l->cx, SCRATCH_ELEMENT, rest);
     if (!ok(l))
         return;
     l->part.n = (uint32_t)i;
@@ -335,14 +335,14 @@ static void part_split(struct list *l, uint64_t i)
 
 /* ---- The calls ---- */
 
-void list_open(struct family *f, struct bytes key, const struct row *row, struct list *ret)
+void list_open(struct op_context *cx, struct bytes key, const struct row *row, struct list *ret)
 {
-    *ret = (struct list){.f = f, .key = key, .expiry = EXPIRY_NEVER, .exists = row != NULL};
+    *ret = (struct list){.cx = cx, .key = key, .expiry = EXPIRY_NEVER, .exists = row != NULL};
     if (row == NULL) {
         part_fill(ret, NULL, 0, 0);
         return;
     }
-    ret->expiry = family_expiry_of(row);
+    ret->expiry = expiry_of_row(row);
     ret->head = parts_head_read(row->value);
     if (ret->head.id == 0)
         part_fill(ret, row->value + PARTS_HEAD_BYTES, row->value_len - PARTS_HEAD_BYTES, (uint32_t)ret->head.n);
@@ -362,13 +362,13 @@ void list_close(struct list *l)
     part_write(l);
     if (!l->changed || !ok(l))
         return;
-    const struct row *old = l->exists ? rows_get_in(l->f->rows, l->f->keys, l->key.base, l->key.len) : NULL;
+    const struct row *old = l->exists ? rows_get_in(l->cx->rows, l->cx->keys, l->key.base, l->key.len) : NULL;
     if (l->head.n == 0) {
         if (old != NULL)
-            family_delete(l->f, l->key, old);
+            key_delete(l->cx, l->key, old);
         return;
     }
-    family_put(l->f, l->key, old, VALUE_LIST, row_value(l, head), l->expiry);
+    key_put(l->cx, l->key, old, VALUE_LIST, row_value(l, head), l->expiry);
 }
 
 void list_close_replacing(struct list *l)
@@ -378,11 +378,11 @@ void list_close_replacing(struct list *l)
     part_write(l);
     if (!ok(l))
         return;
-    const struct row *old = family_live_for_write(l->f, l->key);
+    const struct row *old = key_find_for_write(l->cx, l->key);
     if (l->head.n > 0)
-        family_overwrite(l->f, l->key, old, VALUE_LIST, row_value(l, head), EXPIRY_NEVER, 0);
+        key_overwrite(l->cx, l->key, old, VALUE_LIST, row_value(l, head), EXPIRY_NEVER, 0);
     else if (old != NULL)
-        family_delete(l->f, l->key, old);
+        key_delete(l->cx, l->key, old);
 }
 
 void list_push(struct list *l, enum list_where where, struct bytes element)
@@ -465,7 +465,7 @@ static uint64_t cut_some(struct list *l, enum list_where where, uint64_t n)
 
 void list_cut(struct list *l, enum list_where where, uint64_t n)
 {
-    while (n > 0 && ok(l) && footprint_may_continue(l->f))
+    while (n > 0 && ok(l) && footprint_may_continue(l->cx))
         n -= cut_some(l, where, n);
 }
 
@@ -516,7 +516,7 @@ static void part_sift(struct list *l, struct bytes element, uint32_t skip, uint3
 uint64_t list_remove(struct list *l, enum list_where from, uint64_t max, struct bytes element)
 {
     uint64_t removed = 0, n = l->head.n, number = from == LIST_HEAD ? l->head.first : l->head.end;
-    while (n > 0 && removed < max && ok(l) && footprint_may_continue(l->f)) {
+    while (n > 0 && removed < max && ok(l) && footprint_may_continue(l->cx)) {
         if (l->head.id != 0)
             part_open(l, number, 0);
         if (!ok(l))
@@ -524,7 +524,7 @@ uint64_t list_remove(struct list *l, enum list_where from, uint64_t max, struct 
         uint64_t following = from == LIST_HEAD ? l->part.next : l->part.previous;
         uint32_t equal = count_equal(&l->part, element);
         uint32_t take = equal < max - removed ? equal : (uint32_t)(max - removed);
-        work_add(&l->f->work, (uint64_t)l->part.n * WORK_ELEMENT / 2);
+        work_add(&l->cx->work, (uint64_t)l->part.n * WORK_ELEMENT / 2);
         n -= l->part.n;
         if (take > 0)
             part_sift(l, element, from == LIST_HEAD ? 0 : equal - take, take);

@@ -19,7 +19,7 @@ struct list_part {
 };
 
 struct list {
-    struct family *f;
+    struct op_context *cx;
     struct bytes key;
     struct expiry expiry;
     struct parts_head head;
@@ -29,7 +29,7 @@ struct list {
 };
 
 /* row: the live row of key, a list, or NULL: an empty one, which comes to be when it is closed with something in it. */
-void list_open(struct family *f, struct bytes key, const struct row *row, struct list *ret);
+void list_open(struct op_context *cx, struct bytes key, const struct row *row, struct list *ret);
 /* Write what has changed; an empty list is no more. */
 void list_close(struct list *l);
 /* Instead of closing a new list: it replaces whatever the key holds, with its TTL. An empty list deletes the key. */

@@ -16,12 +16,12 @@ static struct btree *tree_of(struct set *s)
 
 static uint64_t hash_of(struct set *s, struct bytes member)
 {
-    return hash_order_hash(s->value.f, s->value.head.first, member);
+    return hash_order_hash(s->value.cx, s->value.head.first, member);
 }
 
 static struct bytes key_of(struct set *s, struct bytes member)
 {
-    return hash_order_key(s->value.f, hash_of(s, member), member);
+    return hash_order_key(s->value.cx, hash_of(s, member), member);
 }
 
 static struct bytes member_of(struct bytes key)
@@ -31,11 +31,11 @@ static struct bytes member_of(struct bytes key)
     return bytes_at(key.base + HASH_ORDER_BYTES, key.len - HASH_ORDER_BYTES);
 }
 
-void set_open(struct family *f, struct bytes key, const struct row *row, struct set *ret)
+void set_open(struct op_context *cx, struct bytes key, const struct row *row, struct set *ret)
 {
-    tree_value_open(f, key, row, VALUE_SET, &ret->value);
+    tree_value_open(cx, key, row, VALUE_SET, &ret->value);
     if (row == NULL)
-        ret->value.head.first = hash_order_seed(f);
+        ret->value.head.first = hash_order_seed(cx);
 }
 
 void set_close(struct set *s)
@@ -66,11 +66,11 @@ static int compare_integers(const void *a, const void *b)
     return (left > right) - (left < right);
 }
 
-void set_order_integers(struct family *f, struct outcome_buf *out, size_t at, uint64_t n)
+void set_order_integers(struct op_context *cx, struct outcome_buf *out, size_t at, uint64_t n)
 {
     int64_t integers[SET_INTSET_MEMBERS_MAX];
     char text[NUMBER_INT_BYTES_MAX];
-    if (n < 2 || n > SET_INTSET_MEMBERS_MAX || out->full || out->failed || f->work.stopped)
+    if (n < 2 || n > SET_INTSET_MEMBERS_MAX || out->full || out->failed || cx->work.stopped)
         return;
     for (size_t i = 0, next = at; i < n; i++) {
         struct outcome o = {.len = 0};
@@ -78,7 +78,7 @@ void set_order_integers(struct family *f, struct outcome_buf *out, size_t at, ui
         if (!number_read_int(o.bytes, o.len, &integers[i]))
             return;
     }
-    work_add(&f->work, n * WORK_SORTED);
+    work_add(&cx->work, n * WORK_SORTED);
     qsort(integers, n, sizeof *integers, compare_integers);
     out->len = at;
     for (size_t i = 0; i < n; i++)
@@ -88,17 +88,17 @@ void set_order_integers(struct family *f, struct outcome_buf *out, size_t at, ui
 /* Returns the number of members that match. */
 static uint32_t write_matches(struct set *s, struct bytes glob, struct outcome_buf *out)
 {
-    struct family *f = s->value.f;
+    struct op_context *cx = s->value.cx;
     size_t at = out->len;
     uint32_t n = 0;
-    for (uint64_t rank = 0; rank < set_count(s) && !out->full && family_step(f, WORK_ELEMENT); rank++) {
+    for (uint64_t rank = 0; rank < set_count(s) && !out->full && op_step(cx, WORK_ELEMENT); rank++) {
         struct bytes member = set_at(s, rank);
-        if (glob.len > 0 && !family_matches(f, glob, member))
+        if (glob.len > 0 && !op_matches(cx, glob, member))
             continue;
         outcome_bulk(out, member.base, member.len);
         n++;
     }
-    set_order_integers(f, out, at, n);
+    set_order_integers(cx, out, at, n);
     return n;
 }
 
@@ -108,7 +108,7 @@ void set_write_members(struct set *s, struct outcome_buf *out)
 }
 
 struct scan {
-    struct family *f;
+    struct op_context *cx;
     struct bytes glob;
 };
 
@@ -116,7 +116,7 @@ static uint32_t scan_visit(void *ctx, const struct btree_entry *entry, struct ou
 {
     const struct scan *scan = ctx;
     struct bytes member = member_of(entry->key);
-    if (scan->glob.len > 0 && !family_matches(scan->f, scan->glob, member))
+    if (scan->glob.len > 0 && !op_matches(scan->cx, scan->glob, member))
         return 0;
     outcome_bulk(out, member.base, member.len);
     return 1;
@@ -125,9 +125,9 @@ static uint32_t scan_visit(void *ctx, const struct btree_entry *entry, struct ou
 /* Like Redis, return a compact set in one page, whatever the cursor and the count are. */
 void set_scan(struct set *s, uint64_t cursor, uint64_t count, struct bytes glob)
 {
-    struct outcome_buf *out = s->value.f->out;
+    struct outcome_buf *out = s->value.cx->out;
     if ((s->value.head.flags & PARTS_LARGE) != 0) {
-        hash_order_scan(tree_of(s), cursor, count, scan_visit, &(struct scan){s->value.f, glob});
+        hash_order_scan(tree_of(s), cursor, count, scan_visit, &(struct scan){s->value.cx, glob});
         return;
     }
     outcome_array(out, 2);
@@ -198,14 +198,14 @@ uint64_t set_change_many(struct set *s, bool (*change)(struct set *s, struct byt
             changed += change(s, members[i]);
         return changed;
     }
-    struct change *order = family_scratch(s->value.f, n * sizeof *order);
+    struct change *order = op_allocate(s->value.cx, n * sizeof *order);
     if (order == NULL)
         return 0;
     for (size_t i = 0; i < n; i++)
         order[i] = (struct change){hash_of(s, members[i]), i};
-    work_add(&s->value.f->work, n * WORK_SORTED);
+    work_add(&s->value.cx->work, n * WORK_SORTED);
     qsort(order, n, sizeof *order, compare_changes);
-    for (size_t i = 0; i < n && footprint_may_continue(s->value.f); i++)
+    for (size_t i = 0; i < n && footprint_may_continue(s->value.cx); i++)
         changed += change(s, members[order[i].index]);
     free(order);
     return changed;

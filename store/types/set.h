@@ -18,7 +18,7 @@ struct set {
 };
 
 /* row: the live row of the key, a set, or NULL for a new, empty set, which replaces the key's value if it is closed. */
-void set_open(struct family *f, struct bytes key, const struct row *row, struct set *ret);
+void set_open(struct op_context *cx, struct bytes key, const struct row *row, struct set *ret);
 /* Writes what has changed. Deletes the key if the set is empty. */
 void set_close(struct set *s);
 
@@ -30,10 +30,10 @@ static inline uint64_t set_count(const struct set *s)
 bool set_contains(struct set *s, struct bytes member);
 /* rank < set_count(). Consecutive ranks are cheap, so a loop over ranks is the way to iterate. */
 struct bytes set_at(struct set *s, uint64_t rank);
-/* Appends every member as a BULK outcome, in the order of SMEMBERS. Stops if family_step() fails or `out` is full. */
+/* Appends every member as a BULK outcome, in the order of SMEMBERS. Stops if op_step() fails or `out` is full. */
 void set_write_members(struct set *s, struct outcome_buf *out);
 /* `out` ends with n BULK outcomes, which begin at offset `at`. If Redis would keep them in an intset, sorts them. */
-void set_order_integers(struct family *f, struct outcome_buf *out, size_t at, uint64_t n);
+void set_order_integers(struct op_context *cx, struct outcome_buf *out, size_t at, uint64_t n);
 /* Replies as SSCAN does. An empty glob matches all members. */
 void set_scan(struct set *s, uint64_t cursor, uint64_t count, struct bytes glob);
 

@@ -17,9 +17,9 @@ static struct btree *entries_of(struct stream *s)
     return &s->value.trees[STREAM_TREE_ENTRIES];
 }
 
-void stream_open(struct family *f, struct bytes key, const struct row *row, struct stream *ret)
+void stream_open(struct op_context *cx, struct bytes key, const struct row *row, struct stream *ret)
 {
-    tree_value_open(f, key, row, VALUE_STREAM, &ret->value);
+    tree_value_open(cx, key, row, VALUE_STREAM, &ret->value);
     struct bytes meta = bytes_at(ret->value.meta, ret->value.meta_len);
     ret->last_id = stream_unpack_id(&meta);
     ret->max_deleted_id = stream_unpack_id(&meta);
@@ -75,7 +75,7 @@ static void load_names(struct stream *s)
         uint64_t len = stream_unpack(&stored.value);
         add_name(&s->names, stream_unpack_bytes(&stored.value, len));
     }
-    work_add(&s->value.f->work, s->names.n);
+    work_add(&s->value.cx->work, s->names.n);
 }
 
 /* The index of a name, which is added if there is space. STREAM_NAMES_MAX: it is not in the dictionary. */
@@ -84,7 +84,7 @@ static unsigned share_name(struct stream *s, struct bytes name)
     unsigned index = 0;
     while (index < s->names.n && !bytes_equal(name_at(&s->names, index), name))
         index++;
-    work_add(&s->value.f->work, WORK_ELEMENT + index);
+    work_add(&s->value.cx->work, WORK_ELEMENT + index);
     return index < s->names.n || add_name(&s->names, name) ? index : STREAM_NAMES_MAX;
 }
 
@@ -192,7 +192,7 @@ void stream_append(struct stream *s, struct stream_id id, const struct bytes *st
     assert(n % 2 == 0);
     assert(bytes <= STREAM_ENTRY_BYTES_MAX); /* So no packed length takes more than STREAM_STRING_BYTES. */
     load_names(s);
-    uint8_t *fields = family_kept(s->value.f, KEEP_STREAM, bytes);
+    uint8_t *fields = op_scratch(s->value.cx, SCRATCH_STREAM, bytes);
     if (fields == NULL)
         return;
     unsigned n_names = s->names.n;

@@ -328,7 +328,7 @@ void stream_consumer_delete(struct stream_group *g, const struct stream_consumer
     struct stream_pending owned[DELETE_BATCH];
     struct btree *tree = tree_of(g->stream);
     struct stream_span span = stream_pending_span(g, consumer->number, STREAM_ID_MIN, STREAM_ID_MAX);
-    for (size_t n; footprint_may_continue(g->stream->value.f) &&
+    for (size_t n; footprint_may_continue(g->stream->value.cx) &&
                    (n = read_index(g, consumer->number, &span, DELETE_BATCH, owned)) > 0;)
         for (size_t i = 0; i < n; i++)
             btree_delete(tree, pending_key(&k, g, 0, owned[i].id));

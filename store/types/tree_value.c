@@ -27,21 +27,21 @@ static size_t put_piece(uint8_t *to, struct bytes piece)
     return LENGTH_BYTES + piece.len;
 }
 
-void tree_value_open(struct family *f, struct bytes key, const struct row *row, enum value_type type,
+void tree_value_open(struct op_context *cx, struct bytes key, const struct row *row, enum value_type type,
                      struct tree_value *ret)
 {
     struct bytes rest = {.len = 0};
     assert(value_has_trees(type) && (row == NULL || row->type == type));
-    ret->f = f;
+    ret->cx = cx;
     ret->key = key;
     ret->type = type;
     ret->exists = row != NULL;
     ret->changed = false;
-    ret->expiry = row != NULL ? family_expiry_of(row) : EXPIRY_NEVER;
+    ret->expiry = row != NULL ? expiry_of_row(row) : EXPIRY_NEVER;
     ret->head = row != NULL ? parts_head_read(row->value) : (struct parts_head){.id = 0};
     if (row != NULL)
         rest = bytes_at(row->value + PARTS_HEAD_BYTES, row->value_len - PARTS_HEAD_BYTES);
-    work_add(&f->work, WORK_ELEMENT + rest.len / WORK_PART_BYTES_A_UNIT);
+    work_add(&cx->work, WORK_ELEMENT + rest.len / WORK_PART_BYTES_A_UNIT);
     struct bytes meta = take_piece(&rest);
     assert(meta.len <= sizeof ret->meta);
     ret->meta_len = meta.len;
@@ -49,7 +49,7 @@ void tree_value_open(struct family *f, struct bytes key, const struct row *row, 
         memcpy(ret->meta, meta.base, meta.len);
     ret->n_trees = type == VALUE_SET ? 1 : PARTS_TREES_MAX;
     for (unsigned i = 0; i < ret->n_trees; i++)
-        btree_open(f, &ret->head, i + 1, take_piece(&rest), &ret->trees[i]);
+        btree_open(cx, &ret->head, i + 1, take_piece(&rest), &ret->trees[i]);
 }
 
 static void flush(struct tree_value *v)
@@ -78,27 +78,27 @@ void tree_value_close(struct tree_value *v)
     len += put_piece(value + len, bytes_at(v->meta, v->meta_len));
     for (unsigned i = 0; i < v->n_trees && v->head.id == 0; i++)
         len += put_piece(value + len, btree_small(&v->trees[i]));
-    const struct row *old = family_live_for_write(v->f, v->key);
+    const struct row *old = key_find_for_write(v->cx, v->key);
     if (v->exists)
-        family_put(v->f, v->key, old, v->type, bytes_at(value, len), v->expiry);
+        key_put(v->cx, v->key, old, v->type, bytes_at(value, len), v->expiry);
     else
-        family_overwrite(v->f, v->key, old, v->type, bytes_at(value, len), v->expiry, 0);
+        key_overwrite(v->cx, v->key, old, v->type, bytes_at(value, len), v->expiry, 0);
 }
 
 void tree_value_abandon(struct tree_value *v)
 {
     flush(v);
     if (v->head.id != 0)
-        btree_parts_discard(v->f, v->head.id);
+        btree_parts_discard(v->cx, v->head.id);
 }
 
 void tree_value_delete(struct tree_value *v)
 {
-    if (parts_of(family_live_for_write(v->f, v->key)).id == v->head.id)
+    if (parts_of(key_find_for_write(v->cx, v->key)).id == v->head.id)
         flush(v);
     else
         tree_value_abandon(v);
-    const struct row *old = family_live(v->f, v->key);
+    const struct row *old = key_find(v->cx, v->key);
     if (old != NULL)
-        family_delete(v->f, v->key, old);
+        key_delete(v->cx, v->key, old);
 }

@@ -12,7 +12,7 @@
 #define TREE_VALUE_META_BYTES_MAX 128
 
 struct tree_value {
-    struct family *f;
+    struct op_context *cx;
     struct bytes key; /* Must stay valid until the value is closed. */
     enum value_type type;
     struct expiry expiry;
@@ -28,7 +28,7 @@ struct tree_value {
 
 /* row: the live row of the key, of that type, or NULL for a new, empty value. A set has one tree, the others two. A new
  * value replaces whatever the key holds when the value is closed, and its TTL too, as the STORE commands need. */
-void tree_value_open(struct family *f, struct bytes key, const struct row *row, enum value_type type,
+void tree_value_open(struct op_context *cx, struct bytes key, const struct row *row, enum value_type type,
                      struct tree_value *ret);
 /* Writes what has changed, and with it the key's row. Does nothing if nothing has changed. */
 void tree_value_close(struct tree_value *v);

@@ -7,7 +7,7 @@ static void check_trees(struct invariants *c, struct bytes key, const struct row
 {
     struct tree_value v;
     uint64_t bytes = 0;
-    tree_value_open(c->f, key, row, row->type, &v);
+    tree_value_open(c->cx, key, row, row->type, &v);
     for (unsigned i = 0; i < v.n_trees; i++)
         bytes += btree_check_invariants(c, &v.trees[i]);
     invariant(c, v.head.n == btree_count(&v.trees[0]) && v.head.bytes == bytes,
@@ -17,8 +17,8 @@ static void check_trees(struct invariants *c, struct bytes key, const struct row
 static void check_zset(struct invariants *c, struct bytes key, const struct row *row)
 {
     struct zset order, index;
-    zset_open(c->f, key, row, &order);
-    zset_open(c->f, key, row, &index);
+    zset_open(c->cx, key, row, &order);
+    zset_open(c->cx, key, row, &index);
     bool agree = btree_count(&index.value.trees[1]) == zset_count(&order);
     for (uint64_t rank = 0; agree && rank < zset_count(&order); rank++) {
         struct zset_item item = zset_at(&order, rank);
@@ -32,7 +32,7 @@ static void check_parts(struct invariants *c, const struct row *row)
 {
     struct parts parts = parts_of(row);
     uint64_t number, previous = 0, n = 0;
-    for (const struct row *part; c->violated == NULL && (part = parts_next(c->f, &parts, &number)) != NULL;
+    for (const struct row *part; c->violated == NULL && (part = parts_next(c->cx, &parts, &number)) != NULL;
          previous = number)
         if (parts.chained &&
             invariant(c, little_u64(part->value + 8) == previous, "list: a part links to the one before"))

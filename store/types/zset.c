@@ -33,11 +33,11 @@ static struct btree *index_of(struct zset *z)
     return &z->value.trees[1];
 }
 
-void zset_open(struct family *f, struct bytes key, const struct row *row, struct zset *ret)
+void zset_open(struct op_context *cx, struct bytes key, const struct row *row, struct zset *ret)
 {
-    tree_value_open(f, key, row, VALUE_ZSET, &ret->value);
+    tree_value_open(cx, key, row, VALUE_ZSET, &ret->value);
     if (row == NULL)
-        ret->value.head.first = hash_order_seed(f);
+        ret->value.head.first = hash_order_seed(cx);
 }
 
 void zset_close(struct zset *z)
@@ -86,13 +86,13 @@ static bool is_long(struct bytes member)
 
 static uint64_t hash_of(struct zset *z, struct bytes member)
 {
-    return (hash_order_hash(z->value.f, z->value.head.first, member) & ~(uint64_t)LONG_BIT) | is_long(member);
+    return (hash_order_hash(z->value.cx, z->value.head.first, member) & ~(uint64_t)LONG_BIT) | is_long(member);
 }
 
 /* This key and the next share one buffer. */
 static struct bytes order_key(struct zset *z, struct zset_item item)
 {
-    return hash_order_key(z->value.f, sortable(item.score), item.member);
+    return hash_order_key(z->value.cx, sortable(item.score), item.member);
 }
 
 /* overflow: that of the member's entry in the order. The member is not read if it is long. */
@@ -100,7 +100,7 @@ static struct bytes index_key(struct zset *z, uint64_t hash, struct bytes member
 {
     uint8_t number[sizeof overflow];
     little_put_u64(number, overflow);
-    return hash_order_key(z->value.f, hash, overflow != 0 ? bytes_at(number, sizeof number) : member);
+    return hash_order_key(z->value.cx, hash, overflow != 0 ? bytes_at(number, sizeof number) : member);
 }
 
 /* A part is missing only if the disk has failed. The node then exits without using the result. */
@@ -132,7 +132,7 @@ int zset_compare(const struct zset_item *a, const struct zset_item *b)
 static bool score_of_long(struct zset *z, uint64_t hash, struct bytes member, double *ret)
 {
     struct btree_entry entry;
-    uint64_t rank = btree_rank(index_of(z), hash_order_key(z->value.f, hash, bytes_at(NULL, 0)), NULL);
+    uint64_t rank = btree_rank(index_of(z), hash_order_key(z->value.cx, hash, bytes_at(NULL, 0)), NULL);
     for (; btree_at(index_of(z), rank, &entry) && prefix_of(entry.key) == hash; rank++) {
         struct zset_item item = item_in_index(z, &entry);
         if (bytes_equal(item.member, member)) {
@@ -207,9 +207,9 @@ struct scan {
 static uint32_t scan_item(const struct scan *scan, struct zset_item item, struct outcome_buf *out)
 {
     char text[SCORE_TEXT_BYTES_MAX];
-    if (scan->glob.len > 0 && !family_matches(scan->z->value.f, scan->glob, item.member))
+    if (scan->glob.len > 0 && !op_matches(scan->z->value.cx, scan->glob, item.member))
         return 0;
-    work_add(&scan->z->value.f->work, WORK_SCORE_TEXT);
+    work_add(&scan->z->value.cx->work, WORK_SCORE_TEXT);
     outcome_bulk(out, item.member.base, item.member.len);
     outcome_bulk(out, text, score_write(text, item.score));
     return 2;
@@ -224,20 +224,20 @@ static uint32_t scan_entry(void *ctx, const struct btree_entry *entry, struct ou
 /* Like Redis, return a compact sorted set in one page and in order, whatever the cursor and the count are. */
 void zset_scan(struct zset *z, uint64_t cursor, uint64_t count, struct bytes glob)
 {
-    struct family *f = z->value.f;
+    struct op_context *cx = z->value.cx;
     struct scan scan = {z, glob};
     uint32_t n = 0;
     if ((z->value.head.flags & PARTS_LARGE) != 0) {
         hash_order_scan(index_of(z), cursor, count, scan_entry, &scan);
         return;
     }
-    outcome_array(f->out, 2);
-    outcome_bulk(f->out, "0", 1);
-    size_t at = f->out->len;
-    outcome_array(f->out, 0);
-    for (uint64_t rank = 0; rank < zset_count(z) && family_step(f, WORK_ELEMENT); rank++)
-        n += scan_item(&scan, zset_at(z, rank), f->out);
-    outcome_array_recount(f->out, at, n);
+    outcome_array(cx->out, 2);
+    outcome_bulk(cx->out, "0", 1);
+    size_t at = cx->out->len;
+    outcome_array(cx->out, 0);
+    for (uint64_t rank = 0; rank < zset_count(z) && op_step(cx, WORK_ELEMENT); rank++)
+        n += scan_item(&scan, zset_at(z, rank), cx->out);
+    outcome_array_recount(cx->out, at, n);
 }
 
 /* ---- Adding ---- */
@@ -283,16 +283,16 @@ static int compare_pending(const void *a, const void *b, void *work)
 
 void zset_fill(struct zset *z, const struct zset_item *items, size_t n)
 {
-    struct pending *pending = family_scratch(z->value.f, n * sizeof *pending);
+    struct pending *pending = op_allocate(z->value.cx, n * sizeof *pending);
     if (pending == NULL)
         return;
     for (size_t i = 0; i < n; i++) {
         uint64_t overflow = put_in_order(z, items[i]);
         pending[i] = (struct pending){hash_of(z, items[i].member), overflow, i};
     }
-    work_add(&z->value.f->work, n * WORK_INDEX_SORTED);
-    qsort_r(pending, n, sizeof *pending, compare_pending, &z->value.f->work);
-    for (size_t i = 0; i < n && footprint_may_continue(z->value.f); i++)
+    work_add(&z->value.cx->work, n * WORK_INDEX_SORTED);
+    qsort_r(pending, n, sizeof *pending, compare_pending, &z->value.cx->work);
+    for (size_t i = 0; i < n && footprint_may_continue(z->value.cx); i++)
         put_in_index(z, pending[i].hash, items[pending[i].item], pending[i].overflow);
     free(pending);
 }
@@ -308,7 +308,7 @@ static void remove_ranks_from_order(struct zset *z, uint64_t rank, uint64_t n)
 static void remove_each(struct zset *z, uint64_t rank, uint64_t n)
 {
     struct btree_entry entry;
-    for (uint64_t i = 0; i < n && footprint_may_continue(z->value.f) && btree_at(order_of(z), rank + i, &entry); i++) {
+    for (uint64_t i = 0; i < n && footprint_may_continue(z->value.cx) && btree_at(order_of(z), rank + i, &entry); i++) {
         struct bytes member = rest_of(entry.key);
         btree_delete(index_of(z), index_key(z, hash_of(z, member), member, entry.overflow));
     }
@@ -350,20 +350,21 @@ static bool is_between(struct zset *z, const struct btree_entry *entry, const st
     return zset_compare(&item, first) >= 0 && zset_compare(&item, last) <= 0;
 }
 
-static struct zset_item kept_item_at(struct zset *z, uint64_t rank, enum family_keep keep)
+static struct zset_item kept_item_at(struct zset *z, uint64_t rank, enum scratch_slot keep)
 {
     struct zset_item item = zset_at(z, rank);
-    return (struct zset_item){item.score, family_kept_copy(z->value.f, keep, item.member)};
+    return (struct zset_item){item.score, op_scratch_copy(z->value.cx, keep, item.member)};
 }
 
 /* One pass over the index, which removes each run of entries at once. */
 static void remove_by_sweep(struct zset *z, uint64_t rank, uint64_t n)
 {
-    struct zset_item first = kept_item_at(z, rank, KEEP_ELEMENT), last = kept_item_at(z, rank + n - 1, KEEP_TREE_KEY);
+    struct zset_item first = kept_item_at(z, rank, SCRATCH_ELEMENT),
+                     last = kept_item_at(z, rank + n - 1, SCRATCH_TREE_KEY);
     struct btree_entry entry;
     uint64_t kept = 0, run = 0;
-    while (footprint_may_continue(z->value.f) && btree_at(index_of(z), kept + run, &entry)) {
-        work_add(&z->value.f->work, WORK_ELEMENT / 2);
+    while (footprint_may_continue(z->value.cx) && btree_at(index_of(z), kept + run, &entry)) {
+        work_add(&z->value.cx->work, WORK_ELEMENT / 2);
         if (is_between(z, &entry, &first, &last)) {
             run++;
             continue;

@@ -22,7 +22,7 @@ struct zset_item {
 
 /* row: the live row of the key, a sorted set, or NULL for a new, empty one, which replaces the key's value if it is
  * closed. */
-void zset_open(struct family *f, struct bytes key, const struct row *row, struct zset *ret);
+void zset_open(struct op_context *cx, struct bytes key, const struct row *row, struct zset *ret);
 /* Writes what has changed. Deletes the key if the sorted set is empty. */
 void zset_close(struct zset *z);
 

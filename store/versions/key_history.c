@@ -11,16 +11,16 @@
 
 /* ---- Reading ---- */
 
-bool key_history_open(struct family *f, struct bytes key, struct key_history *ret)
+bool key_history_open(struct op_context *cx, struct bytes key, struct key_history *ret)
 {
-    const struct row *row = version_row(f, VERSION_ROW_HEAD, 0, key);
-    ret->f = f;
+    const struct row *row = version_row(cx, VERSION_ROW_HEAD, 0, key);
+    ret->cx = cx;
     ret->key = key;
     ret->exists = row != NULL;
     ret->timer_ms = ret->stored_timer_ms = row == NULL ? ROW_NO_EXPIRY : row->expire_ms;
-    version_log_open(f, key, row, &ret->recent);
-    row = ret->recent.fields[LOG_REPEAT_END] == 0 ? NULL : version_row(f, VERSION_ROW_PAGE, OLDER_HEAD_PAGE, key);
-    version_log_open(f, key, row, &ret->older);
+    version_log_open(cx, key, row, &ret->recent);
+    row = ret->recent.fields[LOG_REPEAT_END] == 0 ? NULL : version_row(cx, VERSION_ROW_PAGE, OLDER_HEAD_PAGE, key);
+    version_log_open(cx, key, row, &ret->older);
     if (row == NULL)
         ret->older.fields[LOG_FIRST_PAGE] = ret->older.fields[LOG_END_PAGE] = OLDER_FIRST_PAGE;
     ret->has_older_changed = false;
@@ -54,7 +54,7 @@ uint64_t key_history_count_until(struct key_history *h, enum version_target targ
 static bool repeats(struct key_history *h, const struct version *v, uint64_t i)
 {
     struct version before;
-    if (h->f->level < LEVEL_SIXTH || (v->flags & VERSION_HAS_VALUE) == 0 || !key_history_at(h, i, &before))
+    if (h->cx->level < LEVEL_SIXTH || (v->flags & VERSION_HAS_VALUE) == 0 || !key_history_at(h, i, &before))
         return false;
     return ((v->flags ^ before.flags) & (VERSION_HAS_VALUE | VERSION_IS_EPHEMERAL)) == 0 && v->type == before.type &&
            (v->ttl_ms == 0) == (before.ttl_ms == 0) && bytes_equal(v->value, before.value) &&
@@ -71,7 +71,7 @@ bool key_history_is_repeat(struct key_history *h, uint64_t i)
     struct version v;
     struct buf copy = {0};
     bool is_repeat =
-        i > 0 && h->f->level >= LEVEL_SIXTH && key_history_copy_at(h, i, &copy, &v) && repeats(h, &v, i - 1);
+        i > 0 && h->cx->level >= LEVEL_SIXTH && key_history_copy_at(h, i, &copy, &v) && repeats(h, &v, i - 1);
     buf_release(&copy);
     return is_repeat;
 }
@@ -94,7 +94,7 @@ bool key_history_drop_repeat(struct key_history *h, uint64_t n)
     for (uint64_t i = version_log_count(&h->older);
          !is_found && i < n && may_have_repeats(h) && key_history_copy_at(h, i, &copy, &v); i++) {
         is_found = i > 0 && repeats(h, &v, i - 1) && !is_needed(h, &v, i);
-        if (!is_found && footprint_is_tight(h->f))
+        if (!is_found && footprint_is_tight(h->cx))
             break;
         if (!is_found)
             version_log_append(&h->older, &v);
@@ -145,37 +145,37 @@ void key_history_limit(struct key_history *h, uint64_t last)
 }
 
 /* An entry of the index is named like the head, without the first bytes: by the database and the key. */
-static struct bytes index_name(struct family *f, struct bytes key)
+static struct bytes index_name(struct op_context *cx, struct bytes key)
 {
-    struct bytes name = version_row_key(f, VERSION_ROW_HEAD, 0, key);
+    struct bytes name = version_row_key(cx, VERSION_ROW_HEAD, 0, key);
     return name.len == 0 ? name : bytes_at(name.base + VERSION_ROW_KIND_AT + 1, name.len - VERSION_ROW_KIND_AT - 1);
 }
 
 static void update_index(struct key_history *h)
 {
     struct job_tree index;
-    job_tree_open_shared(h->f, HISTORY_INDEX, true, &index);
+    job_tree_open_shared(h->cx, HISTORY_INDEX, true, &index);
     if (h->exists)
-        btree_put(&index.tree, index_name(h->f, h->key), bytes_of_text(""), NULL);
+        btree_put(&index.tree, index_name(h->cx, h->key), bytes_of_text(""), NULL);
     else
-        btree_delete(&index.tree, index_name(h->f, h->key));
+        btree_delete(&index.tree, index_name(h->cx, h->key));
     job_tree_close_shared(&index, HISTORY_INDEX);
 }
 
 static void store_older(struct key_history *h)
 {
     enum value_type type;
-    struct bytes name = version_row_key(h->f, VERSION_ROW_PAGE, OLDER_HEAD_PAGE, h->key);
+    struct bytes name = version_row_key(h->cx, VERSION_ROW_PAGE, OLDER_HEAD_PAGE, h->key);
     struct bytes head = version_log_head(&h->older, &type);
     if (version_log_count(&h->older) > 0)
-        family_put_in(h->f, SPACE_JOBS, name, NULL, type, head, EXPIRY_NEVER);
+        space_put(h->cx, SPACE_JOBS, name, NULL, type, head, EXPIRY_NEVER);
     else
-        family_delete_in(h->f, SPACE_JOBS, name, NULL);
+        space_delete(h->cx, SPACE_JOBS, name, NULL);
 }
 
 void key_history_store(struct key_history *h)
 {
-    struct family *f = h->f;
+    struct op_context *cx = h->cx;
     enum value_type type;
     bool existed = h->exists;
     if (h->has_older_changed)
@@ -183,12 +183,12 @@ void key_history_store(struct key_history *h)
     if (version_log_count(&h->older) == 0 && !may_have_repeats(h))
         h->recent.fields[LOG_REPEAT_END] = 0;
     const struct row stored = {.expire_ms = h->stored_timer_ms}, *old = existed ? &stored : NULL;
-    struct bytes name = version_row_key(f, VERSION_ROW_HEAD, 0, h->key), head = version_log_head(&h->recent, &type);
+    struct bytes name = version_row_key(cx, VERSION_ROW_HEAD, 0, h->key), head = version_log_head(&h->recent, &type);
     h->exists = key_history_count(h) > 0;
     if (h->exists)
-        family_put_in(f, SPACE_JOBS, name, old, type, head, (struct expiry){.ms = h->timer_ms});
+        space_put(cx, SPACE_JOBS, name, old, type, head, (struct expiry){.ms = h->timer_ms});
     else if (existed)
-        family_delete_in(f, SPACE_JOBS, name, old);
+        space_delete(cx, SPACE_JOBS, name, old);
     h->stored_timer_ms = h->timer_ms;
     if (h->exists != existed)
         update_index(h);
@@ -196,27 +196,27 @@ void key_history_store(struct key_history *h)
 
 /* ---- The keys that have versions ---- */
 
-void history_walk_begin(struct family *f, struct bytes prefix, struct bytes from, struct history_walk *ret)
+void history_walk_begin(struct op_context *cx, struct bytes prefix, struct bytes from, struct history_walk *ret)
 {
-    struct bytes name = index_name(f, prefix);
+    struct bytes name = index_name(cx, prefix);
     ret->name = (struct buf){0};
     ret->prefix_len = name.len;
-    f->out->failed |= !buf_append(&ret->name, name.base, name.len);
-    job_tree_open_shared(f, HISTORY_INDEX, false, &ret->index);
-    ret->rank = btree_rank(&ret->index.tree, index_name(f, bytes_compare(from, prefix) > 0 ? from : prefix), NULL);
+    cx->out->failed |= !buf_append(&ret->name, name.base, name.len);
+    job_tree_open_shared(cx, HISTORY_INDEX, false, &ret->index);
+    ret->rank = btree_rank(&ret->index.tree, index_name(cx, bytes_compare(from, prefix) > 0 ? from : prefix), NULL);
 }
 
 bool history_walk_next(struct history_walk *w, struct bytes *ret_key)
 {
     struct btree_entry entry;
-    struct family *f = w->index.tree.f;
-    if (f->out->failed || !btree_at(&w->index.tree, w->rank++, &entry) ||
+    struct op_context *cx = w->index.tree.cx;
+    if (cx->out->failed || !btree_at(&w->index.tree, w->rank++, &entry) ||
         !bytes_have_prefix(entry.key, bytes_at(w->name.base, w->prefix_len)))
         return false;
     w->name.len = 0;
-    f->out->failed |= !buf_append(&w->name, entry.key.base, entry.key.len);
+    cx->out->failed |= !buf_append(&w->name, entry.key.base, entry.key.len);
     *ret_key = bytes_at(w->name.base + 1, entry.key.len - 1);
-    return !f->out->failed;
+    return !cx->out->failed;
 }
 
 void history_walk_end(struct history_walk *w)

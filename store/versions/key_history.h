@@ -9,7 +9,7 @@
 #define HISTORY_INDEX "versions"
 
 struct key_history {
-    struct family *f;
+    struct op_context *cx;
     struct bytes key; /* Must not point into a row. */
     bool exists;      /* The head is stored. */
     int64_t timer_ms; /* When the oldest version may expire, or ROW_NO_EXPIRY. */
@@ -19,7 +19,7 @@ struct key_history {
 };
 
 /* False: the key has no versions. Some can be appended nevertheless. */
-bool key_history_open(struct family *f, struct bytes key, struct key_history *ret);
+bool key_history_open(struct op_context *cx, struct bytes key, struct key_history *ret);
 static inline uint64_t key_history_count(const struct key_history *h)
 {
     return version_log_count(&h->older) + version_log_count(&h->recent);
@@ -56,7 +56,7 @@ struct history_walk {
 };
 /* Walks the keys of the current database with a prefix, from the first that is not less than `from`. No key may gain
  * or lose its head during the walk. */
-void history_walk_begin(struct family *f, struct bytes prefix, struct bytes from, struct history_walk *ret);
+void history_walk_begin(struct op_context *cx, struct bytes prefix, struct bytes from, struct history_walk *ret);
 /* The key is valid until the next call. */
 bool history_walk_next(struct history_walk *w, struct bytes *ret_key);
 void history_walk_end(struct history_walk *w);

@@ -8,45 +8,45 @@
 #define PAGE_BYTES_MAX (4u << 20)
 #define PAGE_WORK_MAX (20000 * WORK_A_US)
 
-bool versions_have_level(struct family *f)
+bool versions_have_level(struct op_context *cx)
 {
-    if (f->versions == NULL)
-        family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
-    return f->versions != NULL;
+    if (cx->versions == NULL)
+        op_refuse(cx, REFUSAL_UNKNOWN_COMMAND);
+    return cx->versions != NULL;
 }
 
-const struct version_rule *versions_require_rule(struct family *f, struct bytes key)
+const struct version_rule *versions_require_rule(struct op_context *cx, struct bytes key)
 {
-    const struct version_rule *rule = version_rule_of(f, key);
-    if (rule != NULL || !versions_have_level(f))
+    const struct version_rule *rule = version_rule_of(cx, key);
+    if (rule != NULL || !versions_have_level(cx))
         return rule;
-    if ((rule = version_rules_find(f->versions, f->database, key)) != NULL)
-        jobs_refuse(f, "NOVERSION the rule for '%.*s' excludes '%.*s' from versions", SHOW(rule->prefix),
+    if ((rule = version_rules_find(cx->versions, cx->database, key)) != NULL)
+        jobs_refuse(cx, "NOVERSION the rule for '%.*s' excludes '%.*s' from versions", SHOW(rule->prefix),
                     SHOW_KEY(key));
     else
-        jobs_refuse(f, "NOVERSION no rule keeps the versions of '%.*s'; add one with VERSIONS KEEP", SHOW_KEY(key));
+        jobs_refuse(cx, "NOVERSION no rule keeps the versions of '%.*s'; add one with VERSIONS KEEP", SHOW_KEY(key));
     return NULL;
 }
 
-bool versions_read_target(struct family *f, const struct command *c, struct target *ret)
+bool versions_read_target(struct op_context *cx, const struct command *c, struct target *ret)
 {
     *ret = (struct target){(enum version_target)c->nums[0], c->nums[1]};
     if (c->nums[0] < TARGET_PREVIOUS || c->nums[0] > TARGET_AGO || ret->n < 0) {
-        family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
+        op_refuse(cx, REFUSAL_UNKNOWN_COMMAND);
         return false;
     }
-    if (ret->kind == TARGET_REVISION && (uint64_t)ret->n > *f->revision) {
-        jobs_refuse(f, "NOVERSION revision %" PRId64 " is in the future; the cluster is at revision %" PRIu64, ret->n,
-                    *f->revision);
+    if (ret->kind == TARGET_REVISION && (uint64_t)ret->n > *cx->revision) {
+        jobs_refuse(cx, "NOVERSION revision %" PRId64 " is in the future; the cluster is at revision %" PRIu64, ret->n,
+                    *cx->revision);
         return false;
     }
-    if (ret->kind == TARGET_TIME && ret->n > jobs_time_ms(f) + CLOCK_SKEW_MS_MAX) {
-        jobs_refuse(f, "NOVERSION the time %" PRId64 " is in the future; the cluster's time is %" PRId64, ret->n,
-                    jobs_time_ms(f));
+    if (ret->kind == TARGET_TIME && ret->n > jobs_time_ms(cx) + CLOCK_SKEW_MS_MAX) {
+        jobs_refuse(cx, "NOVERSION the time %" PRId64 " is in the future; the cluster's time is %" PRId64, ret->n,
+                    jobs_time_ms(cx));
         return false;
     }
     if (ret->kind == TARGET_AGO)
-        *ret = (struct target){TARGET_TIME, jobs_time_ms(f) - ret->n};
+        *ret = (struct target){TARGET_TIME, jobs_time_ms(cx) - ret->n};
     return true;
 }
 
@@ -92,30 +92,30 @@ bool versions_are_equal(const struct version *a, const struct version *b)
 
 /* ---- Replies ---- */
 
-void versions_reply_value(struct family *f, const char *type_name, const char *value_name, const struct version *v)
+void versions_reply_value(struct op_context *cx, const char *type_name, const char *value_name, const struct version *v)
 {
     const char *type = version_type_name(v->type);
-    jobs_reply_text_or_nil(f, type_name, bytes_of_text(type == NULL ? "" : type));
+    jobs_reply_text_or_nil(cx, type_name, bytes_of_text(type == NULL ? "" : type));
     if ((v->flags & VERSION_HAS_VALUE) != 0)
-        jobs_reply_text(f, value_name, v->value);
+        jobs_reply_text(cx, value_name, v->value);
     else
-        jobs_reply_text_or_nil(f, value_name, bytes_of_text(""));
+        jobs_reply_text_or_nil(cx, value_name, bytes_of_text(""));
 }
 
-void versions_page_begin(struct family *f, int64_t count, struct versions_page *ret)
+void versions_page_begin(struct op_context *cx, int64_t count, struct versions_page *ret)
 {
-    *ret = (struct versions_page){.out = f->out,
+    *ret = (struct versions_page){.out = cx->out,
                                   .count = count < 1 || count > VERSION_PAGE_MAX ? 1 : (uint32_t)count,
-                                  .work_end = f->work.done + PAGE_WORK_MAX};
-    f->out = &ret->items;
+                                  .work_end = cx->work.done + PAGE_WORK_MAX};
+    cx->out = &ret->items;
 }
 
-bool versions_page_is_full(struct family *f, const struct versions_page *page)
+bool versions_page_is_full(struct op_context *cx, const struct versions_page *page)
 {
-    return page->n == page->count || page->items.len > PAGE_BYTES_MAX || f->work.done > page->work_end;
+    return page->n == page->count || page->items.len > PAGE_BYTES_MAX || cx->work.done > page->work_end;
 }
 
-void versions_page_end(struct family *f, struct versions_page *page)
+void versions_page_end(struct op_context *cx, struct versions_page *page)
 {
-    f->out = page->out;
+    cx->out = page->out;
 }

@@ -20,11 +20,11 @@ enum past_state {
 };
 
 /* These return false or NULL after they have replied with an error. */
-bool versions_have_level(struct family *f);
+bool versions_have_level(struct op_context *cx);
 /* The rule of a key or of a prefix. */
-const struct version_rule *versions_require_rule(struct family *f, struct bytes key);
+const struct version_rule *versions_require_rule(struct op_context *cx, struct bytes key);
 /* The target in the command's first two numbers. */
-bool versions_read_target(struct family *f, const struct command *c, struct target *ret);
+bool versions_read_target(struct op_context *cx, const struct command *c, struct target *ret);
 
 /* Is the moment not after the target? */
 bool target_reaches(struct target target, struct version_moment moment);
@@ -36,15 +36,16 @@ void past_state_explain(struct key_history *h, const struct version_rule *rule, 
 bool versions_are_equal(const struct version *a, const struct version *b);
 
 /* Appends a name and the type of the version, and a name and its value. */
-void versions_reply_value(struct family *f, const char *type_name, const char *value_name, const struct version *v);
+void versions_reply_value(struct op_context *cx, const char *type_name, const char *value_name,
+                          const struct version *v);
 
-/* A reply whose cursor precedes its items. Between these two calls, f->out collects the items. */
+/* A reply whose cursor precedes its items. Between these two calls, cx->out collects the items. */
 struct versions_page {
     struct outcome_buf items, *out;
     uint32_t n, count;
     uint64_t work_end;
 };
-void versions_page_begin(struct family *f, int64_t count, struct versions_page *ret);
-bool versions_page_is_full(struct family *f, const struct versions_page *page);
-/* Restores f->out. The caller appends the head of the reply, and then calls jobs_reply_items(). */
-void versions_page_end(struct family *f, struct versions_page *page);
+void versions_page_begin(struct op_context *cx, int64_t count, struct versions_page *ret);
+bool versions_page_is_full(struct op_context *cx, const struct versions_page *page);
+/* Restores cx->out. The caller appends the head of the reply, and then calls jobs_reply_items(). */
+void versions_page_end(struct op_context *cx, struct versions_page *page);

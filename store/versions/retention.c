@@ -16,21 +16,21 @@ static void append_and_store(struct key_history *h, const struct version_rule *r
     key_history_append(h, version);
     key_history_limit(h, rule->last);
     if (h->timer_ms == ROW_NO_EXPIRY && (key_history_count(h) > 1 || version->type == VALUE_NIL))
-        h->timer_ms = jobs_after_ms(h->f, rule->for_ms);
+        h->timer_ms = jobs_after_ms(h->cx, rule->for_ms);
     key_history_store(h);
 }
 
 /* The cluster's time can step back, but the versions of a key are searched by their times. */
 void versions_add(struct key_history *h, const struct version_rule *rule, struct version version)
 {
-    int64_t now_ms = jobs_time_ms(h->f), newest_ms = (int64_t)h->recent.fields[LOG_NEWEST_MS];
+    int64_t now_ms = jobs_time_ms(h->cx), newest_ms = (int64_t)h->recent.fields[LOG_NEWEST_MS];
     version.at.time_ms = now_ms > newest_ms ? now_ms : newest_ms;
     append_and_store(h, rule, &version);
 }
 
-struct version versions_baseline(struct family *f, const struct version_rule *rule, struct version present)
+struct version versions_baseline(struct op_context *cx, const struct version_rule *rule, struct version present)
 {
-    int64_t age_ms = present.ttl_ms == 0 ? 0 : jobs_time_ms(f) - rule->since.time_ms;
+    int64_t age_ms = present.ttl_ms == 0 ? 0 : jobs_time_ms(cx) - rule->since.time_ms;
     present.at = rule->since; /* Not the key's own revision: SWAPDB may have brought the key here after that. */
     present.event = bytes_of_text("existed");
     if (age_ms > 0 && present.ttl_ms < INT64_MAX - age_ms)
@@ -38,32 +38,32 @@ struct version versions_baseline(struct family *f, const struct version_rule *ru
     return present;
 }
 
-static void record(struct family *f, struct version_note *note)
+static void record(struct op_context *cx, struct version_note *note)
 {
     struct key_history h;
-    const struct version_rule *rule = version_rule_of(f, note->key);
-    bool has_versions = key_history_open(f, note->key, &h);
+    const struct version_rule *rule = version_rule_of(cx, note->key);
+    bool has_versions = key_history_open(cx, note->key, &h);
     if (note->is_baseline) {
-        const struct version baseline = versions_baseline(f, rule, note->version);
+        const struct version baseline = versions_baseline(cx, rule, note->version);
         if (!has_versions)
             append_and_store(&h, rule, &baseline);
         return;
     }
     note->version.flags |= has_versions ? 0 : VERSION_IS_FIRST;
-    note->version.flags |= h.recent.fields[LOG_CLIENT_REVISION] > f->command_revision ? VERSION_CONTINUES : 0;
+    note->version.flags |= h.recent.fields[LOG_CLIENT_REVISION] > cx->command_revision ? VERSION_CONTINUES : 0;
     versions_add(&h, rule, note->version);
 }
 
-void versions_record(struct family *f)
+void versions_record(struct op_context *cx)
 {
     struct version_note note;
-    struct buf *notes = &f->versions->notes;
-    unsigned own = f->database;
-    for (size_t at = 0; !f->out->failed && version_notes_next(f->versions, &at, &note);) {
-        family_enter(f, note.database);
-        record(f, &note);
+    struct buf *notes = &cx->versions->notes;
+    unsigned own = cx->database;
+    for (size_t at = 0; !cx->out->failed && version_notes_next(cx->versions, &at, &note);) {
+        op_enter_database(cx, note.database);
+        record(cx, &note);
     }
-    family_enter(f, own);
+    op_enter_database(cx, own);
     notes->len = 0;
     if (notes->failed || notes->cap > NOTES_KEPT_BYTES_MAX)
         buf_release(notes);
@@ -71,10 +71,10 @@ void versions_record(struct family *f)
 
 /* ---- Removing ---- */
 
-void versions_move_since(struct family *f, struct version_rule rule, struct version_moment to)
+void versions_move_since(struct op_context *cx, struct version_rule rule, struct version_moment to)
 {
     if (version_moment_advance(&rule.since, to))
-        version_rules_put(f, &rule);
+        version_rules_put(cx, &rule);
 }
 
 /* A version expires for_ms after it was replaced. A deletion that was not replaced expires for_ms after it happened.
@@ -82,7 +82,7 @@ void versions_move_since(struct family *f, struct version_rule rule, struct vers
 static void expire_versions(struct key_history *h, const struct version_rule *rule)
 {
     struct version v;
-    int64_t oldest_ms = jobs_time_ms(h->f) - rule->for_ms;
+    int64_t oldest_ms = jobs_time_ms(h->cx) - rule->for_ms;
     uint64_t n_old = key_history_count_until(h, TARGET_TIME, oldest_ms);
     while (n_old > 2 && key_history_drop_repeat(h, n_old - 1))
         n_old--;
@@ -93,16 +93,16 @@ static void expire_versions(struct key_history *h, const struct version_rule *ru
     if (!key_history_at(h, is_current ? n_kept - 1 : n_kept, &v) || (is_current && v.type != VALUE_NIL))
         return;
     if (v.at.time_ms > oldest_ms) {
-        h->timer_ms = job_time_timer_ms(h->f, v.at.time_ms + rule->for_ms);
+        h->timer_ms = job_time_timer_ms(h->cx, v.at.time_ms + rule->for_ms);
         return;
     }
     key_history_trim(h, 1);
-    versions_move_since(h->f, *rule, v.at);
+    versions_move_since(h->cx, *rule, v.at);
 }
 
 void versions_apply_rule(struct key_history *h)
 {
-    const struct version_rule *rule = version_rule_of(h->f, h->key);
+    const struct version_rule *rule = version_rule_of(h->cx, h->key);
     key_history_limit(h, rule == NULL ? 0 : rule->last);
     if (key_history_count(h) > 0)
         expire_versions(h, rule);
@@ -111,25 +111,25 @@ void versions_apply_rule(struct key_history *h)
 
 /* ---- Sweeps ---- */
 
-static const struct row *sweep_row(struct family *f)
+static const struct row *sweep_row(struct op_context *cx)
 {
-    return rows_get_in(f->rows, SPACE_JOBS, sweep_key, sizeof sweep_key);
+    return rows_get_in(cx->rows, SPACE_JOBS, sweep_key, sizeof sweep_key);
 }
 
-bool versions_are_being_swept(struct family *f)
+bool versions_are_being_swept(struct op_context *cx)
 {
-    return sweep_row(f) != NULL;
+    return sweep_row(cx) != NULL;
 }
 
 /* Visits the next key, and puts the least key after it into the sweep's value. False: there is none. */
-static bool sweep_one(struct family *f, struct buf *sweep)
+static bool sweep_one(struct op_context *cx, struct buf *sweep)
 {
     struct history_walk walk;
     struct key_history h;
     struct bytes key, prefix = bytes_at(sweep->base + 2, sweep->base[1]);
     size_t from_at = 2 + prefix.len;
-    history_walk_begin(f, prefix, bytes_at(sweep->base + from_at, sweep->len - from_at), &walk);
-    bool is_found = history_walk_next(&walk, &key) && key_history_open(f, key, &h);
+    history_walk_begin(cx, prefix, bytes_at(sweep->base + from_at, sweep->len - from_at), &walk);
+    bool is_found = history_walk_next(&walk, &key) && key_history_open(cx, key, &h);
     if (is_found) {
         versions_apply_rule(&h);
         sweep->len = from_at;
@@ -140,46 +140,45 @@ static bool sweep_one(struct family *f, struct buf *sweep)
     return is_found;
 }
 
-static void continue_sweep(struct family *f, struct buf *sweep)
+static void continue_sweep(struct op_context *cx, struct buf *sweep)
 {
     const struct bytes name = bytes_at(sweep_key, sizeof sweep_key);
-    uint64_t before = f->work.done;
+    uint64_t before = cx->work.done;
     bool has_more = true;
-    while (has_more && !sweep->failed && f->work.done - before < SWEEP_WORK_MAX)
-        has_more = sweep_one(f, sweep);
-    const struct row *row = sweep_row(f);
+    while (has_more && !sweep->failed && cx->work.done - before < SWEEP_WORK_MAX)
+        has_more = sweep_one(cx, sweep);
+    const struct row *row = sweep_row(cx);
     if (has_more)
-        family_put_in(f, SPACE_JOBS, name, row, VALUE_RAW, buf_bytes(sweep),
-                      (struct expiry){.ms = jobs_after_ms(f, 0)});
+        space_put(cx, SPACE_JOBS, name, row, VALUE_RAW, buf_bytes(sweep), (struct expiry){.ms = jobs_after_ms(cx, 0)});
     else if (row != NULL)
-        family_delete_in(f, SPACE_JOBS, name, row);
-    f->out->failed |= sweep->failed;
+        space_delete(cx, SPACE_JOBS, name, row);
+    cx->out->failed |= sweep->failed;
     buf_release(sweep);
 }
 
-void versions_begin_sweep(struct family *f, struct bytes prefix)
+void versions_begin_sweep(struct op_context *cx, struct bytes prefix)
 {
     struct buf sweep = {0};
-    buf_append(&sweep, (uint8_t[]){(uint8_t)f->database, (uint8_t)prefix.len}, 2);
+    buf_append(&sweep, (uint8_t[]){(uint8_t)cx->database, (uint8_t)prefix.len}, 2);
     buf_append(&sweep, prefix.base, prefix.len);
-    continue_sweep(f, &sweep);
+    continue_sweep(cx, &sweep);
 }
 
-void versions_timer(struct family *f, struct bytes row_key)
+void versions_timer(struct op_context *cx, struct bytes row_key)
 {
     struct key_history h;
-    unsigned own = f->database;
+    unsigned own = cx->database;
     if (row_key.base[VERSION_ROW_KIND_AT] == VERSION_ROW_SWEEP) {
         struct buf sweep = {0};
-        const struct row *row = sweep_row(f);
-        family_enter(f, row->value[0]);
+        const struct row *row = sweep_row(cx);
+        op_enter_database(cx, row->value[0]);
         buf_append(&sweep, row->value, row->value_len);
-        continue_sweep(f, &sweep);
+        continue_sweep(cx, &sweep);
     } else {
         const uint8_t *database = row_key.base + VERSION_ROW_KIND_AT + 1;
-        family_enter(f, *database);
-        key_history_open(f, bytes_at(database + 1, row_key.len - VERSION_ROW_KIND_AT - 2), &h);
+        op_enter_database(cx, *database);
+        key_history_open(cx, bytes_at(database + 1, row_key.len - VERSION_ROW_KIND_AT - 2), &h);
         versions_apply_rule(&h);
     }
-    family_enter(f, own);
+    op_enter_database(cx, own);
 }

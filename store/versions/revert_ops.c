@@ -29,35 +29,35 @@ static bool is_collection(enum value_type type)
 
 /* Extensions of a TTL are not recorded, so a key keeps a later deadline that it has. A deadline that has passed is
  * dropped, because the key would vanish at once. */
-static struct expiry expiry_after(struct family *f, const struct change *ch, const struct row *row)
+static struct expiry expiry_after(struct op_context *cx, const struct change *ch, const struct row *row)
 {
     bool has_ttl = row != NULL && row->expire_ms != ROW_NO_EXPIRY;
-    if (ch->to.ttl_ms > 0 && has_ttl && family_left_ms(f, row) >= ch->left_ms)
-        return family_expiry_of(row);
-    return ch->left_ms > 0 ? family_expiry(f, ch->left_ms, ch->to.at.time_ms + ch->to.ttl_ms) : EXPIRY_NEVER;
+    if (ch->to.ttl_ms > 0 && has_ttl && expiry_left_ms(cx, row) >= ch->left_ms)
+        return expiry_of_row(row);
+    return ch->left_ms > 0 ? expiry_from_now(cx, ch->left_ms, ch->to.at.time_ms + ch->to.ttl_ms) : EXPIRY_NEVER;
 }
 
 /* Takes the version at this position as the target, and compares it with the key. */
 static void aim_at(struct key_history *h, uint64_t position, struct change *ch)
 {
-    struct family *f = h->f;
+    struct op_context *cx = h->cx;
     if (!key_history_copy_at(h, position, &ch->copy, &ch->to))
         ch->to = (struct version){.type = VALUE_NIL}; /* The store stops. */
     if (ch->to.ttl_ms > INT64_MAX - ch->to.at.time_ms)
         ch->to.ttl_ms = INT64_MAX - ch->to.at.time_ms;
-    ch->left_ms = ch->to.ttl_ms == 0 ? 0 : ch->to.at.time_ms + ch->to.ttl_ms - jobs_time_ms(f);
-    const struct row *row = family_live(f, ch->key);
-    const struct version present = version_of_row(f, row);
-    work_add(&f->work, ch->to.value.len / WORK_BYTES_A_UNIT);
+    ch->left_ms = ch->to.ttl_ms == 0 ? 0 : ch->to.at.time_ms + ch->to.ttl_ms - jobs_time_ms(cx);
+    const struct row *row = key_find(cx, ch->key);
+    const struct version present = version_of_row(cx, row);
+    work_add(&cx->work, ch->to.value.len / WORK_BYTES_A_UNIT);
     ch->differs =
         !versions_are_equal(&ch->to, &present) ||
-        (row != NULL && ((ch->to.flags & VERSION_HAS_VALUE) == 0 || expiry_after(f, ch, row).ms != row->expire_ms));
+        (row != NULL && ((ch->to.flags & VERSION_HAS_VALUE) == 0 || expiry_after(cx, ch, row).ms != row->expire_ms));
 }
 
-static void aim_at_absence(struct family *f, struct change *ch)
+static void aim_at_absence(struct op_context *cx, struct change *ch)
 {
     ch->to = (struct version){.type = VALUE_NIL};
-    ch->differs = family_live(f, ch->key) != NULL;
+    ch->differs = key_find(cx, ch->key) != NULL;
 }
 
 /* The last state that differs from the present one. No client has seen the states inside a transaction or script. The
@@ -74,13 +74,13 @@ static bool aim_at_previous(struct key_history *h, struct change *ch)
             return is_last_write || ch->to.type != VALUE_NIL;
         is_last_write = false;
     }
-    aim_at_absence(h->f, ch);
+    aim_at_absence(h->cx, ch);
     return ch->differs && is_last_write && (later.flags & VERSION_IS_FIRST) != 0;
 }
 
-static void find_problem(struct family *f, struct change *ch)
+static void find_problem(struct op_context *cx, struct change *ch)
 {
-    const struct row *row = family_live(f, ch->key);
+    const struct row *row = key_find(cx, ch->key);
     if (row != NULL && is_collection(row->type))
         snprintf(ch->problem, sizeof ch->problem, "it is a %s, whose versions have no values",
                  version_type_name(row->type));
@@ -101,7 +101,7 @@ static bool has_problem(const struct change *ch)
 static bool is_final(struct key_history *h, const struct version_rule *rule)
 {
     struct version newest;
-    return family_live(h->f, h->key) != NULL && key_history_at(h, key_history_count(h) - 1, &newest) &&
+    return key_find(h->cx, h->key) != NULL && key_history_at(h, key_history_count(h) - 1, &newest) &&
            (rule->last < 2 || (newest.flags & VERSION_IS_EPHEMERAL) != 0 || (newest.flags & VERSION_HAS_VALUE) == 0);
 }
 
@@ -119,13 +119,13 @@ static void plan(struct key_history *h, const struct version_rule *rule, struct 
         if (state == PAST_UNKNOWN)
             past_state_explain(h, rule, ch->problem);
         else if (state == PAST_ABSENT)
-            aim_at_absence(h->f, ch);
+            aim_at_absence(h->cx, ch);
         else if (state == PAST_VERSION)
             aim_at(h, position, ch);
     }
     if (ch->differs && !ch->is_unknown)
-        find_problem(h->f, ch);
-    ch->is_final = h->f->level >= LEVEL_SIXTH && ch->differs && !has_problem(ch) && is_final(h, rule);
+        find_problem(h->cx, ch);
+    ch->is_final = h->cx->level >= LEVEL_SIXTH && ch->differs && !has_problem(ch) && is_final(h, rule);
 }
 
 /* ---- One key ---- */
@@ -136,16 +136,16 @@ struct lifetime {
     const char *warning;
 };
 
-static struct lifetime lifetime_of(struct family *f, const struct change *ch, const struct row *row)
+static struct lifetime lifetime_of(struct op_context *cx, const struct change *ch, const struct row *row)
 {
-    if (f->level < LEVEL_SIXTH || !ch->differs || has_problem(ch))
+    if (cx->level < LEVEL_SIXTH || !ch->differs || has_problem(ch))
         return (struct lifetime){0};
-    struct lifetime l = {.from_ms = version_of_row(f, row).ttl_ms};
+    struct lifetime l = {.from_ms = version_of_row(cx, row).ttl_ms};
     if (ch->is_final)
         l.warning = "no second revert can bring back the present state of the key";
     if (ch->to.type == VALUE_NIL)
         return l;
-    l.to_ms = version_of_row(f, &(struct row){.expire_ms = expiry_after(f, ch, row).ms}).ttl_ms;
+    l.to_ms = version_of_row(cx, &(struct row){.expire_ms = expiry_after(cx, ch, row).ms}).ttl_ms;
     if (ch->to.ttl_ms > 0 && l.to_ms == 0)
         l.warning = "the TTL of that version has ended, so the reverted key never expires";
     else if (row != NULL && row->ephemeral)
@@ -153,77 +153,77 @@ static struct lifetime lifetime_of(struct family *f, const struct change *ch, co
     return l;
 }
 
-static void reply_change(struct family *f, const struct change *ch, const struct row *row)
+static void reply_change(struct op_context *cx, const struct change *ch, const struct row *row)
 {
-    const struct lifetime l = lifetime_of(f, ch, row);
-    const struct version present = version_of_row(f, row);
+    const struct lifetime l = lifetime_of(cx, ch, row);
+    const struct version present = version_of_row(cx, row);
     bool is_unchanged = !ch->differs && !has_problem(ch);
     const char *action = is_unchanged || has_problem(ch) ? "none" : ch->to.type == VALUE_NIL ? "delete" : "set";
-    outcome_map(f->out, CHANGE_FIELDS + (l.from_ms > 0) + (l.to_ms > 0) + (l.warning != NULL) + ch->is_left_alone);
-    jobs_reply_text(f, "key", ch->key);
-    jobs_reply_text(f, "action", bytes_of_text(action));
-    jobs_reply_text_or_nil(f, "problem", bytes_of_text(ch->problem));
-    jobs_reply_int(f, "key-version", (int64_t)present.at.revision);
-    versions_reply_value(f, "from-type", "from-value", &present);
-    versions_reply_value(f, "to-type", "to-value", is_unchanged ? &present : &ch->to);
-    jobs_reply_int_or_nil(f, "to-revision", (int64_t)ch->to.at.revision);
+    outcome_map(cx->out, CHANGE_FIELDS + (l.from_ms > 0) + (l.to_ms > 0) + (l.warning != NULL) + ch->is_left_alone);
+    jobs_reply_text(cx, "key", ch->key);
+    jobs_reply_text(cx, "action", bytes_of_text(action));
+    jobs_reply_text_or_nil(cx, "problem", bytes_of_text(ch->problem));
+    jobs_reply_int(cx, "key-version", (int64_t)present.at.revision);
+    versions_reply_value(cx, "from-type", "from-value", &present);
+    versions_reply_value(cx, "to-type", "to-value", is_unchanged ? &present : &ch->to);
+    jobs_reply_int_or_nil(cx, "to-revision", (int64_t)ch->to.at.revision);
     if (l.from_ms > 0)
-        jobs_reply_int(f, "from-ttl", l.from_ms);
+        jobs_reply_int(cx, "from-ttl", l.from_ms);
     if (l.to_ms > 0)
-        jobs_reply_int(f, "to-ttl", l.to_ms);
+        jobs_reply_int(cx, "to-ttl", l.to_ms);
     if (l.warning != NULL)
-        jobs_reply_text(f, "warning", bytes_of_text(l.warning));
+        jobs_reply_text(cx, "warning", bytes_of_text(l.warning));
     if (ch->is_left_alone)
-        jobs_reply_int(f, "left-alone", 1);
+        jobs_reply_int(cx, "left-alone", 1);
 }
 
-static void apply(struct family *f, const struct change *ch)
+static void apply(struct op_context *cx, const struct change *ch)
 {
-    const struct row *row = family_live_for_write(f, ch->key);
+    const struct row *row = key_find_for_write(cx, ch->key);
     if (ch->to.type != VALUE_NIL)
-        family_overwrite(f, ch->key, row, ch->to.type, ch->to.value, expiry_after(f, ch, row), 0);
+        key_overwrite(cx, ch->key, row, ch->to.type, ch->to.value, expiry_after(cx, ch, row), 0);
     else if (row != NULL)
-        family_delete(f, ch->key, row);
-    version_notes_record(f);
+        key_delete(cx, ch->key, row);
+    version_notes_record(cx);
 }
 
-void revert_key(struct family *f, const struct command *c, bool writes)
+void revert_key(struct op_context *cx, const struct command *c, bool writes)
 {
     struct key_history h;
     struct target target;
     struct change ch = {0};
-    const struct version_rule *rule = versions_require_rule(f, c->args[0]);
-    if (rule == NULL || !versions_read_target(f, c, &target))
+    const struct version_rule *rule = versions_require_rule(cx, c->args[0]);
+    if (rule == NULL || !versions_read_target(cx, c, &target))
         return;
-    const struct row *row = writes ? family_live_for_write(f, c->args[0]) : family_live(f, c->args[0]);
+    const struct row *row = writes ? key_find_for_write(cx, c->args[0]) : key_find(cx, c->args[0]);
     if (c->nums[2] >= 0 && (uint64_t)c->nums[2] != (row == NULL ? 0 : row->version)) {
-        outcome_nil(f->out);
+        outcome_nil(cx->out);
         return;
     }
     if (writes)
-        version_notes_record(f); /* The key may just have expired. */
-    key_history_open(f, c->args[0], &h);
+        version_notes_record(cx); /* The key may just have expired. */
+    key_history_open(cx, c->args[0], &h);
     plan(&h, rule, target, &ch);
     if (ch.is_unknown || (writes && has_problem(&ch))) {
-        jobs_refuse(f, "%s key '%.*s' cannot be reverted: %s", ch.is_unknown ? "NOVERSION" : "REFUSED",
+        jobs_refuse(cx, "%s key '%.*s' cannot be reverted: %s", ch.is_unknown ? "NOVERSION" : "REFUSED",
                     SHOW_KEY(ch.key), ch.problem);
     } else {
-        reply_change(f, &ch, family_live(f, ch.key));
+        reply_change(cx, &ch, key_find(cx, ch.key));
         if (writes && ch.differs)
-            apply(f, &ch);
+            apply(cx, &ch);
     }
     buf_release(&ch.copy);
 }
 
-static void revert(struct family *f, const struct command *c)
+static void revert(struct op_context *cx, const struct command *c)
 {
-    revert_key(f, c, true);
+    revert_key(cx, c, true);
 }
 
 /* ---- The keys with a prefix ---- */
 
 struct prefix_plan {
-    struct family *f;
+    struct op_context *cx;
     struct target target;
     struct bytes prefix;
     size_t next_rule;
@@ -232,37 +232,37 @@ struct prefix_plan {
     struct change change;
 };
 
-static bool check_prefix(struct family *f, const struct command *c, struct target *ret)
+static bool check_prefix(struct op_context *cx, const struct command *c, struct target *ret)
 {
     char why[VERSIONS_TEXT_BYTES];
-    const struct version_rule *rule = versions_require_rule(f, c->args[0]);
-    if (rule == NULL || !versions_read_target(f, c, ret))
+    const struct version_rule *rule = versions_require_rule(cx, c->args[0]);
+    if (rule == NULL || !versions_read_target(cx, c, ret))
         return false;
     if (target_reaches(*ret, rule->since))
         return true;
     past_state_explain(NULL, rule, why);
-    jobs_refuse(f, "NOVERSION the state of prefix '%.*s' at that moment is unknown: %s", SHOW_KEY(c->args[0]), why);
+    jobs_refuse(cx, "NOVERSION the state of prefix '%.*s' at that moment is unknown: %s", SHOW_KEY(c->args[0]), why);
     return false;
 }
 
-static void plan_begin(struct family *f, struct target target, struct bytes prefix, struct bytes from,
+static void plan_begin(struct op_context *cx, struct target target, struct bytes prefix, struct bytes from,
                        struct prefix_plan *ret)
 {
-    ret->f = f;
+    ret->cx = cx;
     ret->target = target;
     ret->prefix = prefix;
     ret->next_rule = 0;
     ret->change = (struct change){0};
-    history_walk_begin(f, prefix, from, &ret->walk);
+    history_walk_begin(cx, prefix, from, &ret->walk);
 }
 
 /* A longer rule may hide changes, because it keeps no versions or none that old. Its prefix then is a problem. */
 static bool plan_next_rule(struct prefix_plan *p)
 {
-    const struct versions *v = p->f->versions;
+    const struct versions *v = p->cx->versions;
     while (p->next_rule < v->n_rules) {
         const struct version_rule *rule = &v->rules[p->next_rule++].rule;
-        if (rule->database != p->f->database || !bytes_have_prefix(rule->prefix, p->prefix) ||
+        if (rule->database != p->cx->database || !bytes_have_prefix(rule->prefix, p->prefix) ||
             (rule->last > 0 && target_reaches(p->target, rule->since)))
             continue;
         p->change = (struct change){.key = rule->prefix, .to.type = VALUE_NIL, .copy = p->change.copy};
@@ -277,15 +277,15 @@ static bool plan_next_rule(struct prefix_plan *p)
 /* Whoever reverts a prefix has not named its keys, so a second revert must be able to undo the first. */
 static void plan_key(struct prefix_plan *p, struct bytes key)
 {
-    const struct version_rule *rule = version_rule_of(p->f, key);
+    const struct version_rule *rule = version_rule_of(p->cx, key);
     p->change = (struct change){.copy = p->change.copy};
-    if (key_history_open(p->f, key, &p->history) && rule != NULL)
+    if (key_history_open(p->cx, key, &p->history) && rule != NULL)
         plan(&p->history, rule, p->target, &p->change);
     p->change.is_left_alone = p->change.is_final;
     if (p->change.is_left_alone)
         snprintf(p->change.problem, sizeof p->change.problem, "%s, so no revert could bring it back",
-                 family_live(p->f, key)->ephemeral ? "it is an ephemeral key"
-                                                   : "no version would keep its present value");
+                 key_find(p->cx, key)->ephemeral ? "it is an ephemeral key"
+                                                 : "no version would keep its present value");
 }
 
 static void plan_end(struct prefix_plan *p)
@@ -294,39 +294,39 @@ static void plan_end(struct prefix_plan *p)
     buf_release(&p->change.copy);
 }
 
-static void diff(struct family *f, const struct command *c)
+static void diff(struct op_context *cx, const struct command *c)
 {
     struct prefix_plan p;
     struct versions_page page;
     struct target target;
     struct bytes key;
     bool has_more;
-    if (!check_prefix(f, c, &target))
+    if (!check_prefix(cx, c, &target))
         return;
-    versions_page_begin(f, c->nums[2], &page);
-    plan_begin(f, target, c->args[0], c->args[1], &p);
+    versions_page_begin(cx, c->nums[2], &page);
+    plan_begin(cx, target, c->args[0], c->args[1], &p);
     for (; c->args[1].len == 0 && plan_next_rule(&p); page.n++)
-        reply_change(f, &p.change, NULL);
+        reply_change(cx, &p.change, NULL);
     page.count += page.n;
-    while ((has_more = history_walk_next(&p.walk, &key)) && !versions_page_is_full(f, &page)) {
+    while ((has_more = history_walk_next(&p.walk, &key)) && !versions_page_is_full(cx, &page)) {
         plan_key(&p, key);
         if (!p.change.differs && !has_problem(&p.change))
             continue;
-        reply_change(f, &p.change, family_live(f, key));
+        reply_change(cx, &p.change, key_find(cx, key));
         page.n++;
     }
-    versions_page_end(f, &page);
-    outcome_array(f->out, 4);
+    versions_page_end(cx, &page);
+    outcome_array(cx->out, 4);
     if (has_more)
-        outcome_bulk(f->out, key.base, key.len);
+        outcome_bulk(cx->out, key.base, key.len);
     else
-        outcome_nil(f->out);
-    outcome_int(f->out, (int64_t)*f->revision);
+        outcome_nil(cx->out);
+    outcome_int(cx->out, (int64_t)*cx->revision);
     if (target.kind == TARGET_TIME)
-        outcome_int(f->out, target.n);
+        outcome_int(cx->out, target.n);
     else
-        outcome_nil(f->out);
-    jobs_reply_items(f->out, &page.items, page.n);
+        outcome_nil(cx->out);
+    jobs_reply_items(cx->out, &page.items, page.n);
     plan_end(&p);
 }
 
@@ -338,54 +338,54 @@ static bool has_changed_after(struct key_history *h, int64_t revision)
 /* Returns the number of keys that cannot be reverted, or -1 if the command has been rejected. */
 static int64_t check_keys(struct prefix_plan *p, int64_t unchanged_since, bool skips)
 {
-    struct family *f = p->f;
+    struct op_context *cx = p->cx;
     struct bytes key;
     int64_t n = 0, n_left_alone = 0;
     while (plan_next_rule(p) && ++n && skips)
         continue;
-    while ((n == 0 || skips) && family_step(f, WORK_ROW_WALKED) && history_walk_next(&p->walk, &key)) {
+    while ((n == 0 || skips) && op_step(cx, WORK_ROW_WALKED) && history_walk_next(&p->walk, &key)) {
         plan_key(p, key);
         if (has_changed_after(&p->history, unchanged_since)) {
-            outcome_nil(f->out);
+            outcome_nil(cx->out);
             return -1;
         }
         n_left_alone += p->change.is_left_alone;
         n += has_problem(&p->change) && !p->change.is_left_alone;
     }
-    if (family_reject_incomplete(f, f->out->len))
+    if (op_reject_incomplete(cx, cx->out->len))
         return -1;
     if (n == 0 || skips)
         return n + n_left_alone;
-    jobs_refuse(f, "REFUSED key '%.*s' cannot be reverted: %s; nothing was changed, use SKIP to leave such keys out",
+    jobs_refuse(cx, "REFUSED key '%.*s' cannot be reverted: %s; nothing was changed, use SKIP to leave such keys out",
                 SHOW_KEY(p->change.key), p->change.problem);
     return -1;
 }
 
-static void revert_prefix(struct family *f, const struct command *c)
+static void revert_prefix(struct op_context *cx, const struct command *c)
 {
     struct prefix_plan p;
     struct target target;
     struct bytes key;
     int64_t n_changed = 0;
-    if (!check_prefix(f, c, &target))
+    if (!check_prefix(cx, c, &target))
         return;
-    plan_begin(f, target, c->args[0], c->args[0], &p);
+    plan_begin(cx, target, c->args[0], c->args[0], &p);
     int64_t n_skipped = check_keys(&p, c->nums[2], c->nums[3] != 0);
     plan_end(&p);
     if (n_skipped < 0)
         return;
-    plan_begin(f, target, c->args[0], c->args[0], &p);
-    while (footprint_may_continue(f) && history_walk_next(&p.walk, &key)) {
+    plan_begin(cx, target, c->args[0], c->args[0], &p);
+    while (footprint_may_continue(cx) && history_walk_next(&p.walk, &key)) {
         plan_key(&p, key);
         if (!p.change.differs || has_problem(&p.change))
             continue;
-        apply(f, &p.change);
+        apply(cx, &p.change);
         n_changed++;
     }
     plan_end(&p);
-    outcome_array(f->out, 2);
-    outcome_int(f->out, n_changed);
-    outcome_int(f->out, n_skipped);
+    outcome_array(cx->out, 2);
+    outcome_int(cx->out, n_changed);
+    outcome_int(cx->out, n_skipped);
 }
 
 const struct op_row revert_ops[] = {

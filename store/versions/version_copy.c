@@ -3,20 +3,20 @@
 #include "store/rows/rows_internal.h"
 #include "store/versions/key_history.h"
 
-static bool export_database(struct family *f, const struct version_export *e)
+static bool export_database(struct op_context *cx, const struct version_export *e)
 {
     struct history_walk walk;
     struct key_history h;
     struct version v;
     struct bytes key;
     bool goes_on = true;
-    history_walk_begin(f, bytes_of_text(""), bytes_of_text(""), &walk);
+    history_walk_begin(cx, bytes_of_text(""), bytes_of_text(""), &walk);
     while (goes_on && history_walk_next(&walk, &key)) {
-        if (version_rule_of(f, key) == NULL || !key_history_open(f, key, &h))
+        if (version_rule_of(cx, key) == NULL || !key_history_open(cx, key, &h))
             continue;
         for (uint64_t i = 0; goes_on && i < key_history_count(&h) && key_history_at(&h, i, &v); i++)
-            goes_on = e->version(e->ctx, f->database, key, &v);
-        rows_trim(f->rows);
+            goes_on = e->version(e->ctx, cx->database, key, &v);
+        rows_trim(cx->rows);
     }
     history_walk_end(&walk);
     return goes_on;
@@ -32,21 +32,21 @@ static bool export_rule(const struct versions *v, size_t at, const struct versio
     return rule.is_stopped || e->rule(e->ctx, &rule);
 }
 
-bool versions_export(struct family *f, const struct version_export *e)
+bool versions_export(struct op_context *cx, const struct version_export *e)
 {
-    const struct versions *v = f->versions;
-    bool goes_on = version_rules_load(f->versions, f->rows);
-    f->out->failed |= !goes_on;
+    const struct versions *v = cx->versions;
+    bool goes_on = version_rules_load(cx->versions, cx->rows);
+    cx->out->failed |= !goes_on;
     for (size_t i = 0; goes_on && e->rule != NULL && i < v->n_rules; i++)
         goes_on = export_rule(v, i, e);
     for (unsigned i = 0; goes_on && e->version != NULL && v->n_rules > 0 && i < DATABASES; i++) {
-        family_enter(f, i);
-        goes_on = export_database(f, e);
+        op_enter_database(cx, i);
+        goes_on = export_database(cx, e);
     }
     return goes_on;
 }
 
-void versions_salvage_rules(struct family *from, struct family *to, uint64_t revision)
+void versions_salvage_rules(struct op_context *from, struct op_context *to, uint64_t revision)
 {
     to->out->failed |= !version_rules_load(from->versions, from->rows);
     for (size_t i = 0; i < from->versions->n_rules; i++) {
@@ -56,13 +56,13 @@ void versions_salvage_rules(struct family *from, struct family *to, uint64_t rev
     }
 }
 
-void versions_salvage_key(struct family *from, struct family *to, struct bytes name)
+void versions_salvage_key(struct op_context *from, struct op_context *to, struct bytes name)
 {
     struct key_history old, new;
     struct version v;
     struct bytes key = bytes_at(name.base + 1, name.len - 1);
-    family_enter(from, name.base[0]);
-    family_enter(to, name.base[0]);
+    op_enter_database(from, name.base[0]);
+    op_enter_database(to, name.base[0]);
     if (version_rule_of(to, key) == NULL || !key_history_open(from, key, &old))
         return;
     key_history_open(to, key, &new);

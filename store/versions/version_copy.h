@@ -1,5 +1,5 @@
 /* version_copy.h - reads all versions of a state that no node has open, for an export or to rebuild corrupt rows.
- * f->versions points to a struct that need not be loaded. */
+ * cx->versions points to a struct that need not be loaded. */
 #pragma once
 #include "store/context/version_rules.h"
 
@@ -10,9 +10,9 @@ struct version_export {
     bool (*version)(void *ctx, unsigned database, struct bytes key, const struct version *version);
 };
 /* False: a call has returned false. */
-bool versions_export(struct family *f, const struct version_export *e);
+bool versions_export(struct op_context *cx, const struct version_export *e);
 
 /* Lost rows may have held changes, so the copied rules start again at this revision and at the present time. */
-void versions_salvage_rules(struct family *from, struct family *to, uint64_t revision);
+void versions_salvage_rules(struct op_context *from, struct op_context *to, uint64_t revision);
 /* Copies the versions of a key that are newer than any lost one. `name` follows the kind in the name of its head. */
-void versions_salvage_key(struct family *from, struct family *to, struct bytes name);
+void versions_salvage_key(struct op_context *from, struct op_context *to, struct bytes name);

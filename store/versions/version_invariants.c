@@ -9,25 +9,25 @@ static void check_index(struct invariants *c)
 {
     struct job_tree index;
     struct btree_entry entry;
-    job_tree_open_shared(c->f, HISTORY_INDEX, false, &index);
+    job_tree_open_shared(c->cx, HISTORY_INDEX, false, &index);
     btree_check_invariants(c, &index.tree);
     for (uint64_t rank = 0; c->violated == NULL && btree_at(&index.tree, rank, &entry); rank++) {
-        family_enter(c->f, entry.key.base[0]);
-        invariant(c, version_row(c->f, VERSION_ROW_HEAD, 0, bytes_at(entry.key.base + 1, entry.key.len - 1)) != NULL,
+        op_enter_database(c->cx, entry.key.base[0]);
+        invariant(c, version_row(c->cx, VERSION_ROW_HEAD, 0, bytes_at(entry.key.base + 1, entry.key.len - 1)) != NULL,
                   "versions: every key in the index has versions");
     }
 }
 
 static void check_history(struct invariants *c, struct bytes name)
 {
-    struct family *f = c->f;
+    struct op_context *cx = c->cx;
     struct key_history h;
     struct job_tree index;
     struct btree_entry entry;
     struct version v = {0}, previous = {0};
-    family_enter(f, name.base[0]);
-    key_history_open(f, bytes_at(name.base + 1, name.len - 1), &h);
-    job_tree_open_shared(f, HISTORY_INDEX, false, &index);
+    op_enter_database(cx, name.base[0]);
+    key_history_open(cx, bytes_at(name.base + 1, name.len - 1), &h);
+    job_tree_open_shared(cx, HISTORY_INDEX, false, &index);
     invariant(c, btree_get(&index.tree, name, &entry), "versions: the index has every key with versions");
     uint64_t n = key_history_count(&h);
     for (uint64_t i = 0; i < n && invariant(c, key_history_at(&h, i, &v), "versions: all can be read"); i++) {
@@ -35,24 +35,24 @@ static void check_history(struct invariants *c, struct bytes name)
                   "versions: revisions and times ascend");
         previous = v;
     }
-    const struct version_rule *rule = version_rule_of(f, h.key);
-    if (!versions_are_being_swept(f))
+    const struct version_rule *rule = version_rule_of(cx, h.key);
+    if (!versions_are_being_swept(cx))
         invariant(c, rule != NULL && n > 0 && n <= rule->last, "versions: a key has no more than its rule keeps");
     bool is_current = n == 1 ? v.type != VALUE_NIL : n == 2 && key_history_is_repeat(&h, 1);
     invariant(c, h.timer_ms != ROW_NO_EXPIRY || is_current, "versions: old ones have a timer");
-    const struct version present = version_of_row(f, rows_get_in(f->rows, f->keys, h.key.base, h.key.len));
+    const struct version present = version_of_row(cx, rows_get_in(cx->rows, cx->keys, h.key.base, h.key.len));
     invariant(c, rule == NULL || versions_are_equal(&v, &present), "versions: the newest is the state of the key");
 }
 
 void versions_check_invariants(struct invariants *c, const struct row *row)
 {
-    if (c->f->versions == NULL || row->key_len <= VERSION_ROW_KIND_AT || little_u64(row->key) != 0)
+    if (c->cx->versions == NULL || row->key_len <= VERSION_ROW_KIND_AT || little_u64(row->key) != 0)
         return;
-    unsigned own = c->f->database, kind = row->key[VERSION_ROW_KIND_AT];
+    unsigned own = c->cx->database, kind = row->key[VERSION_ROW_KIND_AT];
     struct bytes name = bytes_at(row->key + VERSION_ROW_KIND_AT + 1, row->key_len - VERSION_ROW_KIND_AT - 1);
     if (kind == VERSION_ROW_HEAD)
         check_history(c, name);
     else if (kind == JOB_KIND_SHARED && bytes_equal(name, bytes_of_text(HISTORY_INDEX)))
         check_index(c);
-    family_enter(c->f, own);
+    op_enter_database(c->cx, own);
 }

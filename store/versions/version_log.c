@@ -77,10 +77,10 @@ static size_t count_stored_fields(enum value_type head_type)
     return head_type == VALUE_RAW ? LOG_REPEAT_END : LOG_FIELDS;
 }
 
-void version_log_open(struct family *f, struct bytes key, const struct row *head, struct version_log *ret)
+void version_log_open(struct op_context *cx, struct bytes key, const struct row *head, struct version_log *ret)
 {
     size_t n = head == NULL ? 0 : count_stored_fields(head->type);
-    ret->f = f;
+    ret->cx = cx;
     ret->key = key;
     ret->tail_len = head == NULL ? 0 : head->value_len - 8 * n;
     assert(ret->tail_len <= LOG_TAIL_BYTES_MAX);
@@ -105,7 +105,7 @@ struct bytes version_log_head(struct version_log *log, enum value_type *ret_type
 
 static const struct row *page_at(struct version_log *log, uint64_t page)
 {
-    return version_row(log->f, VERSION_ROW_PAGE, page, log->key);
+    return version_row(log->cx, VERSION_ROW_PAGE, page, log->key);
 }
 
 /* A binary search whose first two guesses serve a reader that goes through the versions in order. */
@@ -138,7 +138,7 @@ bool version_log_at(struct version_log *log, uint64_t i, struct buf *copy, struc
 {
     assert(i < version_log_count(log));
     uint64_t number = log->fields[LOG_FIRST] + i;
-    work_add(&log->f->work, WORK_ARGUMENT);
+    work_add(&log->cx->work, WORK_ARGUMENT);
     if (number >= log->fields[LOG_TAIL_FIRST])
         decode(log->row + HEAD_BYTES + skip(tail_of(log), number - log->fields[LOG_TAIL_FIRST]), ret);
     else if (!find_in_pages(log, number, ret))
@@ -147,7 +147,7 @@ bool version_log_at(struct version_log *log, uint64_t i, struct buf *copy, struc
         return true;
     copy->len = 0;
     uint8_t *record = buf_extend(copy, encoded_len(ret));
-    log->f->out->failed |= record == NULL;
+    log->cx->out->failed |= record == NULL;
     if (record == NULL)
         return false;
     encode(ret, record);
@@ -162,8 +162,8 @@ static void add_page(struct version_log *log, uint8_t *page, size_t len)
 {
     uint64_t *fields = log->fields;
     little_put_u64(page, fields[LOG_TAIL_FIRST]);
-    family_put_in(log->f, SPACE_JOBS, version_row_key(log->f, VERSION_ROW_PAGE, fields[LOG_END_PAGE], log->key), NULL,
-                  VALUE_RAW, bytes_at(page, len), EXPIRY_NEVER);
+    space_put(log->cx, SPACE_JOBS, version_row_key(log->cx, VERSION_ROW_PAGE, fields[LOG_END_PAGE], log->key), NULL,
+              VALUE_RAW, bytes_at(page, len), EXPIRY_NEVER);
     if (fields[LOG_END_PAGE]++ == fields[LOG_FIRST_PAGE])
         fields[LOG_SECOND_PAGE_FIRST] = fields[LOG_END];
     fields[LOG_PAGE_BYTES] += len;
@@ -184,7 +184,7 @@ void version_log_append(struct version_log *log, const struct version *version)
         log->tail_len += len;
         return;
     }
-    uint8_t *page = family_kept(log->f, KEEP_NEW_VALUE, PAGE_HEAD_BYTES + len);
+    uint8_t *page = op_scratch(log->cx, SCRATCH_NEW_VALUE, PAGE_HEAD_BYTES + len);
     if (page == NULL)
         return;
     encode(version, page + PAGE_HEAD_BYTES);
@@ -196,8 +196,8 @@ static void drop_first_page(struct version_log *log)
     uint64_t *fields = log->fields;
     const struct row *row = page_at(log, fields[LOG_FIRST_PAGE]);
     fields[LOG_PAGE_BYTES] -= row == NULL ? 0 : row->value_len;
-    family_delete_in(log->f, SPACE_JOBS, version_row_key(log->f, VERSION_ROW_PAGE, fields[LOG_FIRST_PAGE]++, log->key),
-                     NULL);
+    space_delete(log->cx, SPACE_JOBS, version_row_key(log->cx, VERSION_ROW_PAGE, fields[LOG_FIRST_PAGE]++, log->key),
+                 NULL);
     row = fields[LOG_FIRST_PAGE] + 1 < fields[LOG_END_PAGE] ? page_at(log, fields[LOG_FIRST_PAGE] + 1) : NULL;
     fields[LOG_SECOND_PAGE_FIRST] = row == NULL ? fields[LOG_TAIL_FIRST] : little_u64(row->value);
 }

@@ -25,7 +25,7 @@ enum log_field {
 };
 
 struct version_log {
-    struct family *f;
+    struct op_context *cx;
     struct bytes key;
     uint64_t fields[LOG_FIELDS];
     uint64_t last_page; /* The page that was read last. */
@@ -34,7 +34,7 @@ struct version_log {
 };
 
 /* Without a head, the log is empty. */
-void version_log_open(struct family *f, struct bytes key, const struct row *head, struct version_log *ret);
+void version_log_open(struct op_context *cx, struct bytes key, const struct row *head, struct version_log *ret);
 /* The value and type of the head row. The value points into the log. */
 struct bytes version_log_head(struct version_log *log, enum value_type *ret_type);
 static inline uint64_t version_log_count(const struct version_log *log)

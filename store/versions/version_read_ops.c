@@ -7,63 +7,63 @@
 #define VERSION_FIELDS 11
 
 /* `key` may be NULL. */
-static void reply_version(struct family *f, const struct version *v, const struct bytes *key)
+static void reply_version(struct op_context *cx, const struct version *v, const struct bytes *key)
 {
-    outcome_map(f->out, VERSION_FIELDS + (key != NULL));
+    outcome_map(cx->out, VERSION_FIELDS + (key != NULL));
     if (key != NULL)
-        jobs_reply_text(f, "key", *key);
-    jobs_reply_int(f, "revision", (int64_t)v->at.revision);
-    jobs_reply_int(f, "time", v->at.time_ms);
-    jobs_reply_text_or_nil(f, "user", v->author.user);
-    jobs_reply_text_or_nil(f, "address", v->author.address);
-    jobs_reply_text_or_nil(f, "client", v->author.client);
-    jobs_reply_text(f, "event", v->event);
-    versions_reply_value(f, "type", "value", v);
-    jobs_reply_int_or_nil(f, "ttl", v->ttl_ms);
-    jobs_reply_int(f, "ephemeral", (v->flags & VERSION_IS_EPHEMERAL) != 0);
-    jobs_reply_int(f, "imported", (v->flags & VERSION_IS_IMPORTED) != 0);
+        jobs_reply_text(cx, "key", *key);
+    jobs_reply_int(cx, "revision", (int64_t)v->at.revision);
+    jobs_reply_int(cx, "time", v->at.time_ms);
+    jobs_reply_text_or_nil(cx, "user", v->author.user);
+    jobs_reply_text_or_nil(cx, "address", v->author.address);
+    jobs_reply_text_or_nil(cx, "client", v->author.client);
+    jobs_reply_text(cx, "event", v->event);
+    versions_reply_value(cx, "type", "value", v);
+    jobs_reply_int_or_nil(cx, "ttl", v->ttl_ms);
+    jobs_reply_int(cx, "ephemeral", (v->flags & VERSION_IS_EPHEMERAL) != 0);
+    jobs_reply_int(cx, "imported", (v->flags & VERSION_IS_IMPORTED) != 0);
 }
 
 /* A key without stored versions has the one that its first change will store. False: the key does not exist. */
-static bool reply_baseline(struct family *f, const struct version_rule *rule, struct bytes key, int64_t before)
+static bool reply_baseline(struct op_context *cx, const struct version_rule *rule, struct bytes key, int64_t before)
 {
-    struct version v = versions_baseline(f, rule, version_of_row(f, family_live(f, key)));
-    const struct row *row = family_live(f, key); /* The baseline has looked up the time. */
+    struct version v = versions_baseline(cx, rule, version_of_row(cx, key_find(cx, key)));
+    const struct row *row = key_find(cx, key); /* The baseline has looked up the time. */
     if (row == NULL || (int64_t)v.at.revision >= before)
         return false;
-    v.value = version_of_row(f, row).value;
-    reply_version(f, &v, NULL);
+    v.value = version_of_row(cx, row).value;
+    reply_version(cx, &v, NULL);
     return true;
 }
 
-static void list(struct family *f, const struct command *c)
+static void list(struct op_context *cx, const struct command *c)
 {
     struct key_history h;
     struct versions_page page;
     struct version v;
     int64_t before = c->nums[1] > 0 ? c->nums[1] : INT64_MAX;
-    const struct version_rule *rule = versions_require_rule(f, c->args[0]);
+    const struct version_rule *rule = versions_require_rule(cx, c->args[0]);
     if (rule == NULL)
         return;
-    versions_page_begin(f, c->nums[0], &page);
-    if (!key_history_open(f, c->args[0], &h))
-        page.n = reply_baseline(f, rule, h.key, before);
+    versions_page_begin(cx, c->nums[0], &page);
+    if (!key_history_open(cx, c->args[0], &h))
+        page.n = reply_baseline(cx, rule, h.key, before);
     uint64_t left = key_history_count_until(&h, TARGET_REVISION, before - 1);
-    for (; left > 0 && (page.n == 0 || !versions_page_is_full(f, &page)) && key_history_at(&h, left - 1, &v); left--) {
-        reply_version(f, &v, NULL);
+    for (; left > 0 && (page.n == 0 || !versions_page_is_full(cx, &page)) && key_history_at(&h, left - 1, &v); left--) {
+        reply_version(cx, &v, NULL);
         before = (int64_t)v.at.revision;
         page.n++;
     }
-    versions_page_end(f, &page);
-    outcome_array(f->out, 2);
+    versions_page_end(cx, &page);
+    outcome_array(cx->out, 2);
     if (left > 0)
-        outcome_int(f->out, before);
+        outcome_int(cx->out, before);
     else
-        outcome_nil(f->out);
-    jobs_reply_items(f->out, &page.items, page.n);
+        outcome_nil(cx->out);
+    jobs_reply_items(cx->out, &page.items, page.n);
 }
 
-static void keys(struct family *f, const struct command *c)
+static void keys(struct op_context *cx, const struct command *c)
 {
     struct history_walk walk;
     struct key_history h;
@@ -71,49 +71,49 @@ static void keys(struct family *f, const struct command *c)
     struct version v;
     struct bytes key;
     bool has_more;
-    if (!versions_have_level(f))
+    if (!versions_have_level(cx))
         return;
-    versions_page_begin(f, c->nums[0], &page);
-    history_walk_begin(f, c->args[0], c->args[1], &walk);
-    while ((has_more = history_walk_next(&walk, &key)) && !versions_page_is_full(f, &page)) {
-        if (version_rule_of(f, key) == NULL || !key_history_open(f, key, &h) ||
+    versions_page_begin(cx, c->nums[0], &page);
+    history_walk_begin(cx, c->args[0], c->args[1], &walk);
+    while ((has_more = history_walk_next(&walk, &key)) && !versions_page_is_full(cx, &page)) {
+        if (version_rule_of(cx, key) == NULL || !key_history_open(cx, key, &h) ||
             !key_history_at(&h, key_history_count(&h) - 1, &v))
             continue;
         v.flags &= ~(unsigned)VERSION_HAS_VALUE;
-        reply_version(f, &v, &key);
+        reply_version(cx, &v, &key);
         page.n++;
     }
-    versions_page_end(f, &page);
-    outcome_array(f->out, 2);
+    versions_page_end(cx, &page);
+    outcome_array(cx->out, 2);
     if (has_more)
-        outcome_bulk(f->out, key.base, key.len);
+        outcome_bulk(cx->out, key.base, key.len);
     else
-        outcome_nil(f->out);
-    jobs_reply_items(f->out, &page.items, page.n);
+        outcome_nil(cx->out);
+    jobs_reply_items(cx->out, &page.items, page.n);
     history_walk_end(&walk);
 }
 
 /* The value comes from the key itself, because the version of an erase has none. */
-static void reply_current(struct family *f, struct key_history *h, const struct version_rule *rule)
+static void reply_current(struct op_context *cx, struct key_history *h, const struct version_rule *rule)
 {
     struct version v;
     struct buf copy = {0};
-    if (!h->exists && reply_baseline(f, rule, h->key, INT64_MAX))
+    if (!h->exists && reply_baseline(cx, rule, h->key, INT64_MAX))
         return;
     bool is_read = h->exists && key_history_copy_at(h, key_history_count(h) - 1, &copy, &v);
-    const struct version present = version_of_row(f, family_live(f, h->key));
+    const struct version present = version_of_row(cx, key_find(cx, h->key));
     if (is_read && v.type == present.type) {
         v.value = present.value;
         v.flags |= present.flags & VERSION_HAS_VALUE;
     }
     if (is_read && v.type != VALUE_NIL)
-        reply_version(f, &v, NULL);
+        reply_version(cx, &v, NULL);
     else
-        outcome_nil(f->out);
+        outcome_nil(cx->out);
     buf_release(&copy);
 }
 
-static void get(struct family *f, const struct command *c)
+static void get(struct op_context *cx, const struct command *c)
 {
     struct key_history h;
     struct target target;
@@ -121,23 +121,23 @@ static void get(struct family *f, const struct command *c)
     char why[VERSIONS_TEXT_BYTES];
     uint64_t position;
     if (c->n_nums > 2) {
-        revert_key(f, c, false);
+        revert_key(cx, c, false);
         return;
     }
-    const struct version_rule *rule = versions_require_rule(f, c->args[0]);
-    if (rule == NULL || !versions_read_target(f, c, &target))
+    const struct version_rule *rule = versions_require_rule(cx, c->args[0]);
+    if (rule == NULL || !versions_read_target(cx, c, &target))
         return;
-    key_history_open(f, c->args[0], &h);
+    key_history_open(cx, c->args[0], &h);
     enum past_state state = past_state_at(&h, rule, target, &position);
     if (state == PAST_UNKNOWN) {
         past_state_explain(&h, rule, why);
-        jobs_refuse(f, "NOVERSION the state of key '%.*s' at that moment is unknown: %s", SHOW_KEY(h.key), why);
+        jobs_refuse(cx, "NOVERSION the state of key '%.*s' at that moment is unknown: %s", SHOW_KEY(h.key), why);
     } else if (state == PAST_CURRENT) {
-        reply_current(f, &h, rule);
+        reply_current(cx, &h, rule);
     } else if (state == PAST_VERSION && key_history_at(&h, position, &v) && v.type != VALUE_NIL) {
-        reply_version(f, &v, NULL);
+        reply_version(cx, &v, NULL);
     } else {
-        outcome_nil(f->out);
+        outcome_nil(cx->out);
     }
 }
 

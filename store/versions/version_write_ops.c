@@ -7,21 +7,21 @@
 
 /* One version without a value remains. It shows who has erased the others, and it keeps the next write from recording
  * the present value, which may be the secret. */
-static void erase(struct family *f, const struct command *c)
+static void erase(struct op_context *cx, const struct command *c)
 {
     struct key_history h;
-    const struct version_rule *rule = versions_require_rule(f, c->args[0]);
+    const struct version_rule *rule = versions_require_rule(cx, c->args[0]);
     if (rule == NULL)
         return;
-    family_live_for_write(f, c->args[0]); /* Removes an expired key now, whose expiry would record the value again. */
-    version_notes_record(f);
-    bool has_versions = key_history_open(f, c->args[0], &h);
-    struct version mark = version_of_row(f, family_live(f, h.key));
-    outcome_int(f->out, (int64_t)key_history_count(&h));
+    key_find_for_write(cx, c->args[0]); /* Removes an expired key now, whose expiry would record the value again. */
+    version_notes_record(cx);
+    bool has_versions = key_history_open(cx, c->args[0], &h);
+    struct version mark = version_of_row(cx, key_find(cx, h.key));
+    outcome_int(cx->out, (int64_t)key_history_count(&h));
     if (!has_versions && mark.type == VALUE_NIL)
         return;
-    mark.at.revision = ++*f->revision;
-    mark.author = users_author(f);
+    mark.at.revision = ++*cx->revision;
+    mark.author = users_author(cx);
     mark.event = bytes_of_text("erase");
     mark.value = bytes_of_text("");
     mark.flags &= ~(unsigned)VERSION_HAS_VALUE;
@@ -29,8 +29,8 @@ static void erase(struct family *f, const struct command *c)
     /* A skipped number shows that versions were removed, so an import does not add them again. */
     h.recent.fields[LOG_FIRST] = h.recent.fields[LOG_TAIL_FIRST] = ++h.recent.fields[LOG_END];
     versions_add(&h, rule, mark);
-    if (f->feed != NULL)
-        feed_put(f->feed, &(struct feed_item){.kind = FEED_ERASED, .revision = *f->revision});
+    if (cx->feed != NULL)
+        feed_put(cx->feed, &(struct feed_item){.kind = FEED_ERASED, .revision = *cx->revision});
 }
 
 /* An import has just written the key, so the key may have versions already. */
@@ -44,7 +44,7 @@ static bool may_precede(struct key_history *h, const struct version *newest)
 static void append_loaded(struct key_history *h, const struct command *c)
 {
     struct version v;
-    int64_t now_ms = jobs_time_ms(h->f);
+    int64_t now_ms = jobs_time_ms(h->cx);
     for (uint32_t at = 1; at < c->n_args; at += VERSION_LOAD_ARGS) {
         version_args_read(c->args + at, &v);
         v.at.time_ms = v.at.time_ms < now_ms ? v.at.time_ms : now_ms;
@@ -66,21 +66,21 @@ static void append_again(struct key_history *h, struct key_history *old)
     buf_release(&copy);
 }
 
-static void load(struct family *f, const struct command *c)
+static void load(struct op_context *cx, const struct command *c)
 {
     struct key_history h;
     struct version newest;
-    if (!versions_have_level(f))
+    if (!versions_have_level(cx))
         return;
     const char *why = version_args_check(c->args + 1, c->n_args - 1, &newest);
-    if (why != NULL || newest.at.revision > *f->revision) {
-        jobs_refuse(f, "ERR invalid versions of key '%.*s': %s", SHOW_KEY(c->args[0]),
+    if (why != NULL || newest.at.revision > *cx->revision) {
+        jobs_refuse(cx, "ERR invalid versions of key '%.*s': %s", SHOW_KEY(c->args[0]),
                     why != NULL ? why : "a revision is after the cluster's revision");
         return;
     }
-    key_history_open(f, c->args[0], &h);
-    if (version_rule_of(f, h.key) == NULL || !may_precede(&h, &newest)) {
-        outcome_int(f->out, 0);
+    key_history_open(cx, c->args[0], &h);
+    if (version_rule_of(cx, h.key) == NULL || !may_precede(&h, &newest)) {
+        outcome_int(cx->out, 0);
         return;
     }
     struct key_history old = h;
@@ -89,11 +89,11 @@ static void load(struct family *f, const struct command *c)
     key_history_trim(&h, key_history_count(&old));
     versions_apply_rule(&h);
     uint64_t n = key_history_count(&h), n_old = key_history_count(&old);
-    outcome_int(f->out, n > n_old ? (int64_t)(n - n_old) : 0);
-    const struct version present = version_of_row(f, family_live(f, h.key));
+    outcome_int(cx->out, n > n_old ? (int64_t)(n - n_old) : 0);
+    const struct version present = version_of_row(cx, key_find(cx, h.key));
     if (!old.exists && h.exists && !versions_are_equal(&newest, &present)) {
-        ++*f->revision;
-        version_note_after(f, h.key, "import");
+        ++*cx->revision;
+        version_note_after(cx, h.key, "import");
     }
 }
 

@@ -40,7 +40,7 @@ enum lock_standing needed_lock_standing(struct workflow *w, const struct needed_
     *ret = (struct workflow_step){0};
     if (!workflow_step(w, lock->position, ret) || lock->token == 0)
         return LOCK_GONE;
-    return lock_standing(w->f->rows, job_name_bytes(&ret->name), lock->token, &(int64_t){0});
+    return lock_standing(w->cx->rows, job_name_bytes(&ret->name), lock->token, &(int64_t){0});
 }
 
 static bool is_held(struct workflow *w, const struct needed_lock *lock, struct workflow_step *ret)

@@ -24,26 +24,26 @@ void workflow_note_indexed(struct workflow *w)
     w->indexed.revision = w->run.revision;
 }
 
-bool workflow_open(struct family *f, struct bytes name, struct workflow *ret)
+bool workflow_open(struct op_context *cx, struct bytes name, struct workflow *ret)
 {
-    const struct row *row = jobs_record(f, JOB_KIND_WORKFLOW, name);
-    ret->f = f;
+    const struct row *row = jobs_record(cx, JOB_KIND_WORKFLOW, name);
+    ret->cx = cx;
     ret->name = name;
     ret->exists = row != NULL;
     ret->run = (struct workflow_run){.state = WORKFLOW_PENDING};
     if (row != NULL)
-        workflow_record_decode(family_value(row), &ret->run);
+        workflow_record_decode(row_bytes(row), &ret->run);
     workflow_note_indexed(ret);
-    job_tree_open(f, row == NULL ? NULL : row->value, &ret->tree);
+    job_tree_open(cx, row == NULL ? NULL : row->value, &ret->tree);
     return ret->exists;
 }
 
 bool workflow_create(struct workflow *w)
 {
-    if (w->exists || !job_names_allow(w->f, JOB_KIND_WORKFLOW, WORKFLOWS_MAX))
+    if (w->exists || !job_names_allow(w->cx, JOB_KIND_WORKFLOW, WORKFLOWS_MAX))
         return w->exists;
-    job_tree_create(w->f, &w->tree);
-    w->run.created_ms = jobs_time_ms(w->f);
+    job_tree_create(w->cx, &w->tree);
+    w->run.created_ms = jobs_time_ms(w->cx);
     w->run.keep_ms = WORKFLOW_KEEP_MS_DEFAULT;
     w->exists = true;
     return true;
@@ -160,7 +160,7 @@ void workflow_delete_steps(struct workflow *w, uint32_t position)
     struct job_key key;
     struct workflow_step step;
     assert(position >= 1 && position <= w->run.n_steps);
-    if (w->f->level >= LEVEL_FOURTH) {
+    if (w->cx->level >= LEVEL_FOURTH) {
         for (uint32_t i = position; workflow_step(w, i, &step); i++)
             if (step.is_named)
                 btree_delete(&w->tree.tree, name_key_of(&step, &key));

@@ -172,7 +172,7 @@ struct workflow_signal {
 };
 
 struct workflow {
-    struct family *f;
+    struct op_context *cx;
     struct bytes name; /* Must stay valid until the run is closed. */
     bool exists;
     struct workflow_run run; /* Change it directly, except for n_steps, n_signals and next_undo. */
@@ -207,7 +207,7 @@ static inline bool workflow_is_held(const struct workflow *w, uint64_t token)
 }
 
 /* Returns whether the run exists. If not, it reads as PENDING and empty, and must be created before it is changed. */
-bool workflow_open(struct family *f, struct bytes name, struct workflow *ret);
+bool workflow_open(struct op_context *cx, struct bytes name, struct workflow *ret);
 /* Sets created_ms and the default keep_ms. False: the cluster has too many runs. Does nothing if the run exists. */
 bool workflow_create(struct workflow *w);
 /* The indexes agree with the run now. */
@@ -273,11 +273,11 @@ void workflow_check_invariants(struct invariants *c, struct bytes name);
 
 /* ---- All runs (workflow_store.c). Each call costs O(log n). job_names_reply() lists them by name. ---- */
 
-uint64_t workflows_count(struct family *f, enum workflow_state state);
+uint64_t workflows_count(struct op_context *cx, enum workflow_state state);
 /* The kind under which job_tree.h lists the names of the runs in one state. JOB_KIND_WORKFLOW lists all. */
 enum job_kind workflows_names_kind(enum workflow_state state);
 /* Copies the name of the most recently changed run whose revision is less than *revision, and sets *revision to that
  * run's. Begin with UINT64_MAX. WORKFLOW_STATES stands for any state. False: there is none. */
-bool workflows_recent(struct family *f, enum workflow_state state, uint64_t *revision, struct job_key *ret);
+bool workflows_recent(struct op_context *cx, enum workflow_state state, uint64_t *revision, struct job_key *ret);
 /* Counts the runs that are tied to an attempt of a job. If there are any, copies the name of one. */
-uint64_t workflows_of_job(struct family *f, uint64_t job_token, struct job_key *ret);
+uint64_t workflows_of_job(struct op_context *cx, uint64_t job_token, struct job_key *ret);

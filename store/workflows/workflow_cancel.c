@@ -47,7 +47,7 @@ bool workflow_request_cancel(struct workflow *w, bool is_forced, enum run_via vi
 {
     if (workflow_state_is_finished(w->run.state) || (workflow_is_ending(w) && (!is_forced || w->run.skips_undo)))
         return false;
-    struct run_event event = run_event_now(w->f, RUN_CANCELED, via);
+    struct run_event event = run_event_now(w->cx, RUN_CANCELED, via);
     event.detail = bytes_of_text(is_forced ? "force" : "");
     workflow_events_put(w, &event);
     cancel(w, is_forced);

@@ -16,7 +16,7 @@ static bool find_holder(struct workflow *w, struct job_key *ret)
     struct lock lock;
     struct lock_record holder;
     if (workflow_state_is_outcome(w->run.state) || !workflow_locks_awaited(w, &step) ||
-        !lock_load(w->f, job_name_bytes(&step.name), &lock) || !lock_first_holder(w->f, &lock, &holder))
+        !lock_load(w->cx, job_name_bytes(&step.name), &lock) || !lock_first_holder(w->cx, &lock, &holder))
         return false;
     ret->len = 0;
     job_key_add(ret, lock_record_owner(&holder));
@@ -31,7 +31,7 @@ static bool leads_to(const struct workflow *origin, struct bytes name, int *budg
     struct job_key next;
     if (bytes_equal(name, origin->name))
         return true;
-    if (--*budget < 0 || !workflow_open(origin->f, name, &w))
+    if (--*budget < 0 || !workflow_open(origin->cx, name, &w))
         return false;
     if (find_holder(&w, &next))
         return leads_to(origin, job_key_bytes(&next), budget);
@@ -73,7 +73,7 @@ static bool is_needed_by_ancestor(struct workflow *w, struct bytes name)
     struct job_key ancestor_name;
     for (unsigned n = 0; n < WORKFLOW_ANCESTORS_MAX && find_waiting_run(w, &link); n++, w = &ancestor) {
         ancestor_name = link.run;
-        if (workflow_open(w->f, job_key_bytes(&ancestor_name), &ancestor) &&
+        if (workflow_open(w->cx, job_key_bytes(&ancestor_name), &ancestor) &&
             needed_locks_find(&ancestor, name, &(struct workflow_step){0}))
             return !workflow_state_is_finished(ancestor.run.state);
     }
@@ -85,19 +85,19 @@ bool workflow_demand_new_lock(struct workflow *w, struct bytes name)
     struct needed_locks locks;
     needed_locks_load(w, &locks);
     if (w->name.len > LOCK_OWNER_BYTES_MAX)
-        jobs_refuse(w->f, "TOOLARGE the name of the run has %zu bytes (limit for a run that takes a lock: %d)",
+        jobs_refuse(w->cx, "TOOLARGE the name of the run has %zu bytes (limit for a run that takes a lock: %d)",
                     w->name.len, LOCK_OWNER_BYTES_MAX);
     else if (locks.n == WORKFLOW_LOCKS_MAX)
-        jobs_refuse(w->f, "REFUSED workflow '%.*s' holds too many locks (limit: %d)", SHOW(w->name),
+        jobs_refuse(w->cx, "REFUSED workflow '%.*s' holds too many locks (limit: %d)", SHOW(w->name),
                     WORKFLOW_LOCKS_MAX);
     else if (needed_locks_find(w, name, &(struct workflow_step){0}))
-        jobs_refuse(w->f, "REFUSED workflow '%.*s' already holds lock '%.*s'", SHOW(w->name), SHOW(name));
+        jobs_refuse(w->cx, "REFUSED workflow '%.*s' already holds lock '%.*s'", SHOW(w->name), SHOW(name));
     else if (is_needed_by_ancestor(w, name))
-        jobs_refuse(w->f,
+        jobs_refuse(w->cx,
                     "REFUSED workflow '%.*s' would wait forever for lock '%.*s', because a run that waits for it holds "
                     "that lock; take the lock only in the parent",
                     SHOW(w->name), SHOW(name));
     else
-        return lock_run_demand_room(w->f, name);
+        return lock_run_demand_room(w->cx, name);
     return false;
 }

@@ -11,7 +11,7 @@ static void finish(struct workflow *w)
     struct bytes cause;
     enum workflow_state state = w->run.ending;
     if (workflow_text(w, 0, WORKFLOW_CAUSE, &cause))
-        workflow_set_text(w, 0, WORKFLOW_ERROR, family_kept_copy(w->f, KEEP_JOB_TEXT, cause));
+        workflow_set_text(w, 0, WORKFLOW_ERROR, op_scratch_copy(w->cx, SCRATCH_JOB_TEXT, cause));
     else
         workflow_clear_text(w, 0, WORKFLOW_ERROR);
     workflow_clear_text(w, 0, WORKFLOW_CAUSE);
@@ -75,7 +75,7 @@ void workflow_settle(struct workflow *w)
 
 bool workflow_is_mapping(struct workflow *w, struct workflow_step *ret)
 {
-    return w->f->level >= LEVEL_FOURTH && workflow_current_step(w, ret) && ret->state == STEP_MAPPING;
+    return w->cx->level >= LEVEL_FOURTH && workflow_current_step(w, ret) && ret->state == STEP_MAPPING;
 }
 
 void workflow_begin_ending(struct workflow *w, enum workflow_state state)
@@ -85,7 +85,7 @@ void workflow_begin_ending(struct workflow *w, enum workflow_state state)
     if (!workflow_is_ending(w))
         w->run.ending = state;
     if (workflow_is_mapping(w, &step) && workflow_map_load(w, step.position, &map)) {
-        step.due_ms = map.check_ms = jobs_after_ms(w->f, 0);
+        step.due_ms = map.check_ms = jobs_after_ms(w->cx, 0);
         map.awaits_queue = false;
         workflow_put_step(w, &step);
         workflow_map_store(w, &map);

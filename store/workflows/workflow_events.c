@@ -21,10 +21,10 @@ static uint32_t load(struct workflow *w, struct run_event *ret)
     struct bytes text;
     uint32_t n = 0;
     workflow_text(w, 0, WORKFLOW_EVENTS, &text);
-    work_add(&w->f->work, text.len / WORK_BYTES_A_UNIT);
+    work_add(&w->cx->work, text.len / WORK_BYTES_A_UNIT);
     while (n < WORKFLOW_EVENTS_MAX && run_event_next(&text, &ret[n]))
         n++;
-    work_add(&w->f->work, n);
+    work_add(&w->cx->work, n);
     return n;
 }
 
@@ -45,7 +45,7 @@ void workflow_events_put(struct workflow *w, struct run_event *event)
     struct run_event events[WORKFLOW_EVENTS_MAX + 1];
     struct outcome_buf text = {0};
     struct job_key buffer;
-    if (w->f->level < LEVEL_FIFTH)
+    if (w->cx->level < LEVEL_FIFTH)
         return;
     uint32_t n = load(w, events), index = 0;
     if (event->number == 0)
@@ -59,7 +59,7 @@ void workflow_events_put(struct workflow *w, struct run_event *event)
     for (uint32_t i = 0; i < n; i++)
         if (i != dropped)
             outcome_append(&text, buffer.base, run_event_encode(&events[i], &buffer).len);
-    w->f->out->failed |= text.failed;
+    w->cx->out->failed |= text.failed;
     if (!text.failed)
         workflow_set_text(w, 0, WORKFLOW_EVENTS, bytes_at(text.base, text.len));
     outcome_buf_release(&text);
@@ -67,7 +67,7 @@ void workflow_events_put(struct workflow *w, struct run_event *event)
 
 void workflow_events_add(struct workflow *w, enum run_action action, enum run_via via)
 {
-    struct run_event event = run_event_now(w->f, action, via);
+    struct run_event event = run_event_now(w->cx, action, via);
     workflow_events_put(w, &event);
 }
 
@@ -76,39 +76,39 @@ void workflow_events_deliver(struct workflow *w, struct run_event *event, uint32
     struct job_key buffer;
     event->position = position;
     workflow_events_put(w, event);
-    if (w->f->level >= LEVEL_FIFTH)
+    if (w->cx->level >= LEVEL_FIFTH)
         workflow_set_text(w, position, WORKFLOW_SENDER, run_event_encode(event, &buffer));
 }
 
 bool workflow_events_sender(struct workflow *w, const struct workflow_step *step, struct run_event *ret)
 {
     struct bytes text;
-    return w->f->level >= LEVEL_FIFTH && step->kind == STEP_KIND_WAIT &&
+    return w->cx->level >= LEVEL_FIFTH && step->kind == STEP_KIND_WAIT &&
            workflow_text(w, step->position, WORKFLOW_SENDER, &text) && run_event_next(&text, ret);
 }
 
-void run_event_reply(struct family *f, const struct run_event *event)
+void run_event_reply(struct op_context *cx, const struct run_event *event)
 {
-    outcome_map(f->out, 9);
-    jobs_reply_int(f, "number", event->number);
-    jobs_reply_int(f, "recorded-at", event->time_ms);
-    jobs_reply_text(f, "action", bytes_of_text(job_item_actions[event->action]));
-    jobs_reply_text_or_nil(f, "detail", event->detail);
-    jobs_reply_int_or_nil(f, "position", event->position);
-    jobs_reply_text(f, "via", bytes_of_text(job_item_vias[event->via]));
-    jobs_reply_text_or_nil(f, "user", event->author.user);
-    jobs_reply_text_or_nil(f, "address", event->author.address);
-    jobs_reply_text_or_nil(f, "client", event->author.client);
+    outcome_map(cx->out, 9);
+    jobs_reply_int(cx, "number", event->number);
+    jobs_reply_int(cx, "recorded-at", event->time_ms);
+    jobs_reply_text(cx, "action", bytes_of_text(job_item_actions[event->action]));
+    jobs_reply_text_or_nil(cx, "detail", event->detail);
+    jobs_reply_int_or_nil(cx, "position", event->position);
+    jobs_reply_text(cx, "via", bytes_of_text(job_item_vias[event->via]));
+    jobs_reply_text_or_nil(cx, "user", event->author.user);
+    jobs_reply_text_or_nil(cx, "address", event->author.address);
+    jobs_reply_text_or_nil(cx, "client", event->author.client);
 }
 
 void workflow_events_reply(struct workflow *w)
 {
     struct run_event events[WORKFLOW_EVENTS_MAX];
     uint32_t n = load(w, events);
-    jobs_reply_name(w->f, "events");
-    outcome_array(w->f->out, n);
+    jobs_reply_name(w->cx, "events");
+    outcome_array(w->cx->out, n);
     for (uint32_t i = 0; i < n; i++)
-        run_event_reply(w->f, &events[i]);
+        run_event_reply(w->cx, &events[i]);
 }
 
 /* ---- Jobs ---- */
@@ -117,10 +117,10 @@ void workflow_events_adopt(struct workflow *w, struct job_queue *q, const struct
 {
     struct run_event event = {.via = (job->flags & JOB_IS_ITEM) ? VIA_PARENT : VIA_QUEUE, .time_ms = job->created_ms};
     struct bytes text;
-    if (q->f->level < LEVEL_FIFTH)
+    if (q->cx->level < LEVEL_FIFTH)
         return;
     job_queue_text(q, job, JOB_AUTHOR, &text);
-    text = family_kept_copy(q->f, KEEP_JOB_TEXT, text);
+    text = op_scratch_copy(q->cx, SCRATCH_JOB_TEXT, text);
     if (run_event_next(&text, &event))
         job_queue_clear_text(q, job, JOB_AUTHOR);
     event.number = 0;
@@ -160,7 +160,7 @@ bool workflow_events_export(struct job_export *e, struct workflow *w)
     struct bytes text;
     bool ok = true;
     workflow_text(w, 0, WORKFLOW_EVENTS, &text);
-    for (text = family_kept_copy(e->f, KEEP_JOB_TEXT, text); ok && run_event_next(&text, &event);) {
+    for (text = op_scratch_copy(e->cx, SCRATCH_JOB_TEXT, text); ok && run_event_next(&text, &event);) {
         job_export_begin(e, ITEM_EVENT, w->name);
         run_event_export(e, &event);
         ok = job_export_end(e);

@@ -19,7 +19,7 @@ void workflow_events_deliver(struct workflow *w, struct run_event *event, uint32
 void workflow_events_reply(struct workflow *w);
 /* False: the step has no sender. The event is borrowed. */
 bool workflow_events_sender(struct workflow *w, const struct workflow_step *step, struct run_event *ret);
-void run_event_reply(struct family *f, const struct run_event *event);
+void run_event_reply(struct op_context *cx, const struct run_event *event);
 
 /* ---- For the queues ---- */
 

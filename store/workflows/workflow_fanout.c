@@ -27,9 +27,9 @@ struct fanout {
     struct workflow_map map;
 };
 
-static bool fanout_open(struct family *f, struct bytes name, struct fanout *ret)
+static bool fanout_open(struct op_context *cx, struct bytes name, struct fanout *ret)
 {
-    return workflow_open(f, name, &ret->w) && workflow_current_step(&ret->w, &ret->step) &&
+    return workflow_open(cx, name, &ret->w) && workflow_current_step(&ret->w, &ret->step) &&
            ret->step.state == STEP_MAPPING && workflow_map_load(&ret->w, ret->step.position, &ret->map);
 }
 
@@ -53,7 +53,7 @@ static bool is_stopping(const struct fanout *m)
 /* No job may begin while the run has stopped, or lacks a lock. */
 static bool is_paused(struct fanout *m)
 {
-    return m->w.f->level >= LEVEL_FIFTH &&
+    return m->w.cx->level >= LEVEL_FIFTH &&
            (m->w.run.state == WORKFLOW_STOPPED || workflow_locks_awaited(&m->w, &(struct workflow_step){0}) ||
             workflow_gaps_above(&m->w));
 }
@@ -76,7 +76,7 @@ static bool is_item_of(const struct workflow_map *map, const struct map_item *it
 static bool find_item(struct job_queue *q, const struct job *job, struct map_link *link, struct fanout *m,
                       struct map_item *item)
 {
-    return job_links_parent(q, job, link) && fanout_open(q->f, job_key_bytes(&link->run), m) &&
+    return job_links_parent(q, job, link) && fanout_open(q->cx, job_key_bytes(&link->run), m) &&
            m->step.position == link->position && workflow_map_item(&m->w, &m->map, link->index, item) &&
            is_item_of(&m->map, item, q->name, &job->id);
 }
@@ -118,7 +118,7 @@ static void record_effects(struct fanout *m, struct map_item *item, struct job_q
     bool has_run = workflow_job_open_run(q, job, &name, &run);
     item->has_begun = item->has_begun || job->started_ms != 0;
     if (!m->step.has_writes && ((has_run && has_step_with_writes(&run)) ||
-                                (!(job->flags & JOB_IS_RUN) && job->state == JOB_DONE && q->f->at_once))) {
+                                (!(job->flags & JOB_IS_RUN) && job->state == JOB_DONE && q->cx->at_once))) {
         m->step.has_writes = true;
         workflow_put_step(&m->w, &m->step);
     }
@@ -140,19 +140,19 @@ static void stop_at_bad_result(struct fanout *m, struct map_item *item, struct b
 static void record_outcome(struct fanout *m, struct map_item *item, struct job_queue *q, const struct job *job)
 {
     struct bytes text;
-    if (q->f->level >= LEVEL_FIFTH)
+    if (q->cx->level >= LEVEL_FIFTH)
         record_effects(m, item, q, job);
     if (job->state == JOB_CANCELED) {
         fail_item(m, item, MAP_ITEM_CANCELED, bytes_of_text("the job was canceled"));
     } else if (job->state == JOB_DONE) {
         bool has_result = job_queue_text(q, job, JOB_RESULT, &text);
-        text = family_kept_copy(q->f, KEEP_JOB_TEXT, text);
+        text = op_scratch_copy(q->cx, SCRATCH_JOB_TEXT, text);
         workflow_map_set_outcome(&m->w, &m->map, item->index, has_result ? &text : NULL);
         item->result_type = job->result_type;
         workflow_map_move(&m->w, &m->map, item, MAP_ITEM_DONE);
     } else if (!has_stopped_child(q, job)) {
         job_queue_text(q, job, JOB_ERROR, &text);
-        text = family_kept_copy(q->f, KEEP_JOB_TEXT, text);
+        text = op_scratch_copy(q->cx, SCRATCH_JOB_TEXT, text);
         if (job_links_is_bad_result(q, job, text) && !is_stopping(m))
             stop_at_bad_result(m, item, text, queue_attempts_of(q, job) > 1);
         else
@@ -175,7 +175,7 @@ void workflow_fanout_job_changed(struct job_queue *q, const struct job *job, enu
         workflow_map_move(&m.w, &m.map, &item, MAP_ITEM_OPEN);
     else if (!is_stopping(&m) && !is_paused(&m))
         return;
-    int64_t now_ms = jobs_after_ms(q->f, 0);
+    int64_t now_ms = jobs_after_ms(q->cx, 0);
     bool is_idle =
         m.map.counts[MAP_ITEM_OPEN] > 0 && m.map.counts[MAP_ITEM_PENDING] == 0 && !is_stopping(&m) && !is_paused(&m);
     fanout_close(&m, is_idle || m.step.due_ms < now_ms ? m.step.due_ms : now_ms);
@@ -186,10 +186,10 @@ bool workflow_fanout_holds_back(struct job_queue *q, const struct job *job)
     struct map_link link;
     struct fanout m;
     struct map_item item;
-    if (q->f->level < LEVEL_SIXTH || (job->flags & JOB_HAS_RUN) || !find_item(q, job, &link, &m, &item) ||
+    if (q->cx->level < LEVEL_SIXTH || (job->flags & JOB_HAS_RUN) || !find_item(q, job, &link, &m, &item) ||
         !m.w.run.is_strict || (!is_stopping(&m) && !is_paused(&m)))
         return false;
-    fanout_close(&m, jobs_after_ms(q->f, 0));
+    fanout_close(&m, jobs_after_ms(q->cx, 0));
     return true;
 }
 
@@ -219,10 +219,10 @@ bool workflow_fanout_needs_child(struct workflow *child)
     if (!workflow_text(child, 0, WORKFLOW_PARENT, &text))
         return false;
     map_link_decode(text, &link);
-    if (!workflow_open(child->f, job_key_bytes(&link.run), &parent))
+    if (!workflow_open(child->cx, job_key_bytes(&link.run), &parent))
         return false;
     /* A child stays as long as its parent, unless it has a retention of its own and cannot be retried. */
-    if (child->f->level >= LEVEL_SIXTH && child->run.keep_ms != parent.run.keep_ms &&
+    if (child->cx->level >= LEVEL_SIXTH && child->run.keep_ms != parent.run.keep_ms &&
         (child->run.state == WORKFLOW_DONE || parent.run.state == WORKFLOW_DONE || parent.run.is_strict))
         return false;
     return workflow_map_load(&parent, link.position, &map) && workflow_map_item(&parent, &map, link.index, &item) &&
@@ -232,14 +232,14 @@ bool workflow_fanout_needs_child(struct workflow *child)
 /* ---- Canceling jobs. The parent is not open meanwhile, because each job reports to it. ---- */
 
 /* A child has undo steps of its own, so it is only asked to cancel. It may have lost its job with its queue. */
-static void cancel_job(struct family *f, struct bytes queue, struct bytes id, bool cancels_active, bool is_forced)
+static void cancel_job(struct op_context *cx, struct bytes queue, struct bytes id, bool cancels_active, bool is_forced)
 {
     struct job_queue q;
     struct job job;
     struct job_key name;
     struct workflow child;
-    bool has_job = job_queue_open(f, queue, &q) && job_queue_find(&q, id, &job) && (job.flags & JOB_IS_ITEM);
-    if (workflow_job_name_run(queue, id, &name) && workflow_open(f, job_key_bytes(&name), &child) &&
+    bool has_job = job_queue_open(cx, queue, &q) && job_queue_find(&q, id, &job) && (job.flags & JOB_IS_ITEM);
+    if (workflow_job_name_run(queue, id, &name) && workflow_open(cx, job_key_bytes(&name), &child) &&
         workflow_text(&child, 0, WORKFLOW_PARENT, &(struct bytes){0})) {
         workflow_request_cancel(&child, is_forced, VIA_PARENT);
     } else if (has_job && !job_state_is_finished(job.state) && (job.state != JOB_ACTIVE || cancels_active)) {
@@ -255,36 +255,36 @@ static bool is_spared(struct fanout *m, const struct map_item *item, bool is_aba
     struct job_key name;
     return m->map.starts_runs && !is_abandoned && !workflow_is_ending(&m->w) &&
            workflow_job_name_run(job_key_bytes(&m->map.queue), job_name_bytes(&item->job_id), &name) &&
-           workflow_open(m->w.f, job_key_bytes(&name), &child) && child.run.starts > 0;
+           workflow_open(m->w.cx, job_key_bytes(&name), &child) && child.run.starts > 0;
 }
 
-static void cancel_open_items(struct family *f, struct bytes name, bool is_abandoned)
+static void cancel_open_items(struct op_context *cx, struct bytes name, bool is_abandoned)
 {
     struct fanout m;
     struct map_item item = {0};
-    while (fanout_open(f, name, &m) && workflow_map_next_open(&m.w, &m.map, item.index, &item)) {
+    while (fanout_open(cx, name, &m) && workflow_map_next_open(&m.w, &m.map, item.index, &item)) {
         bool cancels_active = is_abandoned || (workflow_is_ending(&m.w) && workflow_may_cut_short(&m.w));
         if (!is_spared(&m, &item, is_abandoned))
-            cancel_job(f, job_key_bytes(&m.map.queue), job_name_bytes(&item.job_id), cancels_active,
+            cancel_job(cx, job_key_bytes(&m.map.queue), job_name_bytes(&item.job_id), cancels_active,
                        m.w.run.skips_undo);
     }
 }
 
-void workflow_fanout_abandon(struct family *f, struct bytes name)
+void workflow_fanout_abandon(struct op_context *cx, struct bytes name)
 {
-    cancel_open_items(f, name, true);
+    cancel_open_items(cx, name, true);
 }
 
 /* For a map that is paused. An item is pending again, and later gets a job with the same ID. A child run that has begun
  * continues, like an active job. */
-static void withdraw_waiting_items(struct family *f, struct bytes name)
+static void withdraw_waiting_items(struct op_context *cx, struct bytes name)
 {
     struct fanout m;
     struct job_queue q;
     struct job job;
     struct map_item item = {0};
-    while (fanout_open(f, name, &m) && workflow_map_next_open(&m.w, &m.map, item.index, &item)) {
-        if (!job_queue_open(f, job_key_bytes(&m.map.queue), &q) ||
+    while (fanout_open(cx, name, &m) && workflow_map_next_open(&m.w, &m.map, item.index, &item)) {
+        if (!job_queue_open(cx, job_key_bytes(&m.map.queue), &q) ||
             !job_queue_find(&q, job_name_bytes(&item.job_id), &job) || !(job.flags & JOB_IS_ITEM) ||
             (job.state != JOB_WAITING && job.state != JOB_DELAYED) ||
             ((job.flags & JOB_HAS_RUN) && job.started_ms != 0))
@@ -292,7 +292,7 @@ static void withdraw_waiting_items(struct family *f, struct bytes name)
         item.has_begun = item.has_begun || job.started_ms != 0;
         workflow_map_make_pending(&m.w, &m.map, &item);
         fanout_close(&m, m.step.due_ms);
-        cancel_job(f, job_key_bytes(&m.map.queue), job_name_bytes(&item.job_id), false, false);
+        cancel_job(cx, job_key_bytes(&m.map.queue), job_name_bytes(&item.job_id), false, false);
     }
 }
 
@@ -305,7 +305,7 @@ static void check_open_items(struct fanout *m, struct job_queue *q)
     struct map_item item = {0};
     while (workflow_map_next_open(&m->w, &m->map, item.index, &item)) {
         if (!job_queue_find(q, job_name_bytes(&item.job_id), &job) || !(job.flags & JOB_IS_ITEM)) {
-            item.has_begun = q->f->level >= LEVEL_FIFTH; /* It may have. */
+            item.has_begun = q->cx->level >= LEVEL_FIFTH; /* It may have. */
             fail_item(m, &item, MAP_ITEM_FAILED, bytes_of_text("the job was deleted with its queue"));
         } else if (job_state_is_finished(job.state)) {
             record_outcome(m, &item, q, &job);
@@ -321,11 +321,11 @@ static bool prepare_child(struct fanout *m, struct job_queue *q, struct job *job
     struct job_key name;
     struct bytes input;
     workflow_job_name_run(q->name, job_name_bytes(&job->id), &name);
-    if (!workflow_open(q->f, job_key_bytes(&name), &child) || !child.run.is_defined) {
+    if (!workflow_open(q->cx, job_key_bytes(&name), &child) || !child.run.is_defined) {
         if (!workflow_create(&child))
             return false;
         workflow_map_text(&m->w, &m->map, item->index, MAP_PAYLOAD, &input);
-        input = family_kept_copy(q->f, KEEP_JOB_TEXT, input);
+        input = op_scratch_copy(q->cx, SCRATCH_JOB_TEXT, input);
         workflow_job_define(&child, q, job, &input, item->payload_type);
         workflow_set_text(&child, 0, WORKFLOW_PARENT, link);
         child.run.keep_ms = m->w.run.keep_ms;
@@ -348,7 +348,7 @@ static bool is_name_taken(struct fanout *m, struct bytes id)
     struct bytes queue = job_key_bytes(&m->map.queue);
     if (!workflow_job_name_run(queue, id, &name) || bytes_equal(job_key_bytes(&name), m->w.name))
         return true;
-    return workflow_open(m->w.f, job_key_bytes(&name), &other) &&
+    return workflow_open(m->w.cx, job_key_bytes(&name), &other) &&
            (!other.run.is_defined || other.run.state == WORKFLOW_RUNNING);
 }
 
@@ -358,10 +358,10 @@ static bool needs_new_child(struct fanout *m, struct bytes id)
 {
     struct workflow child;
     struct job_key name;
-    if (m->w.f->level < LEVEL_SIXTH || !m->map.starts_runs ||
+    if (m->w.cx->level < LEVEL_SIXTH || !m->map.starts_runs ||
         !workflow_job_name_run(job_key_bytes(&m->map.queue), id, &name))
         return false;
-    if (!workflow_open(m->w.f, job_key_bytes(&name), &child))
+    if (!workflow_open(m->w.cx, job_key_bytes(&name), &child))
         return m->w.run.is_strict;
     return child.run.state > WORKFLOW_DONE && (child.run.is_strict || m->w.run.is_strict);
 }
@@ -369,15 +369,15 @@ static bool needs_new_child(struct fanout *m, struct bytes id)
 /* A retried item gets a new job under its earlier ID, which outside systems may know as an idempotency key. */
 static bool put_item(struct fanout *m, struct job_queue *q, struct map_item *item)
 {
-    struct family *f = q->f;
+    struct op_context *cx = q->cx;
     struct job old, job = {.payload_type = item->payload_type,
                            .priority = m->map.priority,
                            .attempts = m->map.attempts,
                            .timeout_ms = m->map.timeout_ms,
-                           .at_ms = jobs_after_ms(f, 0),
-                           .created_ms = jobs_time_ms(f),
+                           .at_ms = jobs_after_ms(cx, 0),
+                           .created_ms = jobs_time_ms(cx),
                            .flags = JOB_IS_ITEM,
-                           .retried_ms = item->job_id.len > 0 ? jobs_time_ms(f) : 0,
+                           .retried_ms = item->job_id.len > 0 ? jobs_time_ms(cx) : 0,
                            .id = item->job_id,
                            .group = item->group};
     struct map_link link = {.position = m->step.position, .index = item->index};
@@ -401,7 +401,7 @@ static bool put_item(struct fanout *m, struct job_queue *q, struct map_item *ite
     struct bytes parent = map_link_encode(&link, &buffer);
     if (!m->map.starts_runs) {
         workflow_map_text(&m->w, &m->map, item->index, MAP_PAYLOAD, &payload);
-        job_queue_add(q, &job, family_kept_copy(f, KEEP_JOB_TEXT, payload));
+        job_queue_add(q, &job, op_scratch_copy(cx, SCRATCH_JOB_TEXT, payload));
     } else if (!prepare_child(m, q, &job, item, parent)) {
         return false;
     }
@@ -414,16 +414,16 @@ static bool put_item(struct fanout *m, struct job_queue *q, struct map_item *ite
 /* Returns when to continue. */
 static int64_t put_items(struct fanout *m, struct job_queue *q)
 {
-    struct family *f = q->f;
+    struct op_context *cx = q->cx;
     struct workflow_map *map = &m->map;
     struct map_item item;
-    uint64_t work_max = f->work.done + PUT_WORK_MAX;
+    uint64_t work_max = cx->work.done + PUT_WORK_MAX;
     for (; map->counts[MAP_ITEM_PENDING] > 0 && map->counts[MAP_ITEM_OPEN] < map->parallel; map->next++) {
-        if (f->work.done > work_max || !workflow_map_item(&m->w, map, map->next, &item))
-            return jobs_after_ms(f, 0);
+        if (cx->work.done > work_max || !workflow_map_item(&m->w, map, map->next, &item))
+            return jobs_after_ms(cx, 0);
         if (item.state == MAP_ITEM_PENDING &&
             (job_queue_unfinished(q) >= q->fields[QUEUE_MAX_JOBS] || !put_item(m, q, &item)))
-            return jobs_after_ms(f, FULL_QUEUE_MS);
+            return jobs_after_ms(cx, FULL_QUEUE_MS);
     }
     return map->check_ms;
 }
@@ -454,25 +454,25 @@ static void finish_map(struct fanout *m)
 }
 
 /* An imported map waits for its queue, because an import writes the queues after the runs. */
-void workflow_fanout_advance(struct family *f, struct bytes name)
+void workflow_fanout_advance(struct op_context *cx, struct bytes name)
 {
     struct fanout m;
     struct job_queue q;
-    bool is_mapping = fanout_open(f, name, &m);
+    bool is_mapping = fanout_open(cx, name, &m);
     if (is_mapping && is_stopping(&m))
-        cancel_open_items(f, name, false);
+        cancel_open_items(cx, name, false);
     else if (is_mapping && is_paused(&m))
-        withdraw_waiting_items(f, name);
-    if (!fanout_open(f, name, &m))
+        withdraw_waiting_items(cx, name);
+    if (!fanout_open(cx, name, &m))
         return;
-    bool was_stopping = is_stopping(&m), is_check_due = m.map.check_ms <= jobs_after_ms(f, 0);
-    job_queue_open(f, job_key_bytes(&m.map.queue), &q);
+    bool was_stopping = is_stopping(&m), is_check_due = m.map.check_ms <= jobs_after_ms(cx, 0);
+    job_queue_open(cx, job_key_bytes(&m.map.queue), &q);
     m.map.awaits_queue = m.map.awaits_queue && !q.exists;
     if (is_check_due && !m.map.awaits_queue)
         check_open_items(&m, &q);
     if (is_check_due)
-        m.map.check_ms = jobs_after_ms(f, CHECK_MS);
-    int64_t due_ms = is_stopping(&m) && !was_stopping ? jobs_after_ms(f, 0) : m.map.check_ms;
+        m.map.check_ms = jobs_after_ms(cx, CHECK_MS);
+    int64_t due_ms = is_stopping(&m) && !was_stopping ? jobs_after_ms(cx, 0) : m.map.check_ms;
     if (!m.map.awaits_queue && !is_stopping(&m) && m.map.counts[MAP_ITEM_PENDING] > 0 && !is_paused(&m) &&
         job_queue_create(&q)) {
         due_ms = put_items(&m, &q);
@@ -482,6 +482,6 @@ void workflow_fanout_advance(struct family *f, struct bytes name)
         finish_map(&m);
     else
         fanout_close(&m, due_ms);
-    if (f->level >= LEVEL_FIFTH && m.w.run.state == WORKFLOW_STOPPED && m.step.state == STEP_MAPPING)
+    if (cx->level >= LEVEL_FIFTH && m.w.run.state == WORKFLOW_STOPPED && m.step.state == STEP_MAPPING)
         workflow_job_wake(&m.w, false); /* An item that stops the run cannot open the queue of the run's job. */
 }

@@ -9,9 +9,9 @@
 
 /* For a run that is not open, while no queue is open. Does nothing unless its current step is MAPPING. It does a
  * bounded amount of work, and leaves the rest to the timer. */
-void workflow_fanout_advance(struct family *f, struct bytes name);
+void workflow_fanout_advance(struct op_context *cx, struct bytes name);
 /* The same conditions. Cancels all open items, before their map is deleted. */
-void workflow_fanout_abandon(struct family *f, struct bytes name);
+void workflow_fanout_abandon(struct op_context *cx, struct bytes name);
 /* Does the item of a child run still refer to it? */
 bool workflow_fanout_needs_child(struct workflow *child);
 

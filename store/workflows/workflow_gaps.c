@@ -5,22 +5,22 @@
 #include "store/workflows/workflow_map.h"
 
 /* Empty: the lock has had another holder since any run has left it. */
-static struct bytes last_holder(struct family *f, struct bytes lock)
+static struct bytes last_holder(struct op_context *cx, struct bytes lock)
 {
     struct job_tree t;
     struct btree_entry entry;
-    if (jobs_record(f, JOB_KIND_SHARED, bytes_of_text(WORKFLOW_GAPS_TREE)) == NULL)
+    if (jobs_record(cx, JOB_KIND_SHARED, bytes_of_text(WORKFLOW_GAPS_TREE)) == NULL)
         return bytes_of_text("");
-    job_tree_open_shared(f, WORKFLOW_GAPS_TREE, false, &t);
+    job_tree_open_shared(cx, WORKFLOW_GAPS_TREE, false, &t);
     return btree_get(&t.tree, lock, &entry) ? entry.value : bytes_of_text("");
 }
 
-void workflow_gaps_set_last_holder(struct family *f, struct bytes lock, struct bytes run)
+void workflow_gaps_set_last_holder(struct op_context *cx, struct bytes lock, struct bytes run)
 {
     struct job_tree t;
-    if (f->level < LEVEL_SIXTH || (run.len == 0 && last_holder(f, lock).len == 0))
+    if (cx->level < LEVEL_SIXTH || (run.len == 0 && last_holder(cx, lock).len == 0))
         return;
-    job_tree_open_shared(f, WORKFLOW_GAPS_TREE, true, &t);
+    job_tree_open_shared(cx, WORKFLOW_GAPS_TREE, true, &t);
     if (run.len > 0)
         btree_put(&t.tree, lock, run, NULL);
     else
@@ -30,15 +30,15 @@ void workflow_gaps_set_last_holder(struct family *f, struct bytes lock, struct b
 
 bool workflow_gaps_is_taken(struct workflow *w, const struct workflow_step *lock)
 {
-    return !bytes_equal(last_holder(w->f, job_name_bytes(&lock->name)), w->name);
+    return !bytes_equal(last_holder(w->cx, job_name_bytes(&lock->name)), w->name);
 }
 
 void workflow_gaps_forget(struct workflow *w, uint32_t position)
 {
     struct workflow_step lock = {.position = position - 1};
-    while (w->f->level >= LEVEL_SIXTH && workflow_locks_next_lost(w, &lock))
+    while (w->cx->level >= LEVEL_SIXTH && workflow_locks_next_lost(w, &lock))
         if (!workflow_gaps_is_taken(w, &lock))
-            workflow_gaps_set_last_holder(w->f, job_name_bytes(&lock.name), bytes_of_text(""));
+            workflow_gaps_set_last_holder(w->cx, job_name_bytes(&lock.name), bytes_of_text(""));
 }
 
 /* Child runs may have undo steps of their own. */
@@ -67,7 +67,7 @@ bool workflow_gaps_above(struct workflow *w)
         return false;
     for (unsigned n = 0; n < WORKFLOW_ANCESTORS_MAX && workflow_text(w, 0, WORKFLOW_PARENT, &text); n++) {
         map_link_decode(text, &link);
-        workflow_open(w->f, job_key_bytes(&link.run), &ancestor);
+        workflow_open(w->cx, job_key_bytes(&link.run), &ancestor);
         w = &ancestor;
         if (workflow_locks_next_lost(w, &(struct workflow_step){0}))
             return true;

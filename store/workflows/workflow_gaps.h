@@ -9,7 +9,7 @@
 #define WORKFLOW_GAPS_TREE "workflow-gaps"
 
 /* Records that this run has left the lock. An empty name records that the lock has a new holder. A hook of the locks. */
-void workflow_gaps_set_last_holder(struct family *f, struct bytes lock, struct bytes run);
+void workflow_gaps_set_last_holder(struct op_context *cx, struct bytes lock, struct bytes run);
 /* For a lock that the run has lost. Also true if the gap is older than feature level 6, or than an import. */
 bool workflow_gaps_is_taken(struct workflow *w, const struct workflow_step *lock);
 /* Call it before the steps from that position on are deleted. */

@@ -84,7 +84,7 @@ static void check_hold(struct invariants *c, const struct workflow *w)
         return;
     c->balances[BALANCE_WORKFLOW_TIES] += fact_hash(run->job_token, run->token, w->name);
     invariant(c,
-              run->queue_len > 0 && job_queue_open(c->f, workflow_queue_name(run), &q) &&
+              run->queue_len > 0 && job_queue_open(c->cx, workflow_queue_name(run), &q) &&
                   job_queue_find(&q, job_name_bytes(&run->job_id), &job) && queue_job_is_held(&job, run->job_token),
               "workflow: a tied run ends with the attempt of its job");
 }
@@ -92,15 +92,15 @@ static void check_hold(struct invariants *c, const struct workflow *w)
 void workflow_check_invariants(struct invariants *c, struct bytes name)
 {
     struct workflow w;
-    workflow_open(c->f, name, &w);
+    workflow_open(c->cx, name, &w);
     btree_check_invariants(c, &w.tree.tree);
     int64_t due_ms = check_steps(c, &w);
     if (w.run.state == WORKFLOW_PENDING || workflow_state_is_finished(w.run.state))
         due_ms = w.run.removal_ms;
     else if (workflow_has_deadline(&w) && w.run.deadline_ms < due_ms)
         due_ms = w.run.deadline_ms;
-    const struct row *record = jobs_record(c->f, JOB_KIND_WORKFLOW, name);
-    invariant(c, workflow_locks_have_changed(&w) ? family_row_due(c->f, record) : record->expire_ms == due_ms,
+    const struct row *record = jobs_record(c->cx, JOB_KIND_WORKFLOW, name);
+    invariant(c, workflow_locks_have_changed(&w) ? row_has_expired(c->cx, record) : record->expire_ms == due_ms,
               "workflow: the timer is at the next deadline");
     invariant(c, !workflow_state_is_finished(w.run.state) || !workflow_locks_held_at(&w, 0, &(struct workflow_step){0}),
               "workflow: a finished run holds no lock");

@@ -25,14 +25,14 @@ bool workflow_job_is_tied(const struct workflow *w, struct bytes queue, const st
     const struct workflow_run *run = &w->run;
     return bytes_equal(workflow_queue_name(run), queue) &&
            bytes_equal(job_name_bytes(&run->job_id), job_name_bytes(&job->id)) &&
-           (w->f->level < LEVEL_FOURTH || run->job_created_ms == 0 || job->created_ms <= run->job_created_ms) &&
+           (w->cx->level < LEVEL_FOURTH || run->job_created_ms == 0 || job->created_ms <= run->job_created_ms) &&
            (!run->is_defined ||
             ((job->flags & JOB_IS_RUN) && (run->job_created_ms == 0 || job->created_ms == run->job_created_ms)));
 }
 
 bool workflow_job_find(struct workflow *w, struct job_queue *ret_queue, struct job *ret)
 {
-    return w->run.queue_len > 0 && job_queue_open(w->f, workflow_queue_name(&w->run), ret_queue) &&
+    return w->run.queue_len > 0 && job_queue_open(w->cx, workflow_queue_name(&w->run), ret_queue) &&
            job_queue_find(ret_queue, job_name_bytes(&w->run.job_id), ret) &&
            workflow_job_is_tied(w, ret_queue->name, ret);
 }
@@ -46,7 +46,7 @@ static int64_t blocked_for_ms(struct workflow *w)
         return ANCESTOR_CHECK_MS;
     if (!workflow_current_step(w, &step) || !workflow_step_blocks(&step))
         return 0;
-    int64_t left_ms = step.state == STEP_MAPPING ? JOB_MS_MAX : step.due_ms - jobs_after_ms(w->f, 0);
+    int64_t left_ms = step.state == STEP_MAPPING ? JOB_MS_MAX : step.due_ms - jobs_after_ms(w->cx, 0);
     return left_ms < 0 ? 0 : left_ms < JOB_MS_MAX ? left_ms : JOB_MS_MAX;
 }
 
@@ -55,15 +55,15 @@ static void copy_text(struct workflow *w, enum workflow_text from, struct job_qu
 {
     struct bytes text;
     if (workflow_text(w, 0, from, &text))
-        job_queue_set_text(q, job, to, family_kept_copy(w->f, KEEP_JOB_TEXT, text));
+        job_queue_set_text(q, job, to, op_scratch_copy(w->cx, SCRATCH_JOB_TEXT, text));
 }
 
 /* A start retries a failed run if its job has been retried since. That must not hit a run that is only ending. */
 static void start_over(struct workflow *w, struct job_queue *q, struct job *job, int64_t delay_ms)
 {
-    if (w->f->level >= LEVEL_FOURTH && job_state_is_finished(job->state) && !workflow_is_ending(w) &&
+    if (w->cx->level >= LEVEL_FOURTH && job_state_is_finished(job->state) && !workflow_is_ending(w) &&
         w->run.state != WORKFLOW_FAILED)
-        job->retried_ms = jobs_time_ms(w->f);
+        job->retried_ms = jobs_time_ms(w->cx);
     job->attempt = 0;
     job->finished_ms = 0;
     job_queue_requeue(q, job, delay_ms);
@@ -87,7 +87,7 @@ static bool follow(struct workflow *w, struct job_queue *q, struct job *job)
     }
     int64_t delay_ms = blocked_for_ms(w);
     if (delay_ms == 0 ? job->state == JOB_WAITING
-                      : job->state == JOB_DELAYED && job->at_ms <= jobs_after_ms(w->f, delay_ms))
+                      : job->state == JOB_DELAYED && job->at_ms <= jobs_after_ms(w->cx, delay_ms))
         return false;
     start_over(w, q, job, delay_ms);
     return true;
@@ -111,14 +111,14 @@ void workflow_job_follow(struct workflow *w)
 
 /* A run is about to suspend that job. The steps in which it is nested begin again later, and count no interruption.
  * True: one of them will not begin again because its run is ending, so the job must not wait. */
-static bool suspend_tied_runs(struct family *f, uint64_t job_token)
+static bool suspend_tied_runs(struct op_context *cx, uint64_t job_token)
 {
     bool is_ending = false;
     struct job_key name;
     struct workflow w;
     struct workflow_step step;
-    for (unsigned n = 0; n < WORKFLOWS_PER_JOB_MAX && workflows_of_job(f, job_token, &name) > 0; n++) {
-        if (!workflow_open(f, job_key_bytes(&name), &w))
+    for (unsigned n = 0; n < WORKFLOWS_PER_JOB_MAX && workflows_of_job(cx, job_token, &name) > 0; n++) {
+        if (!workflow_open(cx, job_key_bytes(&name), &w))
             break; /* A read has failed, and the store stops. */
         bool is_in_step = workflow_current_step(&w, &step) && step.state == STEP_RUNNING;
         is_ending = is_ending || (is_in_step && workflow_is_ending(&w) && step.kind != STEP_KIND_UNDO);
@@ -139,7 +139,7 @@ void workflow_job_suspend(struct workflow *w, uint64_t job_token)
 {
     struct job_queue q;
     struct job job;
-    bool is_needed_now = w->f->level >= LEVEL_FOURTH && job_token != 0 && suspend_tied_runs(w->f, job_token);
+    bool is_needed_now = w->cx->level >= LEVEL_FOURTH && job_token != 0 && suspend_tied_runs(w->cx, job_token);
     if (w->run.is_defined) {
         follow_closed(w);
         return;
@@ -158,17 +158,17 @@ static bool replace_job(struct workflow *w)
     struct job_queue q;
     struct job other,
         job = {
-            .id = w->run.job_id, .timeout_ms = -1, .at_ms = jobs_after_ms(w->f, 0), .created_ms = jobs_time_ms(w->f)};
-    job_queue_open(w->f, workflow_queue_name(&w->run), &q);
+            .id = w->run.job_id, .timeout_ms = -1, .at_ms = jobs_after_ms(w->cx, 0), .created_ms = jobs_time_ms(w->cx)};
+    job_queue_open(w->cx, workflow_queue_name(&w->run), &q);
     if (!job_queue_create(&q))
         return false;
     if (job_queue_find(&q, job_name_bytes(&job.id), &other) || bytes_begin(job_name_bytes(&job.id), JOB_AUTO_ID_PREFIX))
         workflow_job_generate_id(&q, "run-", &job.id);
     struct bytes group, parent;
-    if (w->f->level >= LEVEL_FIFTH && workflow_text(w, 0, WORKFLOW_GROUP, &group))
+    if (w->cx->level >= LEVEL_FIFTH && workflow_text(w, 0, WORKFLOW_GROUP, &group))
         job_name_set(&job.group, group);
     job.flags = workflow_text(w, 0, WORKFLOW_PARENT, &parent) ? JOB_IS_ITEM : 0;
-    parent = family_kept_copy(w->f, KEEP_JOB_TEXT, parent);
+    parent = op_scratch_copy(w->cx, SCRATCH_JOB_TEXT, parent);
     workflow_job_put(w, &q, &job);
     if (job.flags & JOB_IS_ITEM)
         job_queue_set_text(&q, &job, JOB_PARENT, parent);
@@ -202,7 +202,7 @@ bool workflow_job_wake(struct workflow *w, bool revives)
 static bool must_request_lock(struct workflow *w)
 {
     struct workflow_step step;
-    return w->f->level >= LEVEL_FIFTH && workflow_current_step(w, &step) && step.kind == STEP_KIND_LOCK &&
+    return w->cx->level >= LEVEL_FIFTH && workflow_current_step(w, &step) && step.kind == STEP_KIND_LOCK &&
            step.state == STEP_READY;
 }
 
@@ -210,7 +210,7 @@ void workflow_job_untie(struct workflow *w)
 {
     struct job_queue q;
     struct job job;
-    int64_t latest_ms = jobs_after_ms(w->f, UNTIED_DELAY_MS);
+    int64_t latest_ms = jobs_after_ms(w->cx, UNTIED_DELAY_MS);
     if (!workflow_job_find(w, &q, &job) || job.state != JOB_DELAYED || job.at_ms <= latest_ms ||
         (blocked_for_ms(w) == 0 && !must_request_lock(w)))
         return;
@@ -250,10 +250,10 @@ void workflow_job_generate_id(struct job_queue *q, const char *prefix, struct jo
     struct job_key run;
     do {
         job_name_set(ret, bytes_of_text(prefix));
-        ret->len += (uint8_t)number_write_int((char *)ret->base + ret->len, (int64_t)++*q->f->revision);
+        ret->len += (uint8_t)number_write_int((char *)ret->base + ret->len, (int64_t)++*q->cx->revision);
     } while (job_queue_find(q, job_name_bytes(ret), &job) ||
              (workflow_job_name_run(q->name, job_name_bytes(ret), &run) &&
-              jobs_record(q->f, JOB_KIND_WORKFLOW, job_key_bytes(&run)) != NULL));
+              jobs_record(q->cx, JOB_KIND_WORKFLOW, job_key_bytes(&run)) != NULL));
 }
 
 void workflow_job_tie(struct workflow *w, struct bytes queue, const struct job *job)
@@ -272,7 +272,7 @@ void workflow_job_define(struct workflow *w, struct job_queue *q, const struct j
     w->run.input_type = type;
     workflow_job_tie(w, q->name, job);
     workflow_leave(w, WORKFLOW_IDLE);
-    if (w->f->level >= LEVEL_FIFTH && job->group.len > 0)
+    if (w->cx->level >= LEVEL_FIFTH && job->group.len > 0)
         workflow_set_text(w, 0, WORKFLOW_GROUP, job_name_bytes(&job->group));
     if (input != NULL)
         workflow_set_text(w, 0, WORKFLOW_INPUT, *input);
@@ -282,14 +282,14 @@ void workflow_job_define(struct workflow *w, struct job_queue *q, const struct j
  * in which its run is suspended. */
 void workflow_job_mark(struct workflow *w, struct job_queue *q, struct job *job)
 {
-    if (q->f->level >= LEVEL_FIFTH && job->group.len > 0 && (job->unique.len > 0 || schedule_has_put(q, job)))
+    if (q->cx->level >= LEVEL_FIFTH && job->group.len > 0 && (job->unique.len > 0 || schedule_has_put(q, job)))
         job->flags |= JOB_IS_ORDERED;
     job->flags |= JOB_HAS_RUN;
     job->unique.len = 0; /* A suspended run must not stand for a later job with its key, or be canceled for one. */
     if (w->run.is_defined) {
         job->flags |= JOB_IS_RUN;
         job->attempts = DEFINED_ATTEMPTS;
-        q->fields[QUEUE_DEFINED] = q->f->level >= LEVEL_FIFTH;
+        q->fields[QUEUE_DEFINED] = q->cx->level >= LEVEL_FIFTH;
     }
     job_queue_set_text(q, job, JOB_RUN, w->name);
     job_queue_store(q, job);
@@ -298,7 +298,7 @@ void workflow_job_mark(struct workflow *w, struct job_queue *q, struct job *job)
 void workflow_job_put(struct workflow *w, struct job_queue *q, struct job *job)
 {
     job->payload_type = VALUE_RAW;
-    if (w->run.starts > 0 && q->f->level >= LEVEL_FIFTH)
+    if (w->run.starts > 0 && q->cx->level >= LEVEL_FIFTH)
         job->start_timeout_ms = -1;
     job_queue_add(q, job, bytes_of_text(""));
     workflow_job_tie(w, q->name, job);
@@ -310,7 +310,7 @@ void workflow_job_put(struct workflow *w, struct job_queue *q, struct job *job)
 /* Several jobs may have started a run that is not defined. */
 bool workflow_job_open_run(struct job_queue *q, const struct job *job, struct job_key *name, struct workflow *ret)
 {
-    return job_links_run(q, job, name) && workflow_open(q->f, job_key_bytes(name), ret) &&
+    return job_links_run(q, job, name) && workflow_open(q->cx, job_key_bytes(name), ret) &&
            ret->run.is_defined == ((job->flags & JOB_IS_RUN) != 0) &&
            (!ret->run.is_defined || workflow_job_is_tied(ret, q->name, job));
 }
@@ -326,8 +326,8 @@ void workflow_job_changed(struct job_queue *q, const struct job *job, enum job_s
         return;
     if (has_died && !workflow_state_is_outcome(w.run.state)) {
         job_queue_text(q, job, JOB_ERROR, &error);
-        workflow_set_text(&w, 0, WORKFLOW_ERROR, family_kept_copy(q->f, KEEP_JOB_TEXT, error));
-        bool was_never_taken = q->f->level >= LEVEL_FIFTH && from == JOB_WAITING && w.run.starts == 0;
+        workflow_set_text(&w, 0, WORKFLOW_ERROR, op_scratch_copy(q->cx, SCRATCH_JOB_TEXT, error));
+        bool was_never_taken = q->cx->level >= LEVEL_FIFTH && from == JOB_WAITING && w.run.starts == 0;
         workflow_leave(&w, was_never_taken ? WORKFLOW_FAILED : WORKFLOW_STOPPED);
         workflow_save(&w);
     } else if (is_revived && (w.run.state == WORKFLOW_FAILED || w.run.has_bug)) {
@@ -367,8 +367,8 @@ void workflow_job_excuse(struct job_queue *q, struct job *job)
 void workflow_job_catch_up(struct job_queue *q, struct job *job, struct bytes run)
 {
     struct workflow w;
-    int64_t latest_ms = jobs_after_ms(q->f, UNTIED_DELAY_MS);
-    if (job->state == JOB_DELAYED && job->at_ms > latest_ms && workflow_open(q->f, run, &w) &&
+    int64_t latest_ms = jobs_after_ms(q->cx, UNTIED_DELAY_MS);
+    if (job->state == JOB_DELAYED && job->at_ms > latest_ms && workflow_open(q->cx, run, &w) &&
         w.run.state != WORKFLOW_FAILED && blocked_for_ms(&w) == 0)
         job->at_ms = latest_ms;
 }
@@ -385,7 +385,7 @@ bool workflow_job_is_final(struct job_queue *q, const struct job *job)
 {
     struct job_key name;
     struct workflow w;
-    return q->f->level >= LEVEL_SIXTH && workflow_job_open_run(q, job, &name, &w) && workflow_is_final(&w);
+    return q->cx->level >= LEVEL_SIXTH && workflow_job_open_run(q, job, &name, &w) && workflow_is_final(&w);
 }
 
 struct job_work workflow_job_work(struct job_queue *q, const struct job *job)

@@ -10,7 +10,7 @@ void workflow_locks_reuse(struct workflow *w, const struct workflow_step *kept, 
 {
     struct bytes token;
     workflow_text(w, kept->position, WORKFLOW_RESULT, &token);
-    workflow_set_text(w, step->position, WORKFLOW_RESULT, family_kept_copy(w->f, KEEP_JOB_TEXT, token));
+    workflow_set_text(w, step->position, WORKFLOW_RESULT, op_scratch_copy(w->cx, SCRATCH_JOB_TEXT, token));
     step->result_type = VALUE_INT;
     workflow_finish_step(w, step, STEP_SKIPPED);
 }
@@ -56,7 +56,7 @@ static void request(struct workflow *w, bool only_restores)
     for (; i < locks.n && workflow_step(w, locks.at[i].position, &step); i++) {
         struct needed_lock *lock = &locks.at[i];
         if (lock->token == 0 && (!only_restores || step.state == STEP_DONE))
-            lock->token = lock_run_request(w->f, job_name_bytes(&step.name), w->name);
+            lock->token = lock_run_request(w->cx, job_name_bytes(&step.name), w->name);
         if (needed_lock_standing(w, lock, &step) != LOCK_HELD)
             break;
         if (!lock->is_granted)
@@ -101,7 +101,7 @@ void workflow_locks_update(struct workflow *w)
         return;
     bool is_too_late = workflow_gaps_forbid(w, &gap) && gap.position == lock->position; /* Only after an import. */
     if (is_too_late)
-        lock_run_release(w->f, job_name_bytes(&step.name), lock->token);
+        lock_run_release(w->cx, job_name_bytes(&step.name), lock->token);
     if (!is_too_late && needed_lock_standing(w, lock, &step) == LOCK_HELD)
         record_grant(w, lock, &step);
     else

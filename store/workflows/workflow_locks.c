@@ -27,9 +27,9 @@ static void release(struct workflow *w, struct needed_lock *lock)
     struct workflow_step step;
     enum lock_standing standing = needed_lock_standing(w, lock, &step);
     if (standing == LOCK_HELD && !w->run.is_strict && w->run.state > WORKFLOW_DONE) /* It may be retried. */
-        workflow_gaps_set_last_holder(w->f, job_name_bytes(&step.name), w->name);
+        workflow_gaps_set_last_holder(w->cx, job_name_bytes(&step.name), w->name);
     if (standing != LOCK_GONE)
-        lock_run_release(w->f, job_name_bytes(&step.name), lock->token);
+        lock_run_release(w->cx, job_name_bytes(&step.name), lock->token);
     *lock = (struct needed_lock){.position = lock->position};
 }
 
@@ -93,7 +93,7 @@ void workflow_locks_release(struct workflow *w)
     needed_locks_store(w, &locks);
 }
 
-void workflow_lock_changed(struct family *f, struct bytes run)
+void workflow_lock_changed(struct op_context *cx, struct bytes run)
 {
-    jobs_expire_timer(f, JOB_KIND_WORKFLOW, run);
+    jobs_expire_timer(cx, JOB_KIND_WORKFLOW, run);
 }

@@ -42,7 +42,7 @@ void workflow_locks_rebuild(struct workflow *w, uint32_t end);
 uint32_t workflow_locks_count(struct workflow *w);
 void workflow_locks_release(struct workflow *w);
 /* The hook of lock_runs.h. It only lets the run's timer expire, because any run or queue may be open. */
-void workflow_lock_changed(struct family *f, struct bytes run);
+void workflow_lock_changed(struct op_context *cx, struct bytes run);
 
 /* workflow_lock_grants.c: getting and losing them. */
 void workflow_locks_request(struct workflow *w);

@@ -4,7 +4,7 @@
 
 /* workflow_worker_ops.c: for the worker that holds a run. */
 /* Reads the arguments, and opens the run that the token holds. False: the error has been replied. */
-bool workflow_demand_held(struct family *f, const struct command *c, struct job_args *a, struct workflow *w);
+bool workflow_demand_held(struct op_context *cx, const struct command *c, struct job_args *a, struct workflow *w);
 /* For the moment between the break of a lock and the timer that stops its run. False: the error has been replied. */
 bool workflow_demand_no_lost_lock(struct workflow *w);
 /* May the worker suspend the run? False: the error has been replied. */
@@ -14,13 +14,13 @@ bool workflow_demand_running(struct workflow *w, const struct workflow_step *ste
 /* Records the result of the running step, and closes the run. */
 void workflow_reply_to_complete(struct workflow *w, struct workflow_step *step, const struct job_args *a);
 /* The worker's session has ended. */
-void workflow_worker_lost(struct family *f, struct bytes name);
+void workflow_worker_lost(struct op_context *cx, struct bytes name);
 /* An attempt of a job has ended. Interrupts the runs that are tied to it. Does not open the job's queue. */
-void workflow_job_ended(struct family *f, uint64_t job_token);
+void workflow_job_ended(struct op_context *cx, uint64_t job_token);
 
 /* workflow_ops.c: for everybody else. */
 /* Opens the run. False: NOTFOUND has been replied. */
-bool workflow_demand(struct family *f, const struct job_args *a, struct workflow *ret);
+bool workflow_demand(struct op_context *cx, const struct job_args *a, struct workflow *ret);
 /* Could the run be created? False: the error has been replied. */
 bool workflow_demand_room(struct workflow *w);
 /* Creates the run unless it exists. False: the error has been replied. */
@@ -33,7 +33,7 @@ void workflow_drop_job(struct workflow *w, bool was_under_way);
 void workflow_reply_to_cancel(struct workflow *w, bool is_forced, enum run_via via);
 
 /* workflow_read_ops.c: reading and waiting. */
-uint64_t workflow_supply(struct family *f, struct job_topic topic);
+uint64_t workflow_supply(struct op_context *cx, struct job_topic topic);
 /* Without `steps` and `signals`. */
 void workflow_reply_run(struct workflow *w, bool is_brief);
 /* For the worker that has received a strict run: with its first steps. */

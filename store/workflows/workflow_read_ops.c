@@ -21,75 +21,75 @@
 static void reply_stored(struct workflow *w, const char *name, uint32_t position, enum workflow_text which)
 {
     struct bytes text;
-    jobs_reply_name(w->f, name);
+    jobs_reply_name(w->cx, name);
     if (workflow_text(w, position, which, &text))
-        outcome_bulk(w->f->out, text.base, text.len);
+        outcome_bulk(w->cx->out, text.base, text.len);
     else
-        outcome_nil(w->f->out);
-    work_add(&w->f->work, text.len / WORK_BYTES_A_UNIT);
+        outcome_nil(w->cx->out);
+    work_add(&w->cx->work, text.len / WORK_BYTES_A_UNIT);
 }
 
-static void reply_word(struct family *f, const char *name, const char *word)
+static void reply_word(struct op_context *cx, const char *name, const char *word)
 {
-    jobs_reply_text(f, name, bytes_of_text(word));
+    jobs_reply_text(cx, name, bytes_of_text(word));
 }
 
 static void reply_history(struct workflow *w, uint32_t position)
 {
     struct bytes history;
     workflow_text(w, position, WORKFLOW_HISTORY, &history);
-    attempt_history_reply(w->f, history);
+    attempt_history_reply(w->cx, history);
 }
 
-static void reply_map(struct family *f, const struct workflow_map *map)
+static void reply_map(struct op_context *cx, const struct workflow_map *map)
 {
-    jobs_reply_name(f, "map");
-    outcome_map(f->out, 2 + MAP_ITEM_STATES);
+    jobs_reply_name(cx, "map");
+    outcome_map(cx->out, 2 + MAP_ITEM_STATES);
     struct bytes queue = job_key_bytes(&map->queue);
-    jobs_reply_text_or_nil(f, "queue", users_caller_sees(f, queue) ? queue : bytes_of_text(""));
-    jobs_reply_int(f, "size", map->size);
+    jobs_reply_text_or_nil(cx, "queue", users_caller_sees(cx, queue) ? queue : bytes_of_text(""));
+    jobs_reply_int(cx, "size", map->size);
     for (enum map_item_state state = MAP_ITEM_PENDING; state < MAP_ITEM_STATES; state++)
-        jobs_reply_int(f, map_item_state_name(state), map->counts[state]);
+        jobs_reply_int(cx, map_item_state_name(state), map->counts[state]);
 }
 
 static void reply_step(struct workflow *w, const struct workflow_step *step, bool is_brief, bool with_history)
 {
-    struct family *f = w->f;
+    struct op_context *cx = w->cx;
     struct workflow_map map;
     struct run_event sender;
     bool is_map = workflow_step_is_map(step) && workflow_map_load(w, step->position, &map);
     bool has_sender = !is_brief && workflow_events_sender(w, step, &sender);
-    outcome_map(f->out, (is_brief ? 11 : 15) + step->is_named + is_map + with_history + has_sender);
-    jobs_reply_int(f, "position", step->position);
-    jobs_reply_text(f, "name", job_name_bytes(&step->name));
-    reply_word(f, "kind", workflow_step_kind_name(step->kind));
-    reply_word(f, "state", workflow_step_state_name(step->state));
-    jobs_reply_int(f, "attempt", step->attempt);
-    jobs_reply_int(f, "failures", step->failures);
-    jobs_reply_int_or_nil(f, "attempts", step->attempts);
-    jobs_reply_int_or_nil(f, "started-at", step->started_ms);
-    jobs_reply_int_or_nil(f, "finished-at", step->finished_ms);
-    jobs_reply_name(f, "due-in");
+    outcome_map(cx->out, (is_brief ? 11 : 15) + step->is_named + is_map + with_history + has_sender);
+    jobs_reply_int(cx, "position", step->position);
+    jobs_reply_text(cx, "name", job_name_bytes(&step->name));
+    reply_word(cx, "kind", workflow_step_kind_name(step->kind));
+    reply_word(cx, "state", workflow_step_state_name(step->state));
+    jobs_reply_int(cx, "attempt", step->attempt);
+    jobs_reply_int(cx, "failures", step->failures);
+    jobs_reply_int_or_nil(cx, "attempts", step->attempts);
+    jobs_reply_int_or_nil(cx, "started-at", step->started_ms);
+    jobs_reply_int_or_nil(cx, "finished-at", step->finished_ms);
+    jobs_reply_name(cx, "due-in");
     if (step->due_ms == ROW_NO_EXPIRY || is_map)
-        outcome_nil(f->out);
+        outcome_nil(cx->out);
     else
-        outcome_int(f->out, step->due_ms > (int64_t)f->now_ms ? step->due_ms - (int64_t)f->now_ms : 0);
+        outcome_int(cx->out, step->due_ms > (int64_t)cx->now_ms ? step->due_ms - (int64_t)cx->now_ms : 0);
     reply_stored(w, "error", step->position, WORKFLOW_ERROR);
     if (step->is_named)
-        jobs_reply_text(f, "key", job_name_bytes(&step->key));
+        jobs_reply_text(cx, "key", job_name_bytes(&step->key));
     if (is_map)
-        reply_map(f, &map);
+        reply_map(cx, &map);
     if (with_history)
         reply_history(w, step->position);
     if (is_brief)
         return;
     reply_stored(w, "result", step->position, WORKFLOW_RESULT);
-    reply_word(f, "result-type", value_type_name(step->result_type));
+    reply_word(cx, "result-type", value_type_name(step->result_type));
     reply_stored(w, "checkpoint", step->position, WORKFLOW_CHECKPOINT);
-    reply_word(f, "checkpoint-type", value_type_name(step->checkpoint_type));
+    reply_word(cx, "checkpoint-type", value_type_name(step->checkpoint_type));
     if (has_sender && workflow_events_sender(w, step, &sender)) { /* Other reads have invalidated it. */
-        jobs_reply_name(f, "sender");
-        run_event_reply(f, &sender);
+        jobs_reply_name(cx, "sender");
+        run_event_reply(cx, &sender);
     }
 }
 
@@ -103,7 +103,7 @@ static void reply_job_state(struct workflow *w, bool sees_job)
     struct job_queue q;
     struct job job;
     bool has_job = sees_job && workflow_job_find(w, &q, &job);
-    jobs_reply_text_or_nil(w->f, "job-state", bytes_of_text(has_job ? job_state_name(job.state) : ""));
+    jobs_reply_text_or_nil(w->cx, "job-state", bytes_of_text(has_job ? job_state_name(job.state) : ""));
 }
 
 static void reply_parent(struct workflow *w)
@@ -114,14 +114,14 @@ static void reply_parent(struct workflow *w)
     if (workflow_text(w, 0, WORKFLOW_PARENT, &text))
         map_link_decode(text, &link);
     text = job_key_bytes(&link.run);
-    jobs_reply_text_or_nil(w->f, "parent", users_caller_sees(w->f, text) ? text : bytes_of_text(""));
+    jobs_reply_text_or_nil(w->cx, "parent", users_caller_sees(w->cx, text) ? text : bytes_of_text(""));
 }
 
 #define LEVEL_4_PAIRS 4
 static void reply_level_4(struct workflow *w, bool sees_job)
 {
-    jobs_reply_int(w->f, "defined", w->run.is_defined);
-    jobs_reply_text_or_nil(w->f, "ending",
+    jobs_reply_int(w->cx, "defined", w->run.is_defined);
+    jobs_reply_text_or_nil(w->cx, "ending",
                            bytes_of_text(workflow_is_ending(w) ? workflow_state_name(w->run.ending) : ""));
     reply_job_state(w, sees_job);
     reply_parent(w);
@@ -130,22 +130,22 @@ static void reply_level_4(struct workflow *w, bool sees_job)
 #define LEVEL_5_PAIRS 4
 static void reply_level_5(struct workflow *w)
 {
-    struct family *f = w->f;
+    struct op_context *cx = w->cx;
     struct workflow_step step;
     struct outcome_buf names = {0};
     uint32_t n = 0;
-    jobs_reply_int(f, "bug", w->run.has_bug);
-    jobs_reply_name(f, "deadline-in");
+    jobs_reply_int(cx, "bug", w->run.has_bug);
+    jobs_reply_name(cx, "deadline-in");
     if (workflow_has_deadline(w))
-        outcome_int(f->out, w->run.deadline_ms > (int64_t)f->now_ms ? w->run.deadline_ms - (int64_t)f->now_ms : 0);
+        outcome_int(cx->out, w->run.deadline_ms > (int64_t)cx->now_ms ? w->run.deadline_ms - (int64_t)cx->now_ms : 0);
     else
-        outcome_nil(f->out);
+        outcome_nil(cx->out);
     for (; workflow_locks_held_at(w, n, &step); n++)
         outcome_bulk(&names, step.name.base, step.name.len);
-    jobs_reply_name(f, "locks");
-    jobs_reply_items(f->out, &names, n);
+    jobs_reply_name(cx, "locks");
+    jobs_reply_items(cx->out, &names, n);
     bool awaits = !workflow_state_is_finished(w->run.state) && workflow_locks_awaited(w, &step);
-    jobs_reply_text_or_nil(f, "awaited-lock", awaits ? job_name_bytes(&step.name) : bytes_of_text(""));
+    jobs_reply_text_or_nil(cx, "awaited-lock", awaits ? job_name_bytes(&step.name) : bytes_of_text(""));
 }
 
 static void reply_taken_locks(struct workflow *w)
@@ -158,69 +158,69 @@ static void reply_taken_locks(struct workflow *w)
         outcome_bulk(&names, lock.name.base, lock.name.len);
         n++;
     }
-    jobs_reply_name(w->f, "taken-locks");
-    jobs_reply_items(w->f->out, &names, n);
+    jobs_reply_name(w->cx, "taken-locks");
+    jobs_reply_items(w->cx->out, &names, n);
 }
 
 /* The caller appends n_more pairs. */
 static void reply_run(struct workflow *w, bool is_brief, uint32_t n_more)
 {
-    struct family *f = w->f;
+    struct op_context *cx = w->cx;
     const struct workflow_run *run = &w->run;
     struct workflow_step last;
-    bool is_level_4 = f->level >= LEVEL_FOURTH, has_input = run->is_defined && !is_brief;
-    const struct user_name user = job_names_user(f, JOB_KIND_WORKFLOW, w->name);
-    n_more += f->level >= LEVEL_FIFTH ? LEVEL_5_PAIRS + (user.len > 0) : 0;
-    bool has_gap = f->level >= LEVEL_SIXTH && run->state != WORKFLOW_DONE && !workflow_is_final(w) &&
+    bool is_level_4 = cx->level >= LEVEL_FOURTH, has_input = run->is_defined && !is_brief;
+    const struct user_name user = job_names_user(cx, JOB_KIND_WORKFLOW, w->name);
+    n_more += cx->level >= LEVEL_FIFTH ? LEVEL_5_PAIRS + (user.len > 0) : 0;
+    bool has_gap = cx->level >= LEVEL_SIXTH && run->state != WORKFLOW_DONE && !workflow_is_final(w) &&
                    workflow_locks_next_lost(w, &(struct workflow_step){0});
-    bool is_deadlocked = f->level >= LEVEL_SIXTH && workflow_is_deadlocked(w);
+    bool is_deadlocked = cx->level >= LEVEL_SIXTH && workflow_is_deadlocked(w);
     n_more += run->is_strict + has_gap + is_deadlocked;
-    outcome_map(f->out, (is_brief ? 15 : 17) + (is_level_4 ? LEVEL_4_PAIRS : 0) + 2 * has_input + n_more);
-    jobs_reply_text(f, "name", w->name);
-    reply_word(f, "state", workflow_state_name(run->state));
-    jobs_reply_int_or_nil(f, "token", (int64_t)run->token);
-    jobs_reply_name(f, "worker");
+    outcome_map(cx->out, (is_brief ? 15 : 17) + (is_level_4 ? LEVEL_4_PAIRS : 0) + 2 * has_input + n_more);
+    jobs_reply_text(cx, "name", w->name);
+    reply_word(cx, "state", workflow_state_name(run->state));
+    jobs_reply_int_or_nil(cx, "token", (int64_t)run->token);
+    jobs_reply_name(cx, "worker");
     if (run->state == WORKFLOW_RUNNING)
-        session_put_name(f, run->session);
+        session_put_name(cx, run->session);
     else
-        outcome_nil(f->out);
-    bool sees_job = users_caller_sees(f, workflow_queue_name(run));
-    jobs_reply_text_or_nil(f, "queue", sees_job ? workflow_queue_name(run) : bytes_of_text(""));
-    jobs_reply_text_or_nil(f, "job", sees_job ? job_name_bytes(&run->job_id) : bytes_of_text(""));
+        outcome_nil(cx->out);
+    bool sees_job = users_caller_sees(cx, workflow_queue_name(run));
+    jobs_reply_text_or_nil(cx, "queue", sees_job ? workflow_queue_name(run) : bytes_of_text(""));
+    jobs_reply_text_or_nil(cx, "job", sees_job ? job_name_bytes(&run->job_id) : bytes_of_text(""));
     if (user.len > 0)
-        jobs_reply_text(f, "user", user_name_bytes(&user));
-    jobs_reply_int(f, "starts", (int64_t)run->starts);
-    jobs_reply_int_or_nil(f, "created-at", run->created_ms);
-    jobs_reply_int_or_nil(f, "changed-at", run->changed_ms);
-    jobs_reply_int_or_nil(f, "finished-at", run->finished_ms);
-    jobs_reply_int(f, "keep", run->keep_ms);
+        jobs_reply_text(cx, "user", user_name_bytes(&user));
+    jobs_reply_int(cx, "starts", (int64_t)run->starts);
+    jobs_reply_int_or_nil(cx, "created-at", run->created_ms);
+    jobs_reply_int_or_nil(cx, "changed-at", run->changed_ms);
+    jobs_reply_int_or_nil(cx, "finished-at", run->finished_ms);
+    jobs_reply_int(cx, "keep", run->keep_ms);
     bool shows_cause = workflow_is_ending(w) && !workflow_text(w, 0, WORKFLOW_ERROR, &(struct bytes){0});
     reply_stored(w, "error", 0, shows_cause ? WORKFLOW_CAUSE : WORKFLOW_ERROR);
-    jobs_reply_int(f, "step-count", run->n_steps);
-    jobs_reply_int(f, "signal-count", run->n_signals);
-    jobs_reply_name(f, "step");
+    jobs_reply_int(cx, "step-count", run->n_steps);
+    jobs_reply_int(cx, "signal-count", run->n_signals);
+    jobs_reply_name(cx, "step");
     if (workflow_current_step(w, &last))
         reply_step(w, &last, true, false);
     else
-        outcome_nil(f->out);
+        outcome_nil(cx->out);
     if (is_level_4)
         reply_level_4(w, sees_job);
-    if (f->level >= LEVEL_FIFTH)
+    if (cx->level >= LEVEL_FIFTH)
         reply_level_5(w);
     if (run->is_strict)
-        jobs_reply_int(f, "strict", 1);
+        jobs_reply_int(cx, "strict", 1);
     if (has_gap)
         reply_taken_locks(w);
     if (is_deadlocked)
-        jobs_reply_int(f, "deadlock", 1);
+        jobs_reply_int(cx, "deadlock", 1);
     if (has_input) {
         reply_stored(w, "input", 0, WORKFLOW_INPUT);
-        reply_word(f, "input-type", value_type_name(run->input_type));
+        reply_word(cx, "input-type", value_type_name(run->input_type));
     }
     if (is_brief)
         return;
     reply_stored(w, "result", 0, WORKFLOW_RESULT);
-    reply_word(f, "result-type", value_type_name(run->result_type));
+    reply_word(cx, "result-type", value_type_name(run->result_type));
 }
 
 void workflow_reply_run(struct workflow *w, bool is_brief)
@@ -230,31 +230,31 @@ void workflow_reply_run(struct workflow *w, bool is_brief)
 
 static void reply_steps(struct workflow *w, const struct job_args *a)
 {
-    struct family *f = w->f;
+    struct op_context *cx = w->cx;
     struct workflow_step step;
-    struct outcome_buf items = {0}, *out = f->out;
+    struct outcome_buf items = {0}, *out = cx->out;
     uint32_t first = a->has[ARG_FROMSTEP] ? (uint32_t)a->number[ARG_FROMSTEP] : 1, n = 0;
     int64_t count = a->has[ARG_COUNT] ? a->number[ARG_COUNT] : JOB_PAGE_MAX;
-    jobs_reply_name(f, "steps");
-    f->out = &items;
-    for (; n < count && items.len <= STEPS_BYTES_MAX && family_step(f, WORK_ROW_WALKED) &&
+    jobs_reply_name(cx, "steps");
+    cx->out = &items;
+    for (; n < count && items.len <= STEPS_BYTES_MAX && op_step(cx, WORK_ROW_WALKED) &&
            workflow_step(w, first + n, &step);
          n++)
         reply_step(w, &step, a->has[ARG_BRIEF], a->has[ARG_HISTORY]);
-    f->out = out;
+    cx->out = out;
     jobs_reply_items(out, &items, n);
 }
 
 void workflow_reply_strict_run(struct workflow *w)
 {
-    struct family *f = w->f;
+    struct op_context *cx = w->cx;
     struct workflow_step step;
-    struct outcome_buf items = {0}, *out = f->out;
+    struct outcome_buf items = {0}, *out = cx->out;
     uint32_t n = 0;
     reply_run(w, false, 2);
-    jobs_reply_int(f, "late-steps", workflow_may_cut_short(w));
-    jobs_reply_name(f, "steps");
-    f->out = &items;
+    jobs_reply_int(cx, "late-steps", workflow_may_cut_short(w));
+    jobs_reply_name(cx, "steps");
+    cx->out = &items;
     for (size_t len = 0; workflow_step(w, n + 1, &step); n++, len = items.len) {
         workflow_reply_step(w, &step);
         if (items.len > FIRST_STEPS_BYTES_MAX) {
@@ -262,7 +262,7 @@ void workflow_reply_strict_run(struct workflow *w)
             break;
         }
     }
-    f->out = out;
+    cx->out = out;
     jobs_reply_items(out, &items, n);
 }
 
@@ -271,23 +271,23 @@ static void reply_signals(struct workflow *w)
     struct workflow_signal signal;
     struct outcome_buf items = {0};
     uint32_t n = 0;
-    jobs_reply_name(w->f, "signals");
-    for (; !family_page_is_full(w->f) && family_step(w->f, WORK_ROW_WALKED) && workflow_signal_at(w, n, &signal); n++)
+    jobs_reply_name(w->cx, "signals");
+    for (; !op_page_is_full(w->cx) && op_step(w->cx, WORK_ROW_WALKED) && workflow_signal_at(w, n, &signal); n++)
         outcome_bulk(&items, signal.name.base, signal.name.len);
-    jobs_reply_items(w->f->out, &items, n);
+    jobs_reply_items(w->cx->out, &items, n);
 }
 
-static void workflow_op_get(struct family *f, const struct command *c)
+static void workflow_op_get(struct op_context *cx, const struct command *c)
 {
     struct job_args a;
     struct workflow w;
-    if (!jobs_read_args(f, c, &a))
+    if (!jobs_read_args(cx, c, &a))
         return;
-    if (!workflow_open(f, a.text[ARG_NAME], &w)) {
-        outcome_nil(f->out);
+    if (!workflow_open(cx, a.text[ARG_NAME], &w)) {
+        outcome_nil(cx->out);
         return;
     }
-    bool has_events = a.has[ARG_HISTORY] && f->level >= LEVEL_FIFTH;
+    bool has_events = a.has[ARG_HISTORY] && cx->level >= LEVEL_FIFTH;
     reply_run(&w, a.has[ARG_BRIEF], 2 + a.has[ARG_HISTORY] + has_events);
     if (a.has[ARG_HISTORY])
         reply_history(&w, 0);
@@ -303,48 +303,48 @@ static void reply_item_text(struct workflow *w, const struct workflow_map *map, 
                             enum map_item_text which)
 {
     struct bytes text = {0};
-    jobs_reply_name(w->f, name);
+    jobs_reply_name(w->cx, name);
     if (index != 0 && workflow_map_text(w, map, index, which, &text))
-        outcome_bulk(w->f->out, text.base, text.len);
+        outcome_bulk(w->cx->out, text.base, text.len);
     else
-        outcome_nil(w->f->out);
-    work_add(&w->f->work, text.len / WORK_BYTES_A_UNIT);
+        outcome_nil(w->cx->out);
+    work_add(&w->cx->work, text.len / WORK_BYTES_A_UNIT);
 }
 
 static void reply_item(struct workflow *w, const struct workflow_map *map, const struct map_item *item)
 {
-    struct family *f = w->f;
-    outcome_map(f->out, f->level >= LEVEL_FIFTH ? 9 : 8);
-    jobs_reply_int(f, "index", item->index);
-    reply_word(f, "state", map_item_state_name(item->state));
-    jobs_reply_text_or_nil(f, "job", job_name_bytes(&item->job_id));
+    struct op_context *cx = w->cx;
+    outcome_map(cx->out, cx->level >= LEVEL_FIFTH ? 9 : 8);
+    jobs_reply_int(cx, "index", item->index);
+    reply_word(cx, "state", map_item_state_name(item->state));
+    jobs_reply_text_or_nil(cx, "job", job_name_bytes(&item->job_id));
     reply_item_text(w, map, "payload", item->index, MAP_PAYLOAD);
-    reply_word(f, "type", value_type_name(item->payload_type));
+    reply_word(cx, "type", value_type_name(item->payload_type));
     reply_item_text(w, map, "result", item->state == MAP_ITEM_DONE ? item->index : 0, MAP_OUTCOME);
-    reply_word(f, "result-type", value_type_name(item->result_type));
+    reply_word(cx, "result-type", value_type_name(item->result_type));
     reply_item_text(w, map, "error", item->state >= MAP_ITEM_FAILED ? item->index : 0, MAP_OUTCOME);
-    if (f->level >= LEVEL_FIFTH)
-        jobs_reply_int(f, "began", item->has_begun || item->state == MAP_ITEM_DONE);
+    if (cx->level >= LEVEL_FIFTH)
+        jobs_reply_int(cx, "began", item->has_begun || item->state == MAP_ITEM_DONE);
 }
 
-static void workflow_op_results(struct family *f, const struct command *c)
+static void workflow_op_results(struct op_context *cx, const struct command *c)
 {
     struct job_args a;
     struct workflow w;
     struct workflow_map map;
     struct map_item item;
-    struct outcome_buf items = {0}, *out = f->out;
-    if (!jobs_read_args(f, c, &a) || !workflow_demand(f, &a, &w))
+    struct outcome_buf items = {0}, *out = cx->out;
+    if (!jobs_read_args(cx, c, &a) || !workflow_demand(cx, &a, &w))
         return;
     if (!workflow_map_load(&w, (uint32_t)a.number[ARG_POSITION], &map)) {
-        jobs_refuse(f, "NOTFOUND workflow '%.*s' has no map at position %lld", SHOW(w.name),
+        jobs_refuse(cx, "NOTFOUND workflow '%.*s' has no map at position %lld", SHOW(w.name),
                     (long long)a.number[ARG_POSITION]);
         return;
     }
     uint32_t first = a.has[ARG_INDEX] ? (uint32_t)a.number[ARG_INDEX] : 1, n = 0;
     int64_t count = a.has[ARG_COUNT] ? a.number[ARG_COUNT] : JOB_PAGE_MAX;
-    f->out = &items;
-    for (uint32_t i = 0; i < count && items.len <= STEPS_BYTES_MAX && family_step(f, WORK_ROW_WALKED) &&
+    cx->out = &items;
+    for (uint32_t i = 0; i < count && items.len <= STEPS_BYTES_MAX && op_step(cx, WORK_ROW_WALKED) &&
                          workflow_map_item(&w, &map, first + i, &item);
          i++) {
         if (a.has[ARG_FAILED] && item.state < MAP_ITEM_FAILED)
@@ -352,17 +352,17 @@ static void workflow_op_results(struct family *f, const struct command *c)
         reply_item(&w, &map, &item);
         n++;
     }
-    f->out = out;
+    cx->out = out;
     jobs_reply_items(out, &items, n);
 }
 
 /* ---- All runs ---- */
 
-static bool describe(struct family *f, struct bytes name, const struct job_args *unused)
+static bool describe(struct op_context *cx, struct bytes name, const struct job_args *unused)
 {
     struct workflow w;
     (void)unused;
-    if (workflow_open(f, name, &w))
+    if (workflow_open(cx, name, &w))
         workflow_reply_run(&w, true);
     return w.exists;
 }
@@ -374,66 +374,66 @@ static bool is_selected(struct workflow *w, const struct job_args *a)
     if (a->has[ARG_AWAITING] &&
         (workflow_state_is_outcome(w->run.state) || !workflow_current_step(w, &step) || step.state != STEP_WAITING))
         return false;
-    return !a->has[ARG_SEARCH] || jobs_text_contains(w->f, w->name, a->text[ARG_SEARCH]) ||
-           (workflow_text(w, 0, WORKFLOW_ERROR, &error) && jobs_text_contains(w->f, error, a->text[ARG_SEARCH]));
+    return !a->has[ARG_SEARCH] || jobs_text_contains(w->cx, w->name, a->text[ARG_SEARCH]) ||
+           (workflow_text(w, 0, WORKFLOW_ERROR, &error) && jobs_text_contains(w->cx, error, a->text[ARG_SEARCH]));
 }
 
-static bool describe_if_selected(struct family *f, struct bytes name, const struct job_args *a)
+static bool describe_if_selected(struct op_context *cx, struct bytes name, const struct job_args *a)
 {
     struct workflow w;
-    if (!users_caller_sees(f, name) || !workflow_open(f, name, &w) || !is_selected(&w, a))
+    if (!users_caller_sees(cx, name) || !workflow_open(cx, name, &w) || !is_selected(&w, a))
         return false;
     workflow_reply_run(&w, true);
     return true;
 }
 
 /* The cursor is the revision of the last run that was examined. It reveals no name. */
-static void reply_recent(struct family *f, enum workflow_state state, const struct job_args *a)
+static void reply_recent(struct op_context *cx, enum workflow_state state, const struct job_args *a)
 {
     struct job_key name;
-    struct outcome_buf items = {0}, *out = f->out;
+    struct outcome_buf items = {0}, *out = cx->out;
     bool is_paged = a->has[ARG_RUN_CURSOR], has_more = true;
     uint64_t revision = a->number[ARG_RUN_CURSOR] > 0 ? (uint64_t)a->number[ARG_RUN_CURSOR] : UINT64_MAX;
-    uint64_t work_max = is_paged ? f->work.done + JOBS_PAGE_WORK : UINT64_MAX;
+    uint64_t work_max = is_paged ? cx->work.done + JOBS_PAGE_WORK : UINT64_MAX;
     uint32_t n = 0, count = a->has[ARG_COUNT] ? (uint32_t)a->number[ARG_COUNT] : RUNS_PAGE_DEFAULT;
-    f->out = &items;
-    while (n < count && !family_page_is_full(f) && f->work.done < work_max && family_step(f, WORK_ROW_WALKED) &&
-           (has_more = workflows_recent(f, state, &revision, &name)))
-        n += describe_if_selected(f, job_key_bytes(&name), a);
-    f->out = out;
+    cx->out = &items;
+    while (n < count && !op_page_is_full(cx) && cx->work.done < work_max && op_step(cx, WORK_ROW_WALKED) &&
+           (has_more = workflows_recent(cx, state, &revision, &name)))
+        n += describe_if_selected(cx, job_key_bytes(&name), a);
+    cx->out = out;
     outcome_array(out, 2);
     if (is_paged)
-        outcome_int(out, has_more && workflows_recent(f, state, &(uint64_t){revision}, &name) ? (int64_t)revision : 0);
+        outcome_int(out, has_more && workflows_recent(cx, state, &(uint64_t){revision}, &name) ? (int64_t)revision : 0);
     else
         outcome_nil(out);
     jobs_reply_items(out, &items, n);
 }
 
-static void workflow_op_list(struct family *f, const struct command *c)
+static void workflow_op_list(struct op_context *cx, const struct command *c)
 {
     struct job_args a;
-    if (!jobs_read_args(f, c, &a))
+    if (!jobs_read_args(cx, c, &a))
         return;
     enum workflow_state state = a.has[ARG_RUN_STATE] ? (enum workflow_state)a.number[ARG_RUN_STATE] : WORKFLOW_STATES;
     if (!a.has[ARG_RECENT] && (a.has[ARG_RUN_CURSOR] || a.has[ARG_SEARCH] || a.has[ARG_AWAITING]))
-        jobs_refuse(f, "ERR syntax error: CURSOR, SEARCH and AWAITING need RECENT");
+        jobs_refuse(cx, "ERR syntax error: CURSOR, SEARCH and AWAITING need RECENT");
     else if (!a.has[ARG_RECENT])
-        job_names_reply(f, a.has[ARG_RUN_STATE] ? workflows_names_kind(state) : JOB_KIND_WORKFLOW, &a, describe);
+        job_names_reply(cx, a.has[ARG_RUN_STATE] ? workflows_names_kind(state) : JOB_KIND_WORKFLOW, &a, describe);
     else if (a.has[ARG_PREFIX] || a.has[ARG_FROM])
-        jobs_refuse(f, "ERR syntax error: RECENT cannot be combined with PREFIX or FROM");
+        jobs_refuse(cx, "ERR syntax error: RECENT cannot be combined with PREFIX or FROM");
     else
-        reply_recent(f, state, &a);
+        reply_recent(cx, state, &a);
 }
 
-static void workflow_op_counts(struct family *f, const struct command *c)
+static void workflow_op_counts(struct op_context *cx, const struct command *c)
 {
     struct job_args a = {0};
-    if (c->n_args > 0 && !jobs_read_args(f, c, &a))
+    if (c->n_args > 0 && !jobs_read_args(cx, c, &a))
         return;
-    outcome_map(f->out, WORKFLOW_STATES);
+    outcome_map(cx->out, WORKFLOW_STATES);
     for (enum workflow_state state = WORKFLOW_PENDING; state < WORKFLOW_STATES; state++)
-        jobs_reply_int(f, workflow_state_name(state),
-                       (int64_t)job_names_count_with(f, workflows_names_kind(state), a.text[ARG_PREFIX]));
+        jobs_reply_int(cx, workflow_state_name(state),
+                       (int64_t)job_names_count_with(cx, workflows_names_kind(state), a.text[ARG_PREFIX]));
 }
 
 /* ---- Waiters ---- */
@@ -444,25 +444,25 @@ static bool wait_is_over(const struct workflow *w, uint64_t token)
     return token == 0 ? workflow_state_is_outcome(w->run.state) : !workflow_is_held(w, token);
 }
 
-static void workflow_op_wait(struct family *f, const struct command *c)
+static void workflow_op_wait(struct op_context *cx, const struct command *c)
 {
     struct job_args a;
     struct workflow w;
-    if (!jobs_read_args(f, c, &a) || !workflow_demand(f, &a, &w))
+    if (!jobs_read_args(cx, c, &a) || !workflow_demand(cx, &a, &w))
         return;
     uint64_t token = (uint64_t)a.number[ARG_TOKEN];
     if (wait_is_over(&w, token))
         workflow_reply_run(&w, token != 0);
     else
-        jobs_wait(f, (struct job_topic){.kind = TOPIC_WORKFLOW_END, .name = w.name, .number = token},
+        jobs_wait(cx, (struct job_topic){.kind = TOPIC_WORKFLOW_END, .name = w.name, .number = token},
                   a.number[ARG_WAIT]);
 }
 
-uint64_t workflow_supply(struct family *f, struct job_topic topic)
+uint64_t workflow_supply(struct op_context *cx, struct job_topic topic)
 {
     struct workflow w;
     struct workflow_step last;
-    bool exists = workflow_open(f, topic.name, &w);
+    bool exists = workflow_open(cx, topic.name, &w);
     if (topic.kind == TOPIC_WORKFLOW_START)
         return workflow_state_is_outcome(w.run.state) ? WAKEUP_EVERYBODY : w.run.state != WORKFLOW_RUNNING;
     if (!exists || wait_is_over(&w, topic.number))

@@ -10,12 +10,12 @@
 void workflow_rewind(struct workflow *w, uint32_t position)
 {
     struct workflow_step step;
-    for (uint32_t i = position; w->f->level >= LEVEL_FOURTH && w->run.n_signals > 0 && workflow_step(w, i, &step); i++)
+    for (uint32_t i = position; w->cx->level >= LEVEL_FOURTH && w->run.n_signals > 0 && workflow_step(w, i, &step); i++)
         if (workflow_step_has_succeeded(&step))
             workflow_delete_signals(w);
     if (w->run.current < position && workflow_current_step(w, &step) && step.state == STEP_RUNNING)
         workflow_interrupt(w, bytes_of_text("the workflow was rewound"));
-    if (w->f->level >= LEVEL_FIFTH)
+    if (w->cx->level >= LEVEL_FIFTH)
         workflow_locks_rebuild(w, position);
     workflow_delete_steps(w, position);
     workflow_leave(w, WORKFLOW_IDLE);
@@ -25,7 +25,7 @@ uint32_t workflow_undone_from(struct workflow *w)
 {
     struct workflow_step step;
     uint32_t first = 0;
-    for (uint32_t i = 1; w->f->level >= LEVEL_FOURTH && workflow_step(w, i, &step); i++) {
+    for (uint32_t i = 1; w->cx->level >= LEVEL_FOURTH && workflow_step(w, i, &step); i++) {
         if (step.kind != STEP_KIND_UNDO)
             continue;
         first = first == 0 ? i : first;
@@ -47,7 +47,7 @@ uint32_t workflow_retry_repeats_writes(struct workflow *w)
 {
     struct workflow_step step;
     uint32_t position = workflow_is_ending(w) ? 0 : workflow_undone_from(w);
-    while (w->f->level >= LEVEL_FIFTH && workflow_step(w, position, &step) &&
+    while (w->cx->level >= LEVEL_FIFTH && workflow_step(w, position, &step) &&
            (step.kind != STEP_KIND_UNDO || step.has_items))
         position++;
     while (position > 0 && workflow_step(w, --position, &step))
@@ -64,7 +64,7 @@ static void restart_map(struct workflow *w, struct workflow_step *step)
     workflow_map_restart(&map);
     workflow_map_store(w, &map);
     step->finished_ms = 0;
-    workflow_move_step(w, step, STEP_MAPPING, jobs_after_ms(w->f, 0));
+    workflow_move_step(w, step, STEP_MAPPING, jobs_after_ms(w->cx, 0));
 }
 
 /* A sleep or a wait that has not ended keeps its deadline. An ending run repeats only undo steps. */
@@ -105,8 +105,8 @@ void workflow_retry(struct workflow *w)
         workflow_rewind(w, 1);
     else if (!w->run.has_bug && workflow_current_step(w, &step))
         workflow_start_over(w, &step);
-    if (w->f->level >= LEVEL_FIFTH && workflow_current_step(w, &step) && step.state == STEP_MAPPING)
-        workflow_move_step(w, &step, STEP_MAPPING, jobs_after_ms(w->f, 0)); /* The map was paused. */
+    if (w->cx->level >= LEVEL_FIFTH && workflow_current_step(w, &step) && step.state == STEP_MAPPING)
+        workflow_move_step(w, &step, STEP_MAPPING, jobs_after_ms(w->cx, 0)); /* The map was paused. */
     workflow_clear_text(w, 0, WORKFLOW_ERROR);
     workflow_leave(w, WORKFLOW_IDLE);
     workflow_settle(w);

@@ -30,7 +30,7 @@ void workflow_finish_step(struct workflow *w, struct workflow_step *step, enum w
         workflow_clear_text(w, step->position, WORKFLOW_CHECKPOINT);
     if (step->kind == STEP_KIND_LOCK && state != STEP_DONE)
         workflow_locks_remove(w, step->position);
-    step->finished_ms = jobs_time_ms(w->f);
+    step->finished_ms = jobs_time_ms(w->cx);
     workflow_move_step(w, step, state, ROW_NO_EXPIRY);
 }
 
@@ -39,14 +39,14 @@ void workflow_record_attempt(struct workflow *w, const struct workflow_step *ste
     struct job_name worker;
     struct bytes history;
     uint32_t position = step != NULL ? step->position : 0;
-    if (w->f->level < LEVEL_FOURTH)
+    if (w->cx->level < LEVEL_FOURTH)
         return;
-    attempt.worker = job_holds_worker(w->f, w->run.session, &worker);
+    attempt.worker = job_holds_worker(w->cx, w->run.session, &worker);
     attempt.number = step != NULL ? step->attempt : (uint32_t)w->run.starts;
     attempt.started_ms = step == NULL ? 0 : step->attempt_ms != 0 ? step->attempt_ms : step->started_ms;
-    attempt.ended_ms = jobs_time_ms(w->f);
+    attempt.ended_ms = jobs_time_ms(w->cx);
     workflow_text(w, position, WORKFLOW_HISTORY, &history);
-    workflow_set_text(w, position, WORKFLOW_HISTORY, attempt_history_add(w->f, history, &attempt));
+    workflow_set_text(w, position, WORKFLOW_HISTORY, attempt_history_add(w->cx, history, &attempt));
 }
 
 void workflow_fail_attempt(struct workflow *w, struct workflow_step *step, struct past_attempt attempt,
@@ -57,7 +57,7 @@ void workflow_fail_attempt(struct workflow *w, struct workflow_step *step, struc
     if (++step->failures >= step->attempts || delay_ms < 0)
         workflow_finish_step(w, step, STEP_FAILED);
     else if (delay_ms > 0)
-        workflow_move_step(w, step, STEP_BACKOFF, jobs_after_ms(w->f, delay_ms));
+        workflow_move_step(w, step, STEP_BACKOFF, jobs_after_ms(w->cx, delay_ms));
     else
         workflow_move_step(w, step, STEP_READY, ROW_NO_EXPIRY);
 }
@@ -78,12 +78,12 @@ void workflow_leave(struct workflow *w, enum workflow_state state)
     struct workflow_run *run = &w->run;
     assert(state != WORKFLOW_RUNNING);
     if (run->time_limit_ms != 0 && workflow_state_is_outcome(run->state))
-        run->deadline_ms = jobs_after_ms(w->f, run->time_limit_ms);
+        run->deadline_ms = jobs_after_ms(w->cx, run->time_limit_ms);
     run->state = state;
     run->is_overdue = run->has_bug = false;
     run->token = run->session = run->job_token = 0;
-    run->finished_ms = workflow_state_is_finished(state) ? jobs_time_ms(w->f) : 0;
-    run->removal_ms = jobs_after_ms(w->f, run->keep_ms > JOB_KEPT_MS_MIN ? run->keep_ms : JOB_KEPT_MS_MIN);
+    run->finished_ms = workflow_state_is_finished(state) ? jobs_time_ms(w->cx) : 0;
+    run->removal_ms = jobs_after_ms(w->cx, run->keep_ms > JOB_KEPT_MS_MIN ? run->keep_ms : JOB_KEPT_MS_MIN);
 }
 
 void workflow_set_deadline(struct workflow *w, const struct job_args *a)
@@ -91,7 +91,7 @@ void workflow_set_deadline(struct workflow *w, const struct job_args *a)
     if (!a->has[ARG_DEADLINE] || w->run.time_limit_ms != 0)
         return;
     w->run.time_limit_ms = a->number[ARG_DEADLINE];
-    w->run.deadline_ms = jobs_after_ms(w->f, a->number[ARG_DELAY] + w->run.time_limit_ms);
+    w->run.deadline_ms = jobs_after_ms(w->cx, a->number[ARG_DELAY] + w->run.time_limit_ms);
 }
 
 static void explain(struct workflow *w, const struct workflow_step *step, struct bytes reason)

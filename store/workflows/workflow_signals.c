@@ -42,7 +42,7 @@ void workflow_add_signal(struct workflow *w, const struct workflow_signal *signa
 {
     struct job_key key;
     size_t len = SIGNAL_HEAD_BYTES + signal->sender.len + signal->payload.len;
-    uint8_t *value = family_scratch(w->f, len);
+    uint8_t *value = op_allocate(w->cx, len);
     if (value == NULL)
         return;
     value[0] = (signal->has_payload ? SIGNAL_HAS_PAYLOAD : 0) | (signal->sender.len > 0 ? SIGNAL_HAS_SENDER : 0);
@@ -52,7 +52,7 @@ void workflow_add_signal(struct workflow *w, const struct workflow_signal *signa
     if (signal->payload.len > 0)
         memcpy(value + SIGNAL_HEAD_BYTES + signal->sender.len, signal->payload.base, signal->payload.len);
     signal_prefix(signal->name, &key);
-    job_key_add_number(&key, ++*w->f->revision, 8);
+    job_key_add_number(&key, ++*w->cx->revision, 8);
     btree_put(&w->tree.tree, job_key_bytes(&key), bytes_at(value, len), NULL);
     w->run.n_signals++;
     free(value);
@@ -67,7 +67,7 @@ bool workflow_take_signal(struct workflow *w, struct workflow_step *step)
     if (w->run.n_signals == 0 || !job_tree_seek(&w->tree, prefix, prefix, &entry, NULL))
         return false;
     struct workflow_signal signal = signal_of(entry);
-    uint8_t *payload = family_scratch(w->f, signal.payload.len + 1);
+    uint8_t *payload = op_allocate(w->cx, signal.payload.len + 1);
     if (payload == NULL)
         return false;
     memcpy(payload, signal.payload.base, signal.payload.len);

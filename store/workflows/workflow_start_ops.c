@@ -11,17 +11,17 @@
 #include <stdio.h>
 
 /* Finds the job that ID and TOKEN name. False: the error has been replied. */
-static bool demand_job(struct family *f, const struct job_args *a, struct bytes queue, struct job_queue *q,
+static bool demand_job(struct op_context *cx, const struct job_args *a, struct bytes queue, struct job_queue *q,
                        struct job *job)
 {
     struct job_key unused;
     uint64_t token = (uint64_t)a->number[ARG_TOKEN];
-    job_queue_open(f, queue, q);
+    job_queue_open(cx, queue, q);
     if (!job_queue_find(q, a->text[ARG_ID], job) || !queue_job_is_held(job, token))
-        jobs_refuse(f, "STALETOKEN token %llu does not hold job '%.*s' of queue '%.*s'", (unsigned long long)token,
+        jobs_refuse(cx, "STALETOKEN token %llu does not hold job '%.*s' of queue '%.*s'", (unsigned long long)token,
                     SHOW(a->text[ARG_ID]), SHOW(q->name));
-    else if (workflows_of_job(f, token, &unused) >= WORKFLOWS_PER_JOB_MAX)
-        jobs_refuse(f, "REFUSED job '%.*s' of queue '%.*s' runs too many workflows at once (limit: %d)", SHOW(job->id),
+    else if (workflows_of_job(cx, token, &unused) >= WORKFLOWS_PER_JOB_MAX)
+        jobs_refuse(cx, "REFUSED job '%.*s' of queue '%.*s' runs too many workflows at once (limit: %d)", SHOW(job->id),
                     SHOW(q->name), WORKFLOWS_PER_JOB_MAX);
     else
         return true;
@@ -31,10 +31,10 @@ static bool demand_job(struct family *f, const struct job_args *a, struct bytes 
 static bool demand_room_to_run(struct workflow *w, uint64_t session)
 {
     enum job_kind running = workflows_names_kind(WORKFLOW_RUNNING);
-    if (job_names_allow(w->f, running, WORKFLOWS_RUNNING_MAX))
-        return job_holds_have_room(w->f, session) && workflow_demand_creation(w);
-    jobs_refuse(w->f, "REFUSED cannot start workflow '%.*s': too many workflows are running (limit: %d)%s",
-                SHOW(w->name), WORKFLOWS_RUNNING_MAX, job_names_reason(w->f, running, WORKFLOWS_RUNNING_MAX).text);
+    if (job_names_allow(w->cx, running, WORKFLOWS_RUNNING_MAX))
+        return job_holds_have_room(w->cx, session) && workflow_demand_creation(w);
+    jobs_refuse(w->cx, "REFUSED cannot start workflow '%.*s': too many workflows are running (limit: %d)%s",
+                SHOW(w->name), WORKFLOWS_RUNNING_MAX, job_names_reason(w->cx, running, WORKFLOWS_RUNNING_MAX).text);
     return false;
 }
 
@@ -44,7 +44,7 @@ static void begin_run(struct workflow *w, const struct job_args *a, uint64_t ses
     run->state = WORKFLOW_RUNNING;
     run->starts++;
     run->session = session;
-    run->token = ++*w->f->revision;
+    run->token = ++*w->cx->revision;
     run->job_token = (uint64_t)a->number[ARG_TOKEN];
     if (a->has[ARG_KEEP])
         run->keep_ms = a->number[ARG_KEEP];
@@ -62,7 +62,7 @@ static void mark_job(struct workflow *w, const struct job_args *a)
     struct job job;
     struct job_key name;
     struct workflow marked;
-    if (w->f->level < LEVEL_FOURTH || !a->has[ARG_QUEUE] || !job_queue_open(w->f, a->text[ARG_QUEUE], &q) ||
+    if (w->cx->level < LEVEL_FOURTH || !a->has[ARG_QUEUE] || !job_queue_open(w->cx, a->text[ARG_QUEUE], &q) ||
         !job_queue_find(&q, a->text[ARG_ID], &job) || (job.flags & JOB_IS_RUN))
         return;
     if (workflow_job_open_run(&q, &job, &name, &marked) &&
@@ -78,7 +78,7 @@ static void delete_if_overdue(struct workflow *w, struct bytes queue, const stru
     if (!w->run.is_overdue || workflow_job_is_tied(w, queue, job))
         return;
     workflow_delete(w);
-    workflow_open(w->f, w->name, w);
+    workflow_open(w->cx, w->name, w);
 }
 
 static void start(struct workflow *w, const struct job_args *a, const struct job *job, uint64_t session)
@@ -103,27 +103,27 @@ static void start(struct workflow *w, const struct job_args *a, const struct job
     workflow_reply_run(w, false);
 }
 
-static void workflow_op_start(struct family *f, const struct command *c)
+static void workflow_op_start(struct op_context *cx, const struct command *c)
 {
     struct job_args a;
     struct workflow w;
     struct job_queue q;
     struct job job = {0};
     uint64_t session = (uint64_t)c->nums[JOB_NUM_SESSION];
-    if (!jobs_read_args(f, c, &a) || !session_touch(f, session))
+    if (!jobs_read_args(cx, c, &a) || !session_touch(cx, session))
         return;
     if (a.has[ARG_QUEUE] != a.has[ARG_ID] || a.has[ARG_ID] != a.has[ARG_TOKEN]) {
-        jobs_refuse(f, "ERR syntax error: give QUEUE, ID and TOKEN together");
+        jobs_refuse(cx, "ERR syntax error: give QUEUE, ID and TOKEN together");
         return;
     }
-    if (a.has[ARG_QUEUE] && !demand_job(f, &a, a.text[ARG_QUEUE], &q, &job))
+    if (a.has[ARG_QUEUE] && !demand_job(cx, &a, a.text[ARG_QUEUE], &q, &job))
         return;
-    workflow_open(f, a.text[ARG_NAME], &w);
+    workflow_open(cx, a.text[ARG_NAME], &w);
     if (w.run.is_defined)
-        jobs_refuse(f, "REFUSED '%.*s' is the run of a defined workflow; only the worker of its job can resume it",
+        jobs_refuse(cx, "REFUSED '%.*s' is the run of a defined workflow; only the worker of its job can resume it",
                     SHOW(w.name));
     else if (w.run.state == WORKFLOW_RUNNING)
-        jobs_wait(f, (struct job_topic){.kind = TOPIC_WORKFLOW_START, .name = w.name}, a.number[ARG_WAIT]);
+        jobs_wait(cx, (struct job_topic){.kind = TOPIC_WORKFLOW_START, .name = w.name}, a.number[ARG_WAIT]);
     else
         start(&w, &a, &job, session);
 }
@@ -138,18 +138,18 @@ static bool has_never_started(const struct workflow_run *run)
 }
 
 /* Opens the run WORKFLOW:ID, which borrows `name`. False: the error has been replied. */
-static bool demand_defined(struct family *f, struct bytes workflow, struct bytes id, struct job_key *name,
+static bool demand_defined(struct op_context *cx, struct bytes workflow, struct bytes id, struct job_key *name,
                            struct workflow *ret)
 {
     if (!workflow_job_name_run(workflow, id, name)) {
-        jobs_refuse(f, "TOOLARGE the name of the run, WORKFLOW:ID, has %zu bytes (limit: %d)", name->len,
+        jobs_refuse(cx, "TOOLARGE the name of the run, WORKFLOW:ID, has %zu bytes (limit: %d)", name->len,
                     JOB_NAME_BYTES_MAX);
         return false;
     }
-    workflow_open(f, job_key_bytes(name), ret);
+    workflow_open(cx, job_key_bytes(name), ret);
     if (ret->run.is_defined ? bytes_equal(workflow_queue_name(&ret->run), workflow) : has_never_started(&ret->run))
         return true;
-    jobs_refuse(f, "REFUSED '%.*s' is the name of a run of another workflow; use another ID", SHOW(ret->name));
+    jobs_refuse(cx, "REFUSED '%.*s' is the name of a run of another workflow; use another ID", SHOW(ret->name));
     return false;
 }
 
@@ -158,34 +158,34 @@ static bool demand_free_id(struct job_queue *q, const struct job *job)
 {
     struct job other;
     if (bytes_begin(job_name_bytes(&job->id), JOB_AUTO_ID_PREFIX))
-        jobs_refuse(q->f, "ERR the ID '%.*s' begins with '" JOB_AUTO_ID_PREFIX "', which is reserved; add a prefix",
+        jobs_refuse(q->cx, "ERR the ID '%.*s' begins with '" JOB_AUTO_ID_PREFIX "', which is reserved; add a prefix",
                     SHOW(job->id));
     else if (job_queue_find(q, job_name_bytes(&job->id), &other))
-        jobs_refuse(q->f, "REFUSED queue '%.*s' has a job '%.*s' without a run; use another ID, or remove that job",
+        jobs_refuse(q->cx, "REFUSED queue '%.*s' has a job '%.*s' without a run; use another ID, or remove that job",
                     SHOW(q->name), SHOW(job->id));
     else
         return true;
     return false;
 }
 
-static void workflow_op_create(struct family *f, const struct command *c)
+static void workflow_op_create(struct op_context *cx, const struct command *c)
 {
     struct job_args a;
     struct job_queue q;
     struct job job;
     struct job_key name;
     struct workflow w;
-    if (!jobs_read_args(f, c, &a))
+    if (!jobs_read_args(cx, c, &a))
         return;
-    job_queue_open(f, a.text[ARG_NAME], &q);
-    queue_describe_job(f, &a, &job);
+    job_queue_open(cx, a.text[ARG_NAME], &q);
+    queue_describe_job(cx, &a, &job);
     if (!a.has[ARG_ID])
         workflow_job_generate_id(&q, "run-", &job.id);
-    if (!demand_defined(f, q.name, job_name_bytes(&job.id), &name, &w))
+    if (!demand_defined(cx, q.name, job_name_bytes(&job.id), &name, &w))
         return;
     bool is_new = !w.run.is_defined;
     if (is_new && w.run.state == WORKFLOW_CANCELED) {
-        jobs_refuse(f, "REFUSED workflow '%.*s' was canceled before it started; retry it first, or use another ID",
+        jobs_refuse(cx, "REFUSED workflow '%.*s' was canceled before it started; retry it first, or use another ID",
                     SHOW(w.name));
         return;
     }
@@ -203,10 +203,10 @@ static void workflow_op_create(struct family *f, const struct command *c)
         workflow_save(&w);
         job_queue_close(&q);
     }
-    outcome_map(f->out, 3);
-    jobs_reply_text(f, "name", w.name);
-    jobs_reply_text(f, "id", job_name_bytes(&job.id));
-    jobs_reply_int(f, "new", is_new);
+    outcome_map(cx->out, 3);
+    jobs_reply_text(cx, "name", w.name);
+    jobs_reply_text(cx, "id", job_name_bytes(&job.id));
+    jobs_reply_int(cx, "new", is_new);
 }
 
 static bool has_job(struct workflow *w)
@@ -225,10 +225,10 @@ static bool adopt(struct job_queue *q, struct job *job, const struct job_args *a
     struct bytes text;
     snprintf(id, sizeof id, "%.*s-%lld", SHOW(job->id), (long long)job->created_ms);
     bool is_generated = bytes_begin(job_name_bytes(&job->id), JOB_AUTO_ID_PREFIX);
-    if (!demand_defined(q->f, q->name, is_generated ? bytes_of_text(id) : job_name_bytes(&job->id), name, w))
+    if (!demand_defined(q->cx, q->name, is_generated ? bytes_of_text(id) : job_name_bytes(&job->id), name, w))
         return false;
     if (has_job(w)) {
-        jobs_refuse(q->f, "REFUSED workflow '%.*s' belongs to job '%.*s'; use another ID", SHOW(w->name),
+        jobs_refuse(q->cx, "REFUSED workflow '%.*s' belongs to job '%.*s'; use another ID", SHOW(w->name),
                     SHOW(w->run.job_id));
         return false;
     }
@@ -238,11 +238,11 @@ static bool adopt(struct job_queue *q, struct job *job, const struct job_args *a
     if (!w->run.is_defined) {
         bool is_canceled = w->run.state == WORKFLOW_CANCELED;
         job_queue_text(q, job, JOB_PAYLOAD, &text);
-        text = family_kept_copy(q->f, KEEP_JOB_TEXT, text);
+        text = op_scratch_copy(q->cx, SCRATCH_JOB_TEXT, text);
         workflow_job_define(w, q, job, &text, job->payload_type);
         w->run.keep_ms = a->has[ARG_KEEP] ? a->number[ARG_KEEP] : w->run.keep_ms;
         if (job_queue_text(q, job, JOB_PARENT, &text))
-            workflow_set_text(w, 0, WORKFLOW_PARENT, family_kept_copy(q->f, KEEP_JOB_TEXT, text));
+            workflow_set_text(w, 0, WORKFLOW_PARENT, op_scratch_copy(q->cx, SCRATCH_JOB_TEXT, text));
         if (is_canceled)
             workflow_leave(w, WORKFLOW_CANCELED);
     }
@@ -255,25 +255,25 @@ static bool adopt(struct job_queue *q, struct job *job, const struct job_args *a
     return true;
 }
 
-static void workflow_op_resume(struct family *f, const struct command *c)
+static void workflow_op_resume(struct op_context *cx, const struct command *c)
 {
     struct job_args a;
     struct job_queue q;
     struct job job;
     struct job_key name;
     struct workflow w;
-    if (!jobs_read_args(f, c, &a) || !demand_job(f, &a, a.text[ARG_NAME], &q, &job))
+    if (!jobs_read_args(cx, c, &a) || !demand_job(cx, &a, a.text[ARG_NAME], &q, &job))
         return;
     bool has_run = (job.flags & JOB_IS_RUN) && workflow_job_open_run(&q, &job, &name, &w);
     if (!has_run && (job.flags & JOB_IS_RUN)) {
-        jobs_refuse(f, "NOTFOUND the run of job '%.*s' of queue '%.*s' does not exist; import it, or cancel the job",
+        jobs_refuse(cx, "NOTFOUND the run of job '%.*s' of queue '%.*s' does not exist; import it, or cancel the job",
                     SHOW(job.id), SHOW(q.name));
         return;
     }
     if (!has_run && !adopt(&q, &job, &a, &name, &w))
         return;
     /* Only the worker knows the definition of a child. */
-    a.has[ARG_KEEP] = a.has[ARG_KEEP] && f->level >= LEVEL_SIXTH && w.run.starts == 0 && (job.flags & JOB_IS_ITEM);
+    a.has[ARG_KEEP] = a.has[ARG_KEEP] && cx->level >= LEVEL_SIXTH && w.run.starts == 0 && (job.flags & JOB_IS_ITEM);
     if (w.run.starts == 0)
         w.run.is_strict = a.has[ARG_STRICT];
     if (w.run.state == WORKFLOW_IDLE && !demand_room_to_run(&w, job.session))

@@ -25,7 +25,7 @@ static bool demand_switch(struct workflow *w, uint32_t position, bool is_named)
     if (!workflow_step(w, position, &step) || workflow_step_is_finished(&step) ||
         ((is_named || step.is_named) && step.state != STEP_RUNNING && !workflow_step_blocks(&step)))
         return true;
-    jobs_refuse(w->f, "REFUSED step %u ('%.*s') of workflow '%.*s' has not finished: its state is %s", step.position,
+    jobs_refuse(w->cx, "REFUSED step %u ('%.*s') of workflow '%.*s' has not finished: its state is %s", step.position,
                 SHOW(step.name), SHOW(w->name), workflow_step_state_name(step.state));
     return false;
 }
@@ -36,7 +36,7 @@ static bool demand_next(struct workflow *w, uint32_t position, bool is_named)
     if (position <= w->run.n_steps + 1)
         return demand_switch(w, w->run.current, is_named) &&
                (w->run.current == w->run.n_steps || demand_switch(w, w->run.n_steps, is_named));
-    jobs_refuse(w->f, "REFUSED workflow '%.*s' has %u steps, so step %u is missing", SHOW(w->name), w->run.n_steps,
+    jobs_refuse(w->cx, "REFUSED workflow '%.*s' has %u steps, so step %u is missing", SHOW(w->name), w->run.n_steps,
                 w->run.n_steps + 1);
     return false;
 }
@@ -44,7 +44,7 @@ static bool demand_next(struct workflow *w, uint32_t position, bool is_named)
 static bool demand_room_for_step(struct workflow *w)
 {
     if (w->run.n_steps >= WORKFLOW_STEPS_MAX)
-        jobs_refuse(w->f, "TOOLARGE workflow '%.*s' has too many steps (limit: %d); use a map or child runs",
+        jobs_refuse(w->cx, "TOOLARGE workflow '%.*s' has too many steps (limit: %d); use a map or child runs",
                     SHOW(w->name), WORKFLOW_STEPS_MAX);
     return w->run.n_steps < WORKFLOW_STEPS_MAX;
 }
@@ -52,7 +52,8 @@ static bool demand_room_for_step(struct workflow *w)
 /* For a worker that does anything but the next undo step. */
 static void refuse_ending(struct workflow *w)
 {
-    jobs_refuse(w->f, "STEPMISMATCH workflow '%.*s' is ending, so its worker can only run the undo step at position %u",
+    jobs_refuse(w->cx,
+                "STEPMISMATCH workflow '%.*s' is ending, so its worker can only run the undo step at position %u",
                 SHOW(w->name), w->run.next_undo);
 }
 
@@ -60,7 +61,7 @@ static void refuse_ending(struct workflow *w)
 static void refuse_mismatch(struct workflow *w, const struct workflow_step *step, const char *instead,
                             struct bytes name)
 {
-    jobs_refuse(w->f,
+    jobs_refuse(w->cx,
                 "STEPMISMATCH step %u of workflow '%.*s' is recorded as %s '%.*s', but the worker now %s%s%.*s%s; run "
                 "the earlier code, or retry the workflow from step %u",
                 step->position, SHOW(w->name), workflow_step_kind_name(step->kind), SHOW(step->name), instead,
@@ -79,12 +80,12 @@ static void begin_attempt(struct workflow *w, struct workflow_step *step, const 
 {
     step->state = STEP_RUNNING;
     step->attempt++;
-    if (w->f->level >= LEVEL_FOURTH && (step->attempt > 1 || step->kind == STEP_KIND_UNDO))
-        step->attempt_ms = jobs_time_ms(w->f);
+    if (w->cx->level >= LEVEL_FOURTH && (step->attempt > 1 || step->kind == STEP_KIND_UNDO))
+        step->attempt_ms = jobs_time_ms(w->cx);
     step->attempts = a->has[ARG_ATTEMPTS] ? (uint32_t)a->number[ARG_ATTEMPTS] : 1;
     step->stops_if_interrupted = a->number[ARG_IFINTERRUPTED] != 0;
     step->backoff_ms = backoff_ms(a, step->failures);
-    step->due_ms = a->number[ARG_TIMEOUT] > 0 ? jobs_after_ms(w->f, a->number[ARG_TIMEOUT]) : ROW_NO_EXPIRY;
+    step->due_ms = a->number[ARG_TIMEOUT] > 0 ? jobs_after_ms(w->cx, a->number[ARG_TIMEOUT]) : ROW_NO_EXPIRY;
     workflow_put_step(w, step);
 }
 
@@ -102,10 +103,10 @@ struct request {
 };
 
 /* False: the error has been replied. */
-static bool find_step(struct family *f, const struct command *c, enum workflow_step_kind kind, struct request *r)
+static bool find_step(struct op_context *cx, const struct command *c, enum workflow_step_kind kind, struct request *r)
 {
     static const char *const verbs[STEP_KINDS] = {"runs step", "runs sleep", "waits for"};
-    if (!workflow_demand_held(f, c, &r->a, &r->w) || (r->a.has[ARG_SUSPEND] && !workflow_demand_tie(&r->w)))
+    if (!workflow_demand_held(cx, c, &r->a, &r->w) || (r->a.has[ARG_SUSPEND] && !workflow_demand_tie(&r->w)))
         return false;
     r->kind = kind = r->a.has[ARG_UNDO] ? STEP_KIND_UNDO : kind;
     r->name = r->a.text[kind == STEP_KIND_WAIT ? ARG_SIGNAL : kind >= STEP_KIND_LOCK ? ARG_LOCK : ARG_STEP];
@@ -115,7 +116,7 @@ static bool find_step(struct family *f, const struct command *c, enum workflow_s
         return !r->is_new || demand_room_for_step(&r->w);
     }
     if (r->a.has[ARG_KEY]) {
-        jobs_refuse(f, "ERR syntax error: KEY needs * as the position");
+        jobs_refuse(cx, "ERR syntax error: KEY needs * as the position");
         return false;
     }
     r->is_new = !workflow_step(&r->w, r->position, &r->step);
@@ -133,14 +134,14 @@ static void wait_or_suspend(struct request *r)
     struct workflow *w = &r->w;
     uint64_t job_token = w->run.job_token;
     if (!r->a.has[ARG_SUSPEND]) {
-        jobs_wait(w->f, (struct job_topic){.kind = TOPIC_WORKFLOW_STEP, .name = w->name, .number = w->run.token},
+        jobs_wait(w->cx, (struct job_topic){.kind = TOPIC_WORKFLOW_STEP, .name = w->name, .number = w->run.token},
                   r->a.number[ARG_WAIT]);
         return;
     }
     workflow_leave(w, WORKFLOW_IDLE);
     workflow_save(w);
     workflow_job_suspend(w, job_token);
-    outcome_simple(w->f->out, "SUSPENDED");
+    outcome_simple(w->cx->out, "SUSPENDED");
 }
 
 /* Is the step to be executed, or read? False: the command has its reply. */
@@ -170,7 +171,7 @@ static bool admit(struct request *r)
     if (is_current)
         return true;
     bool is_named = r->is_new ? r->position == 0 : r->step.is_named;
-    if (w->f->level >= LEVEL_FOURTH && workflow_current_step(w, &current) && workflow_step_blocks(&current) &&
+    if (w->cx->level >= LEVEL_FOURTH && workflow_current_step(w, &current) && workflow_step_blocks(&current) &&
         (is_named || current.is_named)) {
         wait_or_suspend(r);
         return false;
@@ -190,8 +191,8 @@ static void add_step(struct request *r)
         (struct workflow_step){.position = r->is_new ? w->run.n_steps + 1 : r->step.position,
                                .kind = r->kind,
                                .state = first_states[r->kind],
-                               .due_ms = has_deadline ? jobs_after_ms(w->f, r->a.number[duration]) : ROW_NO_EXPIRY,
-                               .started_ms = is_late ? w->run.changed_ms : jobs_time_ms(w->f),
+                               .due_ms = has_deadline ? jobs_after_ms(w->cx, r->a.number[duration]) : ROW_NO_EXPIRY,
+                               .started_ms = is_late ? w->run.changed_ms : jobs_time_ms(w->cx),
                                .is_named = r->position == 0};
     job_name_set(&r->step.name, r->name);
     job_name_set(&r->step.key, r->a.text[ARG_KEY]);
@@ -203,7 +204,7 @@ static void add_step(struct request *r)
 /* Does what is possible now, without waiting for the timer. Returns whether the step has changed. */
 static bool advance(struct workflow *w, struct workflow_step *step, const struct job_args *a)
 {
-    bool is_due = workflow_step_blocks(step) && step->due_ms <= jobs_after_ms(w->f, 0);
+    bool is_due = workflow_step_blocks(step) && step->due_ms <= jobs_after_ms(w->cx, 0);
     if (is_due)
         workflow_end_delay(w, step);
     bool begins = step->state == STEP_READY || step->state == STEP_INTERRUPTED;
@@ -226,19 +227,19 @@ static void reply_step(struct request *r)
 static bool demand_late(struct request *r)
 {
     if (r->a.has[ARG_RESULT] && !r->a.has[ARG_DONE]) {
-        jobs_refuse(r->w.f, "ERR syntax error: RESULT needs DONE");
+        jobs_refuse(r->w.cx, "ERR syntax error: RESULT needs DONE");
         return false;
     }
     return r->is_new || !(r->a.has[ARG_LATE] || r->a.has[ARG_DONE]) || workflow_demand_running(&r->w, &r->step);
 }
 
-static void workflow_op_step(struct family *f, const struct command *c)
+static void workflow_op_step(struct op_context *cx, const struct command *c)
 {
     struct request r;
     enum workflow_step_kind kind = c->op == OP_WORKFLOW_SLEEP   ? STEP_KIND_SLEEP
                                    : c->op == OP_WORKFLOW_AWAIT ? STEP_KIND_WAIT
                                                                 : STEP_KIND_STEP;
-    if (!find_step(f, c, kind, &r) || !demand_late(&r) || !admit(&r))
+    if (!find_step(cx, c, kind, &r) || !demand_late(&r) || !admit(&r))
         return;
     bool waits_again = !r.is_new && kind == STEP_KIND_WAIT && r.step.state == STEP_READY; /* After a retry. */
     if (waits_again)
@@ -256,10 +257,10 @@ static void workflow_op_step(struct family *f, const struct command *c)
 }
 
 /* WORKFLOW ONUNDO and WORKFLOW PATCH. */
-static void workflow_op_record(struct family *f, const struct command *c)
+static void workflow_op_record(struct op_context *cx, const struct command *c)
 {
     struct request r;
-    if (!find_step(f, c, c->op == OP_WORKFLOW_PATCH ? STEP_KIND_PATCH : STEP_KIND_UNDO, &r))
+    if (!find_step(cx, c, c->op == OP_WORKFLOW_PATCH ? STEP_KIND_PATCH : STEP_KIND_UNDO, &r))
         return;
     if (r.is_new && workflow_is_ending(&r.w)) {
         refuse_ending(&r.w);
@@ -275,11 +276,11 @@ static void workflow_op_record(struct family *f, const struct command *c)
 /* ---- Locks ---- */
 
 /* The step of a run that was imported while it waited is READY. Closing the run requests the lock. */
-static void workflow_op_lock(struct family *f, const struct command *c)
+static void workflow_op_lock(struct op_context *cx, const struct command *c)
 {
     struct request r;
     struct workflow_step kept;
-    if (!find_step(f, c, STEP_KIND_LOCK, &r) || !admit(&r))
+    if (!find_step(cx, c, STEP_KIND_LOCK, &r) || !admit(&r))
         return;
     if (r.is_new && workflow_locks_find_kept(&r.w, r.name, &kept)) {
         add_step(&r);
@@ -292,7 +293,7 @@ static void workflow_op_lock(struct family *f, const struct command *c)
             add_step(&r);
         r.w.run.current = r.step.position;
         r.step.state = STEP_LOCKING;
-        r.step.due_ms = r.a.has[ARG_TIMEOUT] ? jobs_after_ms(f, r.a.number[ARG_TIMEOUT]) : ROW_NO_EXPIRY;
+        r.step.due_ms = r.a.has[ARG_TIMEOUT] ? jobs_after_ms(cx, r.a.number[ARG_TIMEOUT]) : ROW_NO_EXPIRY;
         workflow_put_step(&r.w, &r.step);
         workflow_locks_add(&r.w, &r.step);
         workflow_locks_request(&r.w);
@@ -303,11 +304,11 @@ static void workflow_op_lock(struct family *f, const struct command *c)
     reply_step(&r);
 }
 
-static void workflow_op_unlock(struct family *f, const struct command *c)
+static void workflow_op_unlock(struct op_context *cx, const struct command *c)
 {
     struct request r;
     struct workflow_step lock;
-    if (!find_step(f, c, STEP_KIND_UNLOCK, &r))
+    if (!find_step(cx, c, STEP_KIND_UNLOCK, &r))
         return;
     if (!r.is_new) {
         workflow_reply_step(&r.w, &r.step);
@@ -315,7 +316,7 @@ static void workflow_op_unlock(struct family *f, const struct command *c)
         refuse_ending(&r.w);
     } else if (!workflow_find_step(&r.w, STEP_KIND_LOCK, r.name, r.a.text[ARG_KEY], &lock) ||
                !workflow_step_has_succeeded(&lock)) {
-        jobs_refuse(f, "REFUSED workflow '%.*s' does not hold lock '%.*s'%s", SHOW(r.w.name), SHOW(r.name),
+        jobs_refuse(cx, "REFUSED workflow '%.*s' does not hold lock '%.*s'%s", SHOW(r.w.name), SHOW(r.name),
                     r.a.has[ARG_KEY] ? " under that key" : "");
     } else if (demand_switch(&r.w, r.w.run.current, true)) {
         add_step(&r);
@@ -346,7 +347,7 @@ static bool demand_other_group(struct request *r)
         return true;
     for (uint32_t i = 0; i < a->n_rest / 3; i++) {
         if (bytes_equal(a->rest[3 * i + 1], job_name_bytes(&job.group))) {
-            jobs_refuse(r->w.f,
+            jobs_refuse(r->w.cx,
                         "REFUSED item %u of map '%.*s' would wait forever behind its own run, in group '%.*s' of an "
                         "ordered queue; give it another group",
                         first_index(a) + i, SHOW(r->name), SHOW(job.group));
@@ -359,23 +360,23 @@ static bool demand_other_group(struct request *r)
 /* The items may replace those that the map has, but must leave no gap. Creates the queue. */
 static bool demand_items(struct request *r)
 {
-    struct family *f = r->w.f;
+    struct op_context *cx = r->w.cx;
     struct workflow_map map;
     struct job_queue q;
     const struct job_args *a = &r->a;
     uint32_t first = first_index(a), last = first - 1 + a->n_rest / 3;
     uint32_t n_loaded = !r->is_new && workflow_map_load(&r->w, r->step.position, &map) ? map.size : 0;
     if (last > a->number[ARG_SIZE] || (first > 1 && (first > n_loaded + 1 || last < n_loaded))) {
-        jobs_refuse(f, "REFUSED map '%.*s' has %u of %lld items, so it cannot take the items from %u to %u",
+        jobs_refuse(cx, "REFUSED map '%.*s' has %u of %lld items, so it cannot take the items from %u to %u",
                     SHOW(r->name), n_loaded, (long long)a->number[ARG_SIZE], first, last);
         return false;
     }
     if (a->has[ARG_CHILDREN] && a->text[ARG_QUEUE].len + 1 + WORKFLOW_GENERATED_ID_BYTES_MAX > JOB_NAME_BYTES_MAX) {
-        jobs_refuse(f, "TOOLARGE the name of the workflow has %zu bytes (limit for child runs: %d)",
+        jobs_refuse(cx, "TOOLARGE the name of the workflow has %zu bytes (limit for child runs: %d)",
                     a->text[ARG_QUEUE].len, JOB_NAME_BYTES_MAX - 1 - WORKFLOW_GENERATED_ID_BYTES_MAX);
         return false;
     }
-    if (last == 0 || last < a->number[ARG_SIZE] || job_queue_open(f, a->text[ARG_QUEUE], &q))
+    if (last == 0 || last < a->number[ARG_SIZE] || job_queue_open(cx, a->text[ARG_QUEUE], &q))
         return true;
     if (!queue_demand(&q))
         return false;
@@ -409,18 +410,18 @@ static void load_items(struct request *r)
     r->w.run.current = r->step.position;
     if (map.size == a->number[ARG_SIZE]) {
         r->step.state = STEP_MAPPING;
-        r->step.due_ms = jobs_after_ms(r->w.f, 0);
+        r->step.due_ms = jobs_after_ms(r->w.cx, 0);
         workflow_put_step(&r->w, &r->step);
     }
 }
 
-static void workflow_op_map(struct family *f, const struct command *c)
+static void workflow_op_map(struct op_context *cx, const struct command *c)
 {
     struct request r;
-    if (!find_step(f, c, STEP_KIND_MAP, &r))
+    if (!find_step(cx, c, STEP_KIND_MAP, &r))
         return;
     if (r.kind == STEP_KIND_UNDO && (r.is_new || (!r.step.has_items && r.step.state != STEP_REGISTERED))) {
-        jobs_refuse(f, "STEPMISMATCH workflow '%.*s' has no undo step '%.*s' that can be a map", SHOW(r.w.name),
+        jobs_refuse(cx, "STEPMISMATCH workflow '%.*s' has no undo step '%.*s' that can be a map", SHOW(r.w.name),
                     SHOW(r.name));
         return;
     }
@@ -438,8 +439,8 @@ static void workflow_op_map(struct family *f, const struct command *c)
         }
         load_items(&r);
         workflow_save(&r.w);
-        workflow_fanout_advance(f, r.w.name);
-        workflow_open(f, r.w.name, &r.w);
+        workflow_fanout_advance(cx, r.w.name);
+        workflow_open(cx, r.w.name, &r.w);
         workflow_current_step(&r.w, &r.step);
     }
     reply_step(&r);
@@ -447,19 +448,19 @@ static void workflow_op_map(struct family *f, const struct command *c)
 
 /* ---- After the last step ---- */
 
-static void workflow_op_finish(struct family *f, const struct command *c)
+static void workflow_op_finish(struct op_context *cx, const struct command *c)
 {
     struct job_args a;
     struct workflow w;
     struct workflow_step step;
-    if (!workflow_demand_held(f, c, &a, &w))
+    if (!workflow_demand_held(cx, c, &a, &w))
         return;
     uint32_t next = (uint32_t)a.number[ARG_STEPS] + 1;
     if (workflow_is_ending(&w)) {
         refuse_ending(&w);
     } else if (workflow_step(&w, next, &step)) {
         refuse_mismatch(&w, &step, "finishes before it", bytes_of_text(""));
-    } else if (f->level >= LEVEL_FOURTH && workflow_unfinished_step(&w, &step) &&
+    } else if (cx->level >= LEVEL_FOURTH && workflow_unfinished_step(&w, &step) &&
                (step.is_named || step.position != w.run.current)) {
         refuse_mismatch(&w, &step, "finishes without it", bytes_of_text(""));
     } else if (demand_next(&w, next, false)) {
@@ -467,7 +468,7 @@ static void workflow_op_finish(struct family *f, const struct command *c)
         workflow_leave(&w, WORKFLOW_DONE);
         workflow_save(&w);
         workflow_job_follow(&w);
-        outcome_ok(f->out);
+        outcome_ok(cx->out);
     }
 }
 

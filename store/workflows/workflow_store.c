@@ -26,9 +26,9 @@ enum job_kind workflows_names_kind(enum workflow_state state)
     return (enum job_kind)(JOB_KIND_PENDING_RUN + state);
 }
 
-uint64_t workflows_count(struct family *f, enum workflow_state state)
+uint64_t workflows_count(struct op_context *cx, enum workflow_state state)
 {
-    return job_names_count(f, workflows_names_kind(state));
+    return job_names_count(cx, workflows_names_kind(state));
 }
 
 static struct bytes pair_key(uint64_t first, uint64_t second, struct job_key *ret)
@@ -39,13 +39,13 @@ static struct bytes pair_key(uint64_t first, uint64_t second, struct job_key *re
     return job_key_bytes(ret);
 }
 
-bool workflows_recent(struct family *f, enum workflow_state state, uint64_t *revision, struct job_key *ret)
+bool workflows_recent(struct op_context *cx, enum workflow_state state, uint64_t *revision, struct job_key *ret)
 {
     struct job_tree t;
     struct job_key key;
     struct btree_entry entry;
     uint64_t newest = 0;
-    job_tree_open_shared(f, CHANGES, false, &t);
+    job_tree_open_shared(cx, CHANGES, false, &t);
     for (enum workflow_state s = WORKFLOW_PENDING; s < WORKFLOW_STATES; s++) {
         uint64_t rank =
             s == state || state == WORKFLOW_STATES ? btree_rank(&t.tree, pair_key(s, *revision, &key), NULL) : 0;
@@ -63,15 +63,15 @@ bool workflows_recent(struct family *f, enum workflow_state state, uint64_t *rev
     return newest != 0;
 }
 
-uint64_t workflows_of_job(struct family *f, uint64_t job_token, struct job_key *ret)
+uint64_t workflows_of_job(struct op_context *cx, uint64_t job_token, struct job_key *ret)
 {
     struct job_tree t;
     struct job_key key;
     struct btree_entry entry;
     uint64_t rank;
-    if (jobs_record(f, JOB_KIND_SHARED, bytes_of_text(TIES)) == NULL)
+    if (jobs_record(cx, JOB_KIND_SHARED, bytes_of_text(TIES)) == NULL)
         return 0;
-    job_tree_open_shared(f, TIES, false, &t);
+    job_tree_open_shared(cx, TIES, false, &t);
     struct bytes first = pair_key(job_token, 0, &key);
     if (!job_tree_seek(&t, bytes_at(first.base, 8), first, &entry, &rank))
         return 0;
@@ -84,7 +84,7 @@ static void index_pair(struct workflow *w, const char *tree, uint64_t first, uin
 {
     struct job_tree t;
     struct job_key key;
-    job_tree_open_shared(w->f, tree, true, &t);
+    job_tree_open_shared(w->cx, tree, true, &t);
     if (adds)
         btree_put(&t.tree, pair_key(first, second, &key), w->name, NULL);
     else
@@ -94,14 +94,14 @@ static void index_pair(struct workflow *w, const char *tree, uint64_t first, uin
 
 static void wake(struct workflow *w, enum job_topic_kind kind, uint64_t token)
 {
-    jobs_wake(w->f, (struct job_topic){.kind = kind, .name = w->name, .number = token});
+    jobs_wake(w->cx, (struct job_topic){.kind = kind, .name = w->name, .number = token});
 }
 
 static void end_hold(struct workflow *w)
 {
     if (w->indexed.token == 0)
         return;
-    job_holds_remove(w->f, w->indexed.session, w->indexed.token);
+    job_holds_remove(w->cx, w->indexed.session, w->indexed.token);
     if (w->indexed.job_token != 0)
         index_pair(w, TIES, w->indexed.job_token, w->indexed.token, false);
     wake(w, TOPIC_WORKFLOW_STEP, w->indexed.token);
@@ -112,7 +112,7 @@ static void begin_hold(struct workflow *w)
 {
     if (w->run.token == 0)
         return;
-    job_holds_add(w->f, w->run.session, w->run.token, JOB_KIND_WORKFLOW, w->name, bytes_of_text(""));
+    job_holds_add(w->cx, w->run.session, w->run.token, JOB_KIND_WORKFLOW, w->name, bytes_of_text(""));
     if (w->run.job_token != 0)
         index_pair(w, TIES, w->run.job_token, w->run.token, true);
 }
@@ -122,12 +122,12 @@ static void update_indexes(struct workflow *w)
     if (w->indexed.exists)
         index_pair(w, CHANGES, w->indexed.state, w->indexed.revision, false);
     else
-        job_names_add(w->f, JOB_KIND_WORKFLOW, w->name);
+        job_names_add(w->cx, JOB_KIND_WORKFLOW, w->name);
     index_pair(w, CHANGES, w->run.state, w->run.revision, true);
     if (w->indexed.exists && w->indexed.state != w->run.state)
-        job_names_remove(w->f, workflows_names_kind(w->indexed.state), w->name);
+        job_names_remove(w->cx, workflows_names_kind(w->indexed.state), w->name);
     if (!w->indexed.exists || w->indexed.state != w->run.state)
-        job_names_add(w->f, workflows_names_kind(w->run.state), w->name);
+        job_names_add(w->cx, workflows_names_kind(w->run.state), w->name);
     if (w->indexed.token != w->run.token) {
         end_hold(w);
         begin_hold(w);
@@ -142,7 +142,7 @@ int64_t workflow_timer_ms(struct workflow *w)
     if (w->run.state == WORKFLOW_PENDING || workflow_state_is_finished(w->run.state))
         return w->run.removal_ms;
     if (workflow_locks_have_changed(w))
-        return jobs_after_ms(w->f, 0);
+        return jobs_after_ms(w->cx, 0);
     int64_t due_ms = workflow_current_step(w, &step) ? step.due_ms : ROW_NO_EXPIRY;
     return workflow_has_deadline(w) && w->run.deadline_ms < due_ms ? w->run.deadline_ms : due_ms;
 }
@@ -154,7 +154,7 @@ void workflow_store(struct workflow *w)
     assert((w->run.state == WORKFLOW_RUNNING) == (w->run.token != 0));
     int64_t due_ms = workflow_timer_ms(w);
     job_tree_close(&w->tree, record);
-    jobs_put_record(w->f, JOB_KIND_WORKFLOW, w->name, workflow_record_encode(&w->run, w->f->level, record), due_ms);
+    jobs_put_record(w->cx, JOB_KIND_WORKFLOW, w->name, workflow_record_encode(&w->run, w->cx->level, record), due_ms);
     update_indexes(w);
     workflow_note_indexed(w);
 }
@@ -165,7 +165,7 @@ void workflow_close(struct workflow *w)
         workflow_locks_release(w);
     else if (w->run.state != WORKFLOW_STOPPED)
         workflow_locks_request(w);
-    w->run.revision = ++*w->f->revision;
+    w->run.revision = ++*w->cx->revision;
     workflow_store(w);
     if (w->run.state == WORKFLOW_RUNNING)
         wake(w, TOPIC_WORKFLOW_STEP, w->run.token);
@@ -177,7 +177,7 @@ void workflow_close(struct workflow *w)
 
 void workflow_save(struct workflow *w)
 {
-    w->run.changed_ms = jobs_time_ms(w->f);
+    w->run.changed_ms = jobs_time_ms(w->cx);
     workflow_close(w);
 }
 
@@ -187,9 +187,9 @@ void workflow_delete(struct workflow *w)
     workflow_gaps_forget(w, 1);
     workflow_locks_release(w);
     job_tree_discard(&w->tree);
-    jobs_delete_record(w->f, JOB_KIND_WORKFLOW, w->name);
-    job_names_remove(w->f, JOB_KIND_WORKFLOW, w->name);
-    job_names_remove(w->f, workflows_names_kind(w->indexed.state), w->name);
+    jobs_delete_record(w->cx, JOB_KIND_WORKFLOW, w->name);
+    job_names_remove(w->cx, JOB_KIND_WORKFLOW, w->name);
+    job_names_remove(w->cx, workflows_names_kind(w->indexed.state), w->name);
     index_pair(w, CHANGES, w->indexed.state, w->indexed.revision, false);
     end_hold(w);
     wake(w, TOPIC_WORKFLOW_START, 0);

@@ -13,7 +13,7 @@
 static void time_out(struct workflow *w, struct workflow_step *step)
 {
     uint64_t job_token = w->run.job_token;
-    int64_t later_ms = jobs_deadline_after_outage(w->f, w->run.token);
+    int64_t later_ms = jobs_deadline_after_outage(w->cx, w->run.token);
     if (later_ms != 0) {
         workflow_move_step(w, step, STEP_RUNNING, later_ms);
         workflow_save(w);
@@ -28,9 +28,9 @@ static void time_out(struct workflow *w, struct workflow_step *step)
 /* A job that is retried without its run would repeat every step, and so would a child that its parent retries. */
 static void retire(struct workflow *w)
 {
-    if (w->f->level >= LEVEL_FOURTH && (workflow_job_needs_run(w) || workflow_fanout_needs_child(w))) {
+    if (w->cx->level >= LEVEL_FOURTH && (workflow_job_needs_run(w) || workflow_fanout_needs_child(w))) {
         w->run.is_overdue = true;
-        w->run.removal_ms = jobs_after_ms(w->f, JOB_OWNER_RECHECK_MS);
+        w->run.removal_ms = jobs_after_ms(w->cx, JOB_OWNER_RECHECK_MS);
         workflow_close(w);
         return;
     }
@@ -44,29 +44,29 @@ static void follow_locks(struct workflow *w)
     workflow_locks_update(w);
     workflow_save(w);
     workflow_job_wake(w, false);
-    workflow_fanout_advance(w->f, w->name);
+    workflow_fanout_advance(w->cx, w->name);
 }
 
-void workflow_timer(struct family *f, struct bytes name)
+void workflow_timer(struct op_context *cx, struct bytes name)
 {
     struct workflow w;
     struct workflow_step step;
-    if (!workflow_open(f, name, &w))
+    if (!workflow_open(cx, name, &w))
         return;
-    if (f->level >= LEVEL_FIFTH && workflow_timer_ms(&w) > jobs_after_ms(f, 0)) {
+    if (cx->level >= LEVEL_FIFTH && workflow_timer_ms(&w) > jobs_after_ms(cx, 0)) {
         workflow_store(&w); /* A salvage can leave the record of a lock that the run does not know. */
     } else if (w.run.state == WORKFLOW_PENDING || workflow_state_is_finished(w.run.state)) {
         retire(&w);
     } else if (workflow_locks_have_changed(&w)) {
         follow_locks(&w);
-    } else if (workflow_has_deadline(&w) && w.run.deadline_ms <= jobs_after_ms(f, 0)) {
+    } else if (workflow_has_deadline(&w) && w.run.deadline_ms <= jobs_after_ms(cx, 0)) {
         workflow_exceed_deadline(&w);
     } else if (!workflow_current_step(&w, &step)) {
         return; /* A read has failed, and the store stops. */
     } else if (step.state == STEP_RUNNING) {
         time_out(&w, &step);
     } else if (step.state == STEP_MAPPING) {
-        workflow_fanout_advance(f, name);
+        workflow_fanout_advance(cx, name);
     } else if (step.state == STEP_READY) { /* An imported wait for a lock. */
         workflow_move_step(&w, &step, STEP_READY, ROW_NO_EXPIRY);
         workflow_save(&w);

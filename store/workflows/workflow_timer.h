@@ -2,4 +2,4 @@
 #pragma once
 #include "store/records/jobs.h"
 
-void workflow_timer(struct family *f, struct bytes name);
+void workflow_timer(struct op_context *cx, struct bytes name);

@@ -6,15 +6,15 @@
 #include "store/workflows/workflow_ops.h"
 #include "store/workflows/workflow_rules.h"
 
-bool workflow_demand_held(struct family *f, const struct command *c, struct job_args *a, struct workflow *w)
+bool workflow_demand_held(struct op_context *cx, const struct command *c, struct job_args *a, struct workflow *w)
 {
-    if (!jobs_read_args(f, c, a))
+    if (!jobs_read_args(cx, c, a))
         return false;
     uint64_t token = (uint64_t)a->number[ARG_TOKEN];
-    bool exists = workflow_open(f, a->text[ARG_NAME], w);
+    bool exists = workflow_open(cx, a->text[ARG_NAME], w);
     if (workflow_is_held(w, token))
         return true;
-    jobs_refuse(f, "STALETOKEN token %llu does not hold workflow '%.*s', which is %s%s", (unsigned long long)token,
+    jobs_refuse(cx, "STALETOKEN token %llu does not hold workflow '%.*s', which is %s%s", (unsigned long long)token,
                 SHOW(w->name), exists ? workflow_state_name(w->run.state) : "gone",
                 w->run.state == WORKFLOW_RUNNING ? " under another token" : "");
     return false;
@@ -25,14 +25,14 @@ bool workflow_demand_no_lost_lock(struct workflow *w)
     struct workflow_step step;
     if (!workflow_locks_awaited(w, &step) || step.state != STEP_DONE)
         return true;
-    jobs_refuse(w->f, "STALETOKEN workflow '%.*s' has lost lock '%.*s'", SHOW(w->name), SHOW(step.name));
+    jobs_refuse(w->cx, "STALETOKEN workflow '%.*s' has lost lock '%.*s'", SHOW(w->name), SHOW(step.name));
     return false;
 }
 
 bool workflow_demand_tie(struct workflow *w)
 {
     if (w->run.job_token == 0)
-        jobs_refuse(w->f, "REFUSED cannot suspend workflow '%.*s': it is not tied to a job", SHOW(w->name));
+        jobs_refuse(w->cx, "REFUSED cannot suspend workflow '%.*s': it is not tied to a job", SHOW(w->name));
     return w->run.job_token != 0;
 }
 
@@ -42,43 +42,43 @@ bool workflow_demand_running(struct workflow *w, const struct workflow_step *ste
 {
     if (step->state == STEP_RUNNING)
         return true;
-    jobs_refuse(w->f, "%s step %u ('%.*s') of workflow '%.*s' is not running: its state is %s",
+    jobs_refuse(w->cx, "%s step %u ('%.*s') of workflow '%.*s' is not running: its state is %s",
                 step->state == STEP_DONE ? "COMPLETED" : "REFUSED", step->position, SHOW(step->name), SHOW(w->name),
                 workflow_step_state_name(step->state));
     return false;
 }
 
 /* workflow_demand_held(), and the step at the command's position must be running. */
-static bool demand_running(struct family *f, const struct command *c, struct job_args *a, struct workflow *w,
+static bool demand_running(struct op_context *cx, const struct command *c, struct job_args *a, struct workflow *w,
                            struct workflow_step *step)
 {
-    if (!workflow_demand_held(f, c, a, w) || !workflow_demand_no_lost_lock(w))
+    if (!workflow_demand_held(cx, c, a, w) || !workflow_demand_no_lost_lock(w))
         return false;
     uint32_t position = (uint32_t)a->number[ARG_POSITION];
     if (workflow_step(w, position, step))
         return workflow_demand_running(w, step);
-    jobs_refuse(f, "REFUSED step %u of workflow '%.*s' has not begun", position, SHOW(w->name));
+    jobs_refuse(cx, "REFUSED step %u of workflow '%.*s' has not begun", position, SHOW(w->name));
     return false;
 }
 
-static void note_writes(const struct family *f, struct workflow_step *step)
+static void note_writes(const struct op_context *cx, struct workflow_step *step)
 {
-    step->has_writes = step->has_writes || (f->level >= LEVEL_FOURTH && f->at_once);
+    step->has_writes = step->has_writes || (cx->level >= LEVEL_FOURTH && cx->at_once);
 }
 
-static void workflow_op_checkpoint(struct family *f, const struct command *c)
+static void workflow_op_checkpoint(struct op_context *cx, const struct command *c)
 {
     struct job_args a;
     struct workflow w;
     struct workflow_step step;
-    if (!demand_running(f, c, &a, &w, &step))
+    if (!demand_running(cx, c, &a, &w, &step))
         return;
-    note_writes(f, &step);
+    note_writes(cx, &step);
     step.checkpoint_type = (enum value_type)a.number[ARG_TYPE];
     workflow_put_step(&w, &step);
     workflow_set_text(&w, step.position, WORKFLOW_CHECKPOINT, a.text[ARG_CHECKPOINT]);
     workflow_save(&w);
-    outcome_ok(f->out);
+    outcome_ok(cx->out);
 }
 
 /* A run that is ending may leave its worker with the end of a step. */
@@ -91,19 +91,19 @@ static void save_after_step(struct workflow *w)
 
 void workflow_reply_to_complete(struct workflow *w, struct workflow_step *step, const struct job_args *a)
 {
-    note_writes(w->f, step);
+    note_writes(w->cx, step);
     step->result_type = workflow_set_result(w, step->position, a);
     workflow_finish_step(w, step, STEP_DONE);
     save_after_step(w);
-    outcome_ok(w->f->out);
+    outcome_ok(w->cx->out);
 }
 
-static void workflow_op_complete(struct family *f, const struct command *c)
+static void workflow_op_complete(struct op_context *cx, const struct command *c)
 {
     struct job_args a;
     struct workflow w;
     struct workflow_step step;
-    if (demand_running(f, c, &a, &w, &step))
+    if (demand_running(cx, c, &a, &w, &step))
         workflow_reply_to_complete(&w, &step, &a);
 }
 
@@ -112,17 +112,17 @@ static struct past_attempt failure_of(const struct job_args *a)
     return (struct past_attempt){ATTEMPT_FAILED, .error = a->text[ARG_REASON], .trace = a->text[ARG_TRACE]};
 }
 
-static void workflow_op_fail(struct family *f, const struct command *c)
+static void workflow_op_fail(struct op_context *cx, const struct command *c)
 {
     struct job_args a;
     struct workflow w;
     struct workflow_step step;
-    if (!demand_running(f, c, &a, &w, &step))
+    if (!demand_running(cx, c, &a, &w, &step))
         return;
     int64_t delay_ms = a.has[ARG_DELAY] ? a.number[ARG_DELAY] : step.backoff_ms;
     workflow_fail_attempt(&w, &step, failure_of(&a), a.has[ARG_FINAL] ? -1 : delay_ms);
     save_after_step(&w);
-    outcome_simple(f->out, workflow_step_state_name(step.state));
+    outcome_simple(cx->out, workflow_step_state_name(step.state));
 }
 
 /* ---- Ending the hold ---- */
@@ -171,11 +171,11 @@ static void fail_run(struct workflow *w, const struct job_args *a)
     }
 }
 
-static void workflow_op_abort(struct family *f, const struct command *c)
+static void workflow_op_abort(struct op_context *cx, const struct command *c)
 {
     struct job_args a;
     struct workflow w;
-    if (!workflow_demand_held(f, c, &a, &w))
+    if (!workflow_demand_held(cx, c, &a, &w))
         return;
     if (w.run.is_strict)
         make_current(&w, (uint32_t)a.number[ARG_POSITION]);
@@ -185,15 +185,15 @@ static void workflow_op_abort(struct family *f, const struct command *c)
         fail_run(&w, &a);
     workflow_save(&w);
     workflow_job_follow(&w);
-    outcome_ok(f->out);
+    outcome_ok(cx->out);
 }
 
-static void workflow_op_release(struct family *f, const struct command *c)
+static void workflow_op_release(struct op_context *cx, const struct command *c)
 {
     struct job_args a;
     struct workflow w;
     struct workflow_step step;
-    if (!workflow_demand_held(f, c, &a, &w))
+    if (!workflow_demand_held(cx, c, &a, &w))
         return;
     uint64_t job_token = w.run.job_token;
     if (a.has[ARG_SUSPEND] && !workflow_demand_tie(&w))
@@ -208,31 +208,31 @@ static void workflow_op_release(struct family *f, const struct command *c)
     workflow_save(&w);
     if (a.has[ARG_SUSPEND])
         workflow_job_suspend(&w, job_token);
-    outcome_ok(f->out);
+    outcome_ok(cx->out);
 }
 
 /* ---- The cluster ends the hold ---- */
 
-static void lose(struct family *f, struct bytes name, const char *reason)
+static void lose(struct op_context *cx, struct bytes name, const char *reason)
 {
     struct workflow w;
-    if (!workflow_open(f, name, &w))
+    if (!workflow_open(cx, name, &w))
         return; /* A read has failed, and the store stops. */
     workflow_interrupt(&w, bytes_of_text(reason));
     workflow_settle(&w);
     workflow_save(&w);
 }
 
-void workflow_worker_lost(struct family *f, struct bytes name)
+void workflow_worker_lost(struct op_context *cx, struct bytes name)
 {
-    lose(f, name, "the worker's session ended");
+    lose(cx, name, "the worker's session ended");
 }
 
-void workflow_job_ended(struct family *f, uint64_t job_token)
+void workflow_job_ended(struct op_context *cx, uint64_t job_token)
 {
     struct job_key name;
-    for (unsigned n = 0; n < WORKFLOWS_PER_JOB_MAX && workflows_of_job(f, job_token, &name) > 0; n++)
-        lose(f, job_key_bytes(&name), "the worker lost its job");
+    for (unsigned n = 0; n < WORKFLOWS_PER_JOB_MAX && workflows_of_job(cx, job_token, &name) > 0; n++)
+        lose(cx, job_key_bytes(&name), "the worker lost its job");
 }
 
 const struct op_row workflow_worker_ops[] = {

@@ -8,7 +8,7 @@ endif()
 # The functions whose calls go to the simulator.
 set(wrapped
   open close fsync fdatasync rename unlink access stat sync_file_range pread pwrite opendir readdir closedir # disks.c
-  store_apply family_run batch_stamp # checks.c
+  store_apply op_run batch_stamp # checks.c
   store_poll flusher_start flusher_take flusher_discard flusher_close lag_is_long # flushes.c
   replica_read requests_read_ready replica_send # read_checks.c
   job_names_count # scenarios_jobs.c

@@ -293,20 +293,20 @@ void checks_node(int i)
 /* ---- Answers ---- */
 
 WRAPPED(store_apply);
-WRAPPED(family_run);
+WRAPPED(op_run);
 
 static uint64_t last_work; /* Of a batch, up to the end of the last command that ran. */
 static bool has_published; /* In that batch. Each whole node counts the subscribers that it knows of. */
 
-void __wrap_family_run(struct family *f, const struct command *c)
+void __wrap_op_run(struct op_context *cx, const struct command *c)
 {
     static unsigned depth;
-    size_t reply_at = f->out->len;
+    size_t reply_at = cx->out->len;
     depth++;
-    __real_family_run(f, c);
+    __real_op_run(cx, c);
     if (--depth == 0)
-        work_versions_note_command(c, reply_at, f->out->len);
-    last_work = f->work.done;
+        work_versions_note_command(c, reply_at, cx->out->len);
+    last_work = cx->work.done;
     has_published |= profile.whole && (c->op == OP_PUBLISH || c->op == OP_SPUBLISH);
 }
 

@@ -23,19 +23,19 @@ struct survey {
     uint32_t n_commands;
 };
 
-static void read_work(struct family *f, void *ctx)
+static void read_work(struct op_context *cx, void *ctx)
 {
     struct survey *s = ctx;
     const struct request *r;
     struct bytes key;
     unsigned database;
-    pending_work_read(f, &s->work);
+    pending_work_read(cx, &s->work);
     for (size_t at = 0; at < s->jump->blocked.len; at += sizeof r) {
         memcpy(&r, s->jump->blocked.base + at, sizeof r);
         if (r->wait == WAITS_FOR_ELEMENT)
-            pending_work_add_waiter(f, &s->work, r->token);
+            pending_work_add_waiter(cx, &s->work, r->token);
         else if (key_waiters_key_of(&s->cluster->listeners.key_waiters, r, &database, &key))
-            pending_work_add_awaited_key(f, &s->work, database, key);
+            pending_work_add_awaited_key(cx, &s->work, database, key);
     }
 }
 
@@ -58,10 +58,10 @@ static bool must_wait(struct cluster *c, const struct time_jump *j, const struct
     return p->attempts != 0 || (!j->is_requested && !is_awaited) || (!ends_orphan && (for_offer || for_worker));
 }
 
-static void add_extensions(struct family *f, void *ctx)
+static void add_extensions(struct op_context *cx, void *ctx)
 {
     struct survey *s = ctx;
-    s->n_commands = pending_work_extend_leases(f, &s->work, s->ms, &s->batch);
+    s->n_commands = pending_work_extend_leases(cx, &s->work, s->ms, &s->batch);
 }
 
 /* An entry gets its time when it is proposed, and the expiries of the jump are proposed after the renewals. */

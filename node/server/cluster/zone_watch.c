@@ -37,7 +37,7 @@ static void log_zone(struct cluster *c, int level, struct bytes name, const char
 }
 
 /* NULL: out of memory. */
-static struct known_zone *know_zone(struct cluster *c, struct family *f, struct bytes name)
+static struct known_zone *know_zone(struct cluster *c, struct op_context *cx, struct bytes name)
 {
     struct zone_watch *w = &c->zone_watch;
     for (size_t i = 0; i < w->n_zones; i++)
@@ -46,7 +46,7 @@ static struct known_zone *know_zone(struct cluster *c, struct family *f, struct 
     if (!vec_reserve(&w->zones, &w->zones_cap, w->n_zones + 1))
         return NULL;
     struct known_zone *z = &w->zones[w->n_zones++];
-    int64_t from_s = jobs_time_ms(f) / 1000 - (int64_t)HISTORY_DAYS * CALENDAR_DAY_S;
+    int64_t from_s = jobs_time_ms(cx) / 1000 - (int64_t)HISTORY_DAYS * CALENDAR_DAY_S;
     *z = (struct known_zone){0};
     job_name_set(&z->name, name);
     z->is_found = c->owner.find_zone(c->owner.ctx, name, from_s, &z->edition);
@@ -64,37 +64,37 @@ static bool has_other_offsets(const struct zone *own, const struct zone *found, 
     return !zone_agrees(own, found, now_s, end_s > now_s ? end_s : now_s + (int64_t)COMPARED_DAYS * CALENDAR_DAY_S);
 }
 
-static void visit(struct step *step, struct family *f, struct bytes name)
+static void visit(struct step *step, struct op_context *cx, struct bytes name)
 {
     struct schedule s;
-    if (!schedule_load(f, name, &s) || bytes_is_word(schedule_text(&s, SCHEDULE_ZONE), "UTC"))
+    if (!schedule_load(cx, name, &s) || bytes_is_word(schedule_text(&s, SCHEDULE_ZONE), "UTC"))
         return;
-    struct known_zone *z = know_zone(step->cluster, f, schedule_text(&s, SCHEDULE_ZONE));
+    struct known_zone *z = know_zone(step->cluster, cx, schedule_text(&s, SCHEDULE_ZONE));
     if (z == NULL || !z->is_found || !schedule_zone_is_stale(&s, &z->edition))
         return;
-    if (!z->is_logged && (z->is_logged = has_other_offsets(&s.zone, &z->edition.zone, jobs_time_ms(f) / 1000)))
+    if (!z->is_logged && (z->is_logged = has_other_offsets(&s.zone, &z->edition.zone, jobs_time_ms(cx) / 1000)))
         log_zone(step->cluster, 2, job_name_bytes(&z->name),
                  "has other offsets in the zone database; updating its schedules");
     schedule_zone_encode(&s, &z->edition, &step->batch);
     step->n_commands++;
 }
 
-static void advance(struct family *f, void *ctx)
+static void advance(struct op_context *cx, void *ctx)
 {
     struct step *step = ctx;
     struct zone_watch *w = &step->cluster->zone_watch;
     size_t zones_max = w->n_zones + FILES_A_STEP;
-    if (job_time_is_provisional(f))
+    if (job_time_is_provisional(cx))
         return;
     for (int i = 0; i < SCHEDULES_A_STEP && w->n_zones < zones_max; i++) {
         struct job_key next = {0};
         job_key_add(&next, bytes_at(w->name, w->name_len));
         job_key_add_number(&next, 0, 1); /* The least name after it. */
-        w->name_len = job_names_seek(f, JOB_KIND_SCHEDULE, job_key_bytes(&next), &next) ? next.len : 0;
+        w->name_len = job_names_seek(cx, JOB_KIND_SCHEDULE, job_key_bytes(&next), &next) ? next.len : 0;
         if (w->name_len == 0)
             return;
         memcpy(w->name, next.base, next.len);
-        visit(step, f, job_key_bytes(&next));
+        visit(step, cx, job_key_bytes(&next));
     }
 }
 

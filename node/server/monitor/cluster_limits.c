@@ -12,9 +12,9 @@ static void add(void *ctx, const char *name, uint64_t used, uint64_t max)
     limits->all[limits->n++] = (struct cluster_limit){name, used, max};
 }
 
-static void add_from_state(struct family *f, void *ctx)
+static void add_from_state(struct op_context *cx, void *ctx)
 {
-    store_each_limit(f, add, ctx);
+    store_each_limit(cx, add, ctx);
 }
 
 void cluster_limits_read(struct server *server, const struct node_status *status, struct cluster_limits *ret)
@@ -63,9 +63,9 @@ static void add_holder(void *ctx, const char *limit, struct bytes user, uint64_t
             rank(&s->limits->all[i], user, held);
 }
 
-static void add_holders_from_state(struct family *f, void *search)
+static void add_holders_from_state(struct op_context *cx, void *search)
 {
-    store_each_holder(f, add_holder, search);
+    store_each_holder(cx, add_holder, search);
 }
 
 void cluster_limits_add_holders(struct server *server, const struct bytes *user, struct cluster_limits *limits)

@@ -191,11 +191,11 @@ static void rank_queue(struct walk *w, const struct census_queue *q)
 
 /* ---- The walk ---- */
 
-static void visit_queue(struct job_census *c, struct family *f)
+static void visit_queue(struct job_census *c, struct op_context *cx)
 {
     struct walk *w = &c->walk;
     struct census_queue q;
-    job_view_queue(f, job_view_name_bytes(&w->name), &q.view);
+    job_view_queue(cx, job_view_name_bytes(&w->name), &q.view);
     struct tally *t = carry_tally(c, q.view.id, q.view.totals, JOB_TOTALS);
     measure_rates(c, t, &q);
     add_queue(&w->summary.all, &q, t);
@@ -207,11 +207,11 @@ static void visit_queue(struct job_census *c, struct family *f)
     rank_queue(w, &q);
 }
 
-static void visit_schedule(struct job_census *c, struct family *f)
+static void visit_schedule(struct job_census *c, struct op_context *cx)
 {
     struct walk *w = &c->walk;
     struct schedule_view s;
-    if (!job_view_schedule(f, job_view_name_bytes(&w->name), &s))
+    if (!job_view_schedule(cx, job_view_name_bytes(&w->name), &s))
         return;
     struct tally *t = carry_tally(c, schedule_id(&w->name), s.totals, SLOT_TOTALS);
     for (size_t i = 0; i < SLOT_TOTALS; i++) {
@@ -227,24 +227,24 @@ static void visit_schedule(struct job_census *c, struct family *f)
     rank(&w->summary.upcoming, s.next_ms == 0 ? 0 : UINT64_MAX - (uint64_t)s.next_ms, w, w->summary.n_schedules);
 }
 
-static void advance(struct family *f, void *ctx)
+static void advance(struct op_context *cx, void *ctx)
 {
     struct job_census *c = ctx;
     struct walk *w = &c->walk;
     for (size_t i = 0; i < CENSUS_STEP && w->stage < WALK_COMPLETE; i++) {
         if (!vec_reserve(&w->tallies.list, &w->tallies.cap, w->tallies.n + 1)) {
             w->stage = WALK_FAILED;
-        } else if (!job_view_next_name(f, w->stage == WALK_QUEUES ? JOB_KIND_QUEUE : JOB_KIND_SCHEDULE, &w->name)) {
+        } else if (!job_view_next_name(cx, w->stage == WALK_QUEUES ? JOB_KIND_QUEUE : JOB_KIND_SCHEDULE, &w->name)) {
             w->stage++;
             w->name.len = 0;
         } else if (w->stage == WALK_QUEUES) {
-            visit_queue(c, f);
+            visit_queue(c, cx);
         } else {
-            visit_schedule(c, f);
+            visit_schedule(c, cx);
         }
     }
     for (enum workflow_state state = 0; state < WORKFLOW_STATES && w->stage == WALK_COMPLETE; state++)
-        w->summary.workflows[state] = job_view_count_workflows(f, state);
+        w->summary.workflows[state] = job_view_count_workflows(cx, state);
 }
 
 static void begin_walk(struct job_census *c)

@@ -96,9 +96,9 @@ struct dead_cursor {
     struct dead_job_view job;
 };
 
-static void load_dead(struct family *f, struct dead_cursor *c)
+static void load_dead(struct op_context *cx, struct dead_cursor *c)
 {
-    c->has_job = job_view_dead(f, job_view_name_bytes(&c->queue->name), c->n_shown, &c->job);
+    c->has_job = job_view_dead(cx, job_view_name_bytes(&c->queue->name), c->n_shown, &c->job);
 }
 
 static json_t *dead_json(const struct panel *p, const struct dead_cursor *c)
@@ -109,13 +109,13 @@ static json_t *dead_json(const struct panel *p, const struct dead_cursor *c)
 }
 
 /* Merges the dead-letter lists. */
-static void read_dead(struct family *f, struct panel *p)
+static void read_dead(struct op_context *cx, struct panel *p)
 {
     struct dead_cursor cursors[CENSUS_RANKED_MAX];
     const struct census_ranking *dying = &p->summary->dying;
     for (size_t i = 0; i < dying->n; i++) {
         cursors[i] = (struct dead_cursor){.queue = &dying->top[i]};
-        load_dead(f, &cursors[i]);
+        load_dead(cx, &cursors[i]);
     }
     for (size_t n = 0; n < DEAD_SHOWN; n++) {
         struct dead_cursor *newest = NULL;
@@ -126,7 +126,7 @@ static void read_dead(struct family *f, struct panel *p)
             return;
         json_array_append_new(p->dead, dead_json(p, newest));
         newest->n_shown++;
-        load_dead(f, newest);
+        load_dead(cx, newest);
     }
 }
 
@@ -161,7 +161,7 @@ static json_t *workflow_json(const struct panel *p, const struct workflow_view *
 
 /* Takes the most recently changed run of each state in turn, so that many runs in one state hide no other state.
  * Stopped and running ones get more turns. */
-static void read_workflows(struct family *f, struct panel *p)
+static void read_workflows(struct op_context *cx, struct panel *p)
 {
     static const enum workflow_state turns[] = {WORKFLOW_STOPPED, WORKFLOW_STOPPED, WORKFLOW_STOPPED, WORKFLOW_RUNNING,
                                                 WORKFLOW_RUNNING, WORKFLOW_IDLE,    WORKFLOW_FAILED,  WORKFLOW_DONE,
@@ -174,7 +174,7 @@ static void read_workflows(struct family *f, struct panel *p)
     for (size_t round = 0; round < WORKFLOWS_SHOWN; round++) {
         for (size_t i = 0; i < sizeof turns / sizeof *turns && n < WORKFLOWS_SHOWN; i++) {
             uint64_t *revision = &revisions[turns[i]];
-            if (*revision == 0 || !job_view_recent_workflow(f, turns[i], revision, &w)) {
+            if (*revision == 0 || !job_view_recent_workflow(cx, turns[i], revision, &w)) {
                 *revision = 0;
                 continue;
             }
@@ -219,24 +219,24 @@ static json_t *schedule_json(const struct panel *p, const struct census_entry *e
     return schedule;
 }
 
-static void read_schedules(struct family *f, struct panel *p)
+static void read_schedules(struct op_context *cx, struct panel *p)
 {
     struct schedule_view s;
     const struct census_ranking *upcoming = &p->summary->upcoming;
     for (const struct census_entry *e = upcoming->top; e < upcoming->top + upcoming->n; e++)
-        if (job_view_schedule(f, job_view_name_bytes(&e->name), &s))
+        if (job_view_schedule(cx, job_view_name_bytes(&e->name), &s))
             json_array_append_new(p->schedules, schedule_json(p, e, &s));
 }
 
 /* ---- The panel ---- */
 
-static void read_all(struct family *f, void *ctx)
+static void read_all(struct op_context *cx, void *ctx)
 {
     struct panel *p = ctx;
-    p->time_ms = job_view_time_ms(f);
-    read_dead(f, p);
-    read_workflows(f, p);
-    read_schedules(f, p);
+    p->time_ms = job_view_time_ms(cx);
+    read_dead(cx, p);
+    read_workflows(cx, p);
+    read_schedules(cx, p);
 }
 
 json_t *panel_jobs(struct server *s)

@@ -25,7 +25,7 @@ void long_strings_note(struct script_run *run, size_t bytes)
 {
     if (bytes <= SHORT_BYTES)
         return;
-    work_add(&run->f->work, bytes / EQUAL_BYTES_A_UNIT);
+    work_add(&run->cx->work, bytes / EQUAL_BYTES_A_UNIT);
     if (bytes > run->longest_string)
         run->longest_string = bytes;
     if (long_strings_need_charging(run))
@@ -35,7 +35,7 @@ void long_strings_note(struct script_run *run, size_t bytes)
 static void charge(lua_State *L, int at, size_t bytes_a_unit)
 {
     size_t len = lua_type(L, at) == LUA_TSTRING ? lua_rawlen(L, at) : 0;
-    work_add(&script_of(L)->f->work, OPERATOR_WORK + len / bytes_a_unit);
+    work_add(&script_of(L)->cx->work, OPERATOR_WORK + len / bytes_a_unit);
     script_charge(L, 0);
 }
 
@@ -44,7 +44,7 @@ static void charge_order(lua_State *L, int at)
     size_t len = 0;
     const char *text = lua_type(L, at) == LUA_TSTRING ? lua_tolstring(L, at, &len) : "";
     for (const char *zero = text; (zero = memchr(zero, 0, len - (size_t)(zero - text))) != NULL; zero++)
-        work_add(&script_of(L)->f->work, ZERO_BYTE_WORK);
+        work_add(&script_of(L)->cx->work, ZERO_BYTE_WORK);
     charge(L, at, EQUAL_BYTES_A_UNIT);
 }
 

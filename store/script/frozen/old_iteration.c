@@ -15,7 +15,7 @@ void old_check_order(lua_State *L, bool all_have_order)
 {
     if (all_have_order)
         return;
-    if (script_of(L)->f->level >= LEVEL_THIRD)
+    if (script_of(L)->cx->level >= LEVEL_THIRD)
         luaL_error(L, "cannot iterate over a table with a key that is not a number, string or boolean");
     luaL_error(L, "a table with a key that is no number, string or boolean has no order to be walked in");
 }

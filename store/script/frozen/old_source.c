@@ -32,7 +32,7 @@ int old_source_load(lua_State *L, const char *source, size_t len, const char *na
     if (text.lua.failed)
         script_of(L)->stop = SCRIPT_STOP_SYSTEM;
     if (ok) {
-        work_add(&script_of(L)->f->work, text.lua.len * WORK_SOURCE_BYTE);
+        work_add(&script_of(L)->cx->work, text.lua.len * WORK_SOURCE_BYTE);
         rc = source_compile(L, buf_bytes(&text.lua), text.jumps, name); /* Raises nothing, so the text is freed. */
     }
     buf_release(&text.lua);

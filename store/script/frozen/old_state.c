@@ -22,17 +22,17 @@ static void on_instructions(lua_State *L, lua_Debug *ar)
     struct script_run *run = script_of(L);
     uint64_t step = (uint64_t)lua_gethookcount(L);
     run->instructions += step;
-    work_report(&run->f->work); /* Some instructions are much slower than what they are charged. */
+    work_report(&run->cx->work); /* Some instructions are much slower than what they are charged. */
     if (long_strings_need_charging(run))
         script_stop(L, SCRIPT_STOP_RERUN);
-    if (run->f->work.limit != 0)
+    if (run->cx->work.limit != 0)
         rates_charge_passed_values(L, step);
     script_charge(L, step);
 }
 
 void old_set_hook(lua_State *L)
 {
-    int step = script_of(L)->f->work.limit != 0 ? SCRIPT_SAMPLE_INSTRUCTIONS : SCRIPT_HOOK_INSTRUCTIONS;
+    int step = script_of(L)->cx->work.limit != 0 ? SCRIPT_SAMPLE_INSTRUCTIONS : SCRIPT_HOOK_INSTRUCTIONS;
     lua_sethook(L, on_instructions, LUA_MASKCOUNT, step);
 }
 
@@ -54,7 +54,7 @@ void *old_allocate(void *ctx, void *ptr, size_t old_size, size_t size)
     if (run->allocations == 0)
         run->first_block = memset(grown, 0, size);
     if (ptr == NULL && (old_size == LUA_TTABLE || old_size == LUA_TFUNCTION || old_size == LUA_TUSERDATA))
-        work_add(&run->f->work, RATE_OBJECT);
+        work_add(&run->cx->work, RATE_OBJECT);
     run->allocations++;
     return grown;
 }
@@ -63,7 +63,7 @@ void old_push_globals(lua_State *L)
 {
     lua_createtable(L, 0, 48);
     old_base_open(L);
-    if (script_of(L)->f->work.limit != 0)
+    if (script_of(L)->cx->work.limit != 0)
         rates_open(L);
     if (script_of(L)->strings == STRINGS_CHARGED)
         long_strings_open(L);
@@ -89,7 +89,7 @@ static int fill_and_compile(lua_State *L)
 
 bool old_state_open(struct script_run *run, struct opening *o)
 {
-    work_add(&run->f->work, WORK_SCRIPT);
+    work_add(&run->cx->work, WORK_SCRIPT);
     return state_create(run, NULL) && state_read_shebang(run, o) && state_protect(run, fill_and_compile, o, 0, 1);
 }
 
@@ -105,7 +105,7 @@ static uint64_t build_limit(const struct work *of_call, const struct state_reque
 /* The result must not depend on the call that happens to need the image, so the work has a meter of its own. */
 bool old_build_image(struct script_run *run, struct opening *o, struct script_image *ret)
 {
-    struct work *work = &run->f->work, of_call = *work;
+    struct work *work = &run->cx->work, of_call = *work;
     enum script_strings strings = run->strings;
     *work =
         (struct work){.done = WORK_SCRIPT, .limit = build_limit(&of_call, o->request), .observer = of_call.observer};
@@ -124,8 +124,8 @@ bool old_build_image(struct script_run *run, struct opening *o, struct script_im
  * and again. Otherwise each node compiles once. */
 void old_charge_image(struct script_run *run, const struct opening *o, const struct script_image *image)
 {
-    work_add(&run->f->work, o->request->is_resident ? image->jump_work : image->compile_work);
-    if (work_is_over_limit(&run->f->work))
+    work_add(&run->cx->work, o->request->is_resident ? image->jump_work : image->compile_work);
+    if (work_is_over_limit(&run->cx->work))
         run->stop = SCRIPT_STOP_WORK;
     else if (long_strings_need_charging(run))
         run->stop = SCRIPT_STOP_RERUN;
@@ -135,8 +135,8 @@ void old_charge_image(struct script_run *run, const struct opening *o, const str
 static bool try_seed(void)
 {
     alignas(max_align_t) uint8_t arena[PROBE_ARENA_BYTES];
-    struct family f = {0};
-    struct script_run run = {.f = &f, .heap = {.arena = arena, .limit = sizeof arena}};
+    struct op_context cx = {0};
+    struct script_run run = {.cx = &cx, .heap = {.arena = arena, .limit = sizeof arena}};
     bool is_seeded = lua_newstate(old_allocate, &run) != NULL;
     heap_release(&run.heap);
     return is_seeded;

@@ -51,7 +51,7 @@ void rates_note_key(lua_State *L, struct rates_walk *walk)
         walk->bytes += lua_rawlen(L, -1);
     }
     if (++walk->keys % REPORT_KEYS == 0)
-        work_report(&script_of(L)->f->work);
+        work_report(&script_of(L)->cx->work);
 }
 
 static uint64_t cache_misses(const struct rates_walk *walk)
@@ -65,7 +65,7 @@ void rates_charge_walk(lua_State *L, int at, const struct rates_walk *walk, bool
     if (compares)
         units += walk->keys * KEY_COMPARE_WORK + walk->bytes / KEY_BYTES_A_UNIT;
     rates_charge(L, units + cache_misses(walk) * CACHE_MISS_WORK);
-    work_report(&script_of(L)->f->work); /* The slots of removed keys take time too, and cannot be counted. */
+    work_report(&script_of(L)->cx->work); /* The slots of removed keys take time too, and cannot be counted. */
     sparse_tables_after_walk(L, at, walk->keys);
 }
 

@@ -32,7 +32,7 @@
  * on, their rates serve only as estimates of progress. */
 static inline void rates_charge(lua_State *L, uint64_t units)
 {
-    struct work *work = &script_of(L)->f->work;
+    struct work *work = &script_of(L)->cx->work;
     if (!script_is_frozen(L)) {
         limits_progress(L, units);
         return;

@@ -29,7 +29,7 @@ static void resize(lua_State *L, int at)
         set_key(L, at, key, false);
         set_key(L, at, colliding, false);
         if (key % REPORT_SLOTS == 0)
-            work_report(&run->f->work);
+            work_report(&run->cx->work);
     }
 }
 
@@ -37,7 +37,7 @@ void sparse_tables_after_walk(lua_State *L, int at, uint64_t keys)
 {
     struct script_run *run = script_of(L);
     bool can_collide = sizeof(void *) > sizeof(uint32_t);
-    if (!script_is_frozen(L) || !can_collide || run->f->work.limit == 0 || keys >= DENSE_KEYS)
+    if (!script_is_frozen(L) || !can_collide || run->cx->work.limit == 0 || keys >= DENSE_KEYS)
         return;
     if (script_chance(&run->resize_chance) % WALKS_A_RESIZE == 0)
         resize(L, lua_absindex(L, at));

@@ -15,7 +15,7 @@ void lib_raise_stop(lua_State *L, int status)
     if (status == LUA_ERRMEM && run->stop == SCRIPT_RUNS)
         run->stop = SCRIPT_STOP_MEMORY;
     if (status != LUA_OK) /* Lua scans the whole function to name a variable in a message. */
-        work_report(&run->f->work);
+        work_report(&run->cx->work);
     if (run->stop != SCRIPT_RUNS)
         script_stop(L, run->stop);
 }
@@ -82,7 +82,7 @@ static int handle_error(lua_State *L)
     struct script_run *run = script_of(L);
     if (run->stop != SCRIPT_RUNS)
         return 1;
-    work_report(&run->f->work);
+    work_report(&run->cx->work);
     if (!lua_isfunction(L, lua_upvalueindex(1))) {
         lua_pushliteral(L, "error in error handling");
         return 1;
@@ -269,7 +269,7 @@ static int lib_collectgarbage(lua_State *L)
 static int lib_clock(lua_State *L)
 {
     limits_progress(L, 100);
-    lua_pushnumber(L, (double)inputs_pass_number(script_of(L)->f, clock()) / CLOCKS_PER_SEC);
+    lua_pushnumber(L, (double)inputs_pass_number(script_of(L)->cx, clock()) / CLOCKS_PER_SEC);
     return 1;
 }
 

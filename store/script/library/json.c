@@ -310,7 +310,7 @@ static void take_string(lua_State *L, struct reader *r)
             luaL_error(L, "Expected value but found unexpected end of string at character %d",
                        (int)(r->at - r->start) + 1);
         if ((r->at - r->start) % JSON_REPORT_BYTES < 2)
-            work_report(&script_of(L)->f->work);
+            work_report(&script_of(L)->cx->work);
         char c = *r->at++;
         if (c == '"')
             break;

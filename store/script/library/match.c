@@ -16,7 +16,7 @@ static void set_up(lua_State *L, struct pattern *p, bool *ret_anchored)
     p->subject = luaL_checklstring(L, 1, &subject_len);
     p->source = luaL_checklstring(L, 2, &len);
     rates_charge(L, RATE_STRING_CALL + len / BYTES_A_STEP);
-    p->work = &script_of(L)->f->work;
+    p->work = &script_of(L)->cx->work;
     p->subject_end = p->subject + subject_len;
     p->source_end = p->source + len;
     *ret_anchored = len > 0 && *p->source == '^';

@@ -56,7 +56,7 @@ bool lib_key_before(lua_State *L, int a, int b)
     if (ta == LUA_TBOOLEAN)
         return !lua_toboolean(L, a) && lua_toboolean(L, b);
     if (ta != LUA_TSTRING) {
-        inputs_forbid_rerun(script_of(L)->f);
+        inputs_forbid_rerun(script_of(L)->cx);
         return (uintptr_t)lua_topointer(L, a) < (uintptr_t)lua_topointer(L, b);
     }
     size_t la, lb;
@@ -94,7 +94,7 @@ static void merge(lua_State *L, int from, int to, lua_Integer lo, lua_Integer mi
     lua_Integer i = lo, j = mid;
     for (lua_Integer k = lo; k < hi; k++) {
         if (k % REPORT_ELEMENTS == 0)
-            work_report(&script_of(L)->f->work);
+            work_report(&script_of(L)->cx->work);
         lua_rawgeti(L, from, i);
         lua_rawgeti(L, from, j < hi ? j : i);
         bool right = i >= mid || (j < hi && sort_before(L, lua_gettop(L), lua_gettop(L) - 1, compare));
@@ -182,7 +182,7 @@ void script_push_keys(lua_State *L, int at)
     bool is_array = all_positive_integers && highest == n;
     if (!is_array)
         rates_charge_sort(L, &walk, true);
-    struct work *work = &script_of(L)->f->work, before = *work;
+    struct work *work = &script_of(L)->cx->work, before = *work;
     if (!in_order)
         sort(L, keys, n, -1);
     if (is_array && script_is_frozen(L)) /* Another node's table may have had these in order. */

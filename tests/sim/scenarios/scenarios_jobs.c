@@ -111,11 +111,11 @@ void outage_during_attempt(void)
 WRAPPED(job_names_count);
 
 /* The queue "crowd" stands for the 10,000 queues that start the sweep, which would take too long to simulate. */
-uint64_t __wrap_job_names_count(struct family *f, enum job_kind kind)
+uint64_t __wrap_job_names_count(struct op_context *cx, enum job_kind kind)
 {
     bool is_crowded =
-        profile.scenarios && kind == JOB_KIND_QUEUE && jobs_record(f, kind, bytes_of_text("crowd")) != NULL;
-    return __real_job_names_count(f, kind) + (is_crowded ? QUEUES_MAX_AT_LEVEL_3 : 0);
+        profile.scenarios && kind == JOB_KIND_QUEUE && jobs_record(cx, kind, bytes_of_text("crowd")) != NULL;
+    return __real_job_names_count(cx, kind) + (is_crowded ? QUEUES_MAX_AT_LEVEL_3 : 0);
 }
 
 static bool has_queue(const char *name)

@@ -100,11 +100,11 @@ TEST(who_waits_is_served_by_its_own)
 /* Swaps databases 2 and 3, and returns the work. */
 static uint64_t swap_work(struct coord *f)
 {
-    struct family family = store_family(f->store, &f->out, f->clock_ms);
-    family.ready = &f->store->ready;
-    family_run(&family, &(struct command){.op = OP_SWAPDB, .nums = {2, 3}, .n_nums = 2});
-    wait_serve(&family);
-    return family.work.done;
+    struct op_context context = store_context(f->store, &f->out, f->clock_ms);
+    context.ready = &f->store->ready;
+    op_run(&context, &(struct command){.op = OP_SWAPDB, .nums = {2, 3}, .n_nums = 2});
+    wait_serve(&context);
+    return context.work.done;
 }
 
 TEST(a_swap_does_not_visit_ephemeral_keys)

@@ -101,12 +101,12 @@ static bool run_within(struct coord *f, const struct command *c, size_t limit)
 {
     if (c->op == OP_EVAL)
         return run_script_within(f, c, limit);
-    struct family family = store_family(f->store, &f->out, f->clock_ms);
-    family.ready = &f->store->ready;
-    footprint_begin(&family, 0);
-    family.footprint_max = limit;
+    struct op_context context = store_context(f->store, &f->out, f->clock_ms);
+    context.ready = &f->store->ready;
+    footprint_begin(&context, 0);
+    context.footprint_max = limit;
     f->out.len = 0;
-    family_run(&family, c);
+    op_run(&context, c);
     assert_int_equal(store_check_run(f->store, &f->out), 0);
     return f->out.base[0] != OUTCOME_REFUSAL;
 }

@@ -158,7 +158,7 @@ TEST(wrong_bytes_are_found)
 TEST(a_wrong_link_in_a_tree_is_found)
 {
     struct rows *saved = save(*state);
-    const struct row *root = parts_get(&(struct family){.rows = saved}, parts_of(rows_get(saved, "set", 3)).id, 1);
+    const struct row *root = parts_get(&(struct op_context){.rows = saved}, parts_of(rows_get(saved, "set", 3)).id, 1);
     corrupt(*state, root, 3 + 2 * root->value[1] + 8, 1); /* The count of the first link. */
     assert_violated(*state, saved, "a link has the totals of its child");
 }
@@ -179,11 +179,11 @@ TEST(a_missing_index_entry_of_a_queue_is_found)
                  {TREE_REST, KEY_BATCH, "a batch lists and counts"},
                  {TREE_REST, KEY_MEMBER, "a batch lists and counts"}};
     struct coord *f = *state;
-    struct family family = store_family(f->store, &f->out, f->clock_ms);
+    struct op_context context = store_context(f->store, &f->out, f->clock_ms);
     struct job_queue q;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct rows *saved = save(f);
-        job_queue_open(&family, text("q"), &q);
+        job_queue_open(&context, text("q"), &q);
         struct btree *t = &q.trees[cases[i].tree].tree;
         btree_delete_range(t, btree_rank(t, bytes_at(&cases[i].first_byte, 1), NULL), 1);
         job_queue_close(&q);
@@ -218,7 +218,7 @@ static const char *corrupt_records(int which, struct job_queue *q, struct workfl
         w->indexed.revision++;
         return "indexed under its latest change";
     case 7:
-        job_holds_remove(w->f, w->run.session, w->run.token);
+        job_holds_remove(w->cx, w->run.session, w->run.token);
         return "sessions hold exactly";
     default:
         return NULL;
@@ -228,13 +228,13 @@ static const char *corrupt_records(int which, struct job_queue *q, struct workfl
 TEST(wrong_records_are_found)
 {
     struct coord *f = *state;
-    struct family family = store_family(f->store, &f->out, f->clock_ms);
+    struct op_context context = store_context(f->store, &f->out, f->clock_ms);
     struct job_queue q;
     struct workflow w;
     for (int which = 0;; which++) {
         struct rows *saved = save(f);
-        job_queue_open(&family, text("q"), &q);
-        workflow_open(&family, text("w"), &w);
+        job_queue_open(&context, text("q"), &q);
+        workflow_open(&context, text("w"), &w);
         const char *violated = corrupt_records(which, &q, &w);
         if (violated == NULL) {
             rows_close(saved);

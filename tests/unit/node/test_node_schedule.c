@@ -492,9 +492,9 @@ TEST(the_numbers_of_schedules_and_claims_are_limited)
     set_time(f, NOON_S);
     run(f, "SCHEDULE SET s @daily q");
     run(f, "SCHEDULE DUE d 1000");
-    struct family family = store_family(f->store, &out, f->clock_ms);
+    struct op_context context = store_context(f->store, &out, f->clock_ms);
     struct job_tree names; /* Only the names are counted, and adding them in one go is much faster. */
-    job_tree_open_shared(&family, "names", true, &names);
+    job_tree_open_shared(&context, "names", true, &names);
     for (int i = 1; i < PERIOD_CLAIMS_MAX + SCHEDULES_MAX - 1; i++) {
         snprintf(name, sizeof name, "%c%06d", i < PERIOD_CLAIMS_MAX ? JOB_KIND_CLAIM : JOB_KIND_SCHEDULE, i);
         btree_put(&names.tree, bytes_of_text(name), bytes_of_text(""), NULL);

@@ -410,8 +410,8 @@ TEST(eval_evicts_only_its_own_unused_scripts)
     assert_string_equal(by_sha(f, "return(1001)"), "1001");
     assert_contains(by_sha(f, "return(1000)"), "NOSCRIPT");
     assert_contains(by_sha(f, "return(-4)"), "NOSCRIPT");
-    struct family family = store_family(f->store, &f->out, 0);
-    assert_int_equal(stored_count_permanent(&family), 2);
+    struct op_context context = store_context(f->store, &f->out, 0);
+    assert_int_equal(stored_count_permanent(&context), 2);
 }
 
 int main(void)

@@ -63,9 +63,9 @@ static void describe_holder(void *ctx, const char *limit, struct bytes user, uin
     buf_append(ctx, text, strlen(text));
 }
 
-static void describe_holders(struct family *f, void *ctx)
+static void describe_holders(struct op_context *cx, void *ctx)
 {
-    store_each_holder(f, describe_holder, ctx);
+    store_each_holder(cx, describe_holder, ctx);
 }
 
 static void assert_holders(struct coord *f, const char *expected)

@@ -60,7 +60,7 @@ static void assert_same_row(struct coord *f, struct coord *model, const char *ke
     assert_int_equal(found == NULL, expected == NULL);
     if (found == NULL || expected == NULL)
         return;
-    assert_true(bytes_equal(family_value(found), family_value(expected)));
+    assert_true(bytes_equal(row_bytes(found), row_bytes(expected)));
     assert_int_equal(found->type, expected->type);
     assert_int_equal(found->expire_ms, expected->expire_ms);
     assert_false(expected->patchable);
@@ -151,12 +151,12 @@ TEST(the_undo_log_of_a_patch_is_small)
     struct bytes key = bytes_of_text("s");
     make_large(f);
     uint64_t before = store_fingerprint(f->store);
-    struct family family = store_family(f->store, &f->out, f->clock_ms);
-    savepoint_begin(&savepoint, &family);
-    family_run(&family, &(struct command){.op = OP_SETBIT, .args = &key, .n_args = 1, .nums = {5, 1}, .n_nums = 2});
-    family_set_expiry(&family, key, row_of(f, "s"), family_expiry(&family, 1000, 1));
+    struct op_context context = store_context(f->store, &f->out, f->clock_ms);
+    savepoint_begin(&savepoint, &context);
+    op_run(&context, &(struct command){.op = OP_SETBIT, .args = &key, .n_args = 1, .nums = {5, 1}, .n_nums = 2});
+    key_set_expiry(&context, key, row_of(f, "s"), expiry_from_now(&context, 1000, 1));
     assert_in_range(savepoint.undo.len, 1, 200);
-    savepoint_end(&savepoint, &family, true);
+    savepoint_end(&savepoint, &context, true);
     assert_int_equal(store_fingerprint(f->store), before);
 }
 

@@ -10,7 +10,7 @@
 #include "node/server/commands/scripts.h"
 #include "node/settings/config.h"
 #include "store/base/little.h"
-#include "store/context/family.h"
+#include "store/context/op.h"
 #include "tests/fuzz/driver.h"
 #include "tests/fuzz/examples.h"
 #include "tests/support/leader_apply.h"
@@ -322,22 +322,22 @@ static uint64_t thread_cpu_ns(void)
     return (uint64_t)t.tv_sec * 1000000000 + (uint64_t)t.tv_nsec;
 }
 
-__typeof__(family_run) __real_family_run, __wrap_family_run;
-void __wrap_family_run(struct family *f, const struct command *c)
+__typeof__(op_run) __real_op_run, __wrap_op_run;
+void __wrap_op_run(struct op_context *cx, const struct command *c)
 {
-    size_t at = f->out->len;
-    bool is_outermost = f->command == NULL;
+    size_t at = cx->out->len;
+    bool is_outermost = cx->command == NULL;
     bool is_script = c->op == OP_EVAL || c->op == OP_EVAL_RO || c->op == OP_SCRIPT_LOAD;
     uint64_t began_ns = is_script ? thread_cpu_ns() : 0;
     if (is_outermost)
-        f->work.limit = f->work.done + REQUEST_WORK;
-    __real_family_run(f, c);
+        cx->work.limit = cx->work.done + REQUEST_WORK;
+    __real_op_run(cx, c);
     if (is_script) /* In the daemon, a timer adds the CPU time of a script to the meter. */
-        work_add(&f->work, (thread_cpu_ns() - began_ns) * WORK_A_US / 1000);
+        work_add(&cx->work, (thread_cpu_ns() - began_ns) * WORK_A_US / 1000);
     if (is_outermost) {
         /* The store charges the reply next. The undo log is an extra cost of the dry run. */
-        last_run.work = f->work.done + (f->out->len + rows_undo_bytes(f->rows)) / WORK_BYTES_A_UNIT;
-        last_run.has_succeeded = f->out->base[at] != OUTCOME_REFUSAL;
+        last_run.work = cx->work.done + (cx->out->len + rows_undo_bytes(cx->rows)) / WORK_BYTES_A_UNIT;
+        last_run.has_succeeded = cx->out->base[at] != OUTCOME_REFUSAL;
     }
 }
 

@@ -17,7 +17,7 @@ struct model {
     bool has[KEYS];
     uint16_t value_len[KEYS];
     uint8_t key[KEY_BYTES_MAX], value[VALUE_BYTES_MAX + KEYS];
-    struct family family;
+    struct op_context context;
     struct tree_value open;
 };
 
@@ -49,8 +49,8 @@ static struct model *model_new(struct coord *coord, size_t shared_len)
 /* The second tree, so that the first one stays empty and must still get its root. */
 static struct btree *open_tree(struct model *m, const char *key)
 {
-    m->family = store_family(m->coord->store, &m->coord->out, m->coord->clock_ms);
-    tree_value_open(&m->family, text(key), family_live(&m->family, text(key)), VALUE_STREAM, &m->open);
+    m->context = store_context(m->coord->store, &m->coord->out, m->coord->clock_ms);
+    tree_value_open(&m->context, text(key), key_find(&m->context, text(key)), VALUE_STREAM, &m->open);
     return &m->open.trees[1];
 }
 

@@ -32,7 +32,7 @@ struct bytes node_session_name(struct node *n, uint64_t session, char room[STORE
     return bytes_at(room, known ? len : 0);
 }
 
-bool node_inspect(struct node *n, void (*inspect)(struct family *f, void *ctx), void *ctx)
+bool node_inspect(struct node *n, void (*inspect)(struct op_context *cx, void *ctx), void *ctx)
 {
     return has_state(n) && went_well(n, store_inspect(n->cluster.store, node_clock_ms(n), inspect, ctx));
 }

@@ -11,6 +11,6 @@ bool node_locks_step(struct node *n, struct store_locks_walk *walk, size_t n_loc
 /* In room; empty when it is not known. */
 struct bytes node_session_name(struct node *n, uint64_t session, char room[STORE_SESSION_NAME_MAX]);
 /* As store_inspect(). False: the node has no usable state. */
-bool node_inspect(struct node *n, void (*inspect)(struct family *f, void *ctx), void *ctx);
+bool node_inspect(struct node *n, void (*inspect)(struct op_context *cx, void *ctx), void *ctx);
 /* For questions that read no rows. NULL: the node has no usable state. */
 const struct store *node_store_to_inspect(const struct node *n);
