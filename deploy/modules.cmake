@@ -32,6 +32,9 @@ module(store/coordination store/text store/codec store/rows store/context store/
 # named records with timers and trees; the cluster's Unix time
 module(store/records store/text store/codec store/rows store/context store/coordination)
 
+# the versions of keys: retention, reading the past, reverts
+module(store/versions store/text store/codec store/rows store/context store/coordination store/records)
+
 # job queues
 module(store/queues store/text store/codec store/rows store/context store/coordination store/records lib_xxhash)
 
@@ -44,10 +47,7 @@ module(store/workflows store/text store/codec store/rows store/context store/coo
 
 # across queues, schedules and workflows: dispatch, export, import
 module(store/jobs store/text store/codec store/rows store/context store/coordination store/records store/queues
-  store/schedules store/workflows lib_xxhash)
-
-# the versions of keys: retention, reading the past, reverts
-module(store/versions store/text store/codec store/rows store/context store/coordination store/records)
+  store/schedules store/workflows store/versions lib_xxhash)
 
 # the bytes under each prefix, and the users' quotas
 module(store/usage store/codec store/rows store/context store/coordination store/records store/queues)

@@ -13,13 +13,13 @@
 #include "store/apply_mark.h"
 #include "store/base/buf.h"
 #include "store/store_internal.h"
-#include "store/ops/blocking_ops.h"
 #include "store/jobs/job_dispatch.h"
 #include "store/records/job_holds.h"
 #include "store/jobs/job_owners.h"
 #include "store/records/job_time.h"
 #include "store/workflows/workflow_gaps.h"
 #include "store/workflows/workflow_locks.h"
+#include "store/coordination/job_hooks.h"
 #include "store/coordination/lock.h"
 #include "store/coordination/lock_absence.h"
 #include "store/ops/op_table.h"
@@ -235,17 +235,22 @@ const uint8_t *store_configuration(const struct store *s, size_t *ret_len, uint6
 
 /* ---- entries ---- */
 
-static const struct op_hooks hooks = {.wakeup_note = wakeup_note,
-                                      .job_holds_drop_session = job_holds_drop_session,
-                                      .job_holds_count = job_holds_count,
-                                      .workflow_lock_changed = workflow_lock_changed,
-                                      .workflow_gaps_set_last_holder = workflow_gaps_set_last_holder,
-                                      .versions_record = versions_record,
-                                      .versions_timer = versions_timer,
-                                      .jobs_supply = jobs_supply,
-                                      .blocking_zset_supply = blocking_zset_supply,
-                                      .blocking_group_supply = blocking_group_supply,
-                                      .job_owner = &job_owners};
+static const struct job_hooks job_hooks = {
+    .session_ended = job_holds_drop_session,
+    .count_held = job_holds_count,
+    .run_lock_changed = workflow_lock_changed,
+    .set_last_holder = workflow_gaps_set_last_holder,
+    .supply = jobs_supply,
+};
+
+static const struct op_hooks hooks = {
+    .ops = op_table,
+    .wake_waiters = wakeup_note,
+    .record_versions = versions_record,
+    .jobs = &job_hooks,
+    .job_owner = &job_owners,
+    .scripts = &script_ops,
+};
 
 /* NULL below feature level 5, and if memory runs out. */
 static struct versions *loaded_versions(struct store *s)
@@ -281,10 +286,8 @@ struct op_context store_context(struct store *s, struct outcome_buf *out, uint64
                                .change_bytes_max = BATCH_CHANGE_BYTES_MAX,
                                .work = {.observer = s->work_observer},
                                .keeps = &s->keeps,
-                               .ops = op_table,
                                .hooks = &hooks,
                                .versions = loaded_versions(s),
-                               .scripts = &script_ops,
                                .script_cache = &s->script_cache,
                                .host = s->script_host,
                                .script_node = s->script_node,

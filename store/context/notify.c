@@ -1,6 +1,7 @@
 /* notify.c - what a change of a key is called, by the command that makes it; and messages, which change nothing. */
 #include "store/codec/feed.h"
 #include "store/context/notify.h"
+#include "store/context/op_hooks.h"
 
 static const char *end_name(int64_t where, const char *head, const char *tail)
 {
@@ -27,7 +28,7 @@ const char *notify_name_move(const struct command *c, struct bytes key)
 
 static const char *event_name(const struct op_context *cx, const struct command *c, struct bytes key)
 {
-    const struct op_row *op = &cx->ops[c->op];
+    const struct op_row *op = &cx->hooks->ops[c->op];
     if (op->event_of != NULL)
         return op->event_of(c, key);
     return op->event != NULL ? op->event : "set";
@@ -38,7 +39,7 @@ const char *notify_event(const struct op_context *cx, struct bytes key, bool del
     const struct command *c = cx->command;
     if (c == NULL)
         return deletes ? "del" : "set";
-    if (!deletes || op_row_is(&cx->ops[c->op], TRAIT_ELEMENTS))
+    if (!deletes || op_row_is(&cx->hooks->ops[c->op], TRAIT_ELEMENTS))
         return event_name(cx, c, key);
     return c->op == OP_RENAME ? "rename_from" : c->op == OP_MOVE ? "move_from" : "del";
 }
@@ -65,7 +66,7 @@ static bool is_told_apart(const struct command *c)
 static void note(struct op_context *cx, const char *event, struct bytes key)
 {
     put(cx, FEED_CHANGE, cx->database, event, key,
-        is_told_apart(cx->command) || op_row_is(&cx->ops[cx->command->op], TRAIT_QUIET));
+        is_told_apart(cx->command) || op_row_is(&cx->hooks->ops[cx->command->op], TRAIT_QUIET));
 }
 
 /* The footprint is all that shows such an event to a dry run, which must record the command. */
@@ -131,7 +132,7 @@ void notify_delete(struct op_context *cx, struct bytes key, bool expired)
     const struct command *c = cx->command;
     if (cx->feed == NULL || c == NULL || ((c->op == OP_RENAME || c->op == OP_MOVE) && !expired))
         return;
-    if (!expired && op_row_is(&cx->ops[c->op], TRAIT_ELEMENTS))
+    if (!expired && op_row_is(&cx->hooks->ops[c->op], TRAIT_ELEMENTS))
         note(cx, event_name(cx, c, key), key);
     if (expired)
         put(cx, FEED_CHANGE, cx->database, "expired", key, false);

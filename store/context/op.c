@@ -3,6 +3,7 @@
  * change of expiry is told to `due`. When memory runs out in the middle of a command, out->failed is set, and the store
  * stops the node before anything of it is answered. */
 #include "store/text/glob.h"
+#include "store/context/op_hooks.h"
 #include "store/text/number.h"
 #include "store/context/notify.h"
 #include "store/context/parts.h"
@@ -85,7 +86,7 @@ static bool kind_fits(struct op_context *cx, const struct op_row *op, const stru
 
 static void run_checked(struct op_context *cx, const struct command *c)
 {
-    const struct op_row *op = &cx->ops[c->op];
+    const struct op_row *op = &cx->hooks->ops[c->op];
     if (op->run == NULL || (c->is_escaped && cx->level < LEVEL_FOURTH) || !op_row_accepts(op, c))
         op_refuse(cx, REFUSAL_UNKNOWN_COMMAND);
     else if (!kind_fits(cx, op, c))
@@ -119,7 +120,7 @@ void op_run(struct op_context *cx, const struct command *c)
     if (c->database != 0 && cx->ready != NULL)
         op_use_databases(cx);
     cx->command = c;
-    cx->all_or_nothing = cx->all_or_nothing || op_row_is(&cx->ops[c->op], TRAIT_ALL_OR_NOTHING);
+    cx->all_or_nothing = cx->all_or_nothing || op_row_is(&cx->hooks->ops[c->op], TRAIT_ALL_OR_NOTHING);
     bool is_from_script = outer != NULL && (outer->op == OP_EVAL || outer->op == OP_EVAL_RO);
     work_add(&cx->work, (uint64_t)c->n_args * (is_from_script ? WORK_SCRIPT_ARGUMENT : WORK_ARGUMENT));
     run_checked(cx, c);
@@ -132,7 +133,8 @@ bool op_run_nested(struct op_context *cx, struct bytes nested)
     size_t used = 0;
     struct command c = {0};
     int rc = command_decode(nested.base, nested.len, &c, &used);
-    bool sound = rc == 0 && used == nested.len && !op_row_is(&cx->ops[c.op], TRAIT_ALONE) && cx->depth < DEPTH_MAX;
+    bool sound =
+        rc == 0 && used == nested.len && !op_row_is(&cx->hooks->ops[c.op], TRAIT_ALONE) && cx->depth < DEPTH_MAX;
     cx->out->failed = cx->out->failed || rc == COMMAND_ENOMEM;
     if (sound) {
         cx->depth++;
@@ -199,7 +201,7 @@ static void remove_row(struct op_context *cx, enum space space, struct bytes key
     if (was_ephemeral)
         session_keys_detach(cx, space, key);
     if (was_stream && space_has_keys(space))
-        cx->hooks->wakeup_note(cx, key);
+        cx->hooks->wake_waiters(cx, key);
 }
 
 void key_expire(struct op_context *cx, struct bytes key, const struct row *old)
@@ -326,7 +328,7 @@ static bool may_wake(const struct op_context *cx, const struct row *old, enum va
 {
     bool is_stream = type == VALUE_STREAM || (old != NULL && old->type == VALUE_STREAM);
     return type == VALUE_ZSET ||
-           (is_stream && (cx->command == NULL || !op_row_is(&cx->ops[cx->command->op], TRAIT_QUIET)));
+           (is_stream && (cx->command == NULL || !op_row_is(&cx->hooks->ops[cx->command->op], TRAIT_QUIET)));
 }
 
 /* The note looks up rows, so the old row and the value, which may point into a row, are copied first. */
@@ -351,7 +353,7 @@ static void put_key(struct op_context *cx, struct bytes key, const struct row *o
     else
         write_row(cx, cx->keys, key, old, type, value, expiry, flags);
     if (wakes)
-        cx->hooks->wakeup_note(cx, key);
+        cx->hooks->wake_waiters(cx, key);
     if (!kept)
         parts_discard(cx, &gone);
 }

@@ -62,22 +62,6 @@ struct caller {
     uint64_t created;    /* Distinguishes the user from a deleted one of the same name (struct user). */
 };
 
-/* The calls from lower modules of the store to higher ones. store_context() supplies them, so that the modules do not
- * depend on each other in a cycle. The headers of the functions with these names have their contracts. */
-struct op_hooks {
-    void (*wakeup_note)(struct op_context *cx, struct bytes key);
-    void (*job_holds_drop_session)(struct op_context *cx, uint64_t session, struct bytes name);
-    uint64_t (*job_holds_count)(struct op_context *cx, uint64_t session);
-    void (*workflow_lock_changed)(struct op_context *cx, struct bytes run);
-    void (*workflow_gaps_set_last_holder)(struct op_context *cx, struct bytes lock, struct bytes run);
-    void (*versions_record)(struct op_context *cx);
-    void (*versions_timer)(struct op_context *cx, struct bytes row_key);
-    uint64_t (*jobs_supply)(struct op_context *cx, struct bytes topic);
-    uint64_t (*blocking_zset_supply)(struct op_context *cx, struct bytes key);
-    uint64_t (*blocking_group_supply)(struct op_context *cx, struct bytes key, struct bytes group);
-    const struct job_owner *job_owner;
-};
-
 /* The state of a read whose scripts may turn out to need the log (store/trial.h). */
 enum trial {
     TRIAL_NONE,
@@ -125,9 +109,7 @@ struct op_context {
     struct feed *feed;             /* NULL: nobody listens */
     const struct command *command; /* The one that runs, of those nested the innermost. */
     const struct command *guard;   /* The GUARD that it is nested in, or NULL. */
-    const struct op_row *ops;      /* The table of ops, by opcode. */
     const struct op_hooks *hooks;
-    const struct script_ops *scripts;
     struct script_cache *script_cache;
     const struct script_host *host;        /* What scripts need to be told; NULL: there are no scripts */
     const struct script_node *script_node; /* May be NULL. */

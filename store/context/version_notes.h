@@ -4,6 +4,7 @@
  * Its changes are therefore noted in memory, and store/versions/ stores them as versions when the op has ended. */
 #pragma once
 #include "store/context/version_rules.h"
+#include "store/context/op_hooks.h"
 
 struct version_note {
     unsigned database;
@@ -24,7 +25,7 @@ bool version_notes_next(const struct versions *v, size_t *at, struct version_not
 static inline void version_notes_record(struct op_context *cx)
 {
     if (cx->versions != NULL && cx->versions->notes.len > 0)
-        cx->hooks->versions_record(cx);
+        cx->hooks->record_versions(cx);
 }
 
 /* For an op that changes every step-th of its arguments. False: the versions would exceed the limit on changes, and the

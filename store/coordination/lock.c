@@ -5,6 +5,7 @@
  * leader proposes the removal of the others when their rows expire.
  * Invariant: a session is listed with exactly the locks in which it has a record (session_own, session_disown). */
 #include "store/coordination/lock.h"
+#include "store/coordination/job_hooks.h"
 #include "store/text/number.h"
 #include "store/coordination/lock_rows.h"
 #include "store/coordination/session.h"
@@ -30,7 +31,7 @@ static void disown_if_last(struct op_context *cx, const struct lock *l, uint64_t
 static void notify_run(struct op_context *cx, const struct lock_record *r)
 {
     if ((r->flags & RECORD_OF_RUN) != 0 && !lock_record_expired(cx, r))
-        cx->hooks->workflow_lock_changed(cx, lock_record_owner(r));
+        cx->hooks->jobs->run_lock_changed(cx, lock_record_owner(r));
 }
 
 /* The client of an absent request has not learned of its grant. */
@@ -540,7 +541,7 @@ static void lock_break(struct op_context *cx, const struct command *c)
     uint32_t n = l.n_holders;
     for (struct lock_record r; lock_last_holder(cx, &l, &r);) {
         if ((r.flags & RECORD_OF_RUN) != 0)
-            cx->hooks->workflow_gaps_set_last_holder(cx, l.name, lock_record_owner(&r));
+            cx->hooks->jobs->set_last_holder(cx, l.name, lock_record_owner(&r));
         take_out(cx, &l, &r, STORE_LOCK_WITHDRAWN);
     }
     if (n > 0) {

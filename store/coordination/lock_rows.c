@@ -20,6 +20,7 @@
 #include "store/coordination/lock_rows.h"
 #include "store/base/little.h"
 #include "store/codec/level.h"
+#include "store/coordination/job_hooks.h"
 #include <assert.h>
 #include <string.h>
 #include <xxhash.h>
@@ -439,7 +440,7 @@ void lock_add(struct op_context *cx, struct lock *l, const struct lock_record *r
     else
         l->records[lock_n_records(l)] = *r;
     if (r->holds)
-        cx->hooks->workflow_gaps_set_last_holder(cx, l->name, bytes_of_text(""));
+        cx->hooks->jobs->set_last_holder(cx, l->name, bytes_of_text(""));
     count_in(l, r);
 }
 
@@ -455,7 +456,7 @@ void lock_update(struct op_context *cx, struct lock *l, const struct lock_record
 void lock_promote(struct op_context *cx, struct lock *l, struct lock_record *r)
 {
     assert(!r->holds);
-    cx->hooks->workflow_gaps_set_last_holder(cx, l->name, bytes_of_text(""));
+    cx->hooks->jobs->set_last_holder(cx, l->name, bytes_of_text(""));
     count_out(l, r);
     r->holds = true;
     if (lock_record_has_entries(r)) {

@@ -18,6 +18,7 @@
  * Whether a session is over only OP_SESSION_EXPIRED decides; a due one that is renewed before that lives on. */
 #include "store/coordination/session.h"
 #include "store/base/little.h"
+#include "store/coordination/job_hooks.h"
 #include "store/text/number.h"
 #include "store/coordination/holdings.h"
 #include "store/coordination/lock.h"
@@ -271,7 +272,7 @@ static void session_end(struct op_context *cx, struct bytes key, const struct ro
         lock_drop_session(cx, lock_at(at), (uint64_t)id);
     wait_drop_session(cx, (uint64_t)id);
     session_keys_expire(cx, (uint64_t)id);
-    cx->hooks->job_holds_drop_session(cx, (uint64_t)id, bytes_at(name, s.name.len));
+    cx->hooks->jobs->session_ended(cx, (uint64_t)id, bytes_at(name, s.name.len));
     free(locks);
 }
 
@@ -770,7 +771,7 @@ static void session_info(struct op_context *cx, const struct command *c)
     if (shows_keys)
         outcome_int_field(cx->out, "keys", (int64_t)session_keys_count(cx, id));
     if (shows_jobs)
-        outcome_int_field(cx->out, "jobs", (int64_t)cx->hooks->job_holds_count(cx, id));
+        outcome_int_field(cx->out, "jobs", (int64_t)cx->hooks->jobs->count_held(cx, id));
     put_user(cx, user_name_bytes(&user));
 }
 

@@ -2,6 +2,7 @@
  * user writes the default user's row, too: so that is there if any is, and its version is that of them all. */
 #include "store/coordination/users.h"
 #include "store/base/little.h"
+#include "store/context/op_hooks.h"
 #include "store/coordination/rotation.h"
 #include "store/coordination/session_kill.h"
 #include <xxhash.h>
@@ -98,7 +99,7 @@ bool users_admit(struct op_context *cx, const struct command *c)
 {
     struct user u;
     enum refusal why;
-    cx->caller = (struct caller){.is_client = !op_row_is(&cx->ops[c->op], TRAIT_NO_USER)};
+    cx->caller = (struct caller){.is_client = !op_row_is(&cx->hooks->ops[c->op], TRAIT_NO_USER)};
     if (!cx->caller.is_client || (c->stamp.len == 0 && rows_total(cx->rows, SPACE_USERS).count == 0))
         return true;
     struct bytes stamp = stamp_or_default(c->stamp), name = user_stamp_name(stamp);

@@ -13,8 +13,10 @@
 #include "store/coordination/wakeup.h"
 #include "store/base/little.h"
 #include "store/base/share.h"
+#include "store/coordination/job_hooks.h"
 #include "store/coordination/users.h"
 #include "store/coordination/wait_names.h"
+#include "store/types/stream_group.h"
 #include <stdlib.h>
 #include <xxhash.h>
 
@@ -158,13 +160,28 @@ void wakeup_join(struct op_context *cx, const struct wait *want, uint64_t token,
 
 /* ---- Waking ---- */
 
+static uint64_t zset_supply(struct op_context *cx, struct bytes key)
+{
+    const struct row *row = key_find(cx, key);
+    return row != NULL && row->type == VALUE_ZSET ? parts_head_read(row->value).n : 0;
+}
+
+uint64_t wakeup_group_supply(struct op_context *cx, struct bytes key, struct bytes group)
+{
+    struct stream s;
+    struct stream_group g;
+    if (!stream_find(cx, key, &s) || !stream_group_find(&s, group, &g))
+        return WAKEUP_EVERYBODY;
+    return stream_length(&s) - stream_count_through(&s, g.last_id);
+}
+
 uint64_t wakeup_supply(struct op_context *cx, const struct waiter *w, struct bytes key)
 {
     if (w->kind == WAIT_FOR_JOBS)
-        return cx->hooks->jobs_supply(cx, key);
+        return cx->hooks->jobs->supply(cx, key);
     if (w->kind == WAIT_FOR_ZSET)
-        return cx->hooks->blocking_zset_supply(cx, key);
-    return cx->hooks->blocking_group_supply(cx, key, tail_of(w).group);
+        return zset_supply(cx, key);
+    return wakeup_group_supply(cx, key, tail_of(w).group);
 }
 
 /* The waiter is not loaded: one with many long keys would be copied once for each of them. */
@@ -172,16 +189,16 @@ static uint64_t supply_for_queue(struct op_context *cx, struct bytes key, uint64
 {
     struct waiter first;
     if (id == ID_JOBS)
-        return cx->hooks->jobs_supply(cx, key);
+        return cx->hooks->jobs->supply(cx, key);
     if ((id & ID_GROUP) == 0)
-        return cx->hooks->blocking_zset_supply(cx, key);
+        return zset_supply(cx, key);
     const struct row *row = waiter_row(cx->rows, first_token);
     if (row == NULL)
         return 0; /* A read has failed, and the store stops. */
     waiter_parse(row_bytes(row), first_token, &first);
     work_add(&cx->work, (uint64_t)first.n_keys * WORK_ELEMENT);
     struct bytes group = op_scratch_copy(cx, SCRATCH_WAITER, tail_of(&first).group);
-    return cx->out->failed ? 0 : cx->hooks->blocking_group_supply(cx, key, group);
+    return cx->out->failed ? 0 : wakeup_group_supply(cx, key, group);
 }
 
 static void wake(struct op_context *cx, uint64_t token)

@@ -19,6 +19,8 @@ void wakeup_note(struct op_context *cx, struct bytes key);
 void wakeup_note_all(struct op_context *cx, unsigned database);
 /* The command is done: wakes the waiters of the keys that were noted. */
 void wakeup_serve(struct op_context *cx);
+/* The number of entries that a consumer group has not read. WAKEUP_EVERYBODY: the stream or the group is missing. */
+uint64_t wakeup_group_supply(struct op_context *cx, struct bytes key, struct bytes group);
 /* Calls `each` with the command of every waiter of the topic, in their order. */
 void wakeup_each_of_topic(struct op_context *cx, struct bytes topic, void (*each)(void *ctx, const struct command *c),
                           void *ctx);

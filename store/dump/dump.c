@@ -1,6 +1,7 @@
 /* dump.c - keys come straight from SQLite; values with parts are read by the code that serves them, through a small
  * cache of its own. */
 #include "store/dump/dump.h"
+#include "store/context/op_hooks.h"
 #include "store/coordination/lock_rows.h"
 #include "store/coordination/rotation.h"
 #include "store/coordination/session.h"

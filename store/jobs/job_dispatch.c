@@ -10,6 +10,7 @@
 #include "store/schedules/period_claims.h"
 #include "store/schedules/schedule.h"
 #include "store/schedules/time_corrections.h"
+#include "store/versions/retention.h"
 #include "store/workflows/workflow_ops.h"
 #include "store/workflows/workflow_timer.h"
 
@@ -54,7 +55,7 @@ static void run_timer(struct op_context *cx, struct bytes key, const struct row 
             job_time_timer(cx);
         break;
     default:
-        cx->hooks->versions_timer(cx, key);
+        versions_timer(cx, key);
     }
     cx->caller = caller;
 }

@@ -23,12 +23,6 @@ static bool begins_to_wait(struct op_context *cx, size_t mark)
 
 /* ---- Sorted sets ---- */
 
-uint64_t blocking_zset_supply(struct op_context *cx, struct bytes key)
-{
-    const struct row *row = key_find(cx, key);
-    return row != NULL && row->type == VALUE_ZSET ? parts_head_read(row->value).n : 0;
-}
-
 static void pop_one(struct op_context *cx, const struct command *c)
 {
     for (uint32_t i = 0; i < c->n_args; i++) {
@@ -65,31 +59,13 @@ static void blocking_op_zpop(struct op_context *cx, const struct command *c)
 
 /* ---- XREADGROUP ---- */
 
-static bool open_stream(struct op_context *cx, struct bytes key, struct stream *ret)
-{
-    const struct row *row = key_find(cx, key);
-    if (row == NULL || row->type != VALUE_STREAM)
-        return false;
-    stream_open(cx, key, row, ret);
-    return true;
-}
-
-uint64_t blocking_group_supply(struct op_context *cx, struct bytes key, struct bytes group)
-{
-    struct stream s;
-    struct stream_group g;
-    if (!open_stream(cx, key, &s) || !stream_group_find(&s, group, &g))
-        return WAKEUP_EVERYBODY;
-    return stream_length(&s) - stream_count_through(&s, g.last_id);
-}
-
 /* The ID arguments follow the keys. */
 static bool finds_nothing(struct op_context *cx, const struct wait *want)
 {
     struct stream_id first;
     for (uint32_t i = 0; i < want->n_keys; i++)
         if (stream_read_group_wants_pending(want->keys[want->n_keys + i], &first) ||
-            blocking_group_supply(cx, want->keys[i], want->group) > 0)
+            wakeup_group_supply(cx, want->keys[i], want->group) > 0)
             return false;
     return true;
 }
@@ -147,7 +123,7 @@ static void reply_first_question(struct op_context *cx, const struct command *c,
         struct stream s;
         struct stream_id id;
         if (!stream_id_read(given[n + i], &id))
-            id = open_stream(cx, given[i], &s) ? s.last_id : STREAM_ID_MIN;
+            id = stream_find(cx, given[i], &s) ? s.last_id : STREAM_ID_MIN;
         args[i] = given[i];
         args[n + i] = bytes_at(text, stream_id_write(text, id));
     }
@@ -176,7 +152,7 @@ static uint64_t count_portion(struct op_context *cx, struct bytes key, struct by
     struct stream s;
     struct stream_entry entry;
     struct stream_id id;
-    if (!stream_id_read(after, &id) || !open_stream(cx, key, &s))
+    if (!stream_id_read(after, &id) || !stream_find(cx, key, &s))
         return 0;
     uint64_t first = stream_count_through(&s, id), n = 0;
     for (size_t bytes = 0; n < max && op_step(cx, WORK_ELEMENT) && stream_at(&s, first + n, &entry); n++) {
@@ -211,7 +187,7 @@ static void blocking_op_read_again(struct op_context *cx, const struct command *
 static void blocking_op_newest(struct op_context *cx, const struct command *c)
 {
     struct stream s;
-    bool has_entries = open_stream(cx, c->args[0], &s) && stream_length(&s) > 0;
+    bool has_entries = stream_find(cx, c->args[0], &s) && stream_length(&s) > 0;
     stream_reply_id(cx->out, has_entries ? stream_id_at(&s, stream_length(&s) - 1) : STREAM_ID_MIN);
 }
 

@@ -6,6 +6,7 @@
 #include "store/ops/op_table.h"
 #include "store/codec/job_args.h"
 #include "store/context/op.h"
+#include "store/context/op_hooks.h"
 #include "store/ops/breaker.h"
 #include <assert.h>
 
@@ -24,17 +25,17 @@ static void reject(struct op_context *cx, const struct command *c)
 
 static void script_run(struct op_context *cx, const struct command *c)
 {
-    cx->scripts->run(cx, c);
+    cx->hooks->scripts->run(cx, c);
 }
 
 static void script_flush(struct op_context *cx, const struct command *c)
 {
-    cx->scripts->flush(cx, c);
+    cx->hooks->scripts->flush(cx, c);
 }
 
 static void script_exists(struct op_context *cx, const struct command *c)
 {
-    cx->scripts->exists(cx, c);
+    cx->hooks->scripts->exists(cx, c);
 }
 
 static const struct op_row own_ops[] = {

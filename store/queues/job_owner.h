@@ -7,6 +7,7 @@
  * The job's queue is open during a call, so an owner must not open that queue again. No function replies, and each invalidates borrowed rows. */
 #pragma once
 #include "store/queues/job_queue.h"
+#include "store/context/op_hooks.h"
 
 #define JOB_OWNER_RECHECK_MS 3600000 /* How often retention examines a job or an owner that the other still needs. */
 

@@ -28,6 +28,15 @@ void stream_open(struct op_context *cx, struct bytes key, const struct row *row,
     ret->names.is_loaded = false;
 }
 
+bool stream_find(struct op_context *cx, struct bytes key, struct stream *ret)
+{
+    const struct row *row = key_find(cx, key);
+    if (row == NULL || row->type != VALUE_STREAM)
+        return false;
+    stream_open(cx, key, row, ret);
+    return true;
+}
+
 void stream_close(struct stream *s)
 {
     uint8_t *meta = s->value.meta;

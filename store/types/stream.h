@@ -45,6 +45,8 @@ struct stream_entry {
 
 /* row: the live row of the key, a stream, or NULL for a new stream. Set value.changed to create an empty stream. */
 void stream_open(struct op_context *cx, struct bytes key, const struct row *row, struct stream *ret);
+/* Opens the stream of a key. False: the key is missing or has another type. */
+bool stream_find(struct op_context *cx, struct bytes key, struct stream *ret);
 void stream_close(struct stream *s);
 
 static inline uint64_t stream_length(const struct stream *s)
