@@ -12,7 +12,7 @@ size_t recording_room(const struct recording *r)
 /* The undo log of a dry run takes back even a half-done command, so it is enough to reject the command. */
 void recording_reject_without_memory(struct recording *r, struct op_context *cx)
 {
-    struct effects *e = cx->effects;
+    struct effects *e = cx->scripts->effects;
     bool has_failed = cx->out->failed || e->recorded.failed;
     size_t bytes = e->command.len + e->recorded.len + EFFECTS_HEAD_BYTES;
     if (e->n_scripts == 0 || r->entry->failed || (!has_failed && buf_reserve(r->entry, bytes)))

@@ -288,10 +288,12 @@ struct op_context store_context(struct store *s, struct outcome_buf *out, uint64
                                .keeps = &s->keeps,
                                .hooks = &hooks,
                                .versions = loaded_versions(s),
-                               .script_cache = &s->script_cache,
-                               .host = s->script_host,
-                               .script_node = s->script_node,
                                .out = out};
+}
+
+struct script_context store_script_context(struct store *s)
+{
+    return (struct script_context){.cache = &s->script_cache, .host = s->script_host, .node = s->script_node};
 }
 
 /* What went wrong while commands ran, if anything did. */
@@ -435,22 +437,23 @@ static int answer_read(struct store *s, const uint8_t *command, size_t len, uint
     if (rc != 0)
         return store_err_from_command(rc); /* One bad request, not a damaged store. */
     struct op_context cx = store_context(s, ret, now_ms);
+    struct script_context scripts = store_script_context(s);
+    cx.scripts = &scripts;
     cx.work.limit = work_limit;
     read_timer_watch_work(s, &cx.work);
     cx.change_bytes_max = s->change_bytes_max;
-    cx.script_time = store_follow_script_time(s, &s->read_time);
+    scripts.time = store_follow_script_time(s, &s->read_time);
     cx.rereads = rereads_begin(&s->rereads, s->cache_bytes);
     s->commands++;
-    cx.trial = (s->command.flags & CMD_TRIAL) != 0 && cx.level >= LEVEL_FIFTH && trial_key(&s->command) != 0
-                   ? TRIAL_RUNS
-                   : TRIAL_NONE;
-    if (op_is_write(s->command.op) && cx.trial == TRIAL_NONE)
+    if ((s->command.flags & CMD_TRIAL) != 0 && cx.level >= LEVEL_FIFTH && trial_key(&s->command) != 0)
+        scripts.trial = TRIAL_RUNS;
+    if (op_is_write(s->command.op) && scripts.trial == TRIAL_NONE)
         outcome_refusal(ret, REFUSAL_UNKNOWN_COMMAND, NULL, 0);
     else if (is_admitted || users_admit(&cx, &s->command))
         op_run(&cx, &s->command);
-    if (cx.trial > TRIAL_RUNS) {
+    if (scripts.trial > TRIAL_RUNS) {
         ret->len = at;
-        outcome_refusal(ret, REFUSAL_NEEDS_LOG, &(uint8_t){cx.trial}, 1);
+        outcome_refusal(ret, REFUSAL_NEEDS_LOG, &(uint8_t){scripts.trial}, 1);
     }
     if (was_intact && ret->failed)
         refuse_for_memory(ret, at, cx.level);

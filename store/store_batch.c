@@ -51,6 +51,7 @@ struct batch_run {
     enum batch_state state;
     const struct batch_header *header;
     struct op_context context;
+    struct script_context scripts;
     struct recording *recording; /* NULL unless this is a new batch in a dry run. */
     bool has_budget, is_paused;
     size_t bytes;     /* The footprints, replies and effects so far. */
@@ -151,7 +152,7 @@ static enum batch_state prepare(struct store *s, struct batch_run *b)
 {
     struct op_context *cx = &b->context;
     bool has_script = cx->level >= LEVEL_FOURTH && (s->command.op == OP_EFFECTS || effects_has_script(b->command));
-    cx->effects = has_script ? &s->effects : NULL;
+    b->scripts.effects = has_script ? &s->effects : NULL;
     if (b->is_paused && (has_script || op_may_be_heavy(op_inside(b->command.base, b->command.len))))
         return BATCH_CUT_BEFORE;
     if (b->recording != NULL && b->command.len > recording_room(b->recording))
@@ -204,7 +205,7 @@ static size_t record(struct store *s, struct batch_run *b)
 {
     if (b->recording == NULL)
         return b->command.len;
-    return recording_add(b->recording, b->context.effects, &s->command, b->command);
+    return recording_add(b->recording, b->scripts.effects, &s->command, b->command);
 }
 
 static void run_with_scripts(struct store *s, struct batch_run *b)
@@ -227,7 +228,7 @@ static bool is_over_budget(const struct batch_run *b)
 static enum batch_state run_prepared(struct store *s, struct batch_run *b)
 {
     struct op_context *cx = &b->context;
-    bool has_script = cx->effects != NULL;
+    bool has_script = b->scripts.effects != NULL;
     apply_mark_command(s->mark, b->position, b->header->node, &s->command);
     store_report_mark(s);
     if (has_script)
@@ -305,7 +306,7 @@ static int fail_for_hash_seed(struct store *s)
 static int end_batch(struct store *s, struct batch_run *b)
 {
     struct op_context *cx = &b->context;
-    if (cx->lacks_hash_seed)
+    if (b->scripts.lacks_hash_seed)
         return fail_for_hash_seed(s);
     if (b->state == BATCH_FAILED)
         return store_check_run(s, cx->out);
@@ -363,16 +364,18 @@ int store_run_batch(struct store *s, struct bytes batch, const struct batch_head
     struct batch_run b = {.state = BATCH_BETWEEN,
                           .header = h,
                           .context = context_of_batch(s, h, out),
+                          .scripts = store_script_context(s),
                           .recording = recording,
                           .has_budget = has_budget,
                           .is_paused = has_budget && store_is_paused(s),
                           .bytes_max = STORE_ENTRY_BYTES_MAX,
                           .rest = commands_of(batch),
                           .original_rest = commands_of(s->original)};
+    b.context.scripts = &b.scripts;
     if (recording != NULL) {
         const struct script_node *node = s->script_node;
-        b.context.script_time = store_follow_script_time(s, &s->dry_run_time);
-        b.context.wall_us = node != NULL && node->wall_us != NULL ? node->wall_us(node->ctx) : 0;
+        b.scripts.time = store_follow_script_time(s, &s->dry_run_time);
+        b.scripts.wall_us = node != NULL && node->wall_us != NULL ? node->wall_us(node->ctx) : 0;
     }
     if (has_restarted) {
         wait_drop_node(&b.context, h->node, h->start);

@@ -163,6 +163,7 @@ void store_build_key_index(struct store *s);
 
 /* The context in which a command runs against the current state. */
 struct op_context store_context(struct store *s, struct outcome_buf *out, uint64_t now_ms);
+struct script_context store_script_context(struct store *s);
 /* Returns 0, or the error that occurred while commands ran. An error is fatal for the store. */
 int store_check_run(struct store *s, const struct outcome_buf *out);
 

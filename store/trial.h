@@ -4,7 +4,7 @@
  * write, or to call TIME, the trial ends with REFUSAL_NEEDS_LOG. It has changed nothing, and the origin sends the
  * command to the log instead (node/server/requests/trials.h). */
 #pragma once
-#include "store/context/op.h"
+#include "store/script/script_context.h"
 #include "store/store.h"
 
 static inline bool trial_may_hold_script(enum command_op op)

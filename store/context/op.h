@@ -10,17 +10,10 @@
 #include "store/rows/rows.h"
 
 struct due; /* due.h: what is due when */
-struct effects;
 struct feed;
 struct invariants;
 struct rereads;
-struct script_cache;
-struct script_host;
 struct budget;
-struct script_inputs;
-struct script_node;
-struct script_time;
-struct script_ops;
 struct versions;
 struct wait_ready; /* wait.h: lists that have got elements */
 
@@ -62,14 +55,6 @@ struct caller {
     uint64_t created;    /* Distinguishes the user from a deleted one of the same name (struct user). */
 };
 
-/* The state of a read whose scripts may turn out to need the log (store/trial.h). */
-enum trial {
-    TRIAL_NONE,
-    TRIAL_RUNS,
-    TRIAL_STORES, /* Ended: a script is not stored yet. Its next call may need no log. */
-    TRIAL_WRITES, /* Ended: a script was about to write, or to ask for the time or about the leader. */
-};
-
 /* What a command may see and use while it runs. */
 struct op_context {
     struct rows *rows;
@@ -95,7 +80,6 @@ struct op_context {
     unsigned depth;                     /* How many commands this one is nested in. */
     size_t grown;                       /* Bytes that the commands of this one made of few: see footprint_may_grow(). */
     size_t footprint_max;               /* footprint.h; 0: no limit. */
-    bool lacks_hash_seed;               /* The cause of `out->failed`: see script_can_seed_lua(). */
     bool must_roll_back;                /* The limit was exceeded after the current savepoint. */
     uint64_t cost;                      /* What the commands and scripts of this one have taken so far: see cost.h. */
     struct work work;                   /* What the command has actually done so far. */
@@ -110,16 +94,9 @@ struct op_context {
     const struct command *command; /* The one that runs, of those nested the innermost. */
     const struct command *guard;   /* The GUARD that it is nested in, or NULL. */
     const struct op_hooks *hooks;
-    struct script_cache *script_cache;
-    const struct script_host *host;        /* What scripts need to be told; NULL: there are no scripts */
-    const struct script_node *script_node; /* May be NULL. */
-    struct script_time *script_time;       /* For TIME in scripts, */
-    uint64_t wall_us;                      /* with the wall clock at now_ms. 0: unknown. */
-    struct script_inputs *script_inputs;   /* Of the running script. NULL: they are not noted. */
-    struct budget *budget;                 /* Of the running script, or NULL. */
-    struct versions *versions;             /* NULL below feature level 5. */
-    enum trial trial;
-    struct effects *effects; /* Of a command of the log that has scripts, from feature level 4. Otherwise NULL. */
+    struct budget *budget;          /* Of the running script, or NULL. */
+    struct versions *versions;      /* NULL below feature level 5. */
+    struct script_context *scripts; /* NULL where no script can run. */
     struct outcome_buf *out; /* `failed` after a command: memory ran out in it, the state may be half changed: stop */
 };
 

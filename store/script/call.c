@@ -123,7 +123,7 @@ static void push_refusal(lua_State *L, const struct outcome *o)
     char text[SCRIPT_ERROR_MAX];
     const struct op_context *cx = script_of(L)->cx;
     rates_charge(L, RATE_ERROR);
-    cx->host->words(o, cx->level, text);
+    cx->scripts->host->words(o, cx->level, text);
     script_push_error(L, text);
 }
 
@@ -202,23 +202,23 @@ static bool take_arg(lua_State *L, int at, struct bytes *ret)
 static void end_trial(lua_State *L)
 {
     struct script_run *run = script_of(L);
-    if (run->cx->trial == TRIAL_NONE)
+    if (run->cx->scripts->trial == TRIAL_NONE)
         return;
-    run->cx->trial = TRIAL_WRITES;
+    run->cx->scripts->trial = TRIAL_WRITES;
     script_stop(L, SCRIPT_STOP_TRIAL);
 }
 
 static uint64_t next_time(const struct script_run *run)
 {
     struct op_context *cx = run->cx;
-    const struct script_node *node = cx->script_node;
-    if (cx->effects == NULL && cx->wall_us == 0 && node != NULL && node->wall_us != NULL)
-        cx->wall_us = node->wall_us(node->ctx);
-    bool is_unknown = cx->wall_us == 0 && cx->script_time->last_us == 0;
-    uint64_t us =
-        script_time_next(cx->script_time, cx->now_ms, is_unknown ? (uint64_t)run->wall_ms * 1000 : cx->wall_us);
-    if (cx->effects != NULL && cx->level >= LEVEL_FIFTH)
-        cx->effects->time = *cx->script_time;
+    const struct script_node *node = cx->scripts->node;
+    if (cx->scripts->effects == NULL && cx->scripts->wall_us == 0 && node != NULL && node->wall_us != NULL)
+        cx->scripts->wall_us = node->wall_us(node->ctx);
+    bool is_unknown = cx->scripts->wall_us == 0 && cx->scripts->time->last_us == 0;
+    uint64_t us = script_time_next(cx->scripts->time, cx->now_ms,
+                                   is_unknown ? (uint64_t)run->wall_ms * 1000 : cx->scripts->wall_us);
+    if (cx->scripts->effects != NULL && cx->level >= LEVEL_FIFTH)
+        cx->scripts->effects->time = *cx->scripts->time;
     return us;
 }
 
@@ -300,7 +300,7 @@ static size_t args_bytes(const struct bytes *args, size_t n)
 /* The state machine replies 0 to PUBLISH in a script. From level 4, the script may learn more than the state knows. */
 static void count_subscribers(struct script_run *run)
 {
-    const struct script_node *node = run->cx->script_node;
+    const struct script_node *node = run->cx->scripts->node;
     const struct command *c = &run->command;
     if ((c->op != OP_PUBLISH && c->op != OP_SPUBLISH) || run->level < LEVEL_FOURTH || node == NULL ||
         run->out.base[0] != OUTCOME_INT)
@@ -318,7 +318,7 @@ static void run_encoded(lua_State *L, struct script_run *run)
         end_trial(L);
     if (run->lacks_space && op_adds_data(&run->command))
         script_stop(L, SCRIPT_STOP_SPACE);
-    const struct effects *e = run->cx->effects;
+    const struct effects *e = run->cx->scripts->effects;
     if (e != NULL && e->is_recording && e->recorded.len + run->encoded.len > e->quota_room &&
         op_adds_data(&run->command))
         script_stop(L, SCRIPT_STOP_QUOTA);
@@ -328,7 +328,7 @@ static void run_encoded(lua_State *L, struct script_run *run)
     bool at_once = run->cx->at_once;
     run->cx->out = &run->out;
     run->cx->at_once = true;
-    if (run->cx->effects != NULL || inputs_is_rerun(run->cx))
+    if (run->cx->scripts->effects != NULL || inputs_is_rerun(run->cx))
         effects_run(run->cx, &run->command, buf_bytes(&run->encoded));
     else
         op_run(run->cx, &run->command);
@@ -352,7 +352,7 @@ static void run_encoded(lua_State *L, struct script_run *run)
 
 static bool ask_node(lua_State *L, struct script_run *run, const struct bytes *args, size_t n)
 {
-    const struct script_node *node = run->cx->script_node;
+    const struct script_node *node = run->cx->scripts->node;
     end_trial(L);
     run->out.len = 0;
     if (node == NULL || !node->ask(node->ctx, run->cx->caller.rights, args, n, &run->out))
@@ -380,7 +380,7 @@ static const char *prepare(lua_State *L, struct script_run *run, const struct by
     bool writes = false;
     size_t used;
     run->encoded.len = 0;
-    enum script_verdict verdict = run->cx->host->encode(&r, &run->encoded, &writes, error);
+    enum script_verdict verdict = run->cx->scripts->host->encode(&r, &run->encoded, &writes, error);
     if (run->encoded.failed)
         script_stop(L, SCRIPT_STOP_SYSTEM);
     if (verdict == SCRIPT_ASKS_NODE)
@@ -414,7 +414,7 @@ static const char *forbids(lua_State *L, const struct bytes *args, size_t n)
     script_charge(L, n * cx->caller.rights.len / CALL_BYTES_A_STEP);
     struct slice slice = {report_and_check_limit, cx, .length_us = 1, .begun_us = 1};
     glob_use_slice(&slice);
-    const char *why = cx->host->forbids(cx->caller.rights, args, n, script_of(L)->level);
+    const char *why = cx->scripts->host->forbids(cx->caller.rights, args, n, script_of(L)->level);
     glob_use_slice(NULL);
     if (slice.is_over)
         script_charge(L, 1); /* Stops the script. */
@@ -429,7 +429,7 @@ int script_acl_check_cmd(lua_State *L)
     struct bytes *args = n > 0 ? lua_newuserdatauv(L, (size_t)n * sizeof *args, 0) : NULL;
     for (int i = 1; i <= n; i++)
         luaL_argcheck(L, take_arg(L, i, &args[i - 1]), i, "a string or a number is expected");
-    if (checks_name && (n == 0 || !run->cx->host->has_command(args[0], run->level)))
+    if (checks_name && (n == 0 || !run->cx->scripts->host->has_command(args[0], run->level)))
         return command_failed(L, true, "ERR Invalid command passed to redis.acl_check_cmd()");
     lua_pushboolean(L, n == 0 || !is_restricted || forbids(L, args, (size_t)n) == NULL);
     return 1;
@@ -439,7 +439,7 @@ int script_acl_check_cmd(lua_State *L)
 static int reject_command(lua_State *L, bool raise, const struct bytes *args, size_t n, const char *why)
 {
     struct script_run *run = script_of(L);
-    const struct script_host *host = run->cx->host;
+    const struct script_host *host = run->cx->scripts->host;
     if (run->level >= LEVEL_THIRD && n > 0 && host->changes_jobs != NULL && host->changes_jobs(args, n))
         run->cx->all_or_nothing = true;
     return command_failed(L, raise, why);

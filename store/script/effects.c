@@ -153,7 +153,7 @@ static int decode_whole(struct bytes command, struct command *c)
 
 int effects_begin_recording(struct op_context *cx, struct bytes command, size_t room, struct command *c)
 {
-    struct effects *e = cx->effects;
+    struct effects *e = cx->scripts->effects;
     e->is_recording = true;
     e->blocked_sha[0] = '\0';
     e->revision = *cx->revision;
@@ -193,8 +193,8 @@ static void add_field(struct buf *b, struct bytes field)
 void effects_reject(struct op_context *cx, const char *error)
 {
     outcome_refusal(cx->out, REFUSAL_TEXT, error, strlen(error));
-    if (cx->effects != NULL)
-        cx->effects->rejection = error;
+    if (cx->scripts->effects != NULL)
+        cx->scripts->effects->rejection = error;
 }
 
 /* The record has the most work that a command can have, so that other clients get their turn after it. */
@@ -269,7 +269,7 @@ static int decode_script(struct effects *e, const struct command *placeholder)
 
 const struct command *effects_open_record(struct op_context *cx, const struct command *placeholder)
 {
-    struct effects *e = cx->effects;
+    struct effects *e = cx->scripts->effects;
     int rc = decode_script(e, placeholder);
     e->record_at = e->recorded.len;
     e->work_before = cx->work.done;
@@ -290,7 +290,7 @@ static uint64_t state_sum(const struct op_context *cx)
 
 void effects_run(struct op_context *cx, const struct command *c, struct bytes encoded)
 {
-    struct effects *e = cx->effects;
+    struct effects *e = cx->scripts->effects;
     uint8_t work[4];
     if (!op_is_write(c->op)) {
         op_run(cx, c);
@@ -326,7 +326,7 @@ void effects_reserve(struct effects *e, size_t bytes)
 
 void effects_drop_writes(struct op_context *cx)
 {
-    struct effects *e = cx->effects;
+    struct effects *e = cx->scripts->effects;
     e->recorded.len = e->record_at + RECORD_HEAD_BYTES;
     cx->ready->lists.len = e->ready_before.lists.len;
     cx->ready->wakeups.len = e->ready_before.wakeups.len;
@@ -334,7 +334,7 @@ void effects_drop_writes(struct op_context *cx)
 
 static bool omits_reply(const struct op_context *cx, size_t len)
 {
-    const struct script_inputs *inputs = cx->script_inputs;
+    const struct script_inputs *inputs = cx->scripts->inputs;
     if (inputs == NULL || inputs->noted.full || inputs->noted.failed)
         return false;
     return len > inputs->noted.len + LOGGED_REPLY_BYTES_MAX &&
@@ -343,13 +343,13 @@ static bool omits_reply(const struct op_context *cx, size_t len)
 
 static void add_reply(struct op_context *cx, struct bytes reply)
 {
-    struct buf *b = &cx->effects->recorded;
+    struct buf *b = &cx->scripts->effects->recorded;
     uint8_t head[4 + OMITTED_AT_INPUTS] = {0};
     if (!omits_reply(cx, reply.len)) {
         add_field(b, reply);
         return;
     }
-    const struct outcome_buf *inputs = &cx->script_inputs->noted;
+    const struct outcome_buf *inputs = &cx->scripts->inputs->noted;
     little_put_u32(head, (uint32_t)(OMITTED_AT_INPUTS + inputs->len));
     little_put_u32(head + 4 + OMITTED_AT_LEN, (uint32_t)reply.len);
     little_put_u64(head + 4 + OMITTED_AT_HASH, XXH3_64bits(reply.base, reply.len));
@@ -359,7 +359,7 @@ static void add_reply(struct op_context *cx, struct bytes reply)
 
 void effects_close_record(struct op_context *cx, struct bytes stored_change, size_t reply_at)
 {
-    struct effects *e = cx->effects;
+    struct effects *e = cx->scripts->effects;
     if (cx->out->failed || e->recorded.failed) {
         cx->out->failed = true;
         return;
@@ -419,7 +419,7 @@ static bool take_record(struct bytes *from, unsigned level, struct record *ret)
 const struct command *effects_find_rerun(struct op_context *cx, const struct command *placeholder,
                                          struct bytes *ret_inputs)
 {
-    struct effects *e = cx->effects;
+    struct effects *e = cx->scripts->effects;
     struct bytes records = e->records;
     struct record r;
     if (e->original.len == 0 || !take_record(&records, cx->level, &r) || r.omitted_len == 0)
@@ -440,7 +440,7 @@ static void put_reply(struct op_context *cx, const struct record *r, size_t at)
         outcome_append(out, r->reply.base, r->reply.len);
         return;
     }
-    cx->effects->has_omitted = true;
+    cx->scripts->effects->has_omitted = true;
     if (out->len - at == r->omitted_len &&
         XXH3_64bits(out->base + at, r->omitted_len) == little_u64(r->reply.base + OMITTED_AT_HASH))
         return;
@@ -450,7 +450,7 @@ static void put_reply(struct op_context *cx, const struct record *r, size_t at)
 
 static bool replay_write(struct op_context *cx, struct bytes *writes)
 {
-    struct effects *e = cx->effects;
+    struct effects *e = cx->scripts->effects;
     size_t used;
     const uint8_t *work = take(writes, 4);
     int rc = work != NULL ? command_decode(writes->base, writes->len, &e->decoded, &used) : COMMAND_EMALFORMED;
@@ -467,7 +467,7 @@ static bool replay_write(struct op_context *cx, struct bytes *writes)
 /* The savepoint is also needed when all goes well, because writes measure its undo log. */
 static bool replay_writes(struct op_context *cx, const struct record *r)
 {
-    struct effects *e = cx->effects;
+    struct effects *e = cx->scripts->effects;
     struct outcome_buf *out = cx->out;
     struct savepoint savepoint;
     bool at_once = cx->at_once, ok = true;
@@ -489,7 +489,7 @@ static bool replay_writes(struct op_context *cx, const struct record *r)
 
 void effects_replay(struct op_context *cx, size_t reply_at)
 {
-    struct effects *e = cx->effects;
+    struct effects *e = cx->scripts->effects;
     struct record r;
     e->work_before = cx->work.done;
     if (!take_record(&e->records, cx->level, &r) || !replay_writes(cx, &r)) {

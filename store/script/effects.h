@@ -22,9 +22,9 @@
  * A write can depend on the meters of work and footprint, so a replay sets them to what the dry run has seen.
  * The revisions and the hash only detect faults: a node whose state differs still applies the effects, as the others do. */
 #pragma once
-#include "store/context/op.h"
 #include "store/coordination/wait.h"
 #include "store/script/script.h"
+#include "store/script/script_context.h"
 #include "store/script/script_time.h"
 
 /* The scripts of one command of the log. Zero-initialize. */
@@ -78,12 +78,12 @@ void effects_end_recording(struct effects *e, struct command *c, struct buf *bat
  * matches the log, so no further command may be recorded. */
 void effects_reject(struct op_context *cx, const char *error);
 
-/* ---- One script. cx->effects is not NULL. ---- */
+/* ---- One script. cx->scripts->effects is not NULL. ---- */
 
 /* Starts a record, and returns the script that the placeholder stands for. NULL: an error has been replied. */
 const struct command *effects_open_record(struct op_context *cx, const struct command *placeholder);
 /* Runs a command of the script, and records it if it has changed something or sent an event. A rerun, for which
- * cx->effects is NULL, records nothing. */
+ * cx->scripts->effects is NULL, records nothing. */
 void effects_run(struct op_context *cx, const struct command *c, struct bytes encoded);
 /* The size of the current record, and how many more bytes the log entry has room for. */
 size_t effects_record_bytes(const struct effects *e);

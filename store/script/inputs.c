@@ -11,13 +11,13 @@ static struct bytes take(struct script_inputs *inputs)
 void inputs_pass(struct op_context *cx, struct outcome_buf *value)
 {
     if (inputs_is_rerun(cx)) {
-        struct bytes noted = take(cx->script_inputs);
+        struct bytes noted = take(cx->scripts->inputs);
         if (noted.len == 0)
             return;
         value->len = 0;
         outcome_append(value, noted.base, noted.len);
-    } else if (cx->script_inputs != NULL) {
-        outcome_append(&cx->script_inputs->noted, value->base, value->len);
+    } else if (cx->scripts->inputs != NULL) {
+        outcome_append(&cx->scripts->inputs->noted, value->base, value->len);
     }
 }
 
@@ -25,16 +25,16 @@ int64_t inputs_pass_number(struct op_context *cx, int64_t n)
 {
     struct outcome o;
     if (inputs_is_rerun(cx)) {
-        struct bytes noted = take(cx->script_inputs);
+        struct bytes noted = take(cx->scripts->inputs);
         return outcome_next(noted.base, noted.len, &o) > 0 && o.tag == OUTCOME_INT ? o.n : n;
     }
-    if (cx->script_inputs != NULL)
-        outcome_int(&cx->script_inputs->noted, n);
+    if (cx->scripts->inputs != NULL)
+        outcome_int(&cx->scripts->inputs->noted, n);
     return n;
 }
 
 void inputs_forbid_rerun(struct op_context *cx)
 {
-    if (cx->script_inputs != NULL)
-        cx->script_inputs->noted.full = true;
+    if (cx->scripts->inputs != NULL)
+        cx->scripts->inputs->noted.full = true;
 }

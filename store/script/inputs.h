@@ -2,7 +2,7 @@
  * counts of PUBLISH. A dry run notes these inputs, so that another node can run the script again and get the same
  * reply (effects.h). */
 #pragma once
-#include "store/context/op.h"
+#include "store/script/script_context.h"
 
 #define SCRIPT_INPUTS_BYTES_MAX (64u << 10)
 
@@ -20,5 +20,5 @@ void inputs_forbid_rerun(struct op_context *cx);
 
 static inline bool inputs_is_rerun(const struct op_context *cx)
 {
-    return cx->script_inputs != NULL && cx->script_inputs->is_rerun;
+    return cx->scripts->inputs != NULL && cx->scripts->inputs->is_rerun;
 }

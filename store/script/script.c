@@ -50,7 +50,7 @@ void script_charge(lua_State *L, uint64_t cost)
 
 enum script_stop script_check_effects(const struct script_run *run, size_t more_bytes)
 {
-    const struct effects *e = run->cx->effects;
+    const struct effects *e = run->cx->scripts->effects;
     if (e == NULL)
         return SCRIPT_RUNS;
     if (run->lacks_space && effects_record_bytes(e) + more_bytes > NO_SPACE_RECORD_BYTES_MAX)
@@ -61,7 +61,7 @@ enum script_stop script_check_effects(const struct script_run *run, size_t more_
 /* When the script has ended, Lua's memory is freed, and the record and the reply are each copied once. */
 bool script_has_budget(struct script_run *run, size_t more)
 {
-    const struct effects *e = run->cx->effects;
+    const struct effects *e = run->cx->scripts->effects;
     size_t results = run->reply->len + (e != NULL ? e->recorded.len : 0);
     size_t temporary = run->bytes + run->scratch.cap + run->encoded.cap + run->out.cap;
     run->budget.script_bytes = results + (temporary > results ? temporary : results);
@@ -132,7 +132,7 @@ struct timer {
  * that limit on a slow machine or with cold data thus keeps working. */
 static uint64_t timer_work(const struct timer *t)
 {
-    const struct script_node *node = t->cx->script_node;
+    const struct script_node *node = t->cx->scripts->node;
     uint64_t counted = t->cx->work.done - t->work_before,
              cpu = node->cpu_work(node->ctx) / (inputs_is_rerun(t->cx) ? RERUN_TIME_FACTOR : 1);
     uint64_t earned = (SCRIPT_TIME_FACTOR_MAX - 1) * (counted < WORK_COMMAND_MAX ? counted : WORK_COMMAND_MAX);
@@ -147,7 +147,7 @@ static void on_progress(void *ctx)
     if (t->observer.progress != NULL)
         t->observer.progress(t->observer.ctx);
     uint64_t timed = timer_work(t);
-    if (timed <= work->limit && t->cx->script_node->is_stalled(t->cx->script_node->ctx)) {
+    if (timed <= work->limit && t->cx->scripts->node->is_stalled(t->cx->scripts->node->ctx)) {
         t->is_stalled = true;
         timed = work->limit + 1;
     }
@@ -344,7 +344,7 @@ static void run_compiled(struct script_run *run)
         run->stop = script_check_effects(run, rc == LUA_OK ? out->len - at : 0);
     bool rolls_back = run->stop != SCRIPT_RUNS || (rc != LUA_OK && cx->all_or_nothing) || inputs_is_rerun(cx);
     savepoint_end(&run->savepoint, cx, rolls_back);
-    if (rolls_back && cx->effects != NULL)
+    if (rolls_back && cx->scripts->effects != NULL)
         effects_drop_writes(cx);
     if (rc == LUA_OK && run->stop == SCRIPT_RUNS)
         return;
@@ -380,7 +380,7 @@ static bool find_source(struct op_context *cx, const struct command *c, struct s
     }
     if (!by_sha && has_images)
         work_add(&cx->work, source->text.len / WORK_SHA_BYTES_A_UNIT);
-    bool all_fit = cx->level >= LEVEL_FOURTH || (has_images && script_cache_fits_stored(cx->script_cache, cx->rows));
+    bool all_fit = cx->level >= LEVEL_FOURTH || (has_images && script_cache_fits_stored(cx->scripts->cache, cx->rows));
     const struct row *row = !by_sha || sha_from(c->args[0], source->sha) ? stored_find(cx, source->sha) : NULL;
     if (by_sha && row == NULL) {
         refuse(cx, "NOSCRIPT No matching script. Please use EVAL.");
@@ -414,16 +414,16 @@ static bool store_source(struct script_run *run, const struct command *c, struct
 {
     struct op_context *cx = run->cx;
     bool loads = c->op == OP_SCRIPT_LOAD;
-    if (cx->effects == NULL)
+    if (cx->scripts->effects == NULL)
         return stored_add_old(cx, run->sha, c->args[0], loads ? SCRIPT_KEPT_MAX : SCRIPT_KEPT_BY_EVAL_MAX);
     if (!loads)
         stored_plan_eval(cx, run->sha, c->args[0], change);
     bool ok = !loads || stored_plan_load(cx, run->sha, c->args[0], change);
-    if (change->len > effects_room(cx->effects)) {
+    if (change->len > effects_room(cx->scripts->effects)) {
         run->stop = SCRIPT_STOP_EFFECTS;
         change->len = 0;
     }
-    effects_reserve(cx->effects, change->len);
+    effects_reserve(cx->scripts->effects, change->len);
     return ok;
 }
 
@@ -435,7 +435,7 @@ static bool run_once(struct op_context *cx, const struct command *c, const struc
     run_init(&run, cx, c, request->source.sha);
     run.strings = strings;
     if (run_open(&run, request)) {
-        bool may_store = c->op != OP_EVAL_RO && cx->trial == TRIAL_NONE && !inputs_is_rerun(cx);
+        bool may_store = c->op != OP_EVAL_RO && cx->scripts->trial == TRIAL_NONE && !inputs_is_rerun(cx);
         bool is_stored = may_store && store_source(&run, c, change);
         if (run.stop != SCRIPT_RUNS)
             refuse_stopped(&run);
@@ -466,8 +466,8 @@ static bool find_sha(const struct command *c, char ret[SCRIPT_SHA_LEN + 1])
 
 int script_reject_blocked(struct op_context *cx, struct command *c)
 {
-    const struct script_node *node = cx->script_node;
-    struct effects *e = cx->effects;
+    const struct script_node *node = cx->scripts->node;
+    struct effects *e = cx->scripts->effects;
     char sha[SCRIPT_SHA_LEN + 1];
     size_t used, n = node != NULL && node->is_blocked(node->ctx, NULL) ? e->n_scripts : 0;
     for (size_t i = 0; i < n; i++) {
@@ -483,9 +483,9 @@ int script_reject_blocked(struct op_context *cx, struct command *c)
 static void run_timed(struct op_context *cx, const struct command *c, const struct state_request *request,
                       struct buf *change)
 {
-    const struct script_node *node = cx->script_node;
+    const struct script_node *node = cx->scripts->node;
     struct timer timer = {.cx = cx, .observer = cx->work.observer, .work_before = cx->work.done};
-    if (cx->effects == NULL && !inputs_is_rerun(cx) && node->is_blocked(node->ctx, request->source.sha)) {
+    if (cx->scripts->effects == NULL && !inputs_is_rerun(cx) && node->is_blocked(node->ctx, request->source.sha)) {
         refuse_blocked(cx, request->source.sha);
         return;
     }
@@ -514,7 +514,7 @@ static void refuse_without_seed(struct op_context *cx)
 {
     bool is_in_log = cx->ready != NULL;
     refuse(cx, SCRIPT_ERROR_NO_SEED);
-    cx->lacks_hash_seed = is_in_log;
+    cx->scripts->lacks_hash_seed = is_in_log;
     cx->out->failed |= is_in_log;
 }
 
@@ -522,12 +522,12 @@ static void refuse_without_seed(struct op_context *cx)
 static bool has_trial_ended(struct op_context *cx, const struct command *c, const struct state_request *request)
 {
     struct buf change = {0};
-    if (cx->trial == TRIAL_RUNS && c->op == OP_EVAL)
+    if (cx->scripts->trial == TRIAL_RUNS && c->op == OP_EVAL)
         stored_plan_eval(cx, request->source.sha, c->args[0], &change);
     if (change.len > 0)
-        cx->trial = TRIAL_STORES;
+        cx->scripts->trial = TRIAL_STORES;
     buf_release(&change);
-    return cx->trial > TRIAL_RUNS;
+    return cx->scripts->trial > TRIAL_RUNS;
 }
 
 /* `change` gets the planned change of the stored scripts in a dry run. */
@@ -535,7 +535,7 @@ static void run_script(struct op_context *cx, const struct command *c, struct bu
 {
     struct state_request request = {0};
     bool runs = c->op != OP_SCRIPT_LOAD, watches_strings = runs && cx->work.limit != 0 && cx->level < LEVEL_FOURTH;
-    if (runs && (cx->host == NULL || !read_arguments(c, &request))) {
+    if (runs && (cx->scripts->host == NULL || !read_arguments(c, &request))) {
         op_refuse(cx, REFUSAL_UNKNOWN_COMMAND);
         return;
     }
@@ -545,7 +545,7 @@ static void run_script(struct op_context *cx, const struct command *c, struct bu
         refuse_without_seed(cx);
     else if (has_trial_ended(cx, c, &request))
         outcome_nil(cx->out);
-    else if (cx->level >= LEVEL_FOURTH && cx->script_node != NULL)
+    else if (cx->level >= LEVEL_FOURTH && cx->scripts->node != NULL)
         run_timed(cx, c, &request, change);
     else if (run_once(cx, c, &request, watches_strings ? STRINGS_WATCHED : STRINGS_FREE, change) &&
              find_source(cx, c, &request))
@@ -557,15 +557,15 @@ static void record_script(struct op_context *cx, const struct command *placehold
     struct buf change = {0};
     struct script_inputs inputs = {.noted.bound = SCRIPT_INPUTS_BYTES_MAX};
     size_t at = cx->out->len;
-    cx->script_inputs = cx->level >= LEVEL_FIFTH ? &inputs : NULL;
+    cx->scripts->inputs = cx->level >= LEVEL_FIFTH ? &inputs : NULL;
     const struct command *c = effects_open_record(cx, placeholder);
-    if (c != NULL && cx->effects->blocked_sha[0] != '\0')
-        refuse_blocked(cx, cx->effects->blocked_sha);
+    if (c != NULL && cx->scripts->effects->blocked_sha[0] != '\0')
+        refuse_blocked(cx, cx->scripts->effects->blocked_sha);
     else if (c != NULL)
         run_script(cx, c, &change);
     cx->out->failed = cx->out->failed || change.failed;
     effects_close_record(cx, buf_bytes(&change), at);
-    cx->script_inputs = NULL;
+    cx->scripts->inputs = NULL;
     outcome_buf_release(&inputs.noted);
     buf_release(&change);
 }
@@ -575,14 +575,16 @@ static void rerun_script(const struct op_context *cx, const struct command *c, s
 {
     struct script_inputs inputs = {.is_rerun = true, .left = noted};
     struct wait_ready ready = {0};
+    struct script_context scripts = *cx->scripts;
     struct op_context rerun = *cx;
     size_t footprint = rows_footprint(cx->rows);
-    rerun.effects = NULL;
+    scripts.effects = NULL;
+    scripts.inputs = &inputs;
+    rerun.scripts = &scripts;
     rerun.due = NULL;
     rerun.feed = NULL;
     rerun.changed = NULL;
     rerun.ready = &ready;
-    rerun.script_inputs = &inputs;
     run_script(&rerun, c, NULL);
     rows_footprint_set(cx->rows, footprint);
     wait_ready_release(&ready);
@@ -601,9 +603,9 @@ static void replay_script(struct op_context *cx, const struct command *placehold
 static void script_run(struct op_context *cx, const struct command *c)
 {
     bool is_in_log = cx->ready != NULL;
-    if (cx->effects != NULL && cx->effects->is_recording)
+    if (cx->scripts->effects != NULL && cx->scripts->effects->is_recording)
         record_script(cx, c);
-    else if (cx->effects != NULL)
+    else if (cx->scripts->effects != NULL)
         replay_script(cx, c);
     else if (is_in_log && cx->level >= LEVEL_FOURTH)
         op_refuse(cx, REFUSAL_UNKNOWN_COMMAND);
@@ -621,7 +623,7 @@ static void script_flush(struct op_context *cx, const struct command *c)
         rows_clear_in(cx->rows, SPACE_SCRIPTS);
         holdings_remove_all(cx, HOLDING_SCRIPTS);
     }
-    script_cache_release(cx->script_cache);
+    script_cache_release(cx->scripts->cache);
     outcome_ok(cx->out);
 }
 

@@ -6,6 +6,7 @@
 #include "store/context/savepoint.h"
 #include "store/script/heap.h"
 #include "store/script/script.h"
+#include "store/script/script_context.h"
 #include "store/script/watchdog.h"
 #include <lauxlib.h>
 #include <lua.h>

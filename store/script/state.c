@@ -238,7 +238,7 @@ bool state_build_image(struct script_run *run, struct opening *o, struct script_
 {
     bool collects = run->collects;
     run->collects = true;
-    bool ok = compile_to_bytecode(run, o) && state_create(run, script_cache_arena(run->cx->script_cache)) &&
+    bool ok = compile_to_bytecode(run, o) && state_create(run, script_cache_arena(run->cx->scripts->cache)) &&
               state_protect(run, fill_and_load, o, 0, 2);
     *ret = (struct script_image){.memory = bytes_at(run->heap.arena, run->heap.used),
                                  .state = run->L,
@@ -251,7 +251,7 @@ bool state_build_image(struct script_run *run, struct opening *o, struct script_
 
 static void restore_image(struct script_run *run, const struct script_image *image)
 {
-    uint8_t *arena = memcpy(script_cache_arena(run->cx->script_cache), image->memory.base, image->memory.len);
+    uint8_t *arena = memcpy(script_cache_arena(run->cx->scripts->cache), image->memory.base, image->memory.len);
     run->heap = (struct heap){.arena = arena, .used = image->memory.len, .limit = SCRIPT_ARENA_BYTES};
     run->allocations = 2; /* The hash seed has been set. */
     run->bytes = image->counted_bytes;
@@ -279,7 +279,7 @@ static bool start_image(struct script_run *run, struct opening *o, const struct 
 
 static bool open_image(struct script_run *run, struct opening *o)
 {
-    struct script_cache *cache = run->cx->script_cache;
+    struct script_cache *cache = run->cx->scripts->cache;
     struct script_source source = o->request->source;
     source.variant = (uint64_t)run->hash_seed << 32 | run->level << 1 | (run->strings == STRINGS_CHARGED);
     const struct script_image *cached = script_cache_find(cache, &source);
