@@ -1,6 +1,6 @@
 /* store.c - how log entries become state, exactly once and in order, and how the parts of the store work together.
  *
- *     entry --> store_apply --> families change rows --> freeze --> flusher: one transaction --> take --> thaw
+ *     entry --> store_apply --> the ops change rows  --> freeze --> flusher: one transaction --> take --> thaw
  *                                    `--> due: keys that expire before the horizon      `--> next window of due keys
  *
  * What a flush writes is the state between two entries: rows and meta are frozen together, on the loop thread.
@@ -271,24 +271,25 @@ bool store_keeps_versions(struct store *s, unsigned database, const struct bytes
 
 struct op_context store_context(struct store *s, struct outcome_buf *out, uint64_t now_ms)
 {
-    return (struct op_context){.rows = s->rows,
-                               .databases = &s->databases,
-                               .level = store_level(s),
-                               .identity = s->identity.value,
-                               .keys = space_of_database(s->databases, 0),
-                               .due = s->dry_run == NULL ? s->due : NULL,
-                               .revision = &s->revision,
-                               .entry_revision = s->revision,
-                               .clock_ms = s->clock_ms,
-                               .now_ms = now_ms,
-                               .expired_total = &s->expired_total,
-                               .value_bytes_max = BATCH_VALUE_BYTES_MAX,
-                               .change_bytes_max = BATCH_CHANGE_BYTES_MAX,
-                               .work = {.observer = s->work_observer},
-                               .keeps = &s->keeps,
-                               .hooks = &hooks,
-                               .versions = loaded_versions(s),
-                               .out = out};
+    return (struct op_context){
+        .level = store_level(s),
+        .identity = s->identity.value,
+        .clock_ms = s->clock_ms,
+        .now_ms = now_ms,
+        .value_bytes_max = BATCH_VALUE_BYTES_MAX,
+        .keys = space_of_database(s->databases, 0),
+        .rows = s->rows,
+        .revision = &s->revision,
+        .work = {.observer = s->work_observer},
+        .out = out,
+        .batch = {.revision = s->revision, .change_bytes_max = BATCH_CHANGE_BYTES_MAX},
+        .keyspace = {.databases = &s->databases,
+                     .expired_total = &s->expired_total,
+                     .due = s->dry_run == NULL ? s->due : NULL},
+        .scratch = &s->scratch,
+        .versions = loaded_versions(s),
+        .hooks = &hooks,
+    };
 }
 
 struct script_context store_script_context(struct store *s)
@@ -441,9 +442,9 @@ static int answer_read(struct store *s, const uint8_t *command, size_t len, uint
     cx.scripts = &scripts;
     cx.work.limit = work_limit;
     read_timer_watch_work(s, &cx.work);
-    cx.change_bytes_max = s->change_bytes_max;
+    cx.batch.change_bytes_max = s->change_bytes_max;
     scripts.time = store_follow_script_time(s, &s->read_time);
-    cx.rereads = rereads_begin(&s->rereads, s->cache_bytes);
+    cx.keyspace.rereads = rereads_begin(&s->rereads, s->cache_bytes);
     s->commands++;
     if ((s->command.flags & CMD_TRIAL) != 0 && cx.level >= LEVEL_FIFTH && trial_key(&s->command) != 0)
         scripts.trial = TRIAL_RUNS;

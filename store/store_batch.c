@@ -167,8 +167,8 @@ static enum batch_state prepare(struct store *s, struct batch_run *b)
 
 static void set_feed_position(struct op_context *cx, uint32_t position)
 {
-    if (cx->feed != NULL)
-        cx->feed->position = position;
+    if (cx->listeners.feed != NULL)
+        cx->listeners.feed->position = position;
 }
 
 /* Runs s->command, which was decoded from len bytes. Returns its work, and adds its footprint and reply to *bytes. */
@@ -177,13 +177,12 @@ static uint64_t run_command(struct store *s, struct op_context *cx, uint32_t pos
     uint64_t before = cx->work.done, unprefixed_bytes = store_unprefixed_bytes(s);
     size_t at = cx->out->len;
     footprint_begin(cx, len);
-    cx->rereads = cx->level >= LEVEL_FOURTH ? rereads_begin(&s->rereads, cx->footprint_max) : NULL;
-    cx->command_revision = s->revision;
-    cx->grown = 0;
-    cx->cost = 0;
+    cx->keyspace.rereads = cx->level >= LEVEL_FOURTH ? rereads_begin(&s->rereads, cx->footprint.max) : NULL;
+    cx->batch.command_revision = s->revision;
+    cx->nesting.cost = 0;
     cx->work.limit = cx->level >= LEVEL_THIRD ? before + WORK_COMMAND_MAX : 0;
     set_feed_position(cx, position);
-    if (cx->node == 0 || users_admit(cx, &s->command))
+    if (cx->batch.node == 0 || users_admit(cx, &s->command))
         op_run(cx, &s->command);
     set_feed_position(cx, 0);
     const struct caller caller = cx->caller;
@@ -322,20 +321,17 @@ static int end_batch(struct store *s, struct batch_run *b)
 static struct op_context context_of_batch(struct store *s, const struct batch_header *h, struct outcome_buf *out)
 {
     struct op_context cx = store_context(s, out, s->clock_ms);
-    if (s->dry_run == NULL) {
-        cx.changed = s->changed;
-        cx.changed_ctx = s->changed_ctx;
-        cx.feed = s->feed;
-    }
-    cx.is_recovery = s->is_recovering;
+    if (s->dry_run == NULL)
+        cx.listeners = (struct op_listeners){.feed = s->feed, .changed = s->changed, .ctx = s->changed_ctx};
+    cx.batch.is_recovery = s->is_recovering;
     if (h->value_bytes_max != 0)
         cx.value_bytes_max = h->value_bytes_max;
     if (h->change_bytes_max != 0)
-        cx.change_bytes_max = h->change_bytes_max;
-    cx.node = h->node;
-    cx.start = h->start;
+        cx.batch.change_bytes_max = h->change_bytes_max;
+    cx.batch.node = h->node;
+    cx.batch.start = h->start;
     cx.ready = &s->ready;
-    cx.command_revision = s->revision;
+    cx.batch.command_revision = s->revision;
     return cx;
 }
 

@@ -72,7 +72,7 @@ struct store {
     bool reading_ahead;                /* if any. */
     uint64_t piece_revision, piece_ms; /* When it began. */
     struct command command;            /* The decoder's scratch. */
-    struct op_scratch keeps;
+    struct op_scratch scratch;
     struct rereads rereads;
     struct versions versions;
     struct script_cache script_cache;

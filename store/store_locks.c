@@ -35,7 +35,7 @@ static bool collect(void *ctx, const struct row *row)
 static void show(struct store *s, const struct step *step)
 {
     struct outcome_buf none = {0};
-    struct op_context cx = {.rows = s->rows, .keeps = &s->keeps, .out = &none};
+    struct op_context cx = {.rows = s->rows, .scratch = &s->scratch, .out = &none};
     struct outcome name;
     struct lock_view view;
     for (size_t at = 0; !step->names.failed && at < step->names.len;) {

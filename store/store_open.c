@@ -358,7 +358,7 @@ void store_abandon(struct store *s)
     detach(s);
     sqlite3_close(s->replacement.db);
     command_release(&s->command);
-    op_scratch_release(&s->keeps);
+    op_scratch_release(&s->scratch);
     wait_ready_release(&s->ready);
     free(s->dir);
     free(s->path);

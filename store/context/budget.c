@@ -25,10 +25,10 @@ static bool can_allocate(size_t bytes)
 
 bool budget_allows(const struct op_context *cx, size_t more)
 {
-    struct budget *b = cx->budget;
+    struct budget *b = cx->nesting.budget;
     if (b == NULL)
         return true;
-    size_t changed = cx->footprint_max != 0 ? rows_footprint(cx->rows) + rows_undo_bytes(cx->rows) : 0;
+    size_t changed = cx->footprint.max != 0 ? rows_footprint(cx->rows) + rows_undo_bytes(cx->rows) : 0;
     size_t sum = b->script_bytes + changed + more;
     bool tests = sum > UNTESTED_BYTES && sum > b->tested_bytes;
     b->is_exceeded = sum > b->limit;

@@ -20,5 +20,5 @@ struct budget {
 
 /* In the log, the budget is that of the smallest node. For a read, it is this node's. */
 size_t budget_bytes(const struct op_context *cx);
-/* Do `more` bytes fit into cx->budget? True if that is NULL. Sets the flags of the budget to the result. */
+/* Do `more` bytes fit into cx->nesting.budget? True if that is NULL. Sets the flags of the budget to the result. */
 bool budget_allows(const struct op_context *cx, size_t more);

@@ -22,6 +22,9 @@ bool footprint_fits(const struct op_context *cx, size_t bytes);
 size_t footprint_reply_max(const struct op_context *cx);
 /* footprint_fits() that replies with the error if they would not. */
 bool footprint_admit(struct op_context *cx, size_t bytes);
+/* footprint_admit() for commands such as COPY and SETRANGE, which make large values from small requests. Below feature
+ * level 4, a transaction or script may create 32 of the longest values, and one more of any size. */
+bool footprint_may_grow(struct op_context *cx, size_t bytes);
 /* The bound of an intermediate result. In the log, two such results must fit within the limit. */
 size_t footprint_result_max(const struct op_context *cx);
 /* Has the command used so much that it should leave optional cleanup to later entries? */
@@ -30,5 +33,5 @@ bool footprint_is_tight(const struct op_context *cx);
  * value inconsistent. Always true without a savepoint. */
 bool footprint_may_continue(struct op_context *cx);
 /* Runs a write, and replaces its outcome by an error if it exceeds the limit. If the caller has a savepoint, the caller
- * must roll back when cx->must_roll_back is set. */
+ * must roll back when cx->footprint.must_roll_back is set. */
 void footprint_run(struct op_context *cx, const struct op_row *op, const struct command *c);

@@ -36,7 +36,7 @@ static const char *event_name(const struct op_context *cx, const struct command 
 
 const char *notify_event(const struct op_context *cx, struct bytes key, bool deletes)
 {
-    const struct command *c = cx->command;
+    const struct command *c = cx->nesting.command;
     if (c == NULL)
         return deletes ? "del" : "set";
     if (!deletes || op_row_is(&cx->hooks->ops[c->op], TRAIT_ELEMENTS))
@@ -53,7 +53,7 @@ static void put(struct op_context *cx, enum feed_kind kind, unsigned database, c
                                    .revision = *cx->revision,
                                    .event = event,
                                    .key = key};
-    feed_put(cx->feed, &item);
+    feed_put(cx->listeners.feed, &item);
 }
 
 /* Are its events told by notify_moved() and notify_set_past()? */
@@ -66,14 +66,14 @@ static bool is_told_apart(const struct command *c)
 static void note(struct op_context *cx, const char *event, struct bytes key)
 {
     put(cx, FEED_CHANGE, cx->database, event, key,
-        is_told_apart(cx->command) || op_row_is(&cx->hooks->ops[cx->command->op], TRAIT_QUIET));
+        is_told_apart(cx->nesting.command) || op_row_is(&cx->hooks->ops[cx->nesting.command->op], TRAIT_QUIET));
 }
 
 /* The footprint is all that shows such an event to a dry run, which must record the command. */
 void notify_told(struct op_context *cx, const char *event, struct bytes key)
 {
     rows_footprint_add(cx->rows, ROWS_FOOTPRINT_BYTES + key.len);
-    if (cx->feed != NULL)
+    if (cx->listeners.feed != NULL)
         put(cx, FEED_TOLD, cx->database, event, key, false);
 }
 
@@ -95,21 +95,21 @@ void notify_set_past(struct op_context *cx, struct bytes key)
 
 void notify_value(struct op_context *cx, enum value_type type, struct bytes value)
 {
-    if (cx->feed == NULL || !cx->feed->wants_values || value_kind(type) != KIND_STRING)
+    if (cx->listeners.feed == NULL || !cx->listeners.feed->wants_values || value_kind(type) != KIND_STRING)
         return;
-    bool is_too_large = value.len > FEED_VALUE_BYTES_MAX || cx->feed->len > FEED_VALUES_BYTES_MAX;
+    bool is_too_large = value.len > FEED_VALUE_BYTES_MAX || cx->listeners.feed->len > FEED_VALUES_BYTES_MAX;
     const struct feed_item item = {.kind = FEED_VALUE,
                                    .type = (uint8_t)type,
                                    .is_too_large = is_too_large,
                                    .revision = *cx->revision,
                                    .message = bytes_at(value.base, is_too_large ? 0 : value.len)};
-    feed_put(cx->feed, &item);
+    feed_put(cx->listeners.feed, &item);
 }
 
 void notify_put(struct op_context *cx, struct bytes key, bool ends)
 {
-    const struct command *c = cx->command;
-    if (cx->feed == NULL || c == NULL)
+    const struct command *c = cx->nesting.command;
+    if (cx->listeners.feed == NULL || c == NULL)
         return;
     if (c->op == OP_RENAME)
         note(cx, "rename_from", c->args[0]);
@@ -122,15 +122,15 @@ void notify_put(struct op_context *cx, struct bytes key, bool ends)
 
 void notify_expiry(struct op_context *cx, struct bytes key, bool ends)
 {
-    if (cx->feed != NULL && cx->command != NULL)
+    if (cx->listeners.feed != NULL && cx->nesting.command != NULL)
         note(cx, ends ? "expire" : "persist", key);
 }
 
 /* A list or hash that has lost its last element goes, and that is told, too. RENAME and MOVE have told it already. */
 void notify_delete(struct op_context *cx, struct bytes key, bool expired)
 {
-    const struct command *c = cx->command;
-    if (cx->feed == NULL || c == NULL || ((c->op == OP_RENAME || c->op == OP_MOVE) && !expired))
+    const struct command *c = cx->nesting.command;
+    if (cx->listeners.feed == NULL || c == NULL || ((c->op == OP_RENAME || c->op == OP_MOVE) && !expired))
         return;
     if (!expired && op_row_is(&cx->hooks->ops[c->op], TRAIT_ELEMENTS))
         note(cx, event_name(cx, c, key), key);
@@ -144,8 +144,32 @@ void notify_cleared(struct op_context *cx, bool all)
 {
     const struct feed_item item = {
         .kind = FEED_CLEARED, .database = all ? FEED_ALL_DATABASES : (uint8_t)cx->database, .revision = *cx->revision};
-    if (cx->feed != NULL)
-        feed_put(cx->feed, &item);
+    if (cx->listeners.feed != NULL)
+        feed_put(cx->listeners.feed, &item);
+}
+
+void notify_erased(struct op_context *cx)
+{
+    if (cx->listeners.feed != NULL)
+        feed_put(cx->listeners.feed, &(struct feed_item){.kind = FEED_ERASED, .revision = *cx->revision});
+}
+
+void notify_store_event(const struct op_context *cx, const struct store_event *event)
+{
+    if (cx->listeners.changed != NULL)
+        cx->listeners.changed(cx->listeners.ctx, event);
+}
+
+struct op_listeners notify_suspend(struct op_context *cx)
+{
+    const struct op_listeners suspended = cx->listeners;
+    cx->listeners = (struct op_listeners){0};
+    return suspended;
+}
+
+void notify_resume(struct op_context *cx, struct op_listeners suspended)
+{
+    cx->listeners = suspended;
 }
 
 /* How many hear it is no part of the state: where the answer could become one, inside ONCE or a script, it is 0. */
@@ -157,10 +181,11 @@ static void notify_publish(struct op_context *cx, const struct command *c)
                                    .key = c->args[0],
                                    .message = c->args[1]};
     rows_footprint_add(cx->rows, ROWS_FOOTPRINT_BYTES + item.key.len + item.message.len);
-    bool counts = cx->feed != NULL && cx->feed->receivers != NULL && cx->depth == 0;
-    if (cx->feed != NULL)
-        feed_put(cx->feed, &item);
-    outcome_int(cx->out, counts ? cx->feed->receivers(cx->feed->ctx, c->args[0], item.is_shard) : 0);
+    bool counts = cx->listeners.feed != NULL && cx->listeners.feed->receivers != NULL && cx->nesting.depth == 0;
+    if (cx->listeners.feed != NULL)
+        feed_put(cx->listeners.feed, &item);
+    outcome_int(cx->out,
+                counts ? cx->listeners.feed->receivers(cx->listeners.feed->ctx, c->args[0], item.is_shard) : 0);
 }
 
 const struct op_row notify_ops[] = {

@@ -16,6 +16,13 @@ void notify_set_past(struct op_context *cx, struct bytes key);
 const char *notify_event(const struct op_context *cx, struct bytes key, bool deletes);
 /* The keys of the database are gone, or of all. */
 void notify_cleared(struct op_context *cx, bool all);
+/* The versions of a key were erased. */
+void notify_erased(struct op_context *cx);
+/* A change of a lock, a session or a waiter. */
+void notify_store_event(const struct op_context *cx, const struct store_event *event);
+/* Nothing is reported between these two calls. */
+struct op_listeners notify_suspend(struct op_context *cx);
+void notify_resume(struct op_context *cx, struct op_listeners suspended);
 /* Events that are named by the end of the list. */
 const char *notify_name_push(const struct command *c, struct bytes key);
 const char *notify_name_pop(const struct command *c, struct bytes key);

@@ -5,25 +5,25 @@
 
 void savepoint_begin(struct savepoint *s, struct op_context *cx)
 {
-    s->expired_total = *cx->expired_total;
-    s->feed_len = cx->feed != NULL ? cx->feed->len : 0;
+    s->expired_total = *cx->keyspace.expired_total;
+    s->feed_len = cx->listeners.feed != NULL ? cx->listeners.feed->len : 0;
     undo_begin(&s->undo, *cx->revision);
     rows_set_undo(cx->rows, &s->undo);
 }
 
 void savepoint_end(struct savepoint *s, struct op_context *cx, bool rolls_back)
 {
-    assert(rolls_back || !cx->must_roll_back);
+    assert(rolls_back || !cx->footprint.must_roll_back);
     rows_set_undo(cx->rows, NULL);
-    cx->must_roll_back = false;
+    cx->footprint.must_roll_back = false;
     cx->out->failed = cx->out->failed || s->undo.failed;
     if (rolls_back && !cx->out->failed) {
         s->undo.observer = cx->work.observer;
-        cx->out->failed = undo_apply(&s->undo, cx->rows, cx->due) != 0;
+        cx->out->failed = undo_apply(&s->undo, cx->rows, cx->keyspace.due) != 0;
         *cx->revision = s->undo.since;
-        *cx->expired_total = s->expired_total;
-        if (cx->feed != NULL)
-            cx->feed->len = s->feed_len;
+        *cx->keyspace.expired_total = s->expired_total;
+        if (cx->listeners.feed != NULL)
+            cx->listeners.feed->len = s->feed_len;
     }
     undo_release(&s->undo);
 }

@@ -145,7 +145,7 @@ static void walk_remove(struct op_context *cx, const struct walk *w)
         session_keys_detach(cx, w->space, w->key);
         return;
     }
-    unsigned database = op_enter_database(cx, database_of_space(*cx->databases, w->space));
+    unsigned database = op_enter_database(cx, database_of_space(*cx->keyspace.databases, w->space));
     key_expire(cx, w->key, w->row);
     op_enter_database(cx, database);
 }

@@ -81,7 +81,8 @@ void version_note_before(struct op_context *cx, struct bytes key)
 void version_note_after(struct op_context *cx, struct bytes key, const char *event)
 {
     struct version version = version_of_row(cx, key_row(cx, key));
-    if (cx->command != NULL && (cx->command->op == OP_VERSIONS_REVERT || cx->command->op == OP_VERSIONS_REVERTPREFIX))
+    if (cx->nesting.command != NULL &&
+        (cx->nesting.command->op == OP_VERSIONS_REVERT || cx->nesting.command->op == OP_VERSIONS_REVERTPREFIX))
         event = event != NULL ? event : "revert";
     version.event = bytes_of_text(event != NULL ? event : notify_event(cx, key, version.type == VALUE_NIL));
     version.at.revision = *cx->revision;
@@ -223,7 +224,7 @@ void version_bulk_add(struct op_context *cx, struct version_bulk *b, unsigned da
     collect_space(cx, b, cx->keys);
     if (source != database) {
         size_t from = b->keys.len;
-        collect_space(cx, b, space_of_database(*cx->databases, source));
+        collect_space(cx, b, op_space_of_database(cx, source));
         drop_existing(cx, b, from);
     }
     op_enter_database(cx, own);

@@ -106,7 +106,7 @@ struct user_name user_name_copy(struct bytes name)
 static struct bytes holder(struct op_context *cx)
 {
     if (cx->level < LEVEL_FIFTH || (!cx->caller.is_client && cx->caller.name.len == 0) ||
-        cx->command->op == OP_JOBS_IMPORT || !users_are_several(cx->rows))
+        cx->nesting.command->op == OP_JOBS_IMPORT || !users_are_several(cx->rows))
         return bytes_of_text("");
     return cx->caller.name.len > 0 ? cx->caller.name : bytes_of_text(USER_DEFAULT);
 }

@@ -134,17 +134,17 @@ struct naming {
 static void name_begin(struct op_context *cx, struct naming *n, enum command_op op, const struct waiter *w,
                        struct bytes from)
 {
-    *n = (struct naming){.running = cx->command, .caller = cx->caller, .keys = {from}};
+    *n = (struct naming){.running = cx->nesting.command, .caller = cx->caller, .keys = {from}};
     if (w->moves)
         n->keys[1] = waiter_nth(w, w->n_keys);
     n->named = (struct command){.op = op, .n_nums = 2, .nums = {w->where, w->to_where}, .args = n->keys, .n_args = 2};
-    cx->command = &n->named;
+    cx->nesting.command = &n->named;
     cx->caller = (struct caller){.is_client = true, .stamp = w->stamp};
 }
 
 static void name_end(struct op_context *cx, const struct naming *n)
 {
-    cx->command = n->running;
+    cx->nesting.command = n->running;
     cx->caller = n->caller;
 }
 

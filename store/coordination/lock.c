@@ -5,6 +5,7 @@
  * leader proposes the removal of the others when their rows expire.
  * Invariant: a session is listed with exactly the locks in which it has a record (session_own, session_disown). */
 #include "store/coordination/lock.h"
+#include "store/context/notify.h"
 #include "store/coordination/job_hooks.h"
 #include "store/text/number.h"
 #include "store/coordination/lock_rows.h"
@@ -261,7 +262,7 @@ static void limit_first_lease(const struct op_context *cx, const struct command 
 /* Among the holders, or at the end of the queue. */
 static void acquire_new(struct op_context *cx, struct lock *l, const struct command *c)
 {
-    int64_t wait_ms = cx->at_once && may_block(c) ? 0 : clamp_ms(c->nums[NUM_WAIT]);
+    int64_t wait_ms = cx->nesting.at_once && may_block(c) ? 0 : clamp_ms(c->nums[NUM_WAIT]);
     if (lock_n_records(l) == 0)
         l->permits = (uint32_t)c->nums[NUM_OF];
     struct lock_record r = {.permits = (uint32_t)c->nums[NUM_PERMITS],
@@ -625,10 +626,10 @@ static void lock_guard(struct op_context *cx, const struct command *c)
     if (!current)
         refuse_stale(cx, &l);
     lock_save(cx, &l);
-    cx->guard = c;
+    cx->nesting.guard = c;
     if (current)
         op_run_nested(cx, c->args[0]);
-    cx->guard = NULL;
+    cx->nesting.guard = NULL;
 }
 
 /* ---- Telling ---- */

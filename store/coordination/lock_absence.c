@@ -1,6 +1,7 @@
 /* lock_absence.c - the mark is a flag of the request's record. A renewal of the session also averts an eviction, and
  * OP_LOCK_PRESENT renews the session. The timer of an earlier absence therefore cannot cut a later one short. */
 #include "store/coordination/lock_absence.h"
+#include "store/context/notify.h"
 #include "store/coordination/lock_rows.h"
 #include "store/coordination/session.h"
 

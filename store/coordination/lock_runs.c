@@ -44,6 +44,6 @@ void lock_run_release(struct op_context *cx, struct bytes name, uint64_t token)
         return;
     r.until_ms = (int64_t)cx->clock_ms;
     lock_update(cx, &l, &r);
-    if (!cx->at_once && rows_undo(cx->rows) == NULL)
+    if (!cx->nesting.at_once && rows_undo(cx->rows) == NULL)
         lock_expire_record(cx, name, token);
 }

@@ -18,6 +18,7 @@
  * Whether a session is over only OP_SESSION_EXPIRED decides; a due one that is renewed before that lives on. */
 #include "store/coordination/session.h"
 #include "store/base/little.h"
+#include "store/context/notify.h"
 #include "store/coordination/job_hooks.h"
 #include "store/text/number.h"
 #include "store/coordination/holdings.h"
@@ -87,8 +88,8 @@ static const struct row *session_demand(struct op_context *cx, uint64_t id, stru
     const struct row *row = session_row(cx, ret_key);
     if (row == NULL)
         op_refuse(cx, REFUSAL_SESSION_EXPIRED);
-    else if (cx->command->op == OP_SESSION_INFO ? !is_visible(cx, row)
-                                                : cx->caller.rights.len > 0 && !is_callers(cx, row))
+    else if (cx->nesting.command->op == OP_SESSION_INFO ? !is_visible(cx, row)
+                                                        : cx->caller.rights.len > 0 && !is_callers(cx, row))
         op_refuse(cx, REFUSAL_FOREIGN_SESSION);
     else
         return row;
@@ -699,10 +700,10 @@ static void session_once(struct op_context *cx, const struct command *c)
         renew(cx, &key, row);
     } else {
         size_t mark = cx->out->len;
-        cx->once_session = (uint64_t)c->nums[0];
-        cx->once_serial = serial;
+        cx->nesting.once_session = (uint64_t)c->nums[0];
+        cx->nesting.once_serial = serial;
         bool ran = run_as_session(cx, c->args[0], s.name);
-        cx->once_session = cx->once_serial = 0;
+        cx->nesting.once_session = cx->nesting.once_serial = 0;
         if (!ran || cx->out->failed ||
             outcome_is_refusal(cx->out->base + mark, cx->out->len - mark, REFUSAL_SCRIPT_NO_SPACE))
             return;

@@ -4,7 +4,7 @@
  * clock; everything that names it renews it. It does not end by the clock alone: the leader names it in the log, with
  * the version it saw, so a renewal that is in the log first wins. It remembers the answers to its serials that the
  * client has not acknowledged, within bounds. What it owns is freed in the entry that ends it.
- * The calls of the opcodes are in ops.h; these are for the families whose things sessions own. */
+ * The calls of the opcodes are in ops.h; these are for the modules whose things sessions own. */
 #pragma once
 #include "store/context/op.h"
 

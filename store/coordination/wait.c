@@ -56,9 +56,9 @@ void wait_begin(struct op_context *cx, const struct wait *want, int64_t timeout_
         join_lists(cx, want, token, until_ms);
     else
         wakeup_join(cx, want, token, until_ms);
-    if (cx->once_session != 0 && cx->level >= LEVEL_THIRD)
-        row_queue_push(cx, waiter_queue_of_session(cx->once_session), token);
-    outcome_later(cx->out, token, cx->once_session, "", 0);
+    if (cx->nesting.once_session != 0 && cx->level >= LEVEL_THIRD)
+        row_queue_push(cx, waiter_queue_of_session(cx->nesting.once_session), token);
+    outcome_later(cx->out, token, cx->nesting.once_session, "", 0);
 }
 
 /* ---- Offering ---- */

@@ -2,6 +2,7 @@
 #include "store/coordination/waiter.h"
 #include "store/base/buf.h"
 #include "store/base/little.h"
+#include "store/context/notify.h"
 #include "store/coordination/users.h"
 #include <stdlib.h>
 
@@ -129,10 +130,10 @@ struct bytes waiter_build(struct op_context *cx, const struct wait *want, size_t
     v[AT_OFFERED] = 0;
     little_put_u32(v + AT_N_KEYS, want->n_keys);
     little_put_u64(v + AT_COUNT, (uint64_t)want->count);
-    little_put_u64(v + AT_NODE, cx->node);
-    little_put_u64(v + AT_START, cx->start);
-    little_put_u64(v + AT_SESSION, cx->once_session);
-    little_put_u64(v + AT_SERIAL, cx->once_serial);
+    little_put_u64(v + AT_NODE, cx->batch.node);
+    little_put_u64(v + AT_START, cx->batch.start);
+    little_put_u64(v + AT_SESSION, cx->nesting.once_session);
+    little_put_u64(v + AT_SERIAL, cx->nesting.once_serial);
     uint8_t *at = v + WAITER_HEAD_BYTES;
     for (uint32_t i = 0; i < want->n_keys; i++)
         at += waiter_put_key(at, want->keys[i]);

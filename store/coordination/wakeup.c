@@ -131,7 +131,7 @@ void wakeup_each_of_topic(struct op_context *cx, struct bytes topic, void (*each
 /* Inside GUARD it is the whole GUARD command, so that the token is checked again when the elements are taken. */
 static void encode_running(struct op_context *cx, struct buf *ret)
 {
-    const struct command *c = cx->guard != NULL ? cx->guard : cx->command;
+    const struct command *c = cx->nesting.guard != NULL ? cx->nesting.guard : cx->nesting.command;
     if (command_add(ret, c->op, c->flags, c->nums, c->n_nums, c->args, c->n_args) < 0)
         cx->out->failed = true;
     else
@@ -243,7 +243,7 @@ static void wake_key(struct op_context *cx, struct bytes key)
 
 void wakeup_note(struct op_context *cx, struct bytes key)
 {
-    if (cx->ready == NULL || rows_total(cx->rows, SPACE_WAITS).count == 0)
+    if (!op_is_in_log(cx) || rows_total(cx->rows, SPACE_WAITS).count == 0)
         return;
     struct noted_keys *noted = &cx->ready->wakeups;
     size_t before = noted->len;
@@ -364,12 +364,12 @@ static void run_again(struct op_context *cx, const struct waiter *w)
         cx->out->failed = true;
     } else {
         c.stamp = w->stamp;
-        cx->at_once = true;
-        cx->waited_ms = cx->clock_ms - tail_of(w).since_ms;
+        cx->nesting.at_once = true;
+        cx->nesting.waited_ms = cx->clock_ms - tail_of(w).since_ms;
         if (users_admit(cx, &c))
             op_run(cx, &c);
-        cx->at_once = false;
-        cx->waited_ms = 0;
+        cx->nesting.at_once = false;
+        cx->nesting.waited_ms = 0;
         cx->caller = (struct caller){0};
     }
     command_release(&c);

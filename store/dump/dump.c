@@ -29,7 +29,7 @@ struct dump {
     const struct dump_calls *calls;
     sqlite3 *db;
     struct op_context context;
-    struct op_scratch keeps;
+    struct op_scratch scratch;
     struct outcome_buf out; /* Says only whether memory ran out. */
     bool goes_on;
     const char *path;
@@ -364,19 +364,19 @@ static int visit_rows(struct dump *d, struct meta *m, int (*visit)(struct dump *
 {
     static const struct op_hooks hooks = {.job_owner = &job_owners}; /* An export reads the run of a job. */
     struct op_context *cx = &d->context;
-    *cx = (struct op_context){.databases = &m->databases,
+    *cx = (struct op_context){.keyspace.databases = &m->databases,
                               .level = (unsigned)m->level,
                               .revision = &m->revision,
                               .clock_ms = m->clock_ms,
                               .now_ms = m->clock_ms,
-                              .keeps = &d->keeps,
+                              .scratch = &d->scratch,
                               .hooks = &hooks,
                               .out = &d->out};
     int rc = rows_open(d->db, DUMP_CACHE_BYTES, m->totals, &cx->rows);
     if (rc == 0)
         rc = visit(d);
     rows_close(cx->rows);
-    op_scratch_release(&d->keeps);
+    op_scratch_release(&d->scratch);
     return rc;
 }
 

@@ -100,14 +100,14 @@ void job_holds_drop_session(struct op_context *cx, uint64_t session, struct byte
     struct job_hold hold;
     if (rows_total(cx->rows, SPACE_JOBS).count == 0)
         return;
-    cx->lost_worker = worker;
+    cx->nesting.lost_worker = worker;
     while (!cx->out->failed && !rows_failed(cx->rows) && job_holds_pop(cx, session, &hold)) {
         if (hold.kind == JOB_KIND_QUEUE)
             queue_worker_lost(cx, job_key_bytes(&hold.name), job_name_bytes(&hold.id));
         else
             workflow_worker_lost(cx, job_key_bytes(&hold.name));
     }
-    cx->lost_worker = (struct bytes){0};
+    cx->nesting.lost_worker = (struct bytes){0};
 }
 
 const struct op_row jobs_ops[] = {

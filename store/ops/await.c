@@ -38,7 +38,7 @@ static void await_look(struct op_context *cx, const struct command *c)
         await_answer(cx, row);
         return;
     }
-    if (cx->at_once || cx->depth > 0 || c->nums[NUM_TIMEOUT] <= 0) {
+    if (cx->nesting.at_once || cx->nesting.depth > 0 || c->nums[NUM_TIMEOUT] <= 0) {
         outcome_nil(cx->out);
         return;
     }

@@ -2,6 +2,7 @@
  * of a string are 0. */
 #include "store/base/little.h"
 #include "store/codec/bitfield.h"
+#include "store/context/footprint.h"
 #include "store/ops/string_edit.h"
 #include <stdlib.h>
 

@@ -15,7 +15,7 @@
 /* If the command may wait, and its reply from `mark` on is the null array, removes that reply. */
 static bool begins_to_wait(struct op_context *cx, size_t mark)
 {
-    if (cx->at_once || cx->out->failed || cx->out->len == mark || cx->out->base[mark] != OUTCOME_NIL_ARRAY)
+    if (cx->nesting.at_once || cx->out->failed || cx->out->len == mark || cx->out->base[mark] != OUTCOME_NIL_ARRAY)
         return false;
     cx->out->len = mark;
     return true;
@@ -81,12 +81,12 @@ static void blocking_op_read_group(struct op_context *cx, const struct command *
                               .count = c->nums[XREAD_COUNT] > 0 ? c->nums[XREAD_COUNT] : INT64_MAX,
                               .keys = c->args + c->nums[XREAD_KEYS_AT],
                               .n_keys = n_keys};
-    bool may_wait = c->nums[XREAD_BLOCK] >= 0 && !cx->at_once;
+    bool may_wait = c->nums[XREAD_BLOCK] >= 0 && !cx->nesting.at_once;
     if (may_wait && finds_nothing(cx, &want) && wait_refuse_past_limits(cx, &want))
         return;
     size_t mark = cx->out->len;
     struct command now = *c;
-    now.nums[XREADGROUP_WALL] = (int64_t)((uint64_t)c->nums[XREADGROUP_WALL] + cx->waited_ms);
+    now.nums[XREADGROUP_WALL] = (int64_t)((uint64_t)c->nums[XREADGROUP_WALL] + cx->nesting.waited_ms);
     stream_read_group_deliver(cx, &now, n_keys);
     if (may_wait && begins_to_wait(cx, mark))
         wait_begin(cx, &want, c->nums[XREAD_BLOCK]);
@@ -136,7 +136,7 @@ static void blocking_op_read(struct op_context *cx, const struct command *c)
 {
     size_t mark = cx->out->len;
     stream_op_read(cx, c);
-    if (c->nums[XREAD_BLOCK] < 0 || cx->depth > 0 || !begins_to_wait(cx, mark))
+    if (c->nums[XREAD_BLOCK] < 0 || cx->nesting.depth > 0 || !begins_to_wait(cx, mark))
         return;
     uint32_t n = stream_read_count_keys(cx, c);
     if (n > WAIT_KEYS_MAX)

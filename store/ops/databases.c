@@ -5,23 +5,16 @@
 #include "store/context/parts.h"
 #include "store/context/version_notes.h"
 #include "store/coordination/wakeup.h"
-#include "store/rows/due.h"
 #include <stdlib.h>
-
-static void clear_space(struct op_context *cx, enum space space)
-{
-    rows_clear_in(cx->rows, space);
-    due_clear(cx->due, space);
-}
 
 /* One change, however many rows there were. */
 static void clear_all(struct op_context *cx)
 {
     for (size_t i = 0; i < SPACE_N; i++)
         if (space_has_keys((enum space)i) && rows_total(cx->rows, (enum space)i).count > 0)
-            clear_space(cx, (enum space)i);
-    clear_space(cx, SPACE_PARTS);
-    clear_space(cx, SPACE_TRASH);
+            space_clear(cx, (enum space)i);
+    space_clear(cx, SPACE_PARTS);
+    space_clear(cx, SPACE_TRASH);
 }
 
 /* Large values of the one database. */
@@ -58,7 +51,7 @@ static void clear_one(struct op_context *cx)
         rows_walk_some(cx->rows, cx->keys, heads, keep_large, &l);
     }
     cx->out->failed = cx->out->failed || l.failed;
-    clear_space(cx, cx->keys);
+    space_clear(cx, cx->keys);
     for (size_t i = 0; i < l.n; i++)
         parts_discard(cx, &l.list[i]);
     free(l.list);
@@ -96,11 +89,7 @@ static void tell_swapped(struct op_context *cx, unsigned database)
 
 static void swap(struct op_context *cx, unsigned a, unsigned b)
 {
-    op_use_databases(cx);
-    uint64_t differ = (*cx->databases >> 4 * a ^ *cx->databases >> 4 * b) % DATABASES;
-    *cx->databases ^= differ << 4 * a | differ << 4 * b;
-    ++*cx->revision;
-    op_enter_database(cx, cx->database);
+    op_swap_databases(cx, a, b);
     tell_swapped(cx, a);
     tell_swapped(cx, b);
     wait_note_all(cx, a);
@@ -142,8 +131,7 @@ static bool are_free(const struct op_context *cx, const int targets[DATABASES])
     for (unsigned i = 0; i < DATABASES; i++) {
         if (targets[i] < 0)
             continue;
-        if (wanted[targets[i]] ||
-            rows_total(cx->rows, space_of_database(*cx->databases, (unsigned)targets[i])).count > 0)
+        if (wanted[targets[i]] || rows_total(cx->rows, op_space_of_database(cx, (unsigned)targets[i])).count > 0)
             return false;
         wanted[targets[i]] = true;
     }

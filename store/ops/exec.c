@@ -87,21 +87,21 @@ static void exec_bound(struct op_context *cx, size_t start, size_t at)
 static void exec_commands(struct op_context *cx, const struct command *c, uint32_t n, struct command *nested)
 {
     size_t start = cx->out->len;
-    cx->at_once = true;
+    cx->nesting.at_once = true;
     outcome_array(cx->out, n);
     for (uint32_t i = 0; i < n && !cx->out->failed; i++) {
         size_t at = cx->out->len;
         if (!exec_decode(cx, c->args[i], nested))
             break; /* Out of memory: it was sound a moment ago. */
-        if (cx->cost > COST_MAX || work_is_over_limit(&cx->work)) {
+        if (cx->nesting.cost > COST_MAX || work_is_over_limit(&cx->work)) {
             op_refuse(cx, REFUSAL_TOO_COSTLY);
             continue;
         }
-        cx->cost += cost_of(cx, nested);
+        cx->nesting.cost += cost_of(cx, nested);
         op_run(cx, nested);
         exec_bound(cx, start, at);
     }
-    cx->at_once = false;
+    cx->nesting.at_once = false;
 }
 
 /* ---- All or nothing ---- */
@@ -134,10 +134,10 @@ static bool exec_try(struct op_context *cx, struct bytes encoded, const struct u
     } else if (undo->len > EXEC_UNDO_BYTES_MAX) {
         jobs_refuse(cx, "EXECABORT a transaction that changes jobs replaces too much data (limit: %d bytes)",
                     EXEC_UNDO_BYTES_MAX);
-    } else if (cx->cost > COST_MAX || work_is_over_limit(&cx->work)) {
+    } else if (cx->nesting.cost > COST_MAX || work_is_over_limit(&cx->work)) {
         op_refuse(cx, REFUSAL_TOO_COSTLY);
     } else {
-        cx->cost += cost_of(cx, nested);
+        cx->nesting.cost += cost_of(cx, nested);
         op_run(cx, nested);
     }
     return !cx->out->failed && cx->out->base[at] != OUTCOME_REFUSAL;
@@ -149,7 +149,7 @@ static void exec_all_or_nothing(struct op_context *cx, const struct command *c, 
     size_t start = cx->out->len, at = start;
     bool succeeded = true;
     savepoint_begin(&savepoint, cx);
-    cx->at_once = true;
+    cx->nesting.at_once = true;
     outcome_array(cx->out, n);
     for (uint32_t i = 0; i < n && succeeded; i++) {
         at = cx->out->len;
@@ -157,7 +157,7 @@ static void exec_all_or_nothing(struct op_context *cx, const struct command *c, 
         if (succeeded)
             exec_bound(cx, start, at);
     }
-    cx->at_once = false;
+    cx->nesting.at_once = false;
     savepoint_end(&savepoint, cx, !succeeded);
     if (!succeeded && !cx->out->failed) {
         memmove(cx->out->base + start, cx->out->base + at, cx->out->len - at);

@@ -7,7 +7,7 @@
  * log never gets one. */
 static inline struct name_tree *key_prefix_index(const struct op_context *cx)
 {
-    return cx->ready == NULL ? rows_key_index(cx->rows, cx->keys) : NULL;
+    return !op_is_in_log(cx) ? rows_key_index(cx->rows, cx->keys) : NULL;
 }
 
 /* The keys that can match a pattern. */

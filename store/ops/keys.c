@@ -2,13 +2,13 @@
  * Walks see rows in the order of their keys' hashes, which is the same on all nodes and does not change when rows come
  * and go: so a SCAN cursor is a hash, good on any node, and what was there throughout is met. */
 #include "store/text/number.h"
+#include "store/context/notify.h"
 #include "store/ops/key_prefix.h"
 #include "store/context/parts.h"
 #include "store/context/session_keys.h"
 #include "store/context/version_notes.h"
 #include "store/coordination/users.h"
 #include "store/coordination/wait.h"
-#include "store/rows/due.h"
 #include "store/ops/cost.h"
 #include "store/context/footprint.h"
 #include <stdlib.h>
@@ -52,8 +52,7 @@ static void keys_put_like(struct op_context *cx, unsigned database, struct bytes
 {
     struct parts gone = parts_of(to_row);
     bool loses_owner = to_row != NULL && to_row->ephemeral && owner == 0;
-    if (to_row != NULL && to_row->expire_ms != ROW_NO_EXPIRY)
-        due_forget(cx->due, cx->keys, to.base, to.len); /* Here, since the next look-up ends this row's loan. */
+    space_forget_expiry(cx, cx->keys, to, to_row); /* Here, since the next look-up ends this row's loan. */
     const struct row *row = keys_live_in(cx, database, from);
     if (row != NULL) /* NULL only when reading failed, which the store looks at after the batch. */
         key_overwrite(cx, to, NULL, (enum value_type)row->type, row_bytes(row), expiry_of_row(row), owner);
@@ -75,11 +74,10 @@ static void keys_copy_parts(struct op_context *cx, struct bytes key)
         return;
     memcpy(value, row->value, row->value_len);
     parts_set_id(value, id);
-    struct feed *feed = cx->feed;
-    cx->feed = NULL; /* It has been told. */
+    const struct op_listeners listeners = notify_suspend(cx); /* The change has been reported. */
     space_put(cx, cx->keys, key, row, (enum value_type)row->type, (struct bytes){.base = value, .len = row->value_len},
               expiry_of_row(row));
-    cx->feed = feed;
+    notify_resume(cx, listeners);
 }
 
 static void keys_rename(struct op_context *cx, const struct command *c)
@@ -320,7 +318,7 @@ static void keys_randomkey(struct op_context *cx, const struct command *c)
     uint64_t place = XXH3_64bits_withSeed(seed, sizeof seed, 0) & KEYS_HASH_MAX;
     uint64_t steps = XXH3_64bits_withSeed(seed, sizeof seed, 1);
     uint64_t n = rows_total(cx->rows, cx->keys).count;
-    struct keys_random r = {.cx = cx, .is_limited = cx->ready == NULL || cx->level >= LEVEL_FOURTH};
+    struct keys_random r = {.cx = cx, .is_limited = !op_is_in_log(cx) || cx->level >= LEVEL_FOURTH};
     if (n > 0) {
         /* Each step could pass all the hidden keys of a large database. */
         bool takes_first = n > KEYS_RANDOM_STEPS_MAX && user_hides_names(cx->caller.rights);

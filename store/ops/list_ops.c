@@ -160,7 +160,7 @@ static void list_op_bpop(struct op_context *cx, const struct command *c)
     bool refused;
     if (pop_first(cx, c, c->n_args, c->nums[BPOP_COUNT], &refused) || refused)
         return;
-    if (cx->at_once) {
+    if (cx->nesting.at_once) {
         outcome_nil_array(cx->out);
         return;
     }
@@ -180,7 +180,7 @@ static void list_op_bmove(struct op_context *cx, const struct command *c)
                               .to = c->args[1]};
     if (from != NULL)
         move_live(cx, c, from);
-    else if (cx->at_once)
+    else if (cx->nesting.at_once)
         outcome_nil(cx->out);
     else
         wait_begin(cx, &want, c->nums[BMOVE_TIMEOUT]);

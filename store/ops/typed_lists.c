@@ -18,12 +18,12 @@ static bool is_redis_list(const struct row *row)
 /* Runs a list op on the first n_args arguments of the current command. Its events have the names of that op. */
 static void run_list_op(struct op_context *cx, enum command_op op, enum list_where where, uint32_t n_args)
 {
-    const struct command *typed = cx->command;
+    const struct command *typed = cx->nesting.command;
     const struct command plain = {
         .op = op, .database = typed->database, .n_nums = 2, .nums = {where, -1}, .args = typed->args, .n_args = n_args};
-    cx->command = &plain;
+    cx->nesting.command = &plain;
     op_table[op].run(cx, &plain);
-    cx->command = typed;
+    cx->nesting.command = typed;
 }
 
 /* A missing row is an empty array. False: the command has been rejected. */
@@ -126,7 +126,8 @@ static void typed_lists_push(struct op_context *cx, const struct command *c)
 /* A session cannot repeat a very large reply, so a lost connection would lose the item. */
 static bool is_too_large_for_once(const struct op_context *cx, struct bytes item)
 {
-    return cx->once_session != 0 && !cx->at_once && item.len > SESSION_ANSWERS_BYTES_MAX - REPLY_OVERHEAD_BYTES;
+    return cx->nesting.once_session != 0 && !cx->nesting.at_once &&
+           item.len > SESSION_ANSWERS_BYTES_MAX - REPLY_OVERHEAD_BYTES;
 }
 
 static void pop_from_array(struct op_context *cx, struct bytes key, const struct row *row, enum list_where where)

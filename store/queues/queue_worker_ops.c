@@ -275,7 +275,7 @@ void queue_worker_lost(struct op_context *cx, struct bytes name, struct bytes id
     struct job job;
     if (!job_queue_open(cx, name, &q) || !job_queue_find(&q, id, &job))
         return; /* A read has failed, and the store stops. */
-    const char *reason = cx->is_recovery ? JOB_RESTORED_REASON : "the worker's session ended";
+    const char *reason = cx->batch.is_recovery ? JOB_RESTORED_REASON : "the worker's session ended";
     const struct past_attempt attempt = {ATTEMPT_LOST, .error = bytes_of_text(reason)};
     fail_attempt(&q, &job, attempt, 0);
     job_queue_close(&q);

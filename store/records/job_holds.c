@@ -81,7 +81,7 @@ bool job_holds_pop(struct op_context *cx, uint64_t session, struct job_hold *ret
 struct bytes job_holds_worker(struct op_context *cx, uint64_t session, struct job_name *ret)
 {
     struct bytes name = session_name(cx, session);
-    job_name_set(ret, name.len > 0 ? name : cx->lost_worker);
+    job_name_set(ret, name.len > 0 ? name : cx->nesting.lost_worker);
     return job_name_bytes(ret);
 }
 

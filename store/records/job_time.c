@@ -45,7 +45,9 @@ static int64_t clock_of(uint64_t ms)
 /* Without a record no timer or session holds anything, so the command is one of those that carry a wall clock. */
 static int64_t wall_ms_of_command(const struct op_context *cx)
 {
-    return cx->command != NULL && cx->command->n_nums >= JOB_NUMS ? clamp(cx->command->nums[JOB_NUM_WALL]) : 0;
+    return cx->nesting.command != NULL && cx->nesting.command->n_nums >= JOB_NUMS
+               ? clamp(cx->nesting.command->nums[JOB_NUM_WALL])
+               : 0;
 }
 
 int64_t jobs_time_ms(struct op_context *cx)

@@ -35,7 +35,7 @@ int64_t jobs_backoff_ms(int64_t first_ms, int64_t max_ms, uint32_t n)
 
 int64_t jobs_deadline_after_outage(struct op_context *cx, uint64_t token)
 {
-    const struct command *c = cx->command;
+    const struct command *c = cx->nesting.command;
     int64_t now_ms = jobs_after_ms(cx, 0);
     if (cx->level < LEVEL_FOURTH || c->n_nums < 3 || c->nums[0] < 0 || token > (uint64_t)c->nums[2])
         return 0;
@@ -178,7 +178,7 @@ void jobs_wait_any(struct op_context *cx, const struct job_topic *topics, uint32
     uint8_t buffers[QUEUE_TAKE_ANY_MAX][TOPIC_BYTES_MAX];
     struct bytes keys[QUEUE_TAKE_ANY_MAX];
     assert(n >= 1 && n <= QUEUE_TAKE_ANY_MAX);
-    if (cx->at_once || wait_ms == 0) {
+    if (cx->nesting.at_once || wait_ms == 0) {
         outcome_nil_array(cx->out);
         return;
     }

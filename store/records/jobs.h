@@ -61,7 +61,7 @@ void jobs_reply_items(struct outcome_buf *out, struct outcome_buf *items, uint32
 
 /* ---- Blocking ----
  * A blocked command waits for a topic, in a replicated queue of wakeup.h. When the topic has a supply, the command is
- * run again with cx->at_once set. */
+ * run again with cx->nesting.at_once set. */
 
 enum job_topic_kind { /* Stored in rows. */
                       TOPIC_TAKE,

@@ -1,5 +1,5 @@
 /* rows_internal.h - the row cache as its keepers see it: store.c, which owns it, and the flusher, which carries its
- * changes to SQLite. The families of commands see rows.h only. */
+ * changes to SQLite. The ops see rows.h only. */
 #pragma once
 #include "store/rows/rows.h"
 #include "store/codec/key_index_status.h"

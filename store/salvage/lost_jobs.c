@@ -335,16 +335,16 @@ int lost_jobs_rebuild(struct losses *l, sqlite3 *db, const struct meta *m, int64
     struct rebuild r = {.losses = l};
     r.from = r.to = (struct op_context){.level = (unsigned)m->level,
                                         .revision = &revision,
-                                        .databases = &databases,
+                                        .keyspace.databases = &databases,
                                         .clock_ms = m->clock_ms,
                                         .now_ms = m->clock_ms,
-                                        .command = &wall_clock,
+                                        .nesting.command = &wall_clock,
                                         .out = &out};
     struct versions old_versions = {0}, new_versions = {0};
-    struct op_scratch keeps = {0};
+    struct op_scratch scratch = {0};
     r.from.versions = &old_versions;
     r.to.versions = &new_versions;
-    r.to.keeps = &keeps;
+    r.to.scratch = &scratch;
     int rc = schema_run(db, "COMMIT");
     if (rc == 0 && (rc = rows_open(db, CACHE_BYTES, m->totals, &r.from.rows)) == 0 &&
         (rc = rows_open(db, 0, empty, &r.to.rows)) == 0)
@@ -356,6 +356,6 @@ int lost_jobs_rebuild(struct losses *l, sqlite3 *db, const struct meta *m, int64
     free(r.leaves);
     versions_release(&old_versions);
     versions_release(&new_versions);
-    op_scratch_release(&keeps);
+    op_scratch_release(&scratch);
     return rc;
 }

@@ -325,18 +325,18 @@ static void run_encoded(lua_State *L, struct script_run *run)
     script_require_budget(L, op_is_write(run->command.op) ? 2 * run->encoded.len : 0); /* A row and the record. */
     uint64_t cost = cost_of(run->cx, &run->command), written = run->savepoint.undo.written;
     run->out.len = 0;
-    bool at_once = run->cx->at_once;
+    bool at_once = run->cx->nesting.at_once;
     run->cx->out = &run->out;
-    run->cx->at_once = true;
+    run->cx->nesting.at_once = true;
     if (run->cx->scripts->effects != NULL || inputs_is_rerun(run->cx))
         effects_run(run->cx, &run->command, buf_bytes(&run->encoded));
     else
         op_run(run->cx, &run->command);
-    run->cx->at_once = at_once;
+    run->cx->nesting.at_once = at_once;
     run->cx->out = out;
     if (run->out.failed || run->savepoint.undo.failed)
         script_stop(L, SCRIPT_STOP_SYSTEM);
-    if (run->cx->must_roll_back)
+    if (run->cx->footprint.must_roll_back)
         script_stop(L, script_budget_stop(run, SCRIPT_STOP_FOOTPRINT));
     if (run->savepoint.undo.len > SCRIPT_UNDO_BYTES_MAX)
         script_stop(L, SCRIPT_STOP_UNDO);
@@ -441,7 +441,7 @@ static int reject_command(lua_State *L, bool raise, const struct bytes *args, si
     struct script_run *run = script_of(L);
     const struct script_host *host = run->cx->scripts->host;
     if (run->level >= LEVEL_THIRD && n > 0 && host->changes_jobs != NULL && host->changes_jobs(args, n))
-        run->cx->all_or_nothing = true;
+        run->cx->nesting.all_or_nothing = true;
     return command_failed(L, raise, why);
 }
 

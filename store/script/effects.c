@@ -247,8 +247,8 @@ int effects_begin_replay(struct effects *e, uint64_t revision, unsigned level, s
 /* A replay skips the script's reads, so they must leave no trace in the count of rereads. */
 static void forget_reads(struct op_context *cx)
 {
-    if (cx->rereads != NULL)
-        rereads_begin(cx->rereads, cx->rereads->budget);
+    if (cx->keyspace.rereads != NULL)
+        rereads_begin(cx->keyspace.rereads, cx->keyspace.rereads->budget);
 }
 
 static void run_command(struct op_context *cx, const struct command *c)
@@ -338,7 +338,7 @@ static bool omits_reply(const struct op_context *cx, size_t len)
     if (inputs == NULL || inputs->noted.full || inputs->noted.failed)
         return false;
     return len > inputs->noted.len + LOGGED_REPLY_BYTES_MAX &&
-           (cx->once_session == 0 || len > SESSION_ANSWERS_BYTES_MAX);
+           (cx->nesting.once_session == 0 || len > SESSION_ANSWERS_BYTES_MAX);
 }
 
 static void add_reply(struct op_context *cx, struct bytes reply)
@@ -461,7 +461,7 @@ static bool replay_write(struct op_context *cx, struct bytes *writes)
     cx->work.done = e->work_before + little_u32(work);
     e->out.len = 0;
     run_command(cx, &e->decoded);
-    return !e->out.failed && !cx->must_roll_back;
+    return !e->out.failed && !cx->footprint.must_roll_back;
 }
 
 /* The savepoint is also needed when all goes well, because writes measure its undo log. */
@@ -470,15 +470,15 @@ static bool replay_writes(struct op_context *cx, const struct record *r)
     struct effects *e = cx->scripts->effects;
     struct outcome_buf *out = cx->out;
     struct savepoint savepoint;
-    bool at_once = cx->at_once, ok = true;
+    bool at_once = cx->nesting.at_once, ok = true;
     savepoint_begin(&savepoint, cx);
     cx->out = &e->out;
-    cx->at_once = true;
-    cx->depth++;
+    cx->nesting.at_once = true;
+    cx->nesting.depth++;
     for (struct bytes writes = r->writes; ok && writes.len > 0;)
         ok = replay_write(cx, &writes);
-    cx->depth--;
-    cx->at_once = at_once;
+    cx->nesting.depth--;
+    cx->nesting.at_once = at_once;
     cx->out = out;
     out->failed = out->failed || e->out.failed;
     if (e->out.cap > BUFFER_KEPT_BYTES)

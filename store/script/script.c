@@ -215,7 +215,7 @@ static void run_init(struct script_run *run, struct op_context *cx, const struct
     run->work_before = cx->work.done;
     run->reply = cx->out;
     run->budget.limit = inputs_is_rerun(cx) ? SIZE_MAX : budget_bytes(cx); /* The leader has checked it. */
-    cx->budget = cx->level >= LEVEL_FOURTH ? &run->budget : NULL;
+    cx->nesting.budget = cx->level >= LEVEL_FOURTH ? &run->budget : NULL;
     run->read_only = c->op == OP_EVAL_RO;
     run->lacks_space = cx->level >= LEVEL_FOURTH && (c->flags & CMD_NO_SPACE) != 0;
     memcpy(run->sha, sha, sizeof run->sha);
@@ -224,13 +224,13 @@ static void run_init(struct script_run *run, struct op_context *cx, const struct
 static void run_release(struct script_run *run)
 {
     if (run->level < LEVEL_FOURTH)
-        run->cx->cost += run->cost;
+        run->cx->nesting.cost += run->cost;
     /* What Lua allocates can depend on addresses and on its version, so the exact point of these stops may differ
      * from node to node. Below level 4, the work meter must not. */
     if (run->level < LEVEL_FOURTH &&
         (run->stop == SCRIPT_STOP_COST || run->stop == SCRIPT_STOP_MEMORY || run->stop == SCRIPT_STOP_WORK))
         run->cx->work.reported = run->cx->work.done = run->work_before + COST_MAX;
-    run->cx->budget = NULL;
+    run->cx->nesting.budget = NULL;
     state_close(run);
     buf_release(&run->encoded);
     buf_release(&run->scratch);
@@ -329,20 +329,20 @@ static void run_compiled(struct script_run *run)
     struct op_context *cx = run->cx;
     struct outcome_buf *out = cx->out;
     size_t at = out->len;
-    const struct command *command = cx->command;
-    unsigned depth = cx->depth++, database = cx->database;
+    const struct command *command = cx->nesting.command;
+    unsigned depth = cx->nesting.depth++, database = cx->database;
     savepoint_begin(&run->savepoint, cx);
-    cx->all_or_nothing = false;
+    cx->nesting.all_or_nothing = false;
     int rc = execute(run->L, out);
     cx->out = out; /* An error may have leapt out of a command. */
-    cx->depth = depth;
-    cx->command = command;
+    cx->nesting.depth = depth;
+    cx->nesting.command = command;
     op_enter_database(cx, database);
     if ((rc == LUA_ERRMEM || run->short_of != 0) && run->stop == SCRIPT_RUNS)
         run->stop = SCRIPT_STOP_MEMORY;
     if (run->stop == SCRIPT_RUNS)
         run->stop = script_check_effects(run, rc == LUA_OK ? out->len - at : 0);
-    bool rolls_back = run->stop != SCRIPT_RUNS || (rc != LUA_OK && cx->all_or_nothing) || inputs_is_rerun(cx);
+    bool rolls_back = run->stop != SCRIPT_RUNS || (rc != LUA_OK && cx->nesting.all_or_nothing) || inputs_is_rerun(cx);
     savepoint_end(&run->savepoint, cx, rolls_back);
     if (rolls_back && cx->scripts->effects != NULL)
         effects_drop_writes(cx);
@@ -512,7 +512,7 @@ static bool read_arguments(const struct command *c, struct state_request *ret)
 /* Other nodes run the script of a log entry, so this node must not continue without it. */
 static void refuse_without_seed(struct op_context *cx)
 {
-    bool is_in_log = cx->ready != NULL;
+    bool is_in_log = op_is_in_log(cx);
     refuse(cx, SCRIPT_ERROR_NO_SEED);
     cx->scripts->lacks_hash_seed = is_in_log;
     cx->out->failed |= is_in_log;
@@ -576,14 +576,11 @@ static void rerun_script(const struct op_context *cx, const struct command *c, s
     struct script_inputs inputs = {.is_rerun = true, .left = noted};
     struct wait_ready ready = {0};
     struct script_context scripts = *cx->scripts;
-    struct op_context rerun = *cx;
+    struct op_context rerun = op_context_unobserved(cx);
     size_t footprint = rows_footprint(cx->rows);
     scripts.effects = NULL;
     scripts.inputs = &inputs;
     rerun.scripts = &scripts;
-    rerun.due = NULL;
-    rerun.feed = NULL;
-    rerun.changed = NULL;
     rerun.ready = &ready;
     run_script(&rerun, c, NULL);
     rows_footprint_set(cx->rows, footprint);
@@ -602,7 +599,7 @@ static void replay_script(struct op_context *cx, const struct command *placehold
 
 static void script_run(struct op_context *cx, const struct command *c)
 {
-    bool is_in_log = cx->ready != NULL;
+    bool is_in_log = op_is_in_log(cx);
     if (cx->scripts->effects != NULL && cx->scripts->effects->is_recording)
         record_script(cx, c);
     else if (cx->scripts->effects != NULL)

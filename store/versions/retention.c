@@ -50,7 +50,7 @@ static void record(struct op_context *cx, struct version_note *note)
         return;
     }
     note->version.flags |= has_versions ? 0 : VERSION_IS_FIRST;
-    note->version.flags |= h.recent.fields[LOG_CLIENT_REVISION] > cx->command_revision ? VERSION_CONTINUES : 0;
+    note->version.flags |= h.recent.fields[LOG_CLIENT_REVISION] > cx->batch.command_revision ? VERSION_CONTINUES : 0;
     versions_add(&h, rule, note->version);
 }
 

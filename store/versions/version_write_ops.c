@@ -1,6 +1,6 @@
 /* version_write_ops.c - VERSIONS ERASE and LOAD, with which an administrator replaces the versions of a key. */
-#include "store/codec/feed.h"
 #include "store/context/version_notes.h"
+#include "store/context/notify.h"
 #include "store/coordination/users.h"
 #include "store/versions/past_state.h"
 #include "store/versions/retention.h"
@@ -29,8 +29,7 @@ static void erase(struct op_context *cx, const struct command *c)
     /* A skipped number shows that versions were removed, so an import does not add them again. */
     h.recent.fields[LOG_FIRST] = h.recent.fields[LOG_TAIL_FIRST] = ++h.recent.fields[LOG_END];
     versions_add(&h, rule, mark);
-    if (cx->feed != NULL)
-        feed_put(cx->feed, &(struct feed_item){.kind = FEED_ERASED, .revision = *cx->revision});
+    notify_erased(cx);
 }
 
 /* An import has just written the key, so the key may have versions already. */

@@ -118,7 +118,7 @@ static void record_effects(struct fanout *m, struct map_item *item, struct job_q
     bool has_run = workflow_job_open_run(q, job, &name, &run);
     item->has_begun = item->has_begun || job->started_ms != 0;
     if (!m->step.has_writes && ((has_run && has_step_with_writes(&run)) ||
-                                (!(job->flags & JOB_IS_RUN) && job->state == JOB_DONE && q->cx->at_once))) {
+                                (!(job->flags & JOB_IS_RUN) && job->state == JOB_DONE && q->cx->nesting.at_once))) {
         m->step.has_writes = true;
         workflow_put_step(&m->w, &m->step);
     }

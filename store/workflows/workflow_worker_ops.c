@@ -63,7 +63,7 @@ static bool demand_running(struct op_context *cx, const struct command *c, struc
 
 static void note_writes(const struct op_context *cx, struct workflow_step *step)
 {
-    step->has_writes = step->has_writes || (cx->level >= LEVEL_FOURTH && cx->at_once);
+    step->has_writes = step->has_writes || (cx->level >= LEVEL_FOURTH && cx->nesting.at_once);
 }
 
 static void workflow_op_checkpoint(struct op_context *cx, const struct command *c)

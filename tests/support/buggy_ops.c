@@ -12,7 +12,7 @@ void __wrap_op_run(struct op_context *cx, const struct command *c);
 /* The key may be inside ONCE. An omitted command keeps its arguments. */
 static bool writes(const struct op_context *cx, const struct command *c, const char *key)
 {
-    if (cx->node == 0 || c->op == OP_NOP || c->n_args == 0 ||
+    if (cx->batch.node == 0 || c->op == OP_NOP || c->n_args == 0 ||
         memmem(c->args[0].base, c->args[0].len, key, strlen(key)) == NULL)
         return false;
     prctl(PR_SET_DUMPABLE, 0);

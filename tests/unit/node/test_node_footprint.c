@@ -104,7 +104,7 @@ static bool run_within(struct coord *f, const struct command *c, size_t limit)
     struct op_context context = store_context(f->store, &f->out, f->clock_ms);
     context.ready = &f->store->ready;
     footprint_begin(&context, 0);
-    context.footprint_max = limit;
+    context.footprint.max = limit;
     f->out.len = 0;
     op_run(&context, c);
     assert_int_equal(store_check_run(f->store, &f->out), 0);

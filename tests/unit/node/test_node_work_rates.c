@@ -326,7 +326,7 @@ __typeof__(op_run) __real_op_run, __wrap_op_run;
 void __wrap_op_run(struct op_context *cx, const struct command *c)
 {
     size_t at = cx->out->len;
-    bool is_outermost = cx->command == NULL;
+    bool is_outermost = cx->nesting.command == NULL;
     bool is_script = c->op == OP_EVAL || c->op == OP_EVAL_RO || c->op == OP_SCRIPT_LOAD;
     uint64_t began_ns = is_script ? thread_cpu_ns() : 0;
     if (is_outermost)
