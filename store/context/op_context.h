@@ -23,7 +23,7 @@ struct op_context {
     struct outcome_buf *out; /* Gets exactly one outcome. Set `failed` if memory runs out: the node then stops. */
 
     /* Each of these parts has one owner. An op leaves a part alone, or calls the owner's functions. */
-    struct op_batch batch;          /* store_batch.c: where the command comes from. */
+    struct op_batch batch;          /* store/store_batch.c: where the command comes from. */
     struct op_nesting nesting;      /* The enclosing command: a transaction, a script, ONCE or GUARD. */
     struct op_keyspace keyspace;    /* op_keys.h: databases and deadlines. */
     struct op_footprint footprint;  /* footprint.h: the limit on changed data. */

@@ -92,6 +92,12 @@ const struct row *key_find_for_write(struct op_context *cx, struct bytes key)
     return NULL;
 }
 
+void key_forget_lookups(struct op_context *cx)
+{
+    if (cx->keyspace.rereads != NULL)
+        rereads_begin(cx->keyspace.rereads, cx->keyspace.rereads->budget);
+}
+
 /* ---- Deleting ---- */
 
 static void remove_row(struct op_context *cx, enum space space, struct bytes key, const struct row *old, bool expired)

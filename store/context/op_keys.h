@@ -13,6 +13,8 @@ const struct row *key_find(struct op_context *cx, struct bytes key);
 const struct row *key_find_for_write(struct op_context *cx, struct bytes key);
 /* *ret is NULL if the key is missing. False: it holds another kind, and WRONGTYPE has been replied. */
 bool key_find_of_kind(struct op_context *cx, struct bytes key, enum value_kind kind, const struct row **ret);
+/* Later lookups are charged as if the command had made none before (rereads.h). */
+void key_forget_lookups(struct op_context *cx);
 
 static inline struct bytes row_bytes(const struct row *row)
 {

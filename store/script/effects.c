@@ -1,7 +1,6 @@
 /* effects.c - records and replays the effects of scripts. Records come from disks and peers, so they are checked. */
 #include "store/script/effects.h"
 #include "store/base/little.h"
-#include "store/context/rereads.h"
 #include "store/context/savepoint.h"
 #include "store/coordination/session.h"
 #include "store/ops/op_table.h"
@@ -244,16 +243,10 @@ int effects_begin_replay(struct effects *e, uint64_t revision, unsigned level, s
 
 /* ---- Both ways ---- */
 
-/* A replay skips the script's reads, so they must leave no trace in the count of rereads. */
-static void forget_reads(struct op_context *cx)
-{
-    if (cx->keyspace.rereads != NULL)
-        rereads_begin(cx->keyspace.rereads, cx->keyspace.rereads->budget);
-}
-
+/* A replay skips the script's reads. So each write, and the end of the script, first forgets the earlier lookups. */
 static void run_command(struct op_context *cx, const struct command *c)
 {
-    forget_reads(cx);
+    key_forget_lookups(cx);
     op_run(cx, c);
 }
 
@@ -374,7 +367,7 @@ void effects_close_record(struct op_context *cx, struct bytes stored_change, siz
     e->recorded_max += stored_change.len; /* It was reserved. */
     add_field(&e->recorded, stored_change);
     add_reply(cx, bytes_at(cx->out->base + reply_at, cx->out->len - reply_at));
-    forget_reads(cx);
+    key_forget_lookups(cx);
     stored_apply(cx, stored_change);
 }
 
@@ -505,6 +498,6 @@ void effects_replay(struct op_context *cx, size_t reply_at)
     cx->work.done = e->work_before + work;
     rows_footprint_set(cx->rows, (size_t)little_u64(r.head + AT_FOOTPRINT));
     put_reply(cx, &r, reply_at);
-    forget_reads(cx);
+    key_forget_lookups(cx);
     stored_apply(cx, r.stored_change);
 }

@@ -109,6 +109,9 @@ check_includes() {
         FNR == 1 { room = room_of(FILENAME); if (!may[room, room]) breach(room "/ is not listed in deploy/modules.cmake") }
         room ~ /^store/ && FILENAME !~ /^store\/base\/clock\.[ch]$/ &&
             /clock_wall_|CLOCK_REALTIME|gettimeofday *\(|[^a-z_]time *\( *(NULL|0) *\)/ { breach("store/ must not know the time of day") }
+        room ~ /^store\// && room != "store/context" && /cx->(keyspace|listeners|(batch|footprint)\.[a-z_]+ [-+]?= )/ {
+            breach("this part of the context has another owner: see store/context/op_context.h")
+        }
         !/^[[:space:]]*#[[:space:]]*include[[:space:]]/ { next }
         match($0, /"[^"]*"/) {
             h = substr($0, RSTART + 1, RLENGTH - 2)
@@ -265,6 +268,10 @@ breach|node/server/conn/a.c|#include "node/server/commands/commands.h"
 breach|node/ui/a.c|int page;
 breach|store/ops/a.c|int64_t now = clock_wall_ms();
 breach|store/base/a.c|int64_t now = clock_wall_us();
+breach|store/ops/a.c|due_clear(cx->keyspace.due, space);
+breach|store/ops/a.c|cx->footprint.max = 0;
+fine|store/ops/a.c|return cx->batch.node == 0;
+fine|store/context/a.c|cx->footprint.max = 0;
 fine|store/base/clock.c|clock_gettime(CLOCK_REALTIME, &now);
 fine|store/script/a.c|#include <lua.h>
 fine|store/script/frozen/a.c|#include "store/script/library/lib.h"
