@@ -20,6 +20,7 @@ struct awaited_key {
 };
 
 struct key_waiter {
+    TAILQ_ENTRY(key_waiter) by_arrival;
     struct hashtable_link by_key, by_request;
     struct min_heap_link by_deadline, by_version;
     bool awaits_version;
@@ -90,6 +91,7 @@ static void unwatch_streams(struct key_waiters *k, struct key_waiter *x)
 
 static void unlink_wait(struct key_waiters *k, struct key_waiter *x)
 {
+    TAILQ_REMOVE(&k->by_arrival, x, by_arrival);
     hashtable_remove(&k->by_request, &x->by_request);
     min_heap_remove(&k->by_deadline, &x->by_deadline);
     if (x->key == NULL) {
@@ -299,11 +301,10 @@ void key_waiters_changed(struct key_waiters *k, const struct feed_item *item)
 
 static void each(struct key_waiters *k, void (*visit)(struct key_waiters *k, struct key_waiter *x))
 {
-    for (size_t i = 0; i < k->by_request.cap; i++)
-        for (struct hashtable_link *x = k->by_request.list[i], *next; x != NULL; x = next) {
-            next = x->next;
-            visit(k, hashtable_entry(x, struct key_waiter, by_request));
-        }
+    for (struct key_waiter *x = TAILQ_FIRST(&k->by_arrival), *next; x != NULL; x = next) {
+        next = TAILQ_NEXT(x, by_arrival);
+        visit(k, x);
+    }
 }
 
 void key_waiters_recheck(struct key_waiters *k)
@@ -378,6 +379,7 @@ void key_waiters_add(struct key_waiters *k, struct request *request, const struc
         k->calls->fail(request, k->ended ? REQUEST_UNBLOCKED : REQUEST_UNKNOWN);
         return;
     }
+    TAILQ_INSERT_TAIL(&k->by_arrival, x, by_arrival);
     hashtable_add(&k->by_request, &x->by_request, hash_of_pointer(request));
     min_heap_add(&k->by_deadline, &x->by_deadline, left_ms > UINT64_MAX - now_ms ? UINT64_MAX : now_ms + left_ms);
     look_if_newer(k, x); /* The key may have changed here between the leader's look and now. */
@@ -427,6 +429,7 @@ void key_waiters_end(struct key_waiters *k)
 void key_waiters_init(struct key_waiters *k, struct store *store, const struct waiter_calls *calls)
 {
     *k = (struct key_waiters){.store = store, .calls = calls};
+    TAILQ_INIT(&k->by_arrival);
 }
 
 void key_waiters_release(struct key_waiters *k)

@@ -7,11 +7,13 @@
 #include "node/server/events/stream_watches.h"
 #include "store/codec/feed.h"
 #include "store/store.h"
+#include <sys/queue.h>
 
 struct key_waiters {
     struct store *store;
     const struct waiter_calls *calls;
-    struct hashtable by_request;   /* All waiters. */
+    TAILQ_HEAD(, key_waiter) by_arrival; /* All waiters, in an order that does not depend on addresses. */
+    struct hashtable by_request;
     struct hashtable by_key;       /* Those of WAITFOR, by a hash of the key and the condition, */
     struct hashtable keys;         /* and their keys. */
     struct stream_watches streams; /* Those of XREAD. */
