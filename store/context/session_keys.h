@@ -1,7 +1,7 @@
 /* session_keys.h - ephemeral keys: keys that belong to a session and are deleted when it ends. Feature level 3.
  *
  * The row of such a key has the flag `ephemeral`, so a write to any other key needs no further lookup. An index says
- * which session owns which key. family.c keeps the index in step with the flag.
+ * which session owns which key. op_keys.c keeps the index in step with the flag.
  *
  * Invariant: a row with the flag has exactly one entry in the index. The reverse does not hold, because FLUSHALL and
  * FLUSHDB drop rows without visiting them. An entry whose row is missing or lacks the flag is stale, and has no effect.

@@ -1,6 +1,6 @@
 /* job_view.h - queues, workflows and schedules as the web UI and the metrics see them: copies of a fixed size, without
  * payloads and results. These functions only read, and no command calls them, so they are not replicated behavior.
- * store_inspect() provides the family. */
+ * store_inspect() provides the context. */
 #pragma once
 #include "store/schedules/schedule.h"
 #include "store/workflows/workflow.h"

@@ -1,7 +1,7 @@
 /* pending_work.h - finds out whether only timers are pending, so that a test may skip time.
  *
  * These functions only read, and no command calls them, so they are not replicated behavior. store_inspect() provides
- * the family. They visit all sessions, locks, queues, schedules and unfinished runs, so they are only for tests. */
+ * the context. They visit all sessions, locks, queues, schedules and unfinished runs, so they are only for tests. */
 #pragma once
 #include "store/base/buf.h"
 #include "store/records/jobs.h"

@@ -1,4 +1,4 @@
-/* expiry.c - commands about when rows end. Only the replicated clock decides; see family.c for how a due row is no
+/* expiry.c - commands about when rows end. Only the replicated clock decides; see op_keys.c for how a due row is no
  * row. */
 #include "store/context/op.h"
 
