@@ -1,6 +1,5 @@
 /* namespace.c - converts between the names that the user types and the full names in the cluster. */
 #include "node/cli/base/namespace.h"
-#include "node/cli/base/show.h"
 #include "store/base/buf.h"
 #include <stdlib.h>
 #include <string.h>

@@ -4,10 +4,12 @@
 #include "node/cli/base/namespace.h"
 #include "node/cli/base/show.h"
 #include "node/cli/base/text.h"
+#include "store/base/escape.h"
 #include "store/base/utf8.h"
 #include <assert.h>
 #include <ctype.h>
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 
 #define BUFFERED_ROWS_MAX 1000
@@ -27,6 +29,16 @@ static bool is_time(const char *name)
 {
     const char *suffix = strrchr(name, '-');
     return suffix != NULL && strcmp(suffix, "-at") == 0;
+}
+
+int64_t view_pairs(const struct resp_value *v)
+{
+    bool is_map = v->type == RESP_MAP || (v->type == RESP_ARRAY && v->n > 0 && v->n % 2 == 0);
+    int64_t pairs = !is_map ? -1 : v->type == RESP_MAP ? v->n : v->n / 2;
+    for (int64_t i = 0; i < pairs; i++)
+        if (v->parts[2 * i].bytes == NULL)
+            return -1;
+    return pairs;
 }
 
 const struct resp_value *view_field(const struct resp_value *map, const char *name)
@@ -129,7 +141,7 @@ static int add_named_field(json_t *object, const struct resp_value *map, const c
 static json_t *json_from_map(enum view_style style, const struct resp_value *map)
 {
     json_t *object = json_object();
-    for (int64_t i = 0, n = show_pairs(map); i < n; i++) {
+    for (int64_t i = 0, n = view_pairs(map); i < n; i++) {
         const struct resp_value *pair = &map->parts[2 * i];
         if (style == VIEW_PLAIN) { /* This omits a field whose name is not UTF-8. */
             bool is_list = pair[1].type == RESP_ARRAY && text_is_one_of(pair[0].bytes, lists);
@@ -145,7 +157,7 @@ static json_t *json_from_map(enum view_style style, const struct resp_value *map
 
 json_t *view_json_as(enum view_style style, const struct resp_value *value)
 {
-    if (style != VIEW_RAW && show_pairs(value) >= 0)
+    if (style != VIEW_RAW && view_pairs(value) >= 0)
         return json_from_map(style, value);
     if (value->type == RESP_ARRAY)
         return json_from_array(style, NULL, "", value);
@@ -169,7 +181,7 @@ json_t *view_json(const struct resp_value *value)
 enum ctl_exit view_map(const struct ctl *ctl, const struct resp_value *map, const char *const *fields)
 {
     struct table t = {(struct table_column[2]){{0}}, 2};
-    if (show_pairs(map) < 0)
+    if (view_pairs(map) < 0)
         return ctl_surprised();
     if (ctl->options->json)
         return ctl_print_json(view_json(map));
@@ -240,4 +252,130 @@ enum ctl_exit view_end(const struct ctl *ctl, struct view_table *table, enum ctl
     if (status == CTL_OK && !ctl->options->json && table->n_rows == 0)
         fprintf(stderr, "%s\n", none);
     return status == CTL_OK ? flushed : status;
+}
+
+/* ---- The plain format ---- */
+
+static void print_name(FILE *to, struct bytes name)
+{
+    if (text_is_for_terminal())
+        escape_print(to, name, ESCAPE_LINE);
+    else
+        for (size_t i = 0; i < name.len; i++)
+            fputc(escape_plain_len(bytes_at(name.base + i, 1), ESCAPE_PIPED_KEY) > 0 ? name.base[i] : '?', to);
+}
+
+static void print_cell(FILE *to, const struct resp_value *v)
+{
+    if (v->type == RESP_INT || v->type == RESP_BOOL)
+        fprintf(to, "%" PRId64, v->n);
+    else if (v->type == RESP_ARRAY || v->type == RESP_MAP)
+        fprintf(to, "%" PRId64 " item%s", v->n, v->n == 1 ? "" : "s");
+    else
+        print_name(to, v->bytes != NULL ? bytes_at(v->bytes, v->len) : bytes_of_text("-"));
+}
+
+/* "session=5  token=7" */
+static void print_inline(const struct resp_value *map)
+{
+    for (int64_t i = 0; i < view_pairs(map); i++) {
+        printf("  %s=", map->parts[2 * i].bytes);
+        print_cell(stdout, &map->parts[2 * i + 1]);
+    }
+    putchar('\n');
+}
+
+static void print_field(const struct resp_value *name, const struct resp_value *value)
+{
+    printf("%-10s  ", name->bytes);
+    print_cell(stdout, value);
+    putchar('\n');
+    for (int64_t i = 0; value->type == RESP_ARRAY && i < value->n; i++)
+        if (view_pairs(&value->parts[i]) >= 0)
+            print_inline(&value->parts[i]);
+}
+
+enum ctl_exit view_plain_map(const struct ctl *ctl, const struct resp_value *map)
+{
+    int64_t pairs = view_pairs(map);
+    if (pairs < 0)
+        return ctl_surprised();
+    if (ctl->options->json)
+        return ctl_print_json(view_json_as(VIEW_PLAIN, map));
+    for (int64_t i = 0; i < pairs; i++)
+        print_field(&map->parts[2 * i], &map->parts[2 * i + 1]);
+    return CTL_OK;
+}
+
+/* Columns of a list of maps alike; -1: it is none. */
+static int64_t count_columns(const struct resp_value *maps)
+{
+    int64_t columns = 0;
+    if (maps->type != RESP_ARRAY)
+        return -1;
+    for (int64_t i = 0; i < maps->n; i++) {
+        int64_t pairs = view_pairs(&maps->parts[i]);
+        if (pairs < 1 || (i > 0 && pairs != columns))
+            return -1;
+        columns = pairs;
+    }
+    return columns;
+}
+
+static enum ctl_exit view_plain_table(const struct ctl *ctl, const struct resp_value *maps, const char *none)
+{
+    int64_t columns = count_columns(maps);
+    if (columns < 0)
+        return ctl_surprised();
+    if (ctl->options->json)
+        return ctl_print_json(view_json_as(VIEW_PLAIN, maps));
+    if (maps->n == 0) {
+        fprintf(stderr, "%s\n", none);
+        return CTL_OK;
+    }
+    struct table t = {calloc((size_t)columns, sizeof *t.columns), (size_t)columns, .is_piped_raw = true};
+    if (t.columns == NULL)
+        return ctl_failed(ctl, CLIENT_ENOMEM);
+    for (int64_t row = -1; row < maps->n && table_row(&t, SCREEN_PLAIN); row++) { /* Row -1 has the fields' names. */
+        for (int64_t c = 0; c < columns; c++)
+            print_cell(table_cell(&t), row < 0 ? &maps->parts[0].parts[2 * c] : &maps->parts[row].parts[2 * c + 1]);
+    }
+    enum ctl_exit status = table_flush(&t);
+    free(t.columns);
+    return status;
+}
+
+enum ctl_exit view_listing(const struct ctl *ctl, int argc, const char *const *argv, const char *none)
+{
+    struct resp_value *reply = NULL;
+    enum ctl_exit status = ctl_ask(ctl, false, argc, argv, NULL, &reply);
+    for (int64_t i = 0; status == CTL_OK && reply->type == RESP_ARRAY && i < reply->n; i++)
+        namespace_strip_field(&reply->parts[i], "name");
+    if (status == CTL_OK)
+        status = view_plain_table(ctl, reply, none);
+    resp_value_free(reply);
+    return status;
+}
+
+enum ctl_exit view_write(const struct ctl *ctl, int argc, const char *const *argv, const char *name, int64_t *ret)
+{
+    struct resp_value *reply;
+    enum ctl_exit status = ctl_ask(ctl, true, argc, argv, NULL, &reply);
+    if (status != CTL_OK)
+        return status;
+    bool is_int = reply->type == RESP_INT;
+    int64_t n = reply->n;
+    resp_value_free(reply);
+    if (!is_int)
+        return ctl_surprised();
+    *ret = n;
+    return view_integer(ctl, name, n);
+}
+
+enum ctl_exit view_integer(const struct ctl *ctl, const char *name, int64_t n)
+{
+    if (ctl->options->json)
+        return ctl_print_json(json_pack("{s:I}", name, (json_int_t)n));
+    printf("%" PRId64 "\n", n);
+    return CTL_OK;
 }

@@ -58,3 +58,15 @@ enum ctl_exit view_rows(const struct ctl *ctl, struct view_table *table, const s
 enum ctl_exit view_end(const struct ctl *ctl, struct view_table *table, enum ctl_exit status, const char *none);
 /* Reports a successful write: "OK", or {"changed": ...} as JSON. */
 enum ctl_exit view_changed(const struct ctl *ctl, bool has_changed);
+
+/* A map, one field a line. */
+enum ctl_exit view_plain_map(const struct ctl *ctl, const struct resp_value *map);
+/* Sends a read whose reply is an array of maps with the same fields, and prints a row for each, or else `none`.
+ * The field "name" is printed without the namespace. */
+enum ctl_exit view_listing(const struct ctl *ctl, int argc, const char *const *argv, const char *none);
+/* `name` is the number's field in JSON. */
+enum ctl_exit view_integer(const struct ctl *ctl, const char *name, int64_t n);
+/* Sends a write whose reply is an integer, and prints that with view_integer(). */
+enum ctl_exit view_write(const struct ctl *ctl, int argc, const char *const *argv, const char *name, int64_t *ret);
+/* The pairs of a map, name before value in its parts; in RESP2, which has none, a flat array. -1: it is no map. */
+int64_t view_pairs(const struct resp_value *v);

@@ -43,7 +43,7 @@ static enum ctl_exit add_entries(const struct ctl *ctl, const struct ask *ask, s
         return ctl_failed(ctl, CLIENT_ENOMEM);
     for (int64_t i = 0; i < reply->n; i++) {
         const struct resp_value *map = &reply->parts[i];
-        if (show_pairs(map) < 0)
+        if (view_pairs(map) < 0)
             return ctl_surprised();
         all->list[all->n++] = (struct entry){ask->address, map, view_int(map, "time"), view_int(map, "id")};
     }
@@ -69,7 +69,7 @@ static void release(struct entries *all)
 static enum ctl_exit print_json(const struct entry *e)
 {
     json_t *json = json_pack("{s:s}", "node", e->node);
-    for (int64_t i = 0; i < show_pairs(e->map); i++)
+    for (int64_t i = 0; i < view_pairs(e->map); i++)
         json_object_set_new(json, e->map->parts[2 * i].bytes, view_json_as(VIEW_RAW, &e->map->parts[2 * i + 1]));
     return ctl_print_json(json);
 }

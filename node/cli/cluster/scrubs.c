@@ -2,7 +2,6 @@
  * away or take its state from the others; either way that is told. */
 #include "node/cli/cluster/scrubs.h"
 #include "node/cli/base/progress.h"
-#include "node/cli/base/show.h"
 #include "node/cli/base/view.h"
 #include <poll.h>
 #include <stdio.h>
@@ -48,7 +47,7 @@ static void take_reply(struct scrub *s, const struct ask *ask)
     if (ask->reply == NULL) {
         s->state = SCRUB_GONE;
         snprintf(s->error, sizeof s->error, "%s", ask->why);
-    } else if (show_pairs(ask->reply) >= 0) {
+    } else if (view_pairs(ask->reply) >= 0) {
         take_map(s, ask->reply);
     } else {
         s->state = SCRUB_UNABLE;

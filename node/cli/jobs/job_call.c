@@ -5,7 +5,6 @@
 #include "node/cli/base/json.h"
 #include "node/cli/base/operator.h"
 #include "node/client/leader_conn.h"
-#include "node/cli/base/show.h"
 #include "node/cli/base/text.h"
 #include <assert.h>
 #include <inttypes.h>
@@ -141,7 +140,7 @@ enum ctl_exit job_call_get(const struct ctl *ctl, const struct job_call *call, c
     enum ctl_exit status = job_call_send(ctl, false, call, &reply);
     if (status != CTL_OK)
         return status;
-    if (show_pairs(reply) > 0) {
+    if (view_pairs(reply) > 0) {
         *ret = reply;
         return CTL_OK;
     }
@@ -188,7 +187,7 @@ enum ctl_exit job_call_wait_for(const struct ctl *ctl, struct job_call *call, co
         rc = wait_once(ctl, call, left_ms < BLOCK_MS_MAX ? left_ms : BLOCK_MS_MAX, ret);
     }
     enum ctl_exit status = rc == 0 ? job_call_check(ret) : ctl_failed(ctl, rc);
-    if (status != CTL_OK || show_pairs(*ret) > 0)
+    if (status != CTL_OK || view_pairs(*ret) > 0)
         return status;
     resp_value_free(*ret);
     return ctl_surprised();

@@ -3,7 +3,6 @@
 #include "node/cli/jobs/job_worker.h"
 #include "node/client/channel.h"
 #include "node/client/codes.h"
-#include "node/cli/base/show.h"
 #include "node/cli/process/stop_request.h"
 #include "store/codec/job_args.h"
 #include <stdio.h>

@@ -3,7 +3,6 @@
 #include "node/cli/jobs/queue.h"
 #include "node/cli/base/json.h"
 #include "node/cli/base/progress.h"
-#include "node/cli/base/show.h"
 #include "node/cli/import/record.h"
 #include "store/text/glob.h"
 #include <inttypes.h>

@@ -3,7 +3,7 @@
 #include "node/client/channel.h"
 #include "node/client/descriptor.h"
 #include "node/client/leader_conn.h"
-#include "node/cli/base/show.h"
+#include "node/cli/base/view.h"
 #include "store/codec/job_args.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -100,7 +100,7 @@ bool taken_job_ask_lost(struct client *client, const void *hold)
     struct resp_value *reply;
     if (client_call_wait(client, false, WATCH_WAIT_MS, 7, argv, lens, &reply) != 0)
         return false;
-    bool is_lost = show_pairs(reply) > 0 || leader_conn_reply_is(reply, "NOTFOUND");
+    bool is_lost = view_pairs(reply) > 0 || leader_conn_reply_is(reply, "NOTFOUND");
     resp_value_free(reply);
     return is_lost;
 }

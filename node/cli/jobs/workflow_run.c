@@ -1,6 +1,5 @@
 /* workflow_run.c - reads a run, its job and its steps. */
 #include "node/cli/jobs/workflow_run.h"
-#include "node/cli/base/show.h"
 #include <inttypes.h>
 #include <string.h>
 
@@ -11,7 +10,7 @@ struct resp_value *workflow_read(const struct ctl *ctl, const struct job_call *c
     struct resp_value *reply = NULL;
     if (client_call(ctl->client, false, call->argc, call->argv, call->lens, &reply) != 0)
         return NULL;
-    if (reply->type == RESP_ARRAY || show_pairs(reply) > 0)
+    if (reply->type == RESP_ARRAY || view_pairs(reply) > 0)
         return reply;
     resp_value_free(reply);
     return NULL;

@@ -3,7 +3,6 @@
 #include "node/client/leader_conn.h"
 #include "node/cli/base/namespace.h"
 #include "node/cli/base/payload.h"
-#include "node/cli/base/show.h"
 #include "node/cli/base/view.h"
 #include "node/cli/process/hold.h"
 #include "node/cli/process/stop_request.h"
@@ -77,7 +76,7 @@ static enum hold_state ask(struct client *client, const struct hold *h)
     if (client_read_many(client, 2, requests, replies) != 0)
         return HOLD_UNKNOWN;
     enum hold_state state = leader_conn_reply_is(replies[0], "SESSIONEXPIRED") ? HOLD_GONE : HOLD_UNKNOWN;
-    if (show_pairs(replies[0]) > 0 && replies[1]->type == RESP_INT)
+    if (view_pairs(replies[0]) > 0 && replies[1]->type == RESP_INT)
         state = view_int(replies[0], "keys") > 0 && replies[1]->n > 0 ? HOLD_HELD : HOLD_GONE;
     resp_value_free(replies[0]);
     resp_value_free(replies[1]);

@@ -8,6 +8,7 @@
 #include "node/cli/base/payload.h"
 #include "node/cli/keys/scan.h"
 #include "node/cli/base/show.h"
+#include "node/cli/base/view.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -116,7 +117,7 @@ static enum ctl_exit cmd_incr(struct ctl *ctl)
     enum ctl_exit status = fence_check(ctl, ctl->argv[0]);
     if (status == CTL_OK)
         status = write_integer(ctl, 3, argv, &value);
-    return status == CTL_OK ? show_integer(ctl, "value", value) : status;
+    return status == CTL_OK ? view_integer(ctl, "value", value) : status;
 }
 
 static enum ctl_exit delete_if(const struct ctl *ctl, struct condition condition, void *unused)
@@ -129,7 +130,7 @@ static enum ctl_exit delete_if(const struct ctl *ctl, struct condition condition
                                                                : write_integer(ctl, 5, by_version, &n);
     if (status != CTL_OK)
         return status;
-    return n > 0 ? show_integer(ctl, "deleted", n) : CTL_NO;
+    return n > 0 ? view_integer(ctl, "deleted", n) : CTL_NO;
 }
 
 static enum ctl_exit delete_keys(const struct ctl *ctl)
@@ -144,7 +145,7 @@ static enum ctl_exit delete_keys(const struct ctl *ctl)
     enum ctl_exit status = write_integer(ctl, ctl->argc + 1, argv, &n);
     free(argv);
     if (status == CTL_OK)
-        status = show_integer(ctl, "deleted", n);
+        status = view_integer(ctl, "deleted", n);
     return status == CTL_OK && n == 0 ? ctl_say(CTL_NO, "no such key: '%s'", ctl->argv[0]) : status;
 }
 

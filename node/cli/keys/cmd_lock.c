@@ -2,7 +2,7 @@
 #include "node/cli/keys/lock_hold.h"
 #include "node/cli/base/namespace.h"
 #include "node/cli/base/operator.h"
-#include "node/cli/base/show.h"
+#include "node/cli/base/view.h"
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -34,7 +34,7 @@ static enum ctl_exit lock_acquire(struct ctl *ctl)
     if (!option_given(ctl->options, "owner"))
         return ctl_say(CTL_USAGE, "'lock acquire' needs --owner and --ttl, because the lock outlives this process");
     enum ctl_exit status = lock_hold(ctl, namespace_name(ctl->argv[1]), NULL, &token);
-    return status == CTL_OK ? show_integer(ctl, "token", token) : status;
+    return status == CTL_OK ? view_integer(ctl, "token", token) : status;
 }
 
 /* Sends LOCK `verb` for the owner's hold, with --ttl if that was given. `field` names the result in JSON. */
@@ -48,7 +48,7 @@ static enum ctl_exit change_owned(const struct ctl *ctl, const char *verb, const
     enum ctl_exit status = ctl_call(ctl, true, option_given(ctl->options, "ttl") ? 7 : 5, argv, NULL, &reply);
     if (status != CTL_OK)
         return status;
-    status = reply->type == RESP_INT ? show_integer(ctl, field, reply->n) : lock_report_reply(ctl, reply);
+    status = reply->type == RESP_INT ? view_integer(ctl, field, reply->n) : lock_report_reply(ctl, reply);
     if (status == CTL_OK && reply->n == 0)
         status = ctl_say(CTL_NO, "lock '%s' is not held by owner '%s'", name, owner);
     resp_value_free(reply);
@@ -76,7 +76,7 @@ static enum ctl_exit lock_release(struct ctl *ctl)
 static enum ctl_exit lock_list(struct ctl *ctl)
 {
     const char *const argv[] = {"LOCK", "LIST", "MATCH", namespace_pattern("", ctl->argc > 1 ? ctl->argv[1] : "*")};
-    return show_listing(ctl, 4, argv, "no locks are held");
+    return view_listing(ctl, 4, argv, "no locks are held");
 }
 
 static enum ctl_exit lock_info(struct ctl *ctl)
@@ -92,7 +92,7 @@ static enum ctl_exit lock_info(struct ctl *ctl)
         status = CTL_NO;
     } else {
         namespace_strip_field(reply, "name");
-        status = show_map(ctl, reply);
+        status = view_plain_map(ctl, reply);
     }
     resp_value_free(reply);
     return status;
@@ -149,7 +149,7 @@ static enum ctl_exit break_listed(const struct ctl *ctl, const struct resp_value
         status = break_batch(ctl, list->parts + at, n - at < BREAK_BATCH_MAX ? n - at : BREAK_BATCH_MAX, &n_broken);
     if (status != CTL_OK)
         return ctl_say(status, "at least %" PRId64 " locks were broken; repeat the command for the rest", n_broken);
-    return show_integer(ctl, "locks_broken", n_broken);
+    return view_integer(ctl, "locks_broken", n_broken);
 }
 
 /* Each lock is broken once. A waiter that gets it is a running program, which further rounds would chase without end. */
@@ -185,7 +185,7 @@ static enum ctl_exit lock_break(struct ctl *ctl)
     const char *reason = option_text(ctl->options, "reason");
     const char *const argv[] = {"LOCK", "BREAK", namespace_name(ctl->argv[1]), "REASON", reason};
     int64_t n = 0;
-    enum ctl_exit status = show_write(ctl, reason != NULL ? 5 : 3, argv, "broken", &n);
+    enum ctl_exit status = view_write(ctl, reason != NULL ? 5 : 3, argv, "broken", &n);
     return status == CTL_OK && n == 0 ? CTL_NO : status;
 }
 

@@ -1,7 +1,6 @@
 /* cmd_session.c - the sessions of clients, shown and ended. */
 #include "node/cli/base/json.h"
 #include "node/cli/base/operator.h"
-#include "node/cli/base/show.h"
 #include "node/cli/base/view.h"
 #include "node/cli/cluster/usage.h"
 #include <inttypes.h>
@@ -33,7 +32,7 @@ static enum ctl_exit session_list(struct ctl *ctl)
     enum ctl_exit status = user != NULL ? demand_level(ctl) : CTL_OK;
     if (status == CTL_OK && user != NULL)
         add_notes(ctl, user, false);
-    return status == CTL_OK ? show_listing(ctl, user != NULL ? 4 : 2, argv, "no sessions") : status;
+    return status == CTL_OK ? view_listing(ctl, user != NULL ? 4 : 2, argv, "no sessions") : status;
 }
 
 static enum ctl_exit session_info(struct ctl *ctl)
@@ -43,7 +42,7 @@ static enum ctl_exit session_info(struct ctl *ctl)
     enum ctl_exit status = ctl_ask(ctl, false, 3, argv, NULL, &reply);
     if (status != CTL_OK)
         return status;
-    status = show_map(ctl, reply);
+    status = view_plain_map(ctl, reply);
     resp_value_free(reply);
     return status;
 }

@@ -1,6 +1,5 @@
 /* cmd_versions.c - `holdfast versions`: the rules for keeping versions, and the lists of who changed what. */
 #include "node/cli/base/operator.h"
-#include "node/cli/base/show.h"
 #include "node/cli/base/text.h"
 #include "node/cli/keys/version_call.h"
 #include "store/base/buf.h"
@@ -72,7 +71,7 @@ static enum ctl_exit run_keep(struct ctl *ctl)
     if (status != CTL_OK)
         return status;
     status = version_call_send(ctl, sets, &call, &reply);
-    if (status == CTL_OK && (sets ? show_pairs(reply) < 0 : reply->type != RESP_ARRAY))
+    if (status == CTL_OK && (sets ? view_pairs(reply) < 0 : reply->type != RESP_ARRAY))
         status = ctl_surprised();
     if (status == CTL_OK)
         status = view_rows(ctl, &table, sets ? reply : reply->parts, sets ? 1 : reply->n);
@@ -113,7 +112,7 @@ static enum ctl_exit run_erase(struct ctl *ctl)
     int64_t n = 0;
     enum ctl_exit status = delete_versions(ctl, "ERASE", "Erase all versions of the key?", false, &n);
     if (status == CTL_OK)
-        status = show_integer(ctl, "erased", n);
+        status = view_integer(ctl, "erased", n);
     return status == CTL_OK && n == 0 ? ctl_say(CTL_NO, "key '%s' has no versions", namespace_key(ctl->argv[1]))
                                       : status;
 }

@@ -4,7 +4,6 @@
 #include "node/client/channel.h"
 #include "node/client/leader_conn.h"
 #include "node/cli/base/patience.h"
-#include "node/cli/base/show.h"
 #include "node/cli/base/view.h"
 #include "node/cli/process/hold.h"
 #include "node/cli/process/stop_request.h"
@@ -51,7 +50,7 @@ static enum hold_state ask(struct client *client, const struct hold *h)
     if (client_call(client, false, 3, argv, NULL, &reply) != 0)
         return HOLD_UNKNOWN;
     enum hold_state state = reply->type == RESP_NIL ? HOLD_GONE : HOLD_UNKNOWN;
-    if (show_pairs(reply) > 0)
+    if (view_pairs(reply) > 0)
         state = is_among(resp_value_field(reply, "holders"), g->token) ? HOLD_HELD : HOLD_GONE;
     resp_value_free(reply);
     return state;
