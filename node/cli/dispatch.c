@@ -81,7 +81,8 @@ static enum ctl_exit run_command(const struct command_line *o, const struct serv
                       .timeout_ms = effective_timeout_ms(o, command->timeout_ms),
                       .argc = o->argc - 1,
                       .argv = o->argv + 1,
-                      .server = server};
+                      .server = server,
+                      .action = command->action};
     enum ctl_exit status = CTL_USAGE;
     status_note_users = user_note_differences;
     if (check_usage(command, o)) {

@@ -43,6 +43,8 @@ enum ctl_exit ctl_run_verb(struct ctl *ctl)
         return ctl_say(CTL_USAGE, "'%s %s' does not accept --%s; see 'holdfast help %s %s'", command, v->name,
                        slot->name, command, v->name);
     }
+    ctl->verb = v;
+    ctl->action = v->action;
     return ctl->argc - 1 >= v->args_min && ctl->argc - 1 <= v->args_max ? v->run(ctl) : ctl_usage(ctl->command, v);
 }
 

@@ -26,6 +26,8 @@ enum ctl_exit {
     CTL_SIGNALLED = 128,   /* And the signal's number: what ended the command. */
 };
 
+struct ctl_request;
+
 struct ctl {
     struct client *client; /* NULL for commands that need none. */
     const struct command_line *options;
@@ -34,6 +36,9 @@ struct ctl {
     char **argv;
     const struct ctl_command *command;
     const struct server_code *server; /* NULL in the client-only program. */
+    const struct ctl_verb *verb;      /* NULL until ctl_run_verb() has found one. */
+    const struct ctl_action *action;  /* Of the verb, or else of the command. */
+    struct buf *value;                /* $VALUE, while the action runs. */
 };
 
 /* A client of one's own, for commands that run without one; 0: no session; 0: the default time. NULL: why was told on
@@ -74,6 +79,7 @@ struct ctl_verb {
     const char *name, *usage;
     int args_min, args_max;
     enum ctl_exit (*run)(struct ctl *ctl); /* argv[0] is the verb. */
+    const struct ctl_action *action;       /* For action_run(); see action.h. */
     const struct option_row *options;      /* Besides --output and the global options. NULL: none. */
     struct ctl_help help;
 };
@@ -104,6 +110,9 @@ struct ctl_command {
     bool is_local;       /* It opens its own clients, if it needs any. */
     bool writes_once;    /* Its client has a session, so that writes can be retried during a failover. */
     enum ctl_exit (*run)(struct ctl *ctl);
+    const struct ctl_action *action; /* For action_run(); see action.h. */
+    /* Optional. Replaces ctl_request_ask() in the actions of the command and its verbs. */
+    enum ctl_exit (*send)(const struct ctl_request *request, struct resp_value **ret);
     bool (*ends_options)(int argc, char **argv); /* Optional; see options_parse(). */
     const struct ctl_verb *const *verbs;         /* NULL: none. */
     const char *choices; /* Other words that completion offers as the first argument; NULL: none. */

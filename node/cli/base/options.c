@@ -150,6 +150,11 @@ static struct option_slot *declared(const struct command_line *line, const char 
     return slot;
 }
 
+const struct option_slot *option_slot(const struct command_line *line, const char *name)
+{
+    return declared(line, name);
+}
+
 bool option_given(const struct command_line *line, const char *name)
 {
     return declared(line, name)->is_given;

@@ -82,6 +82,7 @@ struct command_line {
 
 /* ---- For commands. Some table must declare `name`. ---- */
 
+const struct option_slot *option_slot(const struct command_line *line, const char *name);
 bool option_given(const struct command_line *line, const char *name);
 /* Returns NULL if no value was given. */
 const char *option_text(const struct command_line *line, const char *name);

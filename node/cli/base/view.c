@@ -1,4 +1,4 @@
-/* view.c - formats the fields of jobs, workflows and schedules, and lays them out. */
+/* view.c - formats the fields of replies, and lays them out. */
 #include "node/cli/base/view.h"
 #include "node/cli/base/json.h"
 #include "node/cli/base/namespace.h"
@@ -195,11 +195,21 @@ enum ctl_exit view_map(const struct ctl *ctl, const struct resp_value *map, cons
     return table_flush(&t);
 }
 
+/* ---- One value ---- */
+
 enum ctl_exit view_changed(const struct ctl *ctl, bool has_changed)
 {
     if (ctl->options->json)
         return ctl_print_json(json_pack("{s:b}", "changed", has_changed));
     puts("OK");
+    return CTL_OK;
+}
+
+enum ctl_exit view_integer(const struct ctl *ctl, const char *name, int64_t n)
+{
+    if (ctl->options->json)
+        return ctl_print_json(json_pack("{s:I}", name, (json_int_t)n));
+    printf("%" PRId64 "\n", n);
     return CTL_OK;
 }
 
@@ -295,11 +305,12 @@ static void print_field(const struct resp_value *name, const struct resp_value *
             print_inline(&value->parts[i]);
 }
 
-enum ctl_exit view_plain_map(const struct ctl *ctl, const struct resp_value *map)
+enum ctl_exit view_plain_map(const struct ctl *ctl, struct resp_value *map)
 {
     int64_t pairs = view_pairs(map);
     if (pairs < 0)
         return ctl_surprised();
+    namespace_strip_field(map, "name");
     if (ctl->options->json)
         return ctl_print_json(view_json_as(VIEW_PLAIN, map));
     for (int64_t i = 0; i < pairs; i++)
@@ -307,7 +318,7 @@ enum ctl_exit view_plain_map(const struct ctl *ctl, const struct resp_value *map
     return CTL_OK;
 }
 
-/* Columns of a list of maps alike; -1: it is none. */
+/* Returns -1 unless the reply is an array of maps that have the same number of fields. */
 static int64_t count_columns(const struct resp_value *maps)
 {
     int64_t columns = 0;
@@ -322,11 +333,13 @@ static int64_t count_columns(const struct resp_value *maps)
     return columns;
 }
 
-static enum ctl_exit view_plain_table(const struct ctl *ctl, const struct resp_value *maps, const char *none)
+enum ctl_exit view_plain_table(const struct ctl *ctl, struct resp_value *maps, const char *none)
 {
     int64_t columns = count_columns(maps);
     if (columns < 0)
         return ctl_surprised();
+    for (int64_t i = 0; i < maps->n; i++)
+        namespace_strip_field(&maps->parts[i], "name");
     if (ctl->options->json)
         return ctl_print_json(view_json_as(VIEW_PLAIN, maps));
     if (maps->n == 0) {
@@ -343,39 +356,4 @@ static enum ctl_exit view_plain_table(const struct ctl *ctl, const struct resp_v
     enum ctl_exit status = table_flush(&t);
     free(t.columns);
     return status;
-}
-
-enum ctl_exit view_listing(const struct ctl *ctl, int argc, const char *const *argv, const char *none)
-{
-    struct resp_value *reply = NULL;
-    enum ctl_exit status = ctl_ask(ctl, false, argc, argv, NULL, &reply);
-    for (int64_t i = 0; status == CTL_OK && reply->type == RESP_ARRAY && i < reply->n; i++)
-        namespace_strip_field(&reply->parts[i], "name");
-    if (status == CTL_OK)
-        status = view_plain_table(ctl, reply, none);
-    resp_value_free(reply);
-    return status;
-}
-
-enum ctl_exit view_write(const struct ctl *ctl, int argc, const char *const *argv, const char *name, int64_t *ret)
-{
-    struct resp_value *reply;
-    enum ctl_exit status = ctl_ask(ctl, true, argc, argv, NULL, &reply);
-    if (status != CTL_OK)
-        return status;
-    bool is_int = reply->type == RESP_INT;
-    int64_t n = reply->n;
-    resp_value_free(reply);
-    if (!is_int)
-        return ctl_surprised();
-    *ret = n;
-    return view_integer(ctl, name, n);
-}
-
-enum ctl_exit view_integer(const struct ctl *ctl, const char *name, int64_t n)
-{
-    if (ctl->options->json)
-        return ctl_print_json(json_pack("{s:I}", name, (json_int_t)n));
-    printf("%" PRId64 "\n", n);
-    return CTL_OK;
 }

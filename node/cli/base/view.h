@@ -1,8 +1,10 @@
-/* view.h - prints the maps that QUEUE, WORKFLOW and SCHEDULE return, as text for people or as JSON.
+/* view.h - prints replies, as text for people or as JSON.
  *
  * The name of a field selects its format for people: a time, a duration, or yes and no. All text is escaped. JSON has
  * every field, with underscores for the hyphens in its name. Both formats omit the namespace from the names of queues,
- * runs, schedules and locks. */
+ * runs, schedules and locks.
+ *
+ * Locks and sessions were released with the plain format instead, which prints all fields as the node sends them. */
 #pragma once
 #include "node/cli/base/table.h"
 #include <jansson.h>
@@ -10,6 +12,8 @@
 
 #define VIEW_COLUMNS_MAX 12
 
+/* Returns the number of fields of a map, whose parts are names and values in turn, or -1 if `v` is not a map. */
+int64_t view_pairs(const struct resp_value *v);
 /* Returns NULL if the field is missing or nil. */
 const struct resp_value *view_field(const struct resp_value *map, const char *name);
 /* A field as text, which is "" if the field is missing or nil. */
@@ -58,15 +62,9 @@ enum ctl_exit view_rows(const struct ctl *ctl, struct view_table *table, const s
 enum ctl_exit view_end(const struct ctl *ctl, struct view_table *table, enum ctl_exit status, const char *none);
 /* Reports a successful write: "OK", or {"changed": ...} as JSON. */
 enum ctl_exit view_changed(const struct ctl *ctl, bool has_changed);
-
-/* A map, one field a line. */
-enum ctl_exit view_plain_map(const struct ctl *ctl, const struct resp_value *map);
-/* Sends a read whose reply is an array of maps with the same fields, and prints a row for each, or else `none`.
- * The field "name" is printed without the namespace. */
-enum ctl_exit view_listing(const struct ctl *ctl, int argc, const char *const *argv, const char *none);
 /* `name` is the number's field in JSON. */
 enum ctl_exit view_integer(const struct ctl *ctl, const char *name, int64_t n);
-/* Sends a write whose reply is an integer, and prints that with view_integer(). */
-enum ctl_exit view_write(const struct ctl *ctl, int argc, const char *const *argv, const char *name, int64_t *ret);
-/* The pairs of a map, name before value in its parts; in RESP2, which has none, a flat array. -1: it is no map. */
-int64_t view_pairs(const struct resp_value *v);
+
+/* The plain format of a map, and of an array of maps. Both remove the namespace from the field "name" in place. */
+enum ctl_exit view_plain_map(const struct ctl *ctl, struct resp_value *map);
+enum ctl_exit view_plain_table(const struct ctl *ctl, struct resp_value *maps, const char *none);

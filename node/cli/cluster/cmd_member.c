@@ -3,6 +3,7 @@
 #include "node/cli/cluster/moves.h"
 #include "node/cli/base/operator.h"
 #include "node/cli/base/json.h"
+#include "node/cli/base/request.h"
 #include "node/cli/base/view.h"
 #include <inttypes.h>
 #include <jansson.h>
@@ -10,8 +11,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
-
-#define WORDS_MAX 8
 
 /* ---- Shown ---- */
 
@@ -69,36 +68,30 @@ static int other_than(const struct ctl *ctl, const struct members *list, int64_t
 
 /* At the node in that place of the client's list; -1, or when that one is not there: at any. The reply
  * may be an error. */
-static enum ctl_exit ask_for_change(struct ctl *ctl, int *place, int argc, const char *const *argv,
-                                    struct resp_value **ret)
+static enum ctl_exit ask_for_change(struct ctl *ctl, int *place, const struct ctl_request *r, struct resp_value **ret)
 {
-    int rc = *place >= 0 ? ctl_call_node(ctl, *place, argc, argv, ret) : CLIENT_EUNAVAILABLE;
+    int rc = *place >= 0 ? ctl_call_node(ctl, *place, r->argc, r->argv, ret) : CLIENT_EUNAVAILABLE;
     if (rc != CLIENT_EUNAVAILABLE)
         return rc == 0 ? CTL_OK : ctl_failed(ctl, rc);
     *place = -1;
-    return ctl_call(ctl, true, argc, argv, NULL, ret);
+    return ctl_request_call(r, ret);
 }
 
-/* Words of ours are given as they are; options follow. leaves: whom it puts out; 0: nobody. */
-static enum ctl_exit change(struct ctl *ctl, int64_t leaves, int n, const char *const *words)
+/* Adds the options to the request, and sends it. `leaves` is the ID of the member that it removes, or 0. */
+static enum ctl_exit change(struct ctl *ctl, int64_t leaves, struct ctl_request *r)
 {
-    const char *argv[WORDS_MAX + 2];
     struct members before, after;
     struct resp_value *reply;
     enum ctl_exit status = members_get(ctl, &before);
     if (status != CTL_OK)
         return status;
-    memcpy(argv, words, (size_t)n * sizeof *words);
-    if (option_given(ctl->options, "force"))
-        argv[n++] = "FORCE";
-    if (option_given(ctl->options, "dry-run"))
-        argv[n++] = "DRYRUN";
+    ctl_request_add(r, "[FORCE $force] [DRYRUN $dry-run]");
     int place = members_find_majority(ctl, &before);
     for (size_t i = 0; i < before.n; i++)
         members_place(ctl, &before.all[i]); /* Whoever was asked until now may go. */
     if (leaves != 0)
         place = other_than(ctl, &before, leaves);
-    status = ask_for_change(ctl, &place, n, argv, &reply);
+    status = ask_for_change(ctl, &place, r, &reply);
     if (status != CTL_OK)
         return status;
     if (reply->type == RESP_ERROR) {
@@ -116,17 +109,20 @@ static enum ctl_exit change(struct ctl *ctl, int64_t leaves, int n, const char *
     return status;
 }
 
+/* Sends MEMBER `verb` with the arguments of the command line. The first of them names a node. */
 static enum ctl_exit change_node(struct ctl *ctl, const char *verb)
 {
     char node[MEMBERS_ID_MAX];
-    enum ctl_exit status = members_node(ctl, ctl->argv[1], node);
+    enum ctl_exit status = ctl->argc > 1 ? members_node(ctl, ctl->argv[1], node) : CTL_OK;
     int64_t leaves = status == CTL_OK && strcmp(verb, "REMOVE") == 0 ? strtoll(node, NULL, 10) : 0;
-    return status == CTL_OK ? change(ctl, leaves, 3, (const char *const[]){"MEMBER", verb, node}) : status;
+    return status == CTL_OK
+               ? change(ctl, leaves, NEW_WRITE(ctl, "MEMBER %s [%s] [$2]", verb, ctl->argc > 1 ? node : NULL))
+               : status;
 }
 
 static enum ctl_exit member_add(struct ctl *ctl)
 {
-    enum ctl_exit status = change(ctl, 0, 3, (const char *const[]){"MEMBER", "ADD", ctl->argv[1]});
+    enum ctl_exit status = change(ctl, 0, NEW_WRITE(ctl, "MEMBER ADD $1"));
     if (status == CTL_OK && !option_given(ctl->options, "dry-run") && isatty(STDOUT_FILENO))
         fprintf(stderr,
                 "The node was added. Start it with --peer-listen %s; 'holdfast member token' shows the full command.\n",
@@ -151,17 +147,12 @@ static enum ctl_exit member_remove(struct ctl *ctl)
 
 static enum ctl_exit member_update_address(struct ctl *ctl)
 {
-    char node[MEMBERS_ID_MAX];
-    enum ctl_exit status = members_node(ctl, ctl->argv[1], node);
-    if (status != CTL_OK)
-        return status;
-    return change(ctl, 0, 4, (const char *const[]){"MEMBER", "UPDATE-ADDRESS", node, ctl->argv[2]});
+    return change_node(ctl, "UPDATE-ADDRESS");
 }
 
 static enum ctl_exit ask_token(struct ctl *ctl, const char *ttl_s, struct resp_value **ret)
 {
-    const char *const argv[] = {"MEMBER", "TOKEN", ttl_s};
-    enum ctl_exit status = ctl_ask(ctl, true, ttl_s != NULL ? 3 : 2, argv, NULL, ret);
+    enum ctl_exit status = ctl_request_ask(NEW_WRITE(ctl, "MEMBER TOKEN [%s]", ttl_s), ret);
     if (status != CTL_OK || (*ret)->type == RESP_BULK)
         return status;
     resp_value_free(*ret);
@@ -257,27 +248,15 @@ static enum ctl_exit member_replace(struct ctl *ctl)
         status = choose_new(ctl, &list, old, new);
     if (status != CTL_OK)
         return status;
-    return change(ctl, strtoll(old, NULL, 10), 4, (const char *const[]){"MEMBER", "REPLACE", old, new});
+    return change(ctl, strtoll(old, NULL, 10), NEW_WRITE(ctl, "MEMBER REPLACE %s %s", old, new));
 }
-
-static enum ctl_exit cmd_member(struct ctl *ctl)
-{
-    operator_sign(ctl->client);
-    return ctl_run_verb(ctl);
-}
-
-/* ---- Leadership ---- */
 
 static enum ctl_exit leader_transfer(struct ctl *ctl)
 {
-    char node[MEMBERS_ID_MAX];
-    enum ctl_exit status = ctl->argc > 1 ? members_node(ctl, ctl->argv[1], node) : CTL_OK;
-    if (status != CTL_OK)
-        return status;
-    return change(ctl, 0, ctl->argc > 1 ? 3 : 2, (const char *const[]){"MEMBER", "TRANSFER", node});
+    return change_node(ctl, "TRANSFER");
 }
 
-static enum ctl_exit cmd_leader(struct ctl *ctl)
+static enum ctl_exit run_signed(struct ctl *ctl)
 {
     operator_sign(ctl->client);
     return ctl_run_verb(ctl);
@@ -353,7 +332,7 @@ static const struct ctl_verb update_address_verb = {
         .examples = "holdfast member update-address 2 192.0.2.12:7501"}};
 
 const struct ctl_command member_command = {
-    .name = "member", .group = GROUP_ADMINISTRATION, .run = cmd_member, .args_min = 1, .args_max = 3, .has_json = true,
+    .name = "member", .group = GROUP_ADMINISTRATION, .run = run_signed, .args_min = 1, .args_max = 3, .has_json = true,
     .verbs = VERBS(&list_verb, &token_verb, &add_verb, &promote_verb, &demote_verb, &remove_verb, &replace_verb,
                    &update_address_verb, &member_relocate_verb),
     .help = {
@@ -374,7 +353,7 @@ static const struct ctl_verb transfer_verb = {
         .examples = "holdfast leader transfer 2"}};
 
 const struct ctl_command leader_command = {
-    .name = "leader", .group = GROUP_ADMINISTRATION, .run = cmd_leader, .args_min = 1, .args_max = 2, .has_json = true,
+    .name = "leader", .group = GROUP_ADMINISTRATION, .run = run_signed, .args_min = 1, .args_max = 2, .has_json = true,
     .verbs = VERBS(&transfer_verb),
     .help = {
         .summary = "Transfer leadership to another node",

@@ -3,6 +3,7 @@
 #include "node/client/leader_conn.h"
 #include "node/cli/base/namespace.h"
 #include "node/cli/base/payload.h"
+#include "node/cli/base/request.h"
 #include "node/cli/base/view.h"
 #include "node/cli/process/hold.h"
 #include "node/cli/process/stop_request.h"
@@ -13,14 +14,11 @@
 
 static int write_key(const struct ctl *ctl, const struct hold *h, struct resp_value **ret)
 {
-    enum { VALUE = 2, ARGC = 8 };
     const struct buf *value = h->ctx;
-    const char *type = option_text(ctl->options, "type");
-    const char *const argv[ARGC] = {"VSET", h->name, value->text, "SESSION", "-", "TYPE", type ? type : "raw", "NX"};
-    size_t lens[ARGC];
-    for (int i = 0; i < ARGC; i++)
-        lens[i] = i == VALUE ? value->len : strlen(argv[i]);
-    return client_call(h->client, true, option_given(ctl->options, "replace") ? ARGC - 1 : ARGC, argv, lens, ret);
+    const char *type = option_text(ctl->options, "type"), *nx = option_given(ctl->options, "replace") ? NULL : "NX";
+    const struct ctl_request *r = NEW_WRITE(ctl, "VSET %s %.*s SESSION - TYPE %s [%s]", h->name, (int)value->len,
+                                            value->text, type != NULL ? type : "raw", nx);
+    return client_call(h->client, true, r->argc, r->argv, r->lens, ret);
 }
 
 /* Writes the key. If the key exists, waits a while for its removal and returns CTL_NO. */

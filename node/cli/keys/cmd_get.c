@@ -2,6 +2,7 @@
 #include "node/client/leader_conn.h"
 #include "node/cli/base/json.h"
 #include "node/cli/base/namespace.h"
+#include "node/cli/base/request.h"
 #include "node/cli/base/show.h"
 #include "node/cli/import/json_out.h"
 #include "node/cli/keys/collection.h"
@@ -194,10 +195,8 @@ static enum ctl_exit get_prefix(const struct ctl *ctl, const char *prefix)
     bool is_incomplete = false;
     enum ctl_exit status;
     for (;;) {
-        const char *const argv[] = {"VLIST", prefix, "FROM", (const char *)from.base};
-        const size_t lens[] = {strlen("VLIST"), strlen(prefix), strlen("FROM"), from.len};
         struct resp_value *next = NULL;
-        status = ctl_ask(ctl, false, 4, argv, lens, &next);
+        status = ctl_request_ask(NEW_READ(ctl, "VLIST %s FROM %.*s", prefix, (int)from.len, from.base), &next);
         resp_value_free(page);
         page = next;
         if (status == CTL_OK)

@@ -3,12 +3,12 @@
 #include "node/cli/cluster/ask.h"
 #include "node/cli/keys/condition.h"
 #include "node/cli/keys/fence.h"
+#include "node/cli/base/action.h"
 #include "node/cli/base/json.h"
 #include "node/cli/base/namespace.h"
 #include "node/cli/base/payload.h"
 #include "node/cli/keys/scan.h"
 #include "node/cli/base/show.h"
-#include "node/cli/base/view.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,7 +19,10 @@
     "local row = redis.call('VGET', KEYS[1]) "                                                                         \
     "return row and row[3] == tonumber(ARGV[1]) and redis.call('DEL', KEYS[1]) or 0"
 
-#define SET_ARGS_MAX 9
+static enum ctl_exit send_fenced(const struct ctl_request *r, struct resp_value **ret)
+{
+    return fence_ask(r->ctl, r->is_write, r->argc, r->argv, r->lens, ret);
+}
 
 /* ---- set ---- */
 
@@ -48,30 +51,11 @@ static enum ctl_exit judge_set(const struct ctl *ctl, const struct resp_value *r
 static enum ctl_exit set_value(const struct ctl *ctl, struct condition condition, void *context)
 {
     const struct buf *value = context;
-    const char *type = option_text(ctl->options, "type");
-    char ttl_ms[24];
-    const char *argv[SET_ARGS_MAX] = {type != NULL || reports_version(ctl) ? "VSET" : "SET", ctl->argv[0], value->text};
-    int argc = 3;
-    if (type != NULL) {
-        argv[argc++] = "TYPE";
-        argv[argc++] = type;
-    }
-    snprintf(ttl_ms, sizeof ttl_ms, "%" PRId64, option_number(ctl->options, "ttl", 0));
-    if (option_given(ctl->options, "ttl")) {
-        argv[argc++] = "PX";
-        argv[argc++] = ttl_ms;
-    } else if (option_given(ctl->options, "keep-ttl")) {
-        argv[argc++] = "KEEPTTL";
-    }
-    if (condition.word != NULL)
-        argv[argc++] = condition.word;
-    if (condition.operand != NULL)
-        argv[argc++] = condition.operand;
-    size_t lens[SET_ARGS_MAX];
-    for (int i = 0; i < argc; i++)
-        lens[i] = i == 2 ? value->len : strlen(argv[i]);
+    const char *command = option_text(ctl->options, "type") != NULL || reports_version(ctl) ? "VSET" : "SET";
+    const struct ctl_request *set = NEW_WRITE(ctl, "%s $1 %.*s [TYPE $type] [PX $ttl] [KEEPTTL $keep-ttl] [%s] [%s]",
+                                              command, (int)value->len, value->text, condition.word, condition.operand);
     struct resp_value *reply;
-    enum ctl_exit status = fence_ask(ctl, true, argc, argv, lens, &reply);
+    enum ctl_exit status = send_fenced(set, &reply);
     if (status != CTL_OK)
         return status;
     status = judge_set(ctl, reply, condition);
@@ -109,15 +93,12 @@ static enum ctl_exit write_integer(const struct ctl *ctl, int argc, const char *
     return status;
 }
 
-static enum ctl_exit cmd_incr(struct ctl *ctl)
+static enum ctl_exit prepare_incr(const struct ctl *ctl)
 {
-    const char *by = ctl->argc > 1 ? ctl->argv[1] : "1";
-    const char *const argv[] = {"INCRBY", namespace_key(ctl->argv[0]), by};
-    int64_t value = 0;
-    enum ctl_exit status = fence_check(ctl, ctl->argv[0]);
-    if (status == CTL_OK)
-        status = write_integer(ctl, 3, argv, &value);
-    return status == CTL_OK ? view_integer(ctl, "value", value) : status;
+    if (fence_check(ctl, ctl->argv[0]) != CTL_OK)
+        return CTL_USAGE;
+    action_expand_key(ctl);
+    return action_set_value(ctl, "%s", ctl->argc > 1 ? ctl->argv[1] : "1");
 }
 
 static enum ctl_exit delete_if(const struct ctl *ctl, struct condition condition, void *unused)
@@ -261,8 +242,10 @@ const struct ctl_command set_command = {
                  EXIT_CONFLICT "\n" EXIT_FENCED}};
 
 const struct ctl_command incr_command = {
-    .name = "incr", .usage = "KEY [BY]", .group = GROUP_KEYS, .run = cmd_incr, .args_min = 1, .args_max = 2,
-    .has_json = true,
+    .name = "incr", .usage = "KEY [BY]", .group = GROUP_KEYS, .run = action_run, .args_min = 1, .args_max = 2,
+    .has_json = true, .send = send_fenced,
+    .action = ACTION(.prepare = prepare_incr, .write = "INCRBY $1 $VALUE", .print = action_print_integer,
+                     .json_name = "value"),
     .options = OPTIONS(OPTION_FENCED, OPTION_DATABASE, OPTION_NAMESPACE),
     .help = {
         .summary = "Add to an integer atomically and print the result",

@@ -1,8 +1,8 @@
 /* cmd_lock.c - the command line of `holdfast lock`. lock_hold.c acquires and holds the locks. */
 #include "node/cli/keys/lock_hold.h"
+#include "node/cli/base/action.h"
 #include "node/cli/base/namespace.h"
 #include "node/cli/base/operator.h"
-#include "node/cli/base/view.h"
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -37,65 +37,27 @@ static enum ctl_exit lock_acquire(struct ctl *ctl)
     return status == CTL_OK ? view_integer(ctl, "token", token) : status;
 }
 
-/* Sends LOCK `verb` for the owner's hold, with --ttl if that was given. `field` names the result in JSON. */
-static enum ctl_exit change_owned(const struct ctl *ctl, const char *verb, const char *field)
-{
-    char ttl[24];
-    const char *name = namespace_name(ctl->argv[1]), *owner = option_text(ctl->options, "owner");
-    const char *const argv[] = {"LOCK", verb, name, "OWNER", owner, "TTL", ttl};
-    struct resp_value *reply;
-    snprintf(ttl, sizeof ttl, "%" PRId64, option_number(ctl->options, "ttl", 0));
-    enum ctl_exit status = ctl_call(ctl, true, option_given(ctl->options, "ttl") ? 7 : 5, argv, NULL, &reply);
-    if (status != CTL_OK)
-        return status;
-    status = reply->type == RESP_INT ? view_integer(ctl, field, reply->n) : lock_report_reply(ctl, reply);
-    if (status == CTL_OK && reply->n == 0)
-        status = ctl_say(CTL_NO, "lock '%s' is not held by owner '%s'", name, owner);
-    resp_value_free(reply);
-    return status;
-}
-
-static enum ctl_exit lock_extend(struct ctl *ctl)
+static enum ctl_exit check_extend(const struct ctl *ctl)
 {
     if (!option_given(ctl->options, "owner") || !option_given(ctl->options, "ttl"))
         return ctl_say(CTL_USAGE, "'lock extend' needs --owner and --ttl");
-    return change_owned(ctl, "EXTEND", "extended");
+    return action_expand_name(ctl);
 }
 
-static enum ctl_exit lock_release(struct ctl *ctl)
+static enum ctl_exit check_release(const struct ctl *ctl)
 {
     if (!option_given(ctl->options, "owner"))
         return ctl_say(
             CTL_USAGE,
             "'lock release' needs --owner\nDid you mean this?\n  holdfast lock break  Release a lock by force");
-    return change_owned(ctl, "RELEASE", "released");
+    return action_expand_name(ctl);
 }
 
 /* ---- Locks shown and broken ---- */
 
-static enum ctl_exit lock_list(struct ctl *ctl)
+static enum ctl_exit expand_pattern(const struct ctl *ctl)
 {
-    const char *const argv[] = {"LOCK", "LIST", "MATCH", namespace_pattern("", ctl->argc > 1 ? ctl->argv[1] : "*")};
-    return view_listing(ctl, 4, argv, "no locks are held");
-}
-
-static enum ctl_exit lock_info(struct ctl *ctl)
-{
-    const char *name = namespace_name(ctl->argv[1]);
-    const char *const argv[] = {"LOCK", "INFO", name};
-    struct resp_value *reply;
-    enum ctl_exit status = ctl_ask(ctl, false, 3, argv, NULL, &reply);
-    if (status != CTL_OK)
-        return status;
-    if (reply->type == RESP_NIL) {
-        ctl_say(CTL_OK, "lock '%s' is free", name);
-        status = CTL_NO;
-    } else {
-        namespace_strip_field(reply, "name");
-        status = view_plain_map(ctl, reply);
-    }
-    resp_value_free(reply);
-    return status;
+    return action_set_value(ctl, "%s", namespace_pattern("", ctl->argc > 1 ? ctl->argv[1] : "*"));
 }
 
 /* Counts the locks that had holders in a reply to a transaction, and reports its first error. */
@@ -155,15 +117,15 @@ static enum ctl_exit break_listed(const struct ctl *ctl, const struct resp_value
 /* Each lock is broken once. A waiter that gets it is a running program, which further rounds would chase without end. */
 static enum ctl_exit break_prefix(const struct ctl *ctl, const char *prefix)
 {
-    const char *const argv[] = {"LOCK", "LIST", "MATCH", namespace_pattern(prefix, "*")};
+    const struct ctl_request *list = NEW_READ(ctl, "LOCK LIST MATCH %s", namespace_pattern(prefix, "*"));
     struct resp_value *before = NULL, *after = NULL;
     if (prefix[0] == '\0' && !option_given(ctl->options, "yes"))
         return ctl_say(CTL_USAGE, "--prefix is empty, which would break every lock; use --yes to confirm");
-    enum ctl_exit status = ctl_ask(ctl, false, 4, argv, NULL, &before);
+    enum ctl_exit status = ctl_request_ask(list, &before);
     if (status == CTL_OK)
         status = before->type == RESP_ARRAY ? break_listed(ctl, before, namespace_key(prefix)) : ctl_surprised();
     if (status == CTL_OK)
-        status = ctl_ask(ctl, false, 4, argv, NULL, &after);
+        status = ctl_request_ask(list, &after);
     if (status == CTL_OK && after->n > 0)
         status = ctl_say(CTL_NO,
                          "locks that waiters or new requests hold now: %" PRId64 "; stop their programs or "
@@ -180,13 +142,15 @@ static enum ctl_exit lock_break(struct ctl *ctl)
     if ((prefix != NULL) == (ctl->argc > 1))
         return ctl_say(CTL_USAGE, "give either a name or --prefix; see 'holdfast help lock break'");
     operator_sign(ctl->client);
-    if (prefix != NULL)
-        return break_prefix(ctl, prefix);
-    const char *reason = option_text(ctl->options, "reason");
-    const char *const argv[] = {"LOCK", "BREAK", namespace_name(ctl->argv[1]), "REASON", reason};
-    int64_t n = 0;
-    enum ctl_exit status = view_write(ctl, reason != NULL ? 5 : 3, argv, "broken", &n);
-    return status == CTL_OK && n == 0 ? CTL_NO : status;
+    return prefix != NULL ? break_prefix(ctl, prefix) : action_run(ctl);
+}
+
+static enum ctl_exit send_request(const struct ctl_request *r, struct resp_value **ret)
+{
+    if (!option_given(r->ctl->options, "owner"))
+        return ctl_request_ask(r, ret);
+    enum ctl_exit status = ctl_request_call(r, ret);
+    return status == CTL_OK && (*ret)->type == RESP_ERROR ? lock_report_reply(r->ctl, *ret) : status;
 }
 
 extern const struct ctl_command lock_command;
@@ -239,6 +203,7 @@ static enum ctl_exit cmd_lock(struct ctl *ctl)
 }
 
 // clang-format off
+#define NOT_HELD "lock '$1' is not held by owner '$owner'"
 #define OPTION_OWNER(text) {"owner", "OWNER", .is_valid = is_owner, .expected = "1 to 255 bytes", .help = (text)}
 #define OPTIONS_OF_REQUEST \
     {"held", .help = "Only enter the lock, and fail unless OWNER already holds it."}, \
@@ -265,7 +230,9 @@ static const struct ctl_verb acquire_verb = {
                  "122\tWith --held, OWNER does not hold the lock."}};
 
 static const struct ctl_verb extend_verb = {
-    .name = "extend", .usage = "NAME --owner OWNER --ttl TIME", .args_min = 1, .args_max = 1, .run = lock_extend,
+    .name = "extend", .usage = "NAME --owner OWNER --ttl TIME", .args_min = 1, .args_max = 1, .run = action_run,
+    .action = ACTION(.prepare = check_extend, .write = "LOCK EXTEND $1 OWNER $owner TTL $ttl",
+                     .print = action_print_integer, .json_name = "extended", .none = NOT_HELD),
     .options = OPTIONS(OPTION_OWNER("Extend the lease of OWNER (required)."),
                        OPTION_TTL("Let the lease last at least TIME from now (required)."), OPTION_NAMESPACE),
     .help = {
@@ -276,7 +243,9 @@ static const struct ctl_verb extend_verb = {
                  "1\tOWNER does not hold the lock."}};
 
 static const struct ctl_verb release_verb = {
-    .name = "release", .usage = "NAME --owner OWNER", .args_min = 1, .args_max = 1, .run = lock_release,
+    .name = "release", .usage = "NAME --owner OWNER", .args_min = 1, .args_max = 1, .run = action_run,
+    .action = ACTION(.prepare = check_release, .write = "LOCK RELEASE $1 OWNER $owner",
+                     .print = action_print_integer, .json_name = "released", .none = NOT_HELD),
     .options = OPTIONS(OPTION_OWNER("Release the hold of OWNER (required)."), OPTION_NAMESPACE),
     .help = {
         .summary = "Release an owner's lock",
@@ -288,7 +257,10 @@ static const struct ctl_verb release_verb = {
                  "1\tOWNER did not hold the lock."}};
 
 static const struct ctl_verb list_verb = {
-    .name = "list", .usage = "[PATTERN]", .args_max = 1, .run = lock_list, .options = OPTIONS(OPTION_NAMESPACE),
+    .name = "list", .usage = "[PATTERN]", .args_max = 1, .run = action_run,
+    .action = ACTION(.prepare = expand_pattern, .read = "LOCK LIST MATCH $VALUE", .print = action_print_table,
+                     .none = "no locks are held"),
+    .options = OPTIONS(OPTION_NAMESPACE),
     .help = {
         .summary = "List the locks that are held",
         .details = "PATTERN is a glob pattern for the names (default: all locks). A lock that belongs to an "
@@ -297,7 +269,9 @@ static const struct ctl_verb list_verb = {
         .exits = "0\tThe locks were listed, even if none is held."}};
 
 static const struct ctl_verb info_verb = {
-    .name = "info", .usage = "NAME", .args_min = 1, .args_max = 1, .run = lock_info,
+    .name = "info", .usage = "NAME", .args_min = 1, .args_max = 1, .run = action_run,
+    .action = ACTION(.prepare = action_expand_name, .read = "LOCK INFO $1", .print = action_print_map,
+                     .none = "lock '$1' is free"),
     .options = OPTIONS(OPTION_NAMESPACE),
     .help = {
         .summary = "Show the holders and waiters of a lock",
@@ -310,6 +284,8 @@ static const struct ctl_verb info_verb = {
 
 static const struct ctl_verb break_verb = {
     .name = "break", .usage = "NAME [--reason TEXT]\n--prefix TEXT [--reason TEXT]", .args_max = 1, .run = lock_break,
+    .action = ACTION(.prepare = action_expand_name, .write = "LOCK BREAK $1 [REASON $reason]",
+                     .print = action_print_integer, .json_name = "broken", .none = ""),
     .options = OPTIONS({"reason", "TEXT", .help = "Record TEXT in the nodes' logs."},
                        {"prefix", "TEXT", .only_one = "--prefix",
                         .help = "Break every lock and semaphore that starts with TEXT. An empty TEXT needs --yes."},
@@ -331,6 +307,7 @@ static const struct ctl_verb break_verb = {
 const struct ctl_command lock_command = {
     .name = "lock", .usage = "NAME [OPTION...] -- COMMAND [ARGUMENT...]", .group = GROUP_COORDINATION, .run = cmd_lock,
     .args_min = 1, .args_max = INT_MAX, .is_local = true, .has_json = true, .ends_options = has_command_begun,
+    .send = send_request,
     .verbs = VERBS(&acquire_verb, &extend_verb, &release_verb, &list_verb, &info_verb, &break_verb),
     .options = OPTIONS(
         OPTION_TTL("Set the session's TTL, from 100ms to 1d (default: 10 s). With --owner, set the lease (required)."),

@@ -1,7 +1,7 @@
 /* cmd_session.c - the sessions of clients, shown and ended. */
+#include "node/cli/base/action.h"
 #include "node/cli/base/json.h"
 #include "node/cli/base/operator.h"
-#include "node/cli/base/view.h"
 #include "node/cli/cluster/usage.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -25,38 +25,26 @@ static void add_notes(const struct ctl *ctl, const char *user, bool notes_locks)
     resp_value_free(reply);
 }
 
-static enum ctl_exit session_list(struct ctl *ctl)
+static enum ctl_exit check_user(const struct ctl *ctl)
 {
-    const char *user = ctl->argc > 1 ? ctl->argv[1] : NULL;
-    const char *const argv[] = {"SESSION", "LIST", "USER", user};
-    enum ctl_exit status = user != NULL ? demand_level(ctl) : CTL_OK;
-    if (status == CTL_OK && user != NULL)
-        add_notes(ctl, user, false);
-    return status == CTL_OK ? view_listing(ctl, user != NULL ? 4 : 2, argv, "no sessions") : status;
-}
-
-static enum ctl_exit session_info(struct ctl *ctl)
-{
-    const char *const argv[] = {"SESSION", "INFO", ctl->argv[1]};
-    struct resp_value *reply;
-    enum ctl_exit status = ctl_ask(ctl, false, 3, argv, NULL, &reply);
-    if (status != CTL_OK)
-        return status;
-    status = view_plain_map(ctl, reply);
-    resp_value_free(reply);
+    if (ctl->argc == 1)
+        return CTL_OK;
+    enum ctl_exit status = demand_level(ctl);
+    if (status == CTL_OK)
+        add_notes(ctl, ctl->argv[1], false);
     return status;
 }
 
-static enum ctl_exit session_close(struct ctl *ctl)
+static enum ctl_exit audit_close(const struct ctl *ctl)
 {
     operator_sign(ctl->client);
     operator_audit(ctl->client, "session close", ctl->argv[1]);
-    const char *const argv[] = {"SESSION", "CLOSE", ctl->argv[1]};
-    struct resp_value *reply;
-    enum ctl_exit status = ctl_ask(ctl, true, 3, argv, NULL, &reply);
-    if (status != CTL_OK)
-        return status;
-    resp_value_free(reply);
+    return CTL_OK;
+}
+
+static enum ctl_exit print_closed(const struct ctl *ctl, struct resp_value *reply)
+{
+    (void)reply;
     if (ctl->options->json)
         return ctl_print_json(json_pack("{s:b}", "closed", 1));
     puts("OK");
@@ -70,7 +58,7 @@ static enum ctl_exit session_kill(struct ctl *ctl)
     operator_sign(ctl->client);
     enum ctl_exit status = demand_level(ctl);
     if (status == CTL_OK)
-        status = ctl_ask(ctl, true, 3, (const char *const[]){"SESSION", "KILL", user}, NULL, &reply);
+        status = ctl_request_ask(NEW_WRITE(ctl, "SESSION KILL $1"), &reply);
     if (status != CTL_OK)
         return status;
     int64_t n = reply->n;
@@ -89,7 +77,9 @@ static enum ctl_exit session_kill(struct ctl *ctl)
 
 // clang-format off
 static const struct ctl_verb list_verb = {
-    .name = "list", .usage = "[USER]", .args_max = 1, .run = session_list,
+    .name = "list", .usage = "[USER]", .args_max = 1, .run = action_run,
+    .action = ACTION(.prepare = check_user, .read = "SESSION LIST [USER $1]", .print = action_print_table,
+                     .none = "no sessions"),
     .help = {
         .summary = "List all sessions, or those of one user",
         .details = "The columns 'ttl', 'left' (the time until the session expires) and 'age' are in milliseconds. "
@@ -98,14 +88,16 @@ static const struct ctl_verb list_verb = {
                     "holdfast session list default"}};
 
 static const struct ctl_verb info_verb = {
-    .name = "info", .usage = "ID", .args_min = 1, .args_max = 1, .run = session_info,
+    .name = "info", .usage = "ID", .args_min = 1, .args_max = 1, .run = action_run,
+    .action = ACTION(.read = "SESSION INFO $1", .print = action_print_map),
     .help = {
         .summary = "Show a session and what it owns",
         .details = "'holdfast session list' and 'holdfast lock info' show session IDs. Times are in milliseconds.",
         .examples = "holdfast session info 42"}};
 
 static const struct ctl_verb close_verb = {
-    .name = "close", .usage = "ID", .args_min = 1, .args_max = 1, .run = session_close,
+    .name = "close", .usage = "ID", .args_min = 1, .args_max = 1, .run = action_run,
+    .action = ACTION(.prepare = audit_close, .write = "SESSION CLOSE $1", .print = print_closed),
     .help = {
         .summary = "Close a session, release its locks and delete its keys",
         .examples = "holdfast session close 42"}};
