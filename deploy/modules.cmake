@@ -242,7 +242,7 @@ module(node/cli/jobs store/text store/codec node/resp node/values node/client no
 
 # the commands for keys and their versions, locks, sessions, limits and watches
 module(node/cli/keys store/text store/codec node/resp node/values node/client node/cli/import node/cli/base
-  node/cli/process node/cli/cluster node/cli/jobs)
+  node/cli/process node/cli/cluster)
 
 # starting a node on the loopback address, for `dev` and `test`
 module(node/cli/local node/resp node/client node/cli/spawn node/cli/transfer node/cli/base lib_sockets)

@@ -86,9 +86,9 @@ enum ctl_exit action_report_none(const struct ctl *ctl)
 
 enum ctl_exit action_print_changed(const struct ctl *ctl, struct resp_value *reply)
 {
-    if (reply->type != RESP_INT && reply->type != RESP_SIMPLE)
-        return ctl_surprised();
-    return view_changed(ctl, reply->type == RESP_SIMPLE || reply->n != 0);
+    int64_t n = 0;
+    enum ctl_exit status = view_count(reply, &n);
+    return status == CTL_OK ? view_changed(ctl, n != 0) : status;
 }
 
 enum ctl_exit action_print_integer(const struct ctl *ctl, struct resp_value *reply)

@@ -5,7 +5,8 @@
  *                      .none = "lock '$1' is free"),
  *
  * action_run() calls `prepare`, sends the request with the `send` function of the command, and passes a reply that is
- * not an error to `print`. A verb with several requests has its own `run` function, which may call action_run(). */
+ * not an error to `print`. A verb with several requests has its own `run` function, which may call action_run().
+ * A paged listing of queues, runs or schedules has `.run = job_call_list`, and no `print`. */
 #pragma once
 #include "node/cli/base/request.h"
 #include "node/cli/base/view.h"

@@ -59,6 +59,14 @@ int64_t view_int(const struct resp_value *map, const char *field)
     return v != NULL && v->type == RESP_INT ? v->n : 0;
 }
 
+enum ctl_exit view_count(const struct resp_value *reply, int64_t *ret)
+{
+    if (reply->type != RESP_INT && reply->type != RESP_SIMPLE)
+        return ctl_surprised();
+    *ret = reply->type == RESP_INT ? reply->n : 1;
+    return CTL_OK;
+}
+
 static void print_number(FILE *to, const char *name, int64_t n)
 {
     if (is_time(name))

@@ -20,6 +20,8 @@ const struct resp_value *view_field(const struct resp_value *map, const char *na
 const char *view_text(const struct resp_value *map, const char *field);
 /* A field as an integer, which is 0 if the field is missing or nil. */
 int64_t view_int(const struct resp_value *map, const char *field);
+/* Reads the reply to a write: an integer, or OK, which counts as 1. Reports any other reply as unexpected. */
+enum ctl_exit view_count(const struct resp_value *reply, int64_t *ret);
 /* Prints a field for people, or "-" if it is missing or nil. */
 void view_print(FILE *to, const struct resp_value *map, const char *field);
 

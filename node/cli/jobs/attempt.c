@@ -3,7 +3,7 @@
 #include "node/cli/jobs/attempt.h"
 #include "node/client/channel.h"
 #include "node/client/leader_conn.h"
-#include "node/cli/jobs/job_call.h"
+#include "node/cli/base/request.h"
 #include "node/cli/process/guard.h"
 #include "node/cli/process/stop_request.h"
 #include "store/base/escape.h"
@@ -21,16 +21,14 @@ static void tell(const struct taken_job *job, const char *what)
     ctl_say(CTL_OK, "job '%s', attempt %" PRId64 ": %s", id, job->attempt, what);
 }
 
-static void begin_call(struct job_call *call, const struct taken_job *job, const char *verb)
-{
-    job_call_init(call, "QUEUE", verb, job->queue);
-    job_call_bytes(call, job->id->bytes, job->id->len);
-    job_call_text(call, job->token);
-}
+/* Starts the request that ends an attempt. */
+#define NEW_ENDING(w, job, subcommand)                                                                                 \
+    NEW_WRITE((w)->ctl, "QUEUE " subcommand " %s %.*s %s", (job)->queue, (int)(job)->id->len, (job)->id->bytes,        \
+              (job)->token)
 
 /* Sends the call that ends the attempt. If the cluster rejects it with ERR, it is sent again without its last
  * n_optional arguments. */
-static enum ctl_exit finish(struct job_worker *w, const struct taken_job *job, const struct job_call *call,
+static enum ctl_exit finish(struct job_worker *w, const struct taken_job *job, const struct ctl_request *call,
                             int n_optional)
 {
     struct client_request request = {call->argc, call->argv, call->lens};
@@ -53,13 +51,10 @@ static enum ctl_exit finish(struct job_worker *w, const struct taken_job *job, c
 
 static enum ctl_exit release_with_delay(struct job_worker *w, const struct taken_job *job, int64_t delay_ms)
 {
-    struct job_call call;
-    begin_call(&call, job, "RELEASE");
-    if (delay_ms > 0) {
-        job_call_text(&call, "DELAY");
-        job_call_int(&call, delay_ms);
-    }
-    return finish(w, job, &call, 0);
+    struct ctl_request *call = NEW_ENDING(w, job, "RELEASE");
+    if (delay_ms > 0)
+        ctl_request_add(call, "DELAY %" PRId64, delay_ms);
+    return finish(w, job, call, 0);
 }
 
 enum ctl_exit attempt_release(struct job_worker *w, const struct taken_job *job)
@@ -69,15 +64,12 @@ enum ctl_exit attempt_release(struct job_worker *w, const struct taken_job *job)
 
 static enum ctl_exit complete(struct job_worker *w, const struct taken_job *job, const struct capture *output)
 {
-    struct job_call call;
     if (output->is_truncated)
         tell(job, "the output exceeds 256 KiB, so only its end is stored as the result");
-    begin_call(&call, job, "COMPLETE");
-    if (output->len > 0) {
-        job_call_text(&call, "RESULT");
-        job_call_bytes(&call, output->bytes, output->len);
-    }
-    return finish(w, job, &call, 0);
+    struct ctl_request *call = NEW_ENDING(w, job, "COMPLETE");
+    if (output->len > 0)
+        ctl_request_add(call, "RESULT %.*s", (int)output->len, output->bytes);
+    return finish(w, job, call, 0);
 }
 
 /* `how` is NULL if the command ended by itself. Its stderr has been printed already. */
@@ -85,16 +77,13 @@ static enum ctl_exit fail(struct job_worker *w, const struct taken_job *job, con
 {
     char reason[EXECUTION_FAILURE_BYTES], summary[EXECUTION_FAILURE_BYTES], trace[EXECUTION_TRACE_BYTES];
     size_t len = execution_describe(e, how, reason), trace_len = execution_trace(e, trace);
-    struct job_call call;
     snprintf(summary, sizeof summary, "%.*s", (int)strcspn(reason, ":"), reason);
     tell(job, summary);
-    begin_call(&call, job, "FAIL");
-    job_call_bytes(&call, reason, len);
+    struct ctl_request *call = ctl_request_add(NEW_ENDING(w, job, "FAIL"), "%.*s", (int)len, reason);
     if (trace_len == 0)
-        return finish(w, job, &call, 0);
-    job_call_text(&call, "TRACE");
-    job_call_bytes(&call, trace, trace_len);
-    return finish(w, job, &call, 2); /* TRACE needs feature level 4. */
+        return finish(w, job, call, 0);
+    ctl_request_add(call, "TRACE %.*s", (int)trace_len, trace);
+    return finish(w, job, call, 2); /* TRACE needs feature level 4. */
 }
 
 /* The end of the session fails the attempt, and makes the job available without a backoff. */

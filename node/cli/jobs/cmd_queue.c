@@ -1,28 +1,15 @@
 /* cmd_queue.c - the verbs of `holdfast queue`, with their help. The longer verbs have files of their own. */
-#include "node/cli/base/payload.h"
 #include "node/cli/jobs/delete.h"
 #include "node/cli/jobs/queue.h"
 #include <limits.h>
 
-static enum ctl_exit queue_list(struct ctl *ctl)
-{
-    static const struct view_column columns[] = {
-        {"queue", "name"}, {"waiting"}, {"delayed"}, {"active"}, {"done"}, {"dead"},
-        {"canceled"},      {"oldest"},  {"paused"},  {"user"},   {NULL},
-    };
-    struct job_call call;
-    job_call_init(&call, "QUEUE", "LIST", NULL);
-    return job_call_list(ctl, &call, columns, "no queues");
-}
-
-static enum ctl_exit queue_delete(struct ctl *ctl)
-{
-    return delete_run(ctl, "queue", NULL);
-}
-
 // clang-format off
 static const struct ctl_verb list_verb = {
-    .name = "list", .usage = "[PREFIX]", .args_max = 1, .run = queue_list,
+    .name = "list", .usage = "[PREFIX]", .args_max = 1, .run = job_call_list,
+    .action = ACTION(
+        .read = "QUEUE LIST", .none = "no queues",
+        .columns = COLUMNS({"queue", "name"}, {"waiting"}, {"delayed"}, {"active"}, {"done"}, {"dead"}, {"canceled"},
+                           {"oldest"}, {"paused"}, {"user"})),
     .options = OPTIONS(OPTION_NAMESPACE),
     .help = {
         .summary = "List the queues with their numbers of jobs",
@@ -31,7 +18,7 @@ static const struct ctl_verb list_verb = {
         .examples = "holdfast queue list"}};
 
 static const struct ctl_verb delete_verb = {
-    .name = "delete", .usage = "(QUEUE | --prefix TEXT) [--force]", .args_max = 1, .run = queue_delete,
+    .name = "delete", .usage = "(QUEUE | --prefix TEXT) [--force]", .args_max = 1, .run = delete_run,
     .options = OPTIONS({"force", .help = "Delete the queue even if it has unfinished jobs."}, OPTION_DELETE_PREFIX,
                        OPTION_NAMESPACE),
     .help = {
@@ -43,7 +30,7 @@ static const struct ctl_verb delete_verb = {
 
 const struct ctl_command queue_command = {
     .name = "queue", .group = GROUP_JOBS, .run = job_run_verb, .args_min = 1, .args_max = INT_MAX, .writes_once = true,
-    .has_json = true,
+    .has_json = true, .send = job_call_send,
     .verbs = VERBS(&queue_put_verb, &queue_work_verb, &list_verb, &queue_show_verb, &queue_jobs_verb,
                    &queue_errors_verb, &queue_wait_verb, &queue_retry_verb, &queue_cancel_verb, &queue_remove_verb,
                    &queue_pause_verb, &queue_resume_verb, &queue_config_verb, &delete_verb),

@@ -7,54 +7,18 @@
 #include "node/cli/base/text.h"
 #include "node/cli/jobs/resume.h"
 #include "store/codec/job_args.h"
+#include <inttypes.h>
 #include <limits.h>
 
 #define SET_ARGS_MAX 4
 
-static enum ctl_exit schedule_show(struct ctl *ctl)
+static enum ctl_exit prepare_set(const struct ctl *ctl)
 {
-    static const char *const fields[] = {
-        "name",       "cron",     "zone",    "queue",     "payload",      "type",
-        "paused",     "next-at",  "error",   "last-at",   "last-job",     "succeeded-at",
-        "overdue-at", "missed",   "overlap", "delay",     "priority",     "group",
-        "batch",      "attempts", "timeout", "total-put", "total-missed", "total-overlapped",
-        "skipped-at", "user",     NULL};
-    struct job_call call;
-    job_call_init(&call, "SCHEDULE", "GET", ctl->argv[1]);
-    return job_call_show(ctl, &call, "schedule", ctl->argv[1], fields);
-}
-
-static enum ctl_exit send_definition(const struct ctl *ctl, const struct buf *payload)
-{
-    const struct command_line *o = ctl->options;
-    struct job_call call;
-    int64_t has_changed = 0;
-    job_call_init(&call, "SCHEDULE", "SET", ctl->argv[1]);
-    job_call_text(&call, ctl->argv[2]);
-    job_call_text(&call, namespace_name(ctl->argv[3]));
-    job_call_text(&call, "PAYLOAD");
-    job_call_bytes(&call, payload->text, payload->len);
-    job_call_option(&call, "TYPE", option_text(o, "type"));
-    job_call_option(&call, "ZONE", option_text(o, "zone"));
-    job_call_option(&call, "MISSED", option_text(o, "missed"));
-    if (option_given(o, "no-overlap"))
-        job_call_text(&call, "NOOVERLAP");
-    queue_add_job_options(&call, o);
-    enum ctl_exit status = job_call_write(ctl, &call, &has_changed);
-    return status == CTL_OK ? view_changed(ctl, has_changed != 0) : status;
-}
-
-static enum ctl_exit schedule_set(struct ctl *ctl)
-{
-    struct buf payload = {0};
     if (ctl->argc - 1 > SET_ARGS_MAX)
         return ctl_say(CTL_USAGE, "too many arguments; put CRON in quotes, as in '30 2 * * *'");
+    ctl->argv[3] = namespace_name(ctl->argv[3]);
     const char *source = ctl->argc - 1 == SET_ARGS_MAX ? ctl->argv[SET_ARGS_MAX] : "";
-    enum ctl_exit status = payload_read_at_most(ctl, source, JOB_PAYLOAD_BYTES_MAX, &payload);
-    if (status == CTL_OK)
-        status = send_definition(ctl, &payload);
-    buf_release(&payload);
-    return status;
+    return payload_read_at_most(ctl, source, JOB_PAYLOAD_BYTES_MAX, ctl->value);
 }
 
 static void print_next(FILE *to, const struct resp_value *schedule)
@@ -72,96 +36,51 @@ static void print_success(FILE *to, const struct resp_value *schedule)
         fputs(" (overdue)", to);
 }
 
-static enum ctl_exit schedule_list(struct ctl *ctl)
+static enum ctl_exit print_id(const struct ctl *ctl, struct resp_value *id)
 {
-    static const struct view_column columns[] = {
-        {"schedule", "name"},
-        {"cron"},
-        {"zone"},
-        {"queue"},
-        {"next", .print = print_next},
-        {"last", "last-at"},
-        {"error", .width_max = 60, .is_whole_in_pipe = true},
-        {"succeeded", .print = print_success},
-        {"user"},
-        {NULL},
-    };
-    struct job_call call;
-    job_call_init(&call, "SCHEDULE", "LIST", NULL);
-    return job_call_list(ctl, &call, columns, "no schedules");
-}
-
-static enum ctl_exit schedule_run(struct ctl *ctl)
-{
-    struct job_call call;
-    struct resp_value *id;
-    job_call_init(&call, "SCHEDULE", "RUN", ctl->argv[1]);
-    enum ctl_exit status = job_call_send(ctl, true, &call, &id);
-    if (status != CTL_OK)
-        return status;
     if (id->bytes == NULL)
-        status = ctl_surprised();
-    else if (ctl->options->json)
-        status = ctl_print_json(json_pack("{s:o}", "id", ctl_json_bytes(id->bytes, id->len)));
-    else
-        text_print_value(id->bytes, id->len);
-    resp_value_free(id);
-    return status;
+        return ctl_surprised();
+    if (ctl->options->json)
+        return ctl_print_json(json_pack("{s:o}", "id", ctl_json_bytes(id->bytes, id->len)));
+    text_print_value(id->bytes, id->len);
+    return CTL_OK;
 }
 
-static enum ctl_exit schedule_pause(struct ctl *ctl)
+static enum ctl_exit read_period(const struct ctl *ctl)
 {
-    return job_call_change(ctl, "SCHEDULE", "PAUSE");
-}
-
-static enum ctl_exit schedule_resume(struct ctl *ctl)
-{
-    return resume_is_single(ctl) ? job_call_change(ctl, "SCHEDULE", "RESUME") : resume_all(ctl, "schedule");
-}
-
-static enum ctl_exit schedule_delete(struct ctl *ctl)
-{
-    return delete_run(ctl, "schedule", NULL);
+    int64_t period_ms;
+    if (!options_duration(ctl->argv[2], &period_ms))
+        return ctl_say(CTL_USAGE, "invalid PERIOD '%s': expected " DURATION_FORMS ", but not 0", ctl->argv[2]);
+    return action_set_value(ctl, "%" PRId64, period_ms);
 }
 
 /* It prints nothing for people, because cron mails all output. */
-static enum ctl_exit schedule_due(struct ctl *ctl)
+static enum ctl_exit print_due(const struct ctl *ctl, struct resp_value *reply)
 {
-    struct job_call call;
-    int64_t period_ms, is_due = 0;
-    if (!options_duration(ctl->argv[2], &period_ms))
-        return ctl_say(CTL_USAGE, "invalid PERIOD '%s': expected " DURATION_FORMS ", but not 0", ctl->argv[2]);
-    job_call_init(&call, "SCHEDULE", "DUE", ctl->argv[1]);
-    job_call_int(&call, period_ms);
-    job_call_int_option(&call, ctl->options, "early", "EARLY");
-    enum ctl_exit status = job_call_write(ctl, &call, &is_due);
+    int64_t is_due = 0;
+    enum ctl_exit status = view_count(reply, &is_due);
     if (status == CTL_OK && ctl->options->json)
         status = ctl_print_json(json_pack("{s:b}", "due", is_due != 0));
     return status == CTL_OK && is_due == 0 ? CTL_NO : status;
 }
 
-static enum ctl_exit schedule_now(struct ctl *ctl)
+static enum ctl_exit print_now(const struct ctl *ctl, struct resp_value *now)
 {
-    struct job_call call;
-    struct resp_value *now;
-    job_call_init(&call, "SCHEDULE", "NOW", NULL);
-    enum ctl_exit status = job_call_send(ctl, false, &call, &now);
-    if (status != CTL_OK)
-        return status;
     if (now->type != RESP_INT)
-        status = ctl_surprised();
-    else if (ctl->options->json)
-        status = ctl_print_json(json_pack("{s:I}", "now_ms", (json_int_t)now->n));
-    else
-        puts(show_time(now->n).text);
-    resp_value_free(now);
-    return status;
+        return ctl_surprised();
+    if (ctl->options->json)
+        return view_integer(ctl, "now_ms", now->n);
+    puts(show_time(now->n).text);
+    return CTL_OK;
 }
 
 // clang-format off
 static const struct ctl_verb set_verb = {
     .name = "set", .usage = "NAME CRON QUEUE [PAYLOAD] [OPTION...]", .args_min = 3, .args_max = INT_MAX,
-    .run = schedule_set,
+    .run = action_run,
+    .action = ACTION(.prepare = prepare_set, .print = action_print_changed,
+                     .write = "SCHEDULE SET $1 $2 $3 PAYLOAD $VALUE [TYPE $type] [ZONE $zone] [MISSED $missed] "
+                              "[NOOVERLAP $no-overlap] " WORDS_OF_JOB),
     .options = OPTIONS(
         OPTION_TYPE_AND_JSON("the payload"),
         OPTIONS_OF_JOB("Add each job to BATCH."),
@@ -185,7 +104,12 @@ static const struct ctl_verb set_verb = {
                  "5\tThe cluster rejected the definition, for example because CRON or the zone is invalid."}};
 
 static const struct ctl_verb list_verb = {
-    .name = "list", .usage = "[PREFIX]", .args_max = 1, .run = schedule_list,
+    .name = "list", .usage = "[PREFIX]", .args_max = 1, .run = job_call_list,
+    .action = ACTION(
+        .read = "SCHEDULE LIST", .none = "no schedules",
+        .columns = COLUMNS({"schedule", "name"}, {"cron"}, {"zone"}, {"queue"}, {"next", .print = print_next},
+                           {"last", "last-at"}, {"error", .width_max = 60, .is_whole_in_pipe = true},
+                           {"succeeded", .print = print_success}, {"user"})),
     .options = OPTIONS(OPTION_NAMESPACE),
     .help = {
         .summary = "List the schedules with their next slots",
@@ -195,14 +119,21 @@ static const struct ctl_verb list_verb = {
         .examples = "holdfast schedule list"}};
 
 static const struct ctl_verb show_verb = {
-    .name = "show", .usage = "NAME", .args_min = 1, .args_max = 1, .run = schedule_show,
+    .name = "show", .usage = "NAME", .args_min = 1, .args_max = 1, .run = action_run,
+    .action = ACTION(
+        .read = "SCHEDULE GET $1", .print = action_print_map, .none = "no such schedule: '$1'",
+        .fields = FIELDS("name", "cron", "zone", "queue", "payload", "type", "paused", "next-at", "error", "last-at",
+                         "last-job", "succeeded-at", "overdue-at", "missed", "overlap", "delay", "priority", "group",
+                         "batch", "attempts", "timeout", "total-put", "total-missed", "total-overlapped",
+                         "skipped-at", "user")),
     .options = OPTIONS(OPTION_NAMESPACE),
     .help = {
         .summary = "Show a schedule and count its slots",
         .examples = "holdfast schedule show nightly"}};
 
 static const struct ctl_verb run_verb = {
-    .name = "run", .usage = "NAME", .args_min = 1, .args_max = 1, .run = schedule_run,
+    .name = "run", .usage = "NAME", .args_min = 1, .args_max = 1, .run = action_run,
+    .action = ACTION(.write = "SCHEDULE RUN $1", .print = print_id),
     .options = OPTIONS(OPTION_NAMESPACE),
     .help = {
         .summary = "Put a job of a schedule now, and print its ID",
@@ -214,7 +145,8 @@ static const struct ctl_verb run_verb = {
                  "5\tThe queue is full, or the schedule has --no-overlap and an unfinished job."}};
 
 static const struct ctl_verb pause_verb = {
-    .name = "pause", .usage = "NAME", .args_min = 1, .args_max = 1, .run = schedule_pause,
+    .name = "pause", .usage = "NAME", .args_min = 1, .args_max = 1, .run = action_run,
+    .action = ACTION(.write = "SCHEDULE PAUSE $1", .print = action_print_changed),
     .options = OPTIONS(OPTION_NAMESPACE),
     .help = {
         .summary = "Stop putting the jobs of a schedule",
@@ -222,14 +154,15 @@ static const struct ctl_verb pause_verb = {
         .examples = "holdfast schedule pause nightly"}};
 
 static const struct ctl_verb resume_verb = {
-    .name = "resume", .usage = "NAME | --all [--except NAME...]", .args_max = INT_MAX, .run = schedule_resume,
+    .name = "resume", .usage = "NAME | --all [--except NAME...]", .args_max = INT_MAX, .run = resume_run,
+    .action = ACTION(.write = "SCHEDULE RESUME $1", .print = action_print_changed),
     .options = OPTIONS_RESUME,
     .help = {
         .summary = "Continue a paused schedule with its next slot",
         .examples = "holdfast schedule resume nightly"}};
 
 static const struct ctl_verb delete_verb = {
-    .name = "delete", .usage = "(NAME | --prefix TEXT)", .args_max = 1, .run = schedule_delete,
+    .name = "delete", .usage = "(NAME | --prefix TEXT)", .args_max = 1, .run = delete_run,
     .options = OPTIONS(OPTION_DELETE_PREFIX, OPTION_NAMESPACE),
     .help = {
         .summary = "Delete a schedule",
@@ -238,7 +171,8 @@ static const struct ctl_verb delete_verb = {
                     "holdfast schedule delete --prefix billing:"}};
 
 static const struct ctl_verb due_verb = {
-    .name = "due", .usage = "NAME PERIOD", .args_min = 2, .args_max = 2, .run = schedule_due,
+    .name = "due", .usage = "NAME PERIOD", .args_min = 2, .args_max = 2, .run = action_run,
+    .action = ACTION(.prepare = read_period, .write = "SCHEDULE DUE $1 $VALUE [EARLY $early]", .print = print_due),
     .options = OPTIONS(
         {"early", "TIME", OPTION_DURATION_OR_ZERO,
          .help = "Begin each period TIME sooner, to allow for hosts whose clocks are ahead (default: 30 s, or half "
@@ -257,7 +191,8 @@ static const struct ctl_verb due_verb = {
                  "4\tThe outcome is unknown. If this call has claimed the period, no host runs the task."}};
 
 static const struct ctl_verb now_verb = {
-    .name = "now", .usage = "", .run = schedule_now,
+    .name = "now", .usage = "", .run = action_run,
+    .action = ACTION(.read = "SCHEDULE NOW", .print = print_now),
     .help = {
         .summary = "Print the cluster's time",
         .details = "Schedules use this clock. JSON output has it as a Unix time in ms.",
@@ -265,7 +200,7 @@ static const struct ctl_verb now_verb = {
 
 const struct ctl_command schedule_command = {
     .name = "schedule", .group = GROUP_JOBS, .run = job_run_verb, .args_min = 1, .args_max = INT_MAX,
-    .writes_once = true, .has_json = true,
+    .writes_once = true, .has_json = true, .send = job_call_send,
     .verbs = VERBS(&set_verb, &list_verb, &show_verb, &run_verb, &pause_verb, &resume_verb, &delete_verb, &due_verb,
                    &now_verb),
     .help = {

@@ -75,24 +75,21 @@ static void print_state(FILE *to, const struct resp_value *run)
 }
 
 /* RECENT accepts no PREFIX, so another listing checks the permission, and other namespaces are skipped here. */
-static enum ctl_exit print_recent_in_namespace(const struct ctl *ctl, struct job_call *call, struct view_table *table)
+static enum ctl_exit print_recent_in_namespace(const struct ctl *ctl, struct view_table *table)
 {
-    const char *const check[] = {"WORKFLOW", "LIST", "PREFIX", namespace_prefix(), "COUNT", "1"};
     struct resp_value *reply = NULL;
-    enum ctl_exit status = ctl_ask(ctl, false, 6, check, NULL, &reply);
+    enum ctl_exit status =
+        ctl_request_ask(NEW_READ(ctl, "WORKFLOW LIST PREFIX %s COUNT 1", namespace_prefix()), &reply);
     resp_value_free(reply);
     if (status != CTL_OK)
         return status;
     int64_t cursor = 0, n_left = JOB_CALL_PAGE;
-    job_call_text(call, "COUNT");
-    job_call_int(call, JOB_CALL_PAGE);
-    job_call_text(call, "CURSOR");
     do {
+        const struct ctl_request *list =
+            NEW_READ(ctl, "WORKFLOW LIST [STATE $state] RECENT COUNT %d CURSOR %" PRId64, JOB_CALL_PAGE, cursor);
         struct resp_value *page;
-        job_call_int(call, cursor);
-        if ((status = job_call_send(ctl, false, call, &page)) != CTL_OK)
+        if ((status = job_call_send(list, &page)) != CTL_OK)
             return status;
-        call->argc--;
         status = job_call_is_page(page) ? CTL_OK : ctl_surprised();
         for (int64_t i = 0; status == CTL_OK && n_left > 0 && i < page->parts[1].n; i++) {
             const struct resp_value *run = &page->parts[1].parts[i];
@@ -109,38 +106,19 @@ static enum ctl_exit print_recent_in_namespace(const struct ctl *ctl, struct job
 
 static enum ctl_exit workflow_list(struct ctl *ctl)
 {
-    static const struct view_column columns[] = {
-        {"workflow", "name"},
-        {"state", .print = print_state},
-        {"steps", "step-count"},
-        {"last step", .print = print_last_step},
-        {"changed", "changed-at"},
-        {"error", .width_max = 60, .is_whole_in_pipe = true},
-        {"waits for", .print = print_waits_for},
-        {"locks"},
-        {"user"},
-        {NULL},
-    };
     bool is_recent = option_given(ctl->options, "recent");
-    struct job_call call;
     if (is_recent && ctl->argc > 1)
         return ctl_say(CTL_USAGE, "--recent cannot be used with a PREFIX");
-    job_call_init(&call, "WORKFLOW", "LIST", NULL);
-    job_call_option(&call, "STATE", option_text(ctl->options, "state"));
-    if (is_recent)
-        job_call_text(&call, "RECENT");
     if (!is_recent || namespace_prefix()[0] == '\0')
-        return job_call_list(ctl, &call, columns, "no workflows");
-    struct view_table table = {.columns = columns};
-    return view_end(ctl, &table, print_recent_in_namespace(ctl, &call, &table), "no workflows");
+        return job_call_list(ctl);
+    struct view_table table = {.columns = ctl->action->columns};
+    return view_end(ctl, &table, print_recent_in_namespace(ctl, &table), ctl->action->none);
 }
 
 static enum ctl_exit workflow_wait(struct ctl *ctl)
 {
-    struct job_call call;
     struct resp_value *run = NULL;
-    job_call_init(&call, "WORKFLOW", "WAIT", ctl->argv[1]);
-    enum ctl_exit status = job_call_wait(ctl, &call, "workflow", ctl->argv[1], &run);
+    enum ctl_exit status = job_call_wait(NEW_READ(ctl, "WORKFLOW WAIT $1"), "workflow", ctl->argv[1], &run);
     if (status != CTL_OK)
         return status;
     status = workflow_print_outcome(ctl, run, ctl->argv[1]);
@@ -150,24 +128,17 @@ static enum ctl_exit workflow_wait(struct ctl *ctl)
 
 /* ---- Changing ---- */
 
-/* Sends the write with the verb's optional argument at `index`, which follows `word`, and with its type. */
-static enum ctl_exit write_with_value(const struct ctl *ctl, struct job_call *call, int index, const char *word,
-                                      int64_t *ret)
+/* Reads the verb's optional argument at `index` as $VALUE. `word` is its name in the usage. */
+static enum ctl_exit read_value(const struct ctl *ctl, int index, const char *word)
 {
-    struct buf value = {0};
-    if (index >= ctl->argc && option_text(ctl->options, "type") != NULL)
-        return ctl_say(CTL_USAGE, "--type and --json need a %s", word);
-    if (index >= ctl->argc)
-        return job_call_write(ctl, call, ret);
-    enum ctl_exit status = payload_read_at_most(ctl, ctl->argv[index], JOB_RESULT_BYTES_MAX, &value);
-    if (status == CTL_OK) {
-        job_call_text(call, word);
-        job_call_bytes(call, value.text, value.len);
-        job_call_option(call, "TYPE", option_text(ctl->options, "type"));
-        status = job_call_write(ctl, call, ret);
-    }
-    buf_release(&value);
-    return status;
+    if (index < ctl->argc)
+        return payload_read_at_most(ctl, ctl->argv[index], JOB_RESULT_BYTES_MAX, ctl->value);
+    return option_text(ctl->options, "type") != NULL ? ctl_say(CTL_USAGE, "--type and --json need a %s", word) : CTL_OK;
+}
+
+static enum ctl_exit prepare_signal(const struct ctl *ctl)
+{
+    return read_value(ctl, 3, "PAYLOAD");
 }
 
 static void note_signal(const struct ctl *ctl, const struct resp_value *run)
@@ -190,16 +161,11 @@ static void note_signal(const struct ctl *ctl, const struct resp_value *run)
                 workflow_needs_upgrade(run) ? "an upgrade of the cluster" : "a worker with matching code");
 }
 
-static enum ctl_exit workflow_signal(struct ctl *ctl)
+static enum ctl_exit print_signaled(const struct ctl *ctl, struct resp_value *reply)
 {
     enum { STORED, DELIVERED, REPEATED }; /* The replies of WORKFLOW SIGNAL. */
-    struct job_call call;
     int64_t n = STORED;
-    job_call_init(&call, "WORKFLOW", "SIGNAL", ctl->argv[1]);
-    job_call_text(&call, ctl->argv[2]);
-    job_call_int_option(&call, ctl->options, "ttl", "KEEP");
-    job_call_option(&call, "ID", option_text(ctl->options, "id"));
-    enum ctl_exit status = write_with_value(ctl, &call, 3, "PAYLOAD", &n);
+    enum ctl_exit status = view_count(reply, &n);
     if (status != CTL_OK)
         return status;
     struct resp_value *run = workflow_peek(ctl, ctl->argv[1]);
@@ -217,20 +183,22 @@ static enum ctl_exit workflow_signal(struct ctl *ctl)
 }
 
 /* The nodes' logs record who made a decision about a run. */
-static void begin_decision(const struct ctl *ctl, struct job_call *call, const char *subcommand, const char *action)
+static void audit_decision(const struct ctl *ctl, const char *decision)
 {
     operator_sign(ctl->client);
-    operator_audit(ctl->client, action, ctl->argv[1]);
-    job_call_init(call, "WORKFLOW", subcommand, ctl->argv[1]);
+    operator_audit(ctl->client, decision, ctl->argv[1]);
 }
 
-static enum ctl_exit workflow_skip(struct ctl *ctl)
+static enum ctl_exit prepare_skip(const struct ctl *ctl)
 {
-    struct job_call call;
+    audit_decision(ctl, "workflow skip");
+    return read_value(ctl, 2, "RESULT");
+}
+
+static enum ctl_exit print_skipped(const struct ctl *ctl, struct resp_value *reply)
+{
     int64_t n = 0;
-    begin_decision(ctl, &call, "SKIP", "workflow skip");
-    job_call_int_option(&call, ctl->options, "step", "POSITION");
-    enum ctl_exit status = write_with_value(ctl, &call, 2, "RESULT", &n);
+    enum ctl_exit status = view_count(reply, &n);
     if (status != CTL_OK)
         return status;
     struct resp_value *run = workflow_peek(ctl, ctl->argv[1]);
@@ -267,15 +235,16 @@ static void note_ending(const struct ctl *ctl, const struct resp_value *run)
     workflow_note_resumer(ctl, run);
 }
 
-static enum ctl_exit workflow_cancel(struct ctl *ctl)
+static enum ctl_exit prepare_cancel(const struct ctl *ctl)
 {
-    struct job_call call;
+    audit_decision(ctl, option_given(ctl->options, "force") ? "workflow cancel --force" : "workflow cancel");
+    return CTL_OK;
+}
+
+static enum ctl_exit print_canceled(const struct ctl *ctl, struct resp_value *reply)
+{
     int64_t n = 0;
-    bool is_forced = option_given(ctl->options, "force");
-    begin_decision(ctl, &call, "CANCEL", is_forced ? "workflow cancel --force" : "workflow cancel");
-    if (is_forced)
-        job_call_text(&call, "FORCE");
-    enum ctl_exit status = job_call_write(ctl, &call, &n);
+    enum ctl_exit status = view_count(reply, &n);
     if (status != CTL_OK)
         return status;
     struct resp_value *run = workflow_peek(ctl, ctl->argv[1]);
@@ -290,14 +259,11 @@ static enum ctl_exit workflow_cancel(struct ctl *ctl)
     return n != 0 ? view_changed(ctl, true) : CTL_NO;
 }
 
-static enum ctl_exit workflow_delete(struct ctl *ctl)
-{
-    return delete_run(ctl, "workflow", option_text(ctl->options, "state"));
-}
-
 // clang-format off
 static const struct ctl_verb signal_verb = {
-    .name = "signal", .usage = "NAME SIGNAL [PAYLOAD]", .args_min = 2, .args_max = 3, .run = workflow_signal,
+    .name = "signal", .usage = "NAME SIGNAL [PAYLOAD]", .args_min = 2, .args_max = 3, .run = action_run,
+    .action = ACTION(.prepare = prepare_signal, .print = print_signaled,
+                     .write = "WORKFLOW SIGNAL $1 $2 [KEEP $ttl] [ID $id] [PAYLOAD $VALUE] [TYPE $type]"),
     .options = OPTIONS(
         OPTION_TTL("If the run does not exist, discard its signals unless it starts within TIME (default: 1d)."),
         {"id", "ID", .help = "Send nothing if the run has received a signal with this ID. Needs feature level 4."},
@@ -317,6 +283,12 @@ static const struct ctl_verb signal_verb = {
 
 static const struct ctl_verb list_verb = {
     .name = "list", .usage = "[PREFIX] [--state STATE]", .args_max = 1, .run = workflow_list,
+    .action = ACTION(
+        .read = "WORKFLOW LIST [STATE $state] [RECENT $recent]", .none = "no workflows",
+        .columns = COLUMNS({"workflow", "name"}, {"state", .print = print_state}, {"steps", "step-count"},
+                           {"last step", .print = print_last_step}, {"changed", "changed-at"},
+                           {"error", .width_max = 60, .is_whole_in_pipe = true},
+                           {"waits for", .print = print_waits_for}, {"locks"}, {"user"})),
     .options = OPTIONS(
         {"state", "STATE", .only_one = "--state or --dead",
          .help = "Select the runs that are pending, running, idle, stopped, done, failed or canceled."},
@@ -343,7 +315,8 @@ static const struct ctl_verb wait_verb = {
                  "9\tThe timeout expired."}};
 
 static const struct ctl_verb cancel_verb = {
-    .name = "cancel", .usage = "NAME [--force]", .args_min = 1, .args_max = 1, .run = workflow_cancel,
+    .name = "cancel", .usage = "NAME [--force]", .args_min = 1, .args_max = 1, .run = action_run,
+    .action = ACTION(.prepare = prepare_cancel, .write = "WORKFLOW CANCEL $1 [FORCE $force]", .print = print_canceled),
     .options = OPTIONS(
         {"force", .help = "Omit the undo steps of the run and its child runs, and do not wait for work in progress. "
                           "Needs feature level 4."},
@@ -361,7 +334,9 @@ static const struct ctl_verb cancel_verb = {
                  "1\tThe run does not exist, has already finished, or is already ending."}};
 
 static const struct ctl_verb skip_verb = {
-    .name = "skip", .usage = "NAME [RESULT]", .args_min = 1, .args_max = 2, .run = workflow_skip,
+    .name = "skip", .usage = "NAME [RESULT]", .args_min = 1, .args_max = 2, .run = action_run,
+    .action = ACTION(.prepare = prepare_skip, .print = print_skipped,
+                     .write = "WORKFLOW SKIP $1 [POSITION $step] [RESULT $VALUE] [TYPE $type]"),
     .options = OPTIONS(
         {"step", "N", OPTION_INTEGER, 1, WORKFLOW_STEPS_MAX,
          .help = "Skip the step only if it has the position N. A strict run that has not stopped needs this option. "
@@ -379,7 +354,7 @@ static const struct ctl_verb skip_verb = {
 
 static const struct ctl_verb delete_verb = {
     .name = "delete", .usage = "(NAME | --prefix TEXT [--state STATE]) [--force]",
-    .args_max = 1, .run = workflow_delete,
+    .args_max = 1, .run = delete_run,
     .options = OPTIONS(
         {"force", .help = "Delete the run even if it has started and not finished."},
         OPTION_DELETE_PREFIX,
@@ -395,7 +370,7 @@ static const struct ctl_verb delete_verb = {
 
 const struct ctl_command workflow_command = {
     .name = "workflow", .group = GROUP_JOBS, .run = job_run_verb, .args_min = 1, .args_max = INT_MAX,
-    .writes_once = true, .has_json = true,
+    .writes_once = true, .has_json = true, .send = job_call_send,
     .verbs = VERBS(&workflow_start_verb, &signal_verb, &list_verb, &workflow_show_verb, &wait_verb, &cancel_verb,
                    &workflow_retry_verb, &skip_verb, &delete_verb),
     .help = {

@@ -1,5 +1,4 @@
 #include "node/cli/jobs/delete.h"
-#include "node/cli/base/json.h"
 #include "node/cli/base/operator.h"
 #include "node/client/leader_conn.h"
 #include <inttypes.h>
@@ -13,13 +12,9 @@ struct deletion {
 
 static enum ctl_exit delete_one(const struct ctl *ctl, struct deletion *d, const char *name, size_t len)
 {
-    struct job_call call;
     struct resp_value *reply;
-    job_call_init(&call, d->command, "DELETE", NULL);
-    job_call_bytes(&call, name, len);
-    if (option_given(ctl->options, "force"))
-        job_call_text(&call, "FORCE");
-    enum ctl_exit status = ctl_call(ctl, true, call.argc, call.argv, call.lens, &reply);
+    enum ctl_exit status =
+        ctl_request_call(NEW_WRITE(ctl, "%s DELETE %.*s [FORCE $force]", d->command, (int)len, name), &reply);
     if (status != CTL_OK)
         return status;
     if (leader_conn_reply_is(reply, "REFUSED") && !option_given(ctl->options, "force"))
@@ -41,17 +36,14 @@ static enum ctl_exit delete_page(const struct ctl *ctl, struct resp_value *maps,
     return status;
 }
 
-static enum ctl_exit delete_prefix(const struct ctl *ctl, struct deletion *d, const char *prefix, const char *state)
+static enum ctl_exit delete_prefix(const struct ctl *ctl, struct deletion *d, const char *prefix)
 {
-    struct job_call call;
-    job_call_init(&call, d->command, "LIST", NULL);
-    job_call_option(&call, "STATE", state);
-    job_call_prefix(&call, prefix);
-    enum ctl_exit status = job_call_pages(ctl, &call, "FROM", delete_page, d);
+    struct ctl_request *list = NEW_READ(ctl, "%s LIST [STATE $state] PREFIX %s", d->command, prefix);
+    enum ctl_exit status = job_call_pages(list, "FROM", delete_page, d);
     if (status != CTL_OK)
         return d->n_deleted == 0 ? status : ctl_say(status, "%ss deleted so far: %" PRId64, d->command, d->n_deleted);
     if (ctl->options->json)
-        status = ctl_print_json(json_pack("{s:I}", "deleted", (json_int_t)d->n_deleted));
+        status = view_integer(ctl, "deleted", d->n_deleted);
     else
         printf("%ss deleted: %" PRId64 "\n", d->command, d->n_deleted);
     if (status != CTL_OK || d->n_kept == 0)
@@ -60,12 +52,13 @@ static enum ctl_exit delete_prefix(const struct ctl *ctl, struct deletion *d, co
                    d->command, d->n_kept);
 }
 
-enum ctl_exit delete_run(const struct ctl *ctl, const char *command, const char *state)
+enum ctl_exit delete_run(struct ctl *ctl)
 {
+    const char *command = ctl->command->name;
     char action[32];
     struct deletion d = {.command = command};
     const char *prefix = option_text(ctl->options, "prefix");
-    if ((prefix != NULL) == (ctl->argc > 1) || (prefix == NULL && state != NULL))
+    if ((prefix != NULL) == (ctl->argc > 1) || (prefix == NULL && option_given(ctl->options, "state")))
         return ctl_say(CTL_USAGE, "give either a name or --prefix; see 'holdfast help %s delete'", command);
     if (prefix != NULL && prefix[0] == '\0')
         return ctl_say(CTL_USAGE, "--prefix is empty, which would delete every %s", command);
@@ -74,7 +67,7 @@ enum ctl_exit delete_run(const struct ctl *ctl, const char *command, const char 
     operator_sign(ctl->client);
     operator_audit(ctl->client, action, name);
     if (prefix != NULL)
-        return delete_prefix(ctl, &d, name, state);
+        return delete_prefix(ctl, &d, name);
     enum ctl_exit status = delete_one(ctl, &d, name, strlen(name));
     if (status != CTL_OK)
         return status;

@@ -7,5 +7,5 @@
     {"prefix", "TEXT", .help = "Delete all whose names start with TEXT, one at a time, and print their number."}
 // clang-format on
 
-/* `command` is in lower case, since messages use it too. `state` restricts --prefix, and may be NULL. */
-enum ctl_exit delete_run(const struct ctl *ctl, const char *command, const char *state);
+/* If the verb has the option --state, that restricts --prefix. */
+enum ctl_exit delete_run(struct ctl *ctl);

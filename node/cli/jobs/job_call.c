@@ -6,7 +6,6 @@
 #include "node/cli/base/operator.h"
 #include "node/client/leader_conn.h"
 #include "node/cli/base/text.h"
-#include <assert.h>
 #include <inttypes.h>
 #include <string.h>
 
@@ -20,57 +19,9 @@ enum ctl_exit job_run_verb(struct ctl *ctl)
     return ctl_run_verb(ctl);
 }
 
-/* ---- Building ---- */
-
-void job_call_init(struct job_call *call, const char *command, const char *subcommand, const char *name)
+const char *job_call_prefix(const char *prefix)
 {
-    call->argc = 0;
-    job_call_text(call, command);
-    job_call_text(call, subcommand);
-    if (name != NULL)
-        job_call_text(call, name);
-}
-
-void job_call_bytes(struct job_call *call, const char *bytes, size_t len)
-{
-    assert(call->argc < JOB_CALL_ARGS_MAX);
-    call->argv[call->argc] = bytes;
-    call->lens[call->argc++] = len;
-}
-
-void job_call_text(struct job_call *call, const char *text)
-{
-    job_call_bytes(call, text, strlen(text));
-}
-
-void job_call_int(struct job_call *call, int64_t n)
-{
-    assert(call->argc < JOB_CALL_ARGS_MAX);
-    snprintf(call->numbers[call->argc], sizeof *call->numbers, "%" PRId64, n);
-    job_call_text(call, call->numbers[call->argc]);
-}
-
-void job_call_option(struct job_call *call, const char *word, const char *value)
-{
-    if (value == NULL)
-        return;
-    job_call_text(call, word);
-    job_call_text(call, value);
-}
-
-void job_call_int_option(struct job_call *call, const struct command_line *o, const char *name, const char *word)
-{
-    if (!option_given(o, name))
-        return;
-    job_call_text(call, word);
-    job_call_int(call, option_number(o, name, 0));
-}
-
-void job_call_prefix(struct job_call *call, const char *prefix)
-{
-    if ((prefix == NULL || prefix[0] == '\0') && namespace_prefix()[0] != '\0')
-        prefix = namespace_prefix();
-    job_call_option(call, "PREFIX", prefix);
+    return (prefix == NULL || prefix[0] == '\0') && namespace_prefix()[0] != '\0' ? namespace_prefix() : prefix;
 }
 
 /* ---- Sending ---- */
@@ -92,15 +43,15 @@ enum ctl_exit job_call_check(struct resp_value **reply)
     return status;
 }
 
-enum ctl_exit job_call_send(const struct ctl *ctl, bool is_write, const struct job_call *call, struct resp_value **ret)
+enum ctl_exit job_call_send(const struct ctl_request *r, struct resp_value **ret)
 {
-    enum ctl_exit status = ctl_call(ctl, is_write, call->argc, call->argv, call->lens, ret);
+    enum ctl_exit status = ctl_request_call(r, ret);
     return status == CTL_OK ? job_call_check(ret) : status;
 }
 
-enum ctl_exit job_call_try(const struct ctl *ctl, bool is_write, const struct job_call *call, struct resp_value **ret)
+enum ctl_exit job_call_try(const struct ctl_request *r, struct resp_value **ret)
 {
-    enum ctl_exit status = ctl_call(ctl, is_write, call->argc, call->argv, call->lens, ret);
+    enum ctl_exit status = ctl_request_call(r, ret);
     if (status != CTL_OK)
         return status;
     if (!leader_conn_reply_is(*ret, "ERR") && !leader_conn_reply_is(*ret, "NOPERM"))
@@ -110,34 +61,21 @@ enum ctl_exit job_call_try(const struct ctl *ctl, bool is_write, const struct jo
     return CTL_OK;
 }
 
-enum ctl_exit job_call_write(const struct ctl *ctl, const struct job_call *call, int64_t *ret)
+enum ctl_exit job_call_write(const struct ctl_request *r, int64_t *ret)
 {
     struct resp_value *reply;
-    enum ctl_exit status = job_call_send(ctl, true, call, &reply);
+    enum ctl_exit status = job_call_send(r, &reply);
     if (status != CTL_OK)
         return status;
-    if (reply->type == RESP_INT || reply->type == RESP_SIMPLE)
-        *ret = reply->type == RESP_INT ? reply->n : 1;
-    else
-        status = ctl_surprised();
+    status = view_count(reply, ret);
     resp_value_free(reply);
     return status;
 }
 
-enum ctl_exit job_call_change(const struct ctl *ctl, const char *command, const char *subcommand)
-{
-    struct job_call call;
-    int64_t n = 0;
-    job_call_init(&call, command, subcommand, ctl->argv[1]);
-    enum ctl_exit status = job_call_write(ctl, &call, &n);
-    return status == CTL_OK ? view_changed(ctl, n != 0) : status;
-}
-
-enum ctl_exit job_call_get(const struct ctl *ctl, const struct job_call *call, const char *kind, const char *name,
-                           struct resp_value **ret)
+enum ctl_exit job_call_get(const struct ctl_request *r, const char *kind, const char *name, struct resp_value **ret)
 {
     struct resp_value *reply;
-    enum ctl_exit status = job_call_send(ctl, false, call, &reply);
+    enum ctl_exit status = job_call_send(r, &reply);
     if (status != CTL_OK)
         return status;
     if (view_pairs(reply) > 0) {
@@ -149,42 +87,32 @@ enum ctl_exit job_call_get(const struct ctl *ctl, const struct job_call *call, c
     return status;
 }
 
-enum ctl_exit job_call_show(const struct ctl *ctl, const struct job_call *call, const char *kind, const char *name,
-                            const char *const *fields)
-{
-    struct resp_value *map = NULL;
-    enum ctl_exit status = job_call_get(ctl, call, kind, name, &map);
-    if (status == CTL_OK)
-        status = view_map(ctl, map, fields);
-    resp_value_free(map);
-    return status;
-}
-
 /* ---- Waiting ---- */
 
 /* Returns 0 or an enum client_err. Waiting changes nothing, so the request is retried like a read. */
-static int wait_once(const struct ctl *ctl, struct job_call *call, int64_t wait_ms, struct resp_value **ret)
+static int wait_once(struct ctl_request *r, int64_t wait_ms, struct resp_value **ret)
 {
-    job_call_int(call, wait_ms);
-    int rc = client_call_wait(ctl->client, false, (unsigned)wait_ms, call->argc, call->argv, call->lens, ret);
-    call->argc--;
+    ctl_request_add(r, "%" PRId64, wait_ms);
+    int rc = client_call_wait(r->ctl->client, false, (unsigned)wait_ms, r->argc, r->argv, r->lens, ret);
+    r->argc--;
     return rc;
 }
 
 /* The first request does not block, so that a wrong address is reported soon. Outages do not end the wait. */
-enum ctl_exit job_call_wait_for(const struct ctl *ctl, struct job_call *call, const char *kind, const char *name,
-                                int64_t limit_ms, struct resp_value **ret)
+enum ctl_exit job_call_wait_for(struct ctl_request *r, const char *kind, const char *name, int64_t limit_ms,
+                                struct resp_value **ret)
 {
+    const struct ctl *ctl = r->ctl;
     struct outage outage = {limit_ms >= 0 ? channel_now_ms() + limit_ms : INT64_MAX};
     client_set_timeout(ctl->client, CLIENT_TIMEOUT_MS_DEFAULT); /* --timeout limits the wait, not each request. */
-    int rc = wait_once(ctl, call, 0, ret);
+    int rc = wait_once(r, 0, ret);
     while (outage_should_retry(&outage, ctl->client, rc) || (rc == 0 && (*ret)->type == RESP_NIL)) {
         int64_t left_ms = outage.deadline_ms - channel_now_ms();
         if (rc == 0)
             resp_value_free(*ret);
         if (left_ms <= 0)
             return rc == 0 ? ctl_say(CTL_TIMED_OUT, "timed out waiting for %s '%s'", kind, name) : ctl_failed(ctl, rc);
-        rc = wait_once(ctl, call, left_ms < BLOCK_MS_MAX ? left_ms : BLOCK_MS_MAX, ret);
+        rc = wait_once(r, left_ms < BLOCK_MS_MAX ? left_ms : BLOCK_MS_MAX, ret);
     }
     enum ctl_exit status = rc == 0 ? job_call_check(ret) : ctl_failed(ctl, rc);
     if (status != CTL_OK || view_pairs(*ret) > 0)
@@ -193,11 +121,10 @@ enum ctl_exit job_call_wait_for(const struct ctl *ctl, struct job_call *call, co
     return ctl_surprised();
 }
 
-enum ctl_exit job_call_wait(const struct ctl *ctl, struct job_call *call, const char *kind, const char *name,
-                            struct resp_value **ret)
+enum ctl_exit job_call_wait(struct ctl_request *r, const char *kind, const char *name, struct resp_value **ret)
 {
-    const struct command_line *o = ctl->options;
-    return job_call_wait_for(ctl, call, kind, name, option_given(o, "timeout") ? o->timeout_ms : -1, ret);
+    const struct command_line *o = r->ctl->options;
+    return job_call_wait_for(r, kind, name, option_given(o, "timeout") ? o->timeout_ms : -1, ret);
 }
 
 enum ctl_exit job_print_outcome(const struct ctl *ctl, const struct resp_value *map, const char *kind, const char *name)
@@ -227,26 +154,24 @@ static bool has_next_page(const struct resp_value *cursor, const char *cursor_wo
     return cursor->bytes != NULL && (strcmp(cursor_word, "CURSOR") != 0 || strcmp(cursor->bytes, "0") != 0);
 }
 
-enum ctl_exit job_call_pages(const struct ctl *ctl, struct job_call *call, const char *cursor_word, job_page_fn *visit,
-                             void *context)
+enum ctl_exit job_call_pages(struct ctl_request *r, const char *cursor_word, job_page_fn *visit, void *context)
 {
-    job_call_text(call, "COUNT");
-    job_call_int(call, JOB_CALL_PAGE);
-    const int argc = call->argc;
+    ctl_request_add(r, "COUNT %d", JOB_CALL_PAGE);
+    const int argc = r->argc;
     for (struct resp_value *previous = NULL;;) {
         struct resp_value *page;
-        enum ctl_exit status = job_call_send(ctl, false, call, &page);
-        call->argc = argc;
+        enum ctl_exit status = job_call_send(r, &page);
+        r->argc = argc;
         resp_value_free(previous); /* The request pointed to its cursor. */
         if (status != CTL_OK)
             return status;
-        status = job_call_is_page(page) ? visit(ctl, page->parts[1].parts, page->parts[1].n, context) : ctl_surprised();
+        status =
+            job_call_is_page(page) ? visit(r->ctl, page->parts[1].parts, page->parts[1].n, context) : ctl_surprised();
         if (status != CTL_OK || !has_next_page(&page->parts[0], cursor_word)) {
             resp_value_free(page);
             return status;
         }
-        job_call_text(call, cursor_word);
-        job_call_bytes(call, page->parts[0].bytes, page->parts[0].len);
+        ctl_request_add(r, "%s %.*s", cursor_word, (int)page->parts[0].len, page->parts[0].bytes);
         previous = page;
     }
 }
@@ -256,10 +181,11 @@ enum ctl_exit job_call_print_page(const struct ctl *ctl, struct resp_value *maps
     return view_rows(ctl, table, maps, n);
 }
 
-enum ctl_exit job_call_list(const struct ctl *ctl, struct job_call *call, const struct view_column *columns,
-                            const char *none)
+enum ctl_exit job_call_list(struct ctl *ctl)
 {
-    struct view_table table = {.columns = columns};
-    job_call_prefix(call, ctl->argc > 1 ? ctl->argv[1] : NULL);
-    return view_end(ctl, &table, job_call_pages(ctl, call, "FROM", job_call_print_page, &table), none);
+    struct view_table table = {.columns = ctl->action->columns};
+    struct ctl_request list;
+    action_request(ctl, &list);
+    ctl_request_add(&list, "[PREFIX %s]", job_call_prefix(ctl->argc > 1 ? ctl->argv[1] : NULL));
+    return view_end(ctl, &table, job_call_pages(&list, "FROM", job_call_print_page, &table), ctl->action->none);
 }

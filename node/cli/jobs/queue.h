@@ -7,7 +7,7 @@ extern const struct ctl_verb queue_put_verb, queue_work_verb, queue_show_verb, q
     queue_wait_verb, queue_retry_verb, queue_cancel_verb, queue_remove_verb, queue_pause_verb, queue_resume_verb,
     queue_config_verb;
 
-/* The options of a job that both `queue put` and `schedule set` accept. */
+/* The options of a job that both `queue put` and `schedule set` accept, and their part of the request. */
 // clang-format off
 #define OPTIONS_OF_JOB(batch_help) \
     {"delay", "TIME", OPTION_DURATION_OR_ZERO, \
@@ -21,11 +21,9 @@ extern const struct ctl_verb queue_put_verb, queue_work_verb, queue_show_verb, q
      .help = "Try the job at most N times (default: the queue's setting)."}, \
     {"job-timeout", "TIME", OPTION_DURATION, \
      .help = "Fail an attempt that takes longer than TIME (default: the queue's setting)."}
+#define WORDS_OF_JOB \
+    "[DELAY $delay] [PRIORITY $priority] [GROUP $group] [BATCH $batch] [ATTEMPTS $attempts] [TIMEOUT $job-timeout]"
 // clang-format on
-
-/* queue_put.c */
-/* Adds the options that describe a job, except its ID and type, as far as the command line has them. */
-void queue_add_job_options(struct job_call *call, const struct command_line *o);
 
 /* queue_jobs.c */
 /* Prints the jobs that --state and --batch select, and counts them. */
@@ -36,7 +34,6 @@ enum ctl_exit queue_check_state(const struct ctl *ctl);
 void queue_print_outcome(FILE *to, const struct resp_value *job);
 
 /* queue_settings.c */
+#define NO_SUCH_QUEUE "no such queue: '$1'"
 /* Returns CTL_NO, with a message, if the queue does not exist. */
 enum ctl_exit queue_require(const struct ctl *ctl);
-/* Prints these fields of QUEUE INFO. */
-enum ctl_exit queue_print_info(const struct ctl *ctl, const char *const *fields);

@@ -49,12 +49,9 @@ static enum ctl_exit fetch(const struct ctl *ctl, struct causes *causes)
     struct resp_value *page = NULL;
     enum ctl_exit status;
     do {
-        struct job_call call;
+        const char *cursor = page != NULL ? view_text(page, "cursor") : NULL;
         struct resp_value *next = NULL;
-        job_call_init(&call, "QUEUE", "ERRORS", ctl->argv[1]);
-        job_call_option(&call, "STATE", option_text(ctl->options, "state"));
-        job_call_option(&call, "CURSOR", page != NULL ? view_text(page, "cursor") : NULL);
-        status = job_call_send(ctl, false, &call, &next);
+        status = job_call_send(NEW_READ(ctl, "QUEUE ERRORS $1 [STATE $state] [CURSOR %s]", cursor), &next);
         resp_value_free(page);
         page = next;
         if (status == CTL_OK)

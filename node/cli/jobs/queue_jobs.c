@@ -1,7 +1,6 @@
 /* queue_jobs.c - lists, retries, cancels and removes the jobs that IDs, a state or a batch select. */
 #include "node/client/leader_conn.h"
 #include "node/cli/jobs/queue.h"
-#include "node/cli/base/json.h"
 #include "node/cli/base/progress.h"
 #include "node/cli/import/record.h"
 #include "store/text/glob.h"
@@ -47,24 +46,17 @@ static enum ctl_exit filter_page(const struct ctl *ctl, struct resp_value *jobs,
 
 static enum ctl_exit scan(const struct ctl *ctl, const char *word, const char *value, struct selection *s)
 {
-    struct job_call call;
-    job_call_init(&call, "QUEUE", "JOBS", ctl->argv[1]);
-    job_call_option(&call, word, value);
-    if (s->is_brief)
-        job_call_text(&call, "BRIEF");
-    return job_call_pages(ctl, &call, "CURSOR", filter_page, s);
+    struct ctl_request *list = NEW_READ(ctl, "QUEUE JOBS $1 %s %s [%s]", word, value, s->is_brief ? "BRIEF" : NULL);
+    return job_call_pages(list, "CURSOR", filter_page, s);
 }
 
 /* QUEUE JOBS returns an empty page for a misspelled name. */
 static enum ctl_exit require_source(const struct ctl *ctl)
 {
-    struct job_call call;
     struct resp_value *counts = NULL;
     if (!option_given(ctl->options, "batch"))
         return queue_require(ctl);
-    job_call_init(&call, "QUEUE", "BATCH", ctl->argv[1]);
-    job_call_text(&call, option_text(ctl->options, "batch"));
-    enum ctl_exit status = job_call_send(ctl, false, &call, &counts);
+    enum ctl_exit status = job_call_send(NEW_READ(ctl, "QUEUE BATCH $1 $batch"), &counts);
     resp_value_free(counts);
     return status;
 }
@@ -182,10 +174,7 @@ static enum ctl_exit tally_end(const struct ctl *ctl, struct tally *t, enum ctl_
     if (status != CTL_OK)
         return t->n_changed == 0 ? status
                                  : ctl_say(status, "jobs %s before the error: %" PRId64, participle, t->n_changed);
-    if (ctl->options->json)
-        status = ctl_print_json(json_pack("{s:I}", participle, (json_int_t)t->n_changed));
-    else
-        printf("%" PRId64 "\n", t->n_changed);
+    status = view_integer(ctl, participle, t->n_changed);
     if (status != CTL_OK || t->n_skipped == 0)
         return status;
     if (ctl->argc > 2)
@@ -205,11 +194,9 @@ static const char *reason_for_skipping(const struct change *change, const struct
 
 static enum ctl_exit change_job(const struct ctl *ctl, struct tally *t, struct bytes id)
 {
-    struct job_call call;
     struct resp_value *reply;
-    job_call_init(&call, "QUEUE", t->change->subcommand, ctl->argv[1]);
-    job_call_bytes(&call, (const char *)id.base, id.len);
-    enum ctl_exit status = ctl_call(ctl, true, call.argc, call.argv, call.lens, &reply);
+    enum ctl_exit status =
+        ctl_request_call(NEW_WRITE(ctl, "QUEUE %s $1 %.*s", t->change->subcommand, (int)id.len, id.base), &reply);
     if (status != CTL_OK)
         return status;
     const char *reason = reason_for_skipping(t->change, reply);
@@ -254,36 +241,32 @@ static enum ctl_exit change_jobs(const struct ctl *ctl, const struct change *cha
     return tally_end(ctl, &tally, apply(ctl, &tally));
 }
 
-static void init_retry_many(const struct ctl *ctl, const struct tally *t, const char *cursor, struct job_call *ret)
+/* Only the first page may find that the cluster is too old, and then returns NULL in *ret. */
+static enum ctl_exit retry_page(const struct ctl *ctl, const struct tally *t, const char *cursor,
+                                struct resp_value **ret)
 {
-    int64_t n_left = t->limit - t->n_changed;
-    job_call_init(ret, "QUEUE", "RETRYMANY", ctl->argv[1]);
-    job_call_option(ret, "MATCH", option_text(ctl->options, "error"));
-    job_call_option(ret, "CURSOR", cursor);
-    job_call_text(ret, "COUNT");
-    job_call_int(ret, n_left < JOB_CALL_PAGE ? n_left : JOB_CALL_PAGE);
+    int64_t n_left = t->limit - t->n_changed, count = n_left < JOB_CALL_PAGE ? n_left : JOB_CALL_PAGE;
+    const struct ctl_request *r =
+        NEW_WRITE(ctl, "QUEUE RETRYMANY $1 [MATCH $error] CURSOR %s COUNT %" PRId64, cursor, count);
+    return strcmp(cursor, "0") == 0 ? job_call_try(r, ret) : job_call_send(r, ret);
 }
 
 static enum ctl_exit retry_dead(const struct ctl *ctl, struct tally *t)
 {
-    struct job_call call;
     struct resp_value *page = NULL;
-    init_retry_many(ctl, t, "0", &call);
     enum ctl_exit status = queue_require(ctl);
     if (status == CTL_OK)
-        status = job_call_try(ctl, true, &call, &page);
+        status = retry_page(ctl, t, "0", &page);
     if (status == CTL_OK && page == NULL)
         return change_each(ctl, t);
     while (status == CTL_OK && page != NULL) {
         struct resp_value *next = NULL;
         const char *cursor = view_text(page, "cursor");
         tally_add(t, view_int(page, "retried"), view_int(page, "skipped"), view_text(page, "skip-reason"));
-        if (cursor[0] == '\0') {
+        if (cursor[0] == '\0')
             status = ctl_surprised();
-        } else if (strcmp(cursor, "0") != 0 && t->n_changed < t->limit) {
-            init_retry_many(ctl, t, cursor, &call);
-            status = job_call_send(ctl, true, &call, &next);
-        }
+        else if (strcmp(cursor, "0") != 0 && t->n_changed < t->limit)
+            status = retry_page(ctl, t, cursor, &next);
         resp_value_free(page);
         page = next;
     }

@@ -11,17 +11,7 @@
 #include <string.h>
 
 #define CHUNK_BYTES_MAX (4u << 20) /* Of the payloads in one request. */
-#define CHUNK_ARGS_MAX (JOB_CALL_ARGS_MAX + 2 * QUEUE_PUT_MANY_MAX)
-
-void queue_add_job_options(struct job_call *call, const struct command_line *o)
-{
-    job_call_int_option(call, o, "delay", "DELAY");
-    job_call_int_option(call, o, "priority", "PRIORITY");
-    job_call_option(call, "GROUP", option_text(o, "group"));
-    job_call_option(call, "BATCH", option_text(o, "batch"));
-    job_call_int_option(call, o, "attempts", "ATTEMPTS");
-    job_call_int_option(call, o, "job-timeout", "TIMEOUT");
-}
+#define CHUNK_ARGS_MAX (CTL_REQUEST_WORDS_MAX + 2 * QUEUE_PUT_MANY_MAX)
 
 static enum ctl_exit print_id(const struct ctl *ctl, const struct resp_value *id, bool is_new)
 {
@@ -38,27 +28,15 @@ static enum ctl_exit print_id(const struct ctl *ctl, const struct resp_value *id
 
 /* ---- One job ---- */
 
-static enum ctl_exit put_one(const struct ctl *ctl, const struct buf *payload)
+static enum ctl_exit read_payload(const struct ctl *ctl)
 {
-    struct job_call call;
-    struct resp_value *reply;
-    job_call_init(&call, "QUEUE", "PUT", ctl->argv[1]);
-    job_call_bytes(&call, payload->text, payload->len);
-    job_call_option(&call, "TYPE", option_text(ctl->options, "type"));
-    job_call_option(&call, "ID", option_text(ctl->options, "id"));
-    job_call_option(&call, "UNIQUE", option_text(ctl->options, "unique"));
-    if (option_given(ctl->options, "replace"))
-        job_call_text(&call, "REPLACE");
-    job_call_int_option(&call, ctl->options, "max-delay", "MAXDELAY");
-    job_call_int_option(&call, ctl->options, "start-timeout", "STARTTIMEOUT");
-    queue_add_job_options(&call, ctl->options);
-    enum ctl_exit status = job_call_send(ctl, true, &call, &reply);
-    if (status != CTL_OK)
-        return status;
+    return payload_read_at_most(ctl, ctl->argv[2], JOB_PAYLOAD_BYTES_MAX, ctl->value);
+}
+
+static enum ctl_exit print_put(const struct ctl *ctl, struct resp_value *reply)
+{
     bool is_pair = reply->type == RESP_ARRAY && reply->n == 2;
-    status = is_pair ? print_id(ctl, &reply->parts[0], reply->parts[1].n != 0) : ctl_surprised();
-    resp_value_free(reply);
-    return status;
+    return is_pair ? print_id(ctl, &reply->parts[0], reply->parts[1].n != 0) : ctl_surprised();
 }
 
 /* ---- One job for each line ---- */
@@ -107,7 +85,7 @@ struct chunk {
 };
 
 /* Returns the number of jobs, which is 0 at the end of the input. */
-static int fill_chunk(struct chunk *chunk, const struct job_call *head, const char *type, struct text_lines *lines)
+static int fill_chunk(struct chunk *chunk, const struct ctl_request *head, const char *type, struct text_lines *lines)
 {
     int n = 0;
     size_t bytes = 0;
@@ -143,23 +121,20 @@ static enum ctl_exit put_lines(const struct ctl *ctl, const struct buf *input)
 {
     const char *type = option_text(ctl->options, "type") != NULL ? option_text(ctl->options, "type") : "raw";
     struct text_lines lines = {buf_bytes(input)};
-    struct job_call head;
     enum ctl_exit status = check_lines(input, type);
     if (status != CTL_OK)
         return status;
     struct chunk *chunk = malloc(sizeof *chunk);
     if (chunk == NULL)
         return ctl_failed(ctl, CLIENT_ENOMEM);
-    job_call_init(&head, "QUEUE", "PUTMANY", ctl->argv[1]);
-    queue_add_job_options(&head, ctl->options);
-    job_call_int_option(&head, ctl->options, "start-timeout", "STARTTIMEOUT");
-    job_call_text(&head, "JOBS");
+    const struct ctl_request *head =
+        NEW_WRITE(ctl, "QUEUE PUTMANY $1 " WORDS_OF_JOB " [STARTTIMEOUT $start-timeout] JOBS");
     if (option_given(ctl->options, "batch") && !next_line(&(struct text_lines){buf_bytes(input)}, &(struct bytes){0})) {
         struct resp_value *none = NULL; /* From feature level 5, this creates an empty batch. */
-        status = job_call_try(ctl, true, &head, &none);
+        status = job_call_try(head, &none);
         resp_value_free(none);
     }
-    for (size_t n_put = 0; status == CTL_OK && fill_chunk(chunk, &head, type, &lines) > 0; n_put = lines.number) {
+    for (size_t n_put = 0; status == CTL_OK && fill_chunk(chunk, head, type, &lines) > 0; n_put = lines.number) {
         status = send_chunk(ctl, chunk);
         if (status != CTL_OK && n_put > 0)
             ctl_say(status, "the jobs of lines 1 to %zu were put; the error concerns lines %zu to %zu", n_put,
@@ -186,11 +161,12 @@ static enum ctl_exit queue_put(struct ctl *ctl)
         return ctl_say(CTL_USAGE, "--replace needs --unique");
     if (option_given(ctl->options, "max-delay") && !option_given(ctl->options, "replace"))
         return ctl_say(CTL_USAGE, "--max-delay needs --unique and --replace");
+    if (!by_lines)
+        return action_run(ctl);
     struct buf input = {0};
-    enum ctl_exit status =
-        by_lines ? payload_read_lines(&input) : payload_read_at_most(ctl, source, JOB_PAYLOAD_BYTES_MAX, &input);
+    enum ctl_exit status = payload_read_lines(&input);
     if (status == CTL_OK)
-        status = by_lines ? put_lines(ctl, &input) : put_one(ctl, &input);
+        status = put_lines(ctl, &input);
     buf_release(&input);
     return status;
 }
@@ -199,6 +175,9 @@ static enum ctl_exit queue_put(struct ctl *ctl)
 const struct ctl_verb queue_put_verb = {
     .name = "put", .usage = "QUEUE PAYLOAD [OPTION...]\nQUEUE --lines [OPTION...]", .args_min = 1, .args_max = 2,
     .run = queue_put,
+    .action = ACTION(.prepare = read_payload, .print = print_put,
+                     .write = "QUEUE PUT $1 $VALUE [TYPE $type] [ID $id] [UNIQUE $unique] [REPLACE $replace] "
+                              "[MAXDELAY $max-delay] [STARTTIMEOUT $start-timeout] " WORDS_OF_JOB),
     .options = OPTIONS(
         OPTION_TYPE_AND_JSON("the payload"),
         {"lines", .help = "Put one job for each nonempty line of standard input, without its line end."},

@@ -33,19 +33,10 @@ static const struct setting {
 
 enum ctl_exit queue_require(const struct ctl *ctl)
 {
-    struct job_call call;
     struct resp_value *info = NULL;
-    job_call_init(&call, "QUEUE", "INFO", ctl->argv[1]);
-    enum ctl_exit status = job_call_get(ctl, &call, "queue", ctl->argv[1], &info);
+    enum ctl_exit status = job_call_get(NEW_READ(ctl, "QUEUE INFO $1"), "queue", ctl->argv[1], &info);
     resp_value_free(info);
     return status;
-}
-
-enum ctl_exit queue_print_info(const struct ctl *ctl, const char *const *fields)
-{
-    struct job_call call;
-    job_call_init(&call, "QUEUE", "INFO", ctl->argv[1]);
-    return job_call_show(ctl, &call, "queue", ctl->argv[1], fields);
 }
 
 /* ---- config ---- */
@@ -99,7 +90,7 @@ static enum ctl_exit read_value(const struct setting *s, const char *value, int6
     return CTL_OK;
 }
 
-static enum ctl_exit add_setting(struct job_call *call, const char *assignment, bool is_given[N_SETTINGS])
+static enum ctl_exit add_setting(struct ctl_request *r, const char *assignment, bool is_given[N_SETTINGS])
 {
     const struct setting *s = find_setting(assignment);
     int64_t n = 0;
@@ -111,8 +102,7 @@ static enum ctl_exit add_setting(struct job_call *call, const char *assignment, 
     enum ctl_exit status = read_value(s, assignment + strlen(s->name) + 1, &n);
     if (status != CTL_OK)
         return status;
-    job_call_text(call, s->word);
-    job_call_int(call, n);
+    ctl_request_add(r, "%s %" PRId64, s->word, n);
     return CTL_OK;
 }
 
@@ -120,44 +110,28 @@ static enum ctl_exit queue_config(struct ctl *ctl)
 {
     const char *names[N_SETTINGS + 1] = {NULL};
     bool is_given[N_SETTINGS] = {false};
-    struct job_call call;
+    struct ctl_request *config = NEW_WRITE(ctl, "QUEUE CONFIG $1");
     enum ctl_exit status = CTL_OK;
     int64_t unused;
-    job_call_init(&call, "QUEUE", "CONFIG", ctl->argv[1]);
     for (int i = 2; i < ctl->argc && status == CTL_OK; i++)
-        status = add_setting(&call, ctl->argv[i], is_given);
+        status = add_setting(config, ctl->argv[i], is_given);
     if (status == CTL_OK && is_given[find_setting("rate-period=") - settings] &&
         !is_given[find_setting("rate=") - settings])
         status = ctl_say(CTL_USAGE, "the setting rate-period needs rate, as in 'rate=100 rate-period=1m'");
     if (status == CTL_OK && ctl->argc > 2)
-        status = job_call_write(ctl, &call, &unused);
+        status = job_call_write(config, &unused);
     for (size_t i = 0; i < N_SETTINGS; i++)
         names[i] = settings[i].name;
-    return status == CTL_OK ? queue_print_info(ctl, names) : status;
-}
-
-/* ---- pause and resume ---- */
-
-/* QUEUE PAUSE would create a queue with a misspelled name, and the intended queue would keep running. */
-static enum ctl_exit set_paused(const struct ctl *ctl, const char *subcommand)
-{
-    enum ctl_exit status = queue_require(ctl);
-    return status == CTL_OK ? job_call_change(ctl, "QUEUE", subcommand) : status;
-}
-
-static enum ctl_exit queue_pause(struct ctl *ctl)
-{
-    return set_paused(ctl, "PAUSE");
-}
-
-static enum ctl_exit queue_resume(struct ctl *ctl)
-{
-    return resume_is_single(ctl) ? set_paused(ctl, "RESUME") : resume_all(ctl, "queue");
+    const struct ctl_action show = {
+        .read = "QUEUE INFO $1", .print = action_print_map, .fields = names, .none = NO_SUCH_QUEUE};
+    return status == CTL_OK ? action_run_other(ctl, &show) : status;
 }
 
 // clang-format off
+/* QUEUE PAUSE would create a queue with a misspelled name, and the intended queue would keep running. */
 const struct ctl_verb queue_pause_verb = {
-    .name = "pause", .usage = "QUEUE", .args_min = 1, .args_max = 1, .run = queue_pause,
+    .name = "pause", .usage = "QUEUE", .args_min = 1, .args_max = 1, .run = action_run,
+    .action = ACTION(.prepare = queue_require, .write = "QUEUE PAUSE $1", .print = action_print_changed),
     .options = OPTIONS(OPTION_NAMESPACE),
     .help = {
         .summary = "Stop handing out the jobs of a queue",
@@ -166,7 +140,8 @@ const struct ctl_verb queue_pause_verb = {
         .examples = "holdfast queue pause mail"}};
 
 const struct ctl_verb queue_resume_verb = {
-    .name = "resume", .usage = "QUEUE | --all [--except QUEUE...]", .args_max = INT_MAX, .run = queue_resume,
+    .name = "resume", .usage = "QUEUE | --all [--except QUEUE...]", .args_max = INT_MAX, .run = resume_run,
+    .action = ACTION(.prepare = queue_require, .write = "QUEUE RESUME $1", .print = action_print_changed),
     .options = OPTIONS_RESUME,
     .help = {
         .summary = "Resume a paused queue",

@@ -2,20 +2,16 @@
 #include "node/cli/jobs/history.h"
 #include "node/cli/jobs/queue.h"
 
-static enum ctl_exit show_job(const struct ctl *ctl, const char *id)
+static enum ctl_exit show_job(const struct ctl *ctl)
 {
     static const char *const fields[] = {"id",         "state",       "payload",  "type",     "result", "error",
                                          "progress",   "attempt",     "attempts", "priority", "group",  "batch",
                                          "unique",     "timeout",     "worker",   "token",    "due-in", "created-at",
                                          "started-at", "finished-at", NULL};
-    struct job_call call;
     struct resp_value *job = NULL, *with_history = NULL;
-    job_call_init(&call, "QUEUE", "GET", ctl->argv[1]);
-    job_call_text(&call, id);
-    enum ctl_exit status = job_call_get(ctl, &call, "job", id, &job);
-    job_call_text(&call, "HISTORY");
+    enum ctl_exit status = job_call_get(NEW_READ(ctl, "QUEUE GET $1 $2"), "job", ctl->argv[2], &job);
     if (status == CTL_OK)
-        status = job_call_try(ctl, false, &call, &with_history);
+        status = job_call_try(NEW_READ(ctl, "QUEUE GET $1 $2 HISTORY"), &with_history);
     const struct resp_value *shown = with_history != NULL && with_history->type != RESP_NIL ? with_history : job;
     if (status == CTL_OK)
         status = view_map(ctl, shown, fields);
@@ -28,31 +24,27 @@ static enum ctl_exit show_job(const struct ctl *ctl, const char *id)
     return status;
 }
 
-static enum ctl_exit show_batch(const struct ctl *ctl, const char *batch)
-{
-    static const char *const fields[] = {"total", "pending", "done", "dead", "canceled", NULL};
-    struct job_call call;
-    job_call_init(&call, "QUEUE", "BATCH", ctl->argv[1]);
-    job_call_text(&call, batch);
-    return job_call_show(ctl, &call, "batch", batch, fields);
-}
+static const struct ctl_action show_batch = {.read = "QUEUE BATCH $1 $batch",
+                                             .print = action_print_map,
+                                             .none = "no such batch: '$batch'",
+                                             .fields = FIELDS("total", "pending", "done", "dead", "canceled")};
 
 static enum ctl_exit queue_show(struct ctl *ctl)
 {
-    static const char *const of_queue[] = {"name",       "paused",       "waiting",    "delayed", "active",
-                                           "done",       "dead",         "canceled",   "oldest",  "total-put",
-                                           "total-done", "total-failed", "total-dead", "user",    NULL};
-    const char *batch = option_text(ctl->options, "batch");
-    if (batch != NULL && ctl->argc > 2)
+    if (!option_given(ctl->options, "batch"))
+        return ctl->argc > 2 ? show_job(ctl) : action_run(ctl);
+    if (ctl->argc > 2)
         return ctl_say(CTL_USAGE, "give a job ID or --batch, but not both");
-    if (batch != NULL)
-        return show_batch(ctl, batch);
-    return ctl->argc > 2 ? show_job(ctl, ctl->argv[2]) : queue_print_info(ctl, of_queue);
+    return action_run_other(ctl, &show_batch);
 }
 
 // clang-format off
 const struct ctl_verb queue_show_verb = {
     .name = "show", .usage = "QUEUE [ID]\nQUEUE --batch BATCH", .args_min = 1, .args_max = 2, .run = queue_show,
+    .action = ACTION(
+        .read = "QUEUE INFO $1", .print = action_print_map, .none = NO_SUCH_QUEUE,
+        .fields = FIELDS("name", "paused", "waiting", "delayed", "active", "done", "dead", "canceled", "oldest",
+                         "total-put", "total-done", "total-failed", "total-dead", "user")),
     .options = OPTIONS({"batch", "BATCH", .help = "Show the numbers of jobs in BATCH."}, OPTION_NAMESPACE),
     .help = {
         .summary = "Show a queue, a job or a batch",

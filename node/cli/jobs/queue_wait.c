@@ -26,14 +26,12 @@ static enum ctl_exit report_batch(const struct ctl *ctl, const struct resp_value
 static enum ctl_exit queue_wait(struct ctl *ctl)
 {
     bool is_batch = option_given(ctl->options, "batch");
-    struct job_call call;
     struct resp_value *reply = NULL;
     if (is_batch == (ctl->argc > 2))
         return ctl_say(CTL_USAGE, "give either a job ID or --batch; see 'holdfast help queue wait'");
     const char *name = is_batch ? option_text(ctl->options, "batch") : ctl->argv[2];
-    job_call_init(&call, "QUEUE", is_batch ? "WAITBATCH" : "WAIT", ctl->argv[1]);
-    job_call_text(&call, name);
-    enum ctl_exit status = job_call_wait(ctl, &call, is_batch ? "batch" : "job", name, &reply);
+    struct ctl_request *wait = NEW_READ(ctl, "QUEUE %s $1 %s", is_batch ? "WAITBATCH" : "WAIT", name);
+    enum ctl_exit status = job_call_wait(wait, is_batch ? "batch" : "job", name, &reply);
     if (status != CTL_OK)
         return status;
     status = is_batch ? report_batch(ctl, reply) : job_print_outcome(ctl, reply, "job", name);

@@ -9,7 +9,5 @@
     OPTION_NAMESPACE)
 // clang-format on
 
-/* Does the command line have exactly one name, and neither option? */
-bool resume_is_single(const struct ctl *ctl);
-/* Handles any other command line. `command` is "queue" or "schedule". */
-enum ctl_exit resume_all(const struct ctl *ctl, const char *command);
+/* Runs the verb's action if the command line has exactly one name and neither option. Otherwise it resumes all. */
+enum ctl_exit resume_run(struct ctl *ctl);

@@ -51,15 +51,11 @@ static void print_words(FILE *to, const char *before, const char *word)
 void workflow_print_restart(const struct ctl *ctl, const char *name, FILE *to)
 {
     char id[JOB_ID_BYTES_MAX + 1];
-    struct job_call call;
-    job_call_init(&call, "WORKFLOW", "GET", name);
-    job_call_option(&call, "COUNT", "1");
-    struct resp_value *run = workflow_read(ctl, &call);
+    struct resp_value *run = workflow_read(NEW_READ(ctl, "WORKFLOW GET %s COUNT 1", name));
     if (run == NULL)
         return;
-    job_call_init(&call, "QUEUE", "GET", view_text(run, "queue"));
-    job_call_text(&call, view_text(run, "job"));
-    struct resp_value *job = workflow_read(ctl, &call);
+    struct resp_value *job =
+        workflow_read(NEW_READ(ctl, "QUEUE GET %s %s", view_text(run, "queue"), view_text(run, "job")));
     const struct resp_value *input = view_field(run, "input");
     const char *workflow = namespace_strip_text(view_text(run, "queue")), *text = view_text(run, "input");
     bool is_shown =
@@ -255,13 +251,9 @@ static void advise_on_code(const struct ctl *ctl, const char *name, const struct
 /* Names the children that no worker can advance: those that have stopped, or wait for a signal or in a deadlock. */
 static void advise_on_children(const struct ctl *ctl, const char *name, const char *queue, bool is_stopped)
 {
-    struct job_call call;
-    job_call_init(&call, "WORKFLOW", "LIST", NULL);
-    job_call_option(&call, "STATE", is_stopped ? "stopped" : "idle");
-    job_call_option(&call, "PREFIX", queue);
-    job_call_text(&call, "COUNT");
-    job_call_int(&call, JOB_CALL_PAGE);
-    struct resp_value *page = workflow_read(ctl, &call);
+    const char *state = is_stopped ? "stopped" : "idle";
+    struct resp_value *page =
+        workflow_read(NEW_READ(ctl, "WORKFLOW LIST STATE %s PREFIX %s COUNT %d", state, queue, JOB_CALL_PAGE));
     const struct resp_value *runs = page != NULL && page->n == 2 ? &page->parts[1] : NULL;
     for (int64_t i = 0, n = 0; runs != NULL && runs->type == RESP_ARRAY && i < runs->n && n < CHILDREN_MAX; i++) {
         const struct resp_value *child = &runs->parts[i];

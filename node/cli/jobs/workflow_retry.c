@@ -81,13 +81,10 @@ static void note_plan(const struct ctl *ctl, const struct resp_value *before, co
 static enum ctl_exit retry(const struct ctl *ctl, struct bytes name, const struct resp_value *before,
                            struct resp_value **ret)
 {
-    struct job_call call;
     struct plan plan;
     make_plan(ctl, before, &plan);
-    job_call_init(&call, "WORKFLOW", "RETRY", NULL);
-    job_call_bytes(&call, (const char *)name.base, name.len);
-    job_call_int_option(&call, ctl->options, "from-step", "FROMSTEP");
-    enum ctl_exit status = ctl_call(ctl, true, call.argc, call.argv, call.lens, ret);
+    enum ctl_exit status =
+        ctl_request_call(NEW_WRITE(ctl, "WORKFLOW RETRY %.*s [FROMSTEP $from-step]", (int)name.len, name.base), ret);
     if (status != CTL_OK || (*ret)->type == RESP_ERROR)
         return status;
     if ((*ret)->type != RESP_INT)
@@ -150,13 +147,9 @@ static bool concerns_one_run(const struct resp_value *error)
 /* A run that has left the state since the listing is left alone: a second retry would cut a sleep short. */
 static enum ctl_exit retry_selected(const struct ctl *ctl, struct bulk *b, struct bytes name)
 {
-    struct job_call call;
     struct resp_value *before = NULL, *reply = NULL;
-    job_call_init(&call, "WORKFLOW", "GET", NULL);
-    job_call_bytes(&call, (const char *)name.base, name.len);
-    job_call_text(&call, "BRIEF");
-    job_call_option(&call, "COUNT", "1");
-    enum ctl_exit status = job_call_send(ctl, false, &call, &before);
+    enum ctl_exit status =
+        job_call_send(NEW_READ(ctl, "WORKFLOW GET %.*s BRIEF COUNT 1", (int)name.len, name.base), &before);
     if (status == CTL_OK && workflow_in_state(before, b->state))
         status = retry(ctl, name, before, &reply);
     if (status == CTL_OK && reply != NULL && concerns_one_run(reply)) {
@@ -196,11 +189,8 @@ static enum ctl_exit print_counts(const struct ctl *ctl, const struct bulk *b)
 static enum ctl_exit retry_many(const struct ctl *ctl, const char *state, const char *prefix)
 {
     struct bulk b = {.state = state};
-    struct job_call call;
-    job_call_init(&call, "WORKFLOW", "LIST", NULL);
-    job_call_option(&call, "STATE", state);
-    job_call_prefix(&call, prefix);
-    enum ctl_exit status = job_call_pages(ctl, &call, "FROM", collect_names, &b);
+    struct ctl_request *list = NEW_READ(ctl, "WORKFLOW LIST STATE %s [PREFIX %s]", state, job_call_prefix(prefix));
+    enum ctl_exit status = job_call_pages(list, "FROM", collect_names, &b);
     if (status == CTL_OK)
         status = retry_each(ctl, &b, &b.roots);
     if (status == CTL_OK)

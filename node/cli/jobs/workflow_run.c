@@ -5,10 +5,10 @@
 
 #define STEPS_NAMED_MAX 6
 
-struct resp_value *workflow_read(const struct ctl *ctl, const struct job_call *call)
+struct resp_value *workflow_read(const struct ctl_request *r)
 {
     struct resp_value *reply = NULL;
-    if (client_call(ctl->client, false, call->argc, call->argv, call->lens, &reply) != 0)
+    if (client_call(r->ctl->client, false, r->argc, r->argv, r->lens, &reply) != 0)
         return NULL;
     if (reply->type == RESP_ARRAY || view_pairs(reply) > 0)
         return reply;
@@ -18,11 +18,7 @@ struct resp_value *workflow_read(const struct ctl *ctl, const struct job_call *c
 
 struct resp_value *workflow_peek(const struct ctl *ctl, const char *name)
 {
-    struct job_call call;
-    job_call_init(&call, "WORKFLOW", "GET", name);
-    job_call_text(&call, "BRIEF");
-    job_call_option(&call, "COUNT", "1");
-    return workflow_read(ctl, &call);
+    return workflow_read(NEW_READ(ctl, "WORKFLOW GET %s BRIEF COUNT 1", name));
 }
 
 bool workflow_in_state(const struct resp_value *map, const char *state)
@@ -74,9 +70,8 @@ bool workflow_has_bug(const struct resp_value *run)
 
 struct resp_value *workflow_read_awaited_lock(const struct ctl *ctl, const struct resp_value *run)
 {
-    struct job_call call;
-    job_call_init(&call, "LOCK", "INFO", view_text(run, "awaited-lock"));
-    return view_field(run, "awaited-lock") != NULL ? workflow_read(ctl, &call) : NULL;
+    const struct ctl_request *info = NEW_READ(ctl, "LOCK INFO %s", view_text(run, "awaited-lock"));
+    return view_field(run, "awaited-lock") != NULL ? workflow_read(info) : NULL;
 }
 
 enum ctl_exit workflow_print_outcome(const struct ctl *ctl, const struct resp_value *run, const char *name)
@@ -130,14 +125,12 @@ static enum workflow_resumer read_job(const struct ctl *ctl, const struct resp_v
 
 enum workflow_resumer workflow_find_resumer(const struct ctl *ctl, const struct resp_value *run)
 {
-    struct job_call call;
     enum workflow_resumer resumer = workflow_known_resumer(run);
     if (resumer == RESUMER_WORKER && !workflow_has_level_4(run))
         resumer = read_job(ctl, run);
     if (resumer != RESUMER_WORKER || view_field(run, "queue") == NULL)
         return resumer;
-    job_call_init(&call, "QUEUE", "INFO", view_text(run, "queue"));
-    struct resp_value *queue = workflow_read(ctl, &call);
+    struct resp_value *queue = workflow_read(NEW_READ(ctl, "QUEUE INFO %s", view_text(run, "queue")));
     bool is_paused = queue != NULL && view_int(queue, "paused") != 0;
     resp_value_free(queue);
     return is_paused ? RESUMER_PAUSED : RESUMER_WORKER;
@@ -184,14 +177,8 @@ void workflow_note_resumer(const struct ctl *ctl, const struct resp_value *run)
 /* Returns the reply of WORKFLOW GET, or NULL. */
 static struct resp_value *read_steps(const struct ctl *ctl, const char *name, int64_t from_step, int64_t count)
 {
-    struct job_call call;
-    job_call_init(&call, "WORKFLOW", "GET", name);
-    job_call_text(&call, "BRIEF");
-    job_call_text(&call, "FROMSTEP");
-    job_call_int(&call, from_step);
-    job_call_text(&call, "COUNT");
-    job_call_int(&call, count);
-    return workflow_read(ctl, &call);
+    return workflow_read(
+        NEW_READ(ctl, "WORKFLOW GET %s BRIEF FROMSTEP %" PRId64 " COUNT %" PRId64, name, from_step, count));
 }
 
 void workflow_describe_steps(const struct ctl *ctl, const char *name, int64_t first, int64_t last,

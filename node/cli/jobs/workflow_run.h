@@ -6,7 +6,7 @@
 #include "node/cli/jobs/job_call.h"
 
 /* Returns the reply if it is a map or an array, and otherwise NULL. */
-struct resp_value *workflow_read(const struct ctl *ctl, const struct job_call *call);
+struct resp_value *workflow_read(const struct ctl_request *r);
 /* The run without its steps, or NULL. */
 struct resp_value *workflow_peek(const struct ctl *ctl, const char *name);
 

@@ -62,13 +62,9 @@ static void print_details(FILE *to, const struct resp_value *step)
 
 static enum ctl_exit fetch(const struct ctl *ctl, int64_t from_step, bool has_history, struct resp_value **ret)
 {
-    struct job_call call;
-    job_call_init(&call, "WORKFLOW", "GET", ctl->argv[1]);
-    job_call_text(&call, "FROMSTEP");
-    job_call_int(&call, from_step);
-    if (has_history)
-        job_call_text(&call, "HISTORY");
-    return job_call_get(ctl, &call, "workflow", ctl->argv[1], ret);
+    const struct ctl_request *get =
+        NEW_READ(ctl, "WORKFLOW GET $1 FROMSTEP %" PRId64 " [%s]", from_step, has_history ? "HISTORY" : NULL);
+    return job_call_get(get, "workflow", ctl->argv[1], ret);
 }
 
 /* Visits the steps of `run`, and then those that did not fit into its reply. */
@@ -169,12 +165,8 @@ static enum ctl_exit visit_failed_items(const struct ctl *ctl, const struct resp
     enum ctl_exit status = CTL_OK;
     for (int64_t n_pages = 0, index = 1, n = 1; status == CTL_OK && n_left > 0 && n > 0 && n_pages < ITEM_PAGES_MAX;
          n_pages++, index += n) {
-        struct job_call call;
-        job_call_init(&call, "WORKFLOW", "RESULTS", ctl->argv[1]);
-        job_call_int(&call, view_int(step, "position"));
-        job_call_text(&call, "INDEX");
-        job_call_int(&call, index);
-        struct resp_value *items = workflow_read(ctl, &call);
+        struct resp_value *items = workflow_read(
+            NEW_READ(ctl, "WORKFLOW RESULTS $1 %" PRId64 " INDEX %" PRId64, view_int(step, "position"), index));
         n = items != NULL && items->type == RESP_ARRAY ? items->n : 0;
         for (int64_t i = 0; i < n && n_left > 0 && status == CTL_OK; i++) {
             if (!workflow_in_state(&items->parts[i], "failed"))

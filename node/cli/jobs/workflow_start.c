@@ -6,29 +6,13 @@
 #include "store/codec/job_args.h"
 #include <string.h>
 
-static enum ctl_exit create(const struct ctl *ctl, struct resp_value **ret)
+static enum ctl_exit read_input(const struct ctl *ctl)
 {
-    const struct command_line *o = ctl->options;
-    struct job_call call;
-    struct buf input = {0};
-    enum ctl_exit status = CTL_OK;
-    job_call_init(&call, "WORKFLOW", "CREATE", ctl->argv[1]);
-    job_call_option(&call, "ID", ctl->argc > 2 && ctl->argv[2][0] != '\0' ? ctl->argv[2] : NULL);
-    job_call_int_option(&call, o, "keep", "KEEP");
-    job_call_int_option(&call, o, "delay", "DELAY");
-    job_call_int_option(&call, o, "deadline", "DEADLINE");
-    job_call_int_option(&call, o, "priority", "PRIORITY");
-    job_call_option(&call, "GROUP", option_text(o, "group"));
-    if (ctl->argc > 3) {
-        status = payload_read_at_most(ctl, ctl->argv[3], JOB_PAYLOAD_BYTES_MAX, &input);
-        job_call_text(&call, "INPUT");
-        job_call_bytes(&call, input.text, input.len);
-        job_call_option(&call, "TYPE", option_text(o, "type"));
-    }
-    if (status == CTL_OK)
-        status = job_call_send(ctl, true, &call, ret);
-    buf_release(&input);
-    return status;
+    if (ctl->argc < 4 && option_text(ctl->options, "type") != NULL)
+        return ctl_say(CTL_USAGE, "--type and --json need an INPUT, which follows the ID");
+    if (ctl->argc > 2 && ctl->argv[2][0] == '\0')
+        ctl->argv[2] = NULL; /* The request omits an empty ID. */
+    return ctl->argc > 3 ? payload_read_at_most(ctl, ctl->argv[3], JOB_PAYLOAD_BYTES_MAX, ctl->value) : CTL_OK;
 }
 
 static void note_state(const struct ctl *ctl, const char *name, bool is_new)
@@ -53,11 +37,9 @@ static enum ctl_exit print_name(const struct ctl *ctl, const struct resp_value *
 
 static enum ctl_exit print_outcome(const struct ctl *ctl, const char *name)
 {
-    struct job_call call;
+    struct ctl_request *wait = NEW_READ(ctl, "WORKFLOW WAIT %s", name);
     struct resp_value *run = NULL;
-    job_call_init(&call, "WORKFLOW", "WAIT", name);
-    enum ctl_exit status =
-        job_call_wait_for(ctl, &call, "workflow", name, option_number(ctl->options, "wait", 0), &run);
+    enum ctl_exit status = job_call_wait_for(wait, "workflow", name, option_number(ctl->options, "wait", 0), &run);
     if (status == CTL_TIMED_OUT)
         ctl_say(status, "workflow '%s' is not canceled; use 'holdfast workflow wait' to wait longer", name);
     if (status != CTL_OK)
@@ -67,28 +49,21 @@ static enum ctl_exit print_outcome(const struct ctl *ctl, const char *name)
     return status;
 }
 
-static enum ctl_exit workflow_start(struct ctl *ctl)
+static enum ctl_exit print_started(const struct ctl *ctl, struct resp_value *reply)
 {
-    struct resp_value *reply = NULL;
-    if (ctl->argc < 4 && option_text(ctl->options, "type") != NULL)
-        return ctl_say(CTL_USAGE, "--type and --json need an INPUT, which follows the ID");
-    enum ctl_exit status = create(ctl, &reply);
-    if (status != CTL_OK)
-        return status;
     const char *name = view_text(reply, "name");
-    if (name[0] == '\0') {
-        status = ctl_surprised();
-    } else {
-        note_state(ctl, name, view_int(reply, "new") != 0);
-        status = option_given(ctl->options, "wait") ? print_outcome(ctl, name) : print_name(ctl, reply);
-    }
-    resp_value_free(reply);
-    return status;
+    if (name[0] == '\0')
+        return ctl_surprised();
+    note_state(ctl, name, view_int(reply, "new") != 0);
+    return option_given(ctl->options, "wait") ? print_outcome(ctl, name) : print_name(ctl, reply);
 }
 
 // clang-format off
 const struct ctl_verb workflow_start_verb = {
-    .name = "start", .usage = "WORKFLOW [ID [INPUT]] [OPTION...]", .args_min = 1, .args_max = 3, .run = workflow_start,
+    .name = "start", .usage = "WORKFLOW [ID [INPUT]] [OPTION...]", .args_min = 1, .args_max = 3, .run = action_run,
+    .action = ACTION(.prepare = read_input, .print = print_started,
+                     .write = "WORKFLOW CREATE $1 [ID $2] [KEEP $keep] [DELAY $delay] [DEADLINE $deadline] "
+                              "[PRIORITY $priority] [GROUP $group] [INPUT $VALUE] [TYPE $type]"),
     .options = OPTIONS(
         OPTION_TYPE_AND_JSON("the input"),
         {"delay", "TIME", OPTION_DURATION_OR_ZERO,

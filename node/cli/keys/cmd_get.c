@@ -2,7 +2,6 @@
 #include "node/client/leader_conn.h"
 #include "node/cli/base/json.h"
 #include "node/cli/base/namespace.h"
-#include "node/cli/base/request.h"
 #include "node/cli/base/show.h"
 #include "node/cli/import/json_out.h"
 #include "node/cli/keys/collection.h"
@@ -103,11 +102,10 @@ static enum ctl_exit print_version(const struct ctl *ctl, const char *key, const
 
 static enum ctl_exit get_earlier(const struct ctl *ctl, const char *key)
 {
-    struct job_call call;
+    struct ctl_request *get = NEW_READ(ctl, "VERSIONS GET %s", key);
     struct resp_value *version = NULL;
-    job_call_init(&call, "VERSIONS", "GET", key);
-    enum ctl_exit status = version_call_target(ctl, &call, "at");
-    if (status == CTL_OK && (status = version_call_send(ctl, false, &call, &version)) == CTL_OK)
+    enum ctl_exit status = version_call_target(get, "at");
+    if (status == CTL_OK && (status = version_call_send(get, &version)) == CTL_OK)
         status = print_version(ctl, key, version);
     resp_value_free(version);
     return status;

@@ -80,15 +80,14 @@ static enum ctl_exit report_key(const struct ctl *ctl, const struct resp_value *
 
 static enum ctl_exit revert_key(const struct ctl *ctl, struct condition condition, void *context)
 {
-    struct job_call *call = context;
+    struct ctl_request *call = context;
     struct resp_value *change;
     const int argc = call->argc;
-    bool is_dry = option_given(ctl->options, "dry-run");
+    call->is_write = !option_given(ctl->options, "dry-run");
     if (condition.word != NULL)
-        job_call_option(call, "IFVER", condition.operand != NULL ? condition.operand : "0");
-    if (is_dry)
-        job_call_text(call, "DRYRUN");
-    enum ctl_exit status = version_call_send(ctl, !is_dry, call, &change);
+        ctl_request_add(call, "IFVER %s", condition.operand != NULL ? condition.operand : "0");
+    ctl_request_add(call, "[DRYRUN $dry-run]");
+    enum ctl_exit status = version_call_send(call, &change);
     call->argc = argc;
     if (status != CTL_OK)
         return status;
@@ -104,31 +103,29 @@ static enum ctl_exit revert_key(const struct ctl *ctl, struct condition conditio
 /* ---- A prefix ---- */
 
 /* Replaces AGO with the time of this page, because AGO names a later moment in each further request. */
-static void fix_time(struct job_call *revert, struct version_pages *p)
+static void fix_time(struct ctl_request *revert, struct version_pages *p)
 {
     if (p->page->parts[DIFF_TIME].type != RESP_INT || strcmp(revert->argv[3], "AGO") != 0)
         return;
-    revert->argc = p->call.argc = 3;
-    job_call_text(revert, "TIME");
-    job_call_int(revert, p->page->parts[DIFF_TIME].n);
-    job_call_option(&p->call, revert->argv[3], revert->argv[4]);
+    revert->argc = p->call->argc = 3;
+    ctl_request_add(revert, "TIME %" PRId64, p->page->parts[DIFF_TIME].n);
+    ctl_request_add(p->call, "%s %s", revert->argv[3], revert->argv[4]);
 }
 
 /* Prints the difference, and fixes the request's target and condition so that a revert makes exactly those changes. */
-static enum ctl_exit preview(const struct ctl *ctl, struct job_call *revert, int64_t *ret_n_changes)
+static enum ctl_exit preview(const struct ctl *ctl, struct ctl_request *revert, int64_t *ret_n_changes)
 {
-    struct version_pages p = {.cursor_word = "FROM"};
+    struct version_pages p = {
+        NEW_READ(ctl, "VERSIONS DIFF %s %s %s", revert->argv[2], revert->argv[3], revert->argv[4]),
+        .cursor_word = "FROM"};
     enum ctl_exit status = CTL_OK;
     int64_t n_problems = 0, n_left_alone = 0, n = 0;
-    job_call_init(&p.call, "VERSIONS", "DIFF", revert->argv[2]);
-    job_call_option(&p.call, revert->argv[3], revert->argv[4]);
-    for (bool is_first = true; version_pages_next(ctl, &p, &status); is_first = false) {
+    for (bool is_first = true; version_pages_next(&p, &status); is_first = false) {
         if (p.page->n != N_DIFF_FIELDS) {
             status = ctl_surprised();
         } else if (is_first) {
             fix_time(revert, &p);
-            job_call_text(revert, "UNCHANGED");
-            job_call_int(revert, p.page->parts[DIFF_REVISION].n);
+            ctl_request_add(revert, "UNCHANGED %" PRId64, p.page->parts[DIFF_REVISION].n);
         }
         for (int64_t i = 0; status == CTL_OK && i < p.items->n; i++, n++) {
             n_problems += view_field(&p.items->parts[i], "problem") != NULL;
@@ -147,13 +144,13 @@ static enum ctl_exit preview(const struct ctl *ctl, struct job_call *revert, int
 }
 
 /* Counts the keys that would return without their TTL. A user may be allowed to revert without VERSIONS DIFF. */
-static enum ctl_exit count_ended_ttls(const struct ctl *ctl, struct job_call *revert, int64_t *n)
+static enum ctl_exit count_ended_ttls(const struct ctl *ctl, struct ctl_request *revert, int64_t *n)
 {
-    struct version_pages p = {.cursor_word = "FROM", .ignores_errors = true};
+    struct version_pages p = {
+        NEW_READ(ctl, "VERSIONS DIFF %s %s %s", revert->argv[2], revert->argv[3], revert->argv[4]),
+        .cursor_word = "FROM", .ignores_errors = true};
     enum ctl_exit status = CTL_OK;
-    job_call_init(&p.call, "VERSIONS", "DIFF", revert->argv[2]);
-    job_call_option(&p.call, revert->argv[3], revert->argv[4]);
-    while (version_pages_next(ctl, &p, &status) && p.page->n == N_DIFF_FIELDS) {
+    while (version_pages_next(&p, &status) && p.page->n == N_DIFF_FIELDS) {
         fix_time(revert, &p);
         for (int64_t i = 0; i < p.items->n; i++)
             *n += view_field(&p.items->parts[i], "warning") != NULL;
@@ -175,7 +172,7 @@ static enum ctl_exit report_prefix(const struct ctl *ctl, const struct resp_valu
     return skipped == 0 ? CTL_OK : ctl_say(CTL_OK, "keys skipped: %lld; --dry-run names them", skipped);
 }
 
-static enum ctl_exit revert_prefix(const struct ctl *ctl, struct job_call *call)
+static enum ctl_exit revert_prefix(const struct ctl *ctl, struct ctl_request *call)
 {
     const struct command_line *o = ctl->options;
     int64_t n_changes = 1, n_ended = 0;
@@ -187,10 +184,9 @@ static enum ctl_exit revert_prefix(const struct ctl *ctl, struct job_call *call)
         return status;
     if (!operator_asks(o) && (status = count_ended_ttls(ctl, call, &n_ended)) != CTL_OK)
         return status;
-    if (option_given(o, "skip"))
-        job_call_text(call, "SKIP");
+    ctl_request_add(call, "[SKIP $skip]");
     struct resp_value *reply;
-    if ((status = version_call_send(ctl, true, call, &reply)) == CTL_OK)
+    if ((status = version_call_send(call, &reply)) == CTL_OK)
         status = report_prefix(ctl, reply);
     if (status == CTL_OK && n_ended > 0)
         ctl_say(CTL_OK, "warning: keys that now never expire, because their earlier TTL had ended: %" PRId64, n_ended);
@@ -208,14 +204,13 @@ static enum ctl_exit cmd_revert(struct ctl *ctl)
         return CTL_USAGE;
     if (prefix != NULL && condition_is_given(ctl))
         return ctl_say(CTL_USAGE, "an --if option needs a KEY, and cannot be used with --prefix");
-    struct job_call call;
-    if (prefix != NULL)
-        job_call_init(&call, "VERSIONS", "REVERTPREFIX", namespace_key(prefix));
-    else
-        job_call_init(&call, "VERSIONS", "REVERT", ctl->argv[0] = namespace_key(ctl->argv[0]));
-    if (has_target && version_call_target(ctl, &call, "to") != CTL_OK)
+    if (prefix == NULL)
+        action_expand_key(ctl);
+    struct ctl_request *call = prefix != NULL ? NEW_WRITE(ctl, "VERSIONS REVERTPREFIX %s", namespace_key(prefix))
+                                              : NEW_WRITE(ctl, "VERSIONS REVERT $1");
+    if (has_target && version_call_target(call, "to") != CTL_OK)
         return CTL_USAGE;
-    return prefix != NULL ? revert_prefix(ctl, &call) : condition_write_by_version(ctl, revert_key, &call);
+    return prefix != NULL ? revert_prefix(ctl, call) : condition_write_by_version(ctl, revert_key, call);
 }
 
 // clang-format off

@@ -53,68 +53,55 @@ static enum ctl_exit confirm_limits(const struct ctl *ctl, const char *prefix)
     return operator_confirm(ctl->options, "Delete the versions beyond the new limits?", false, "changed");
 }
 
-/* Without a prefix, it prints all rules. */
+static const struct view_column rule_columns[] = {
+    {"keys", .print = print_prefix}, {"last"}, {"for"}, {"since", .print = print_since}, {NULL}};
+
+static enum ctl_exit prepare_keep(const struct ctl *ctl)
+{
+    action_expand_key(ctl);
+    return operator_asks(ctl->options) ? confirm_limits(ctl, ctl->argv[1]) : CTL_OK;
+}
+
+static enum ctl_exit print_rule(const struct ctl *ctl, struct resp_value *rule)
+{
+    struct view_table table = {.columns = rule_columns};
+    return view_pairs(rule) < 0 ? ctl_surprised() : view_end(ctl, &table, view_rows(ctl, &table, rule, 1), "");
+}
+
 static enum ctl_exit run_keep(struct ctl *ctl)
 {
-    static const struct view_column columns[] = {
-        {"keys", .print = print_prefix}, {"last"}, {"for"}, {"since", .print = print_since}, {NULL}};
-    bool sets = ctl->argc > 1;
-    if (!sets && (option_given(ctl->options, "last") || option_given(ctl->options, "for")))
+    static const struct ctl_action list_rules = {
+        .read = "VERSIONS RULES",
+        .print = action_print_table,
+        .columns = rule_columns,
+        .none = "no versions are kept; to start, run 'holdfast versions keep PREFIX'"};
+    if (ctl->argc > 1)
+        return action_run(ctl);
+    if (option_given(ctl->options, "last") || option_given(ctl->options, "for"))
         return ctl_say(CTL_USAGE, "--last and --for need a PREFIX; for all keys, use ''");
-    struct job_call call;
-    struct resp_value *reply;
-    job_call_init(&call, "VERSIONS", sets ? "KEEP" : "RULES", sets ? namespace_key(ctl->argv[1]) : NULL);
-    job_call_int_option(&call, ctl->options, "last", "LAST");
-    job_call_int_option(&call, ctl->options, "for", "FOR");
-    struct view_table table = {.columns = columns};
-    enum ctl_exit status = sets && operator_asks(ctl->options) ? confirm_limits(ctl, call.argv[2]) : CTL_OK;
-    if (status != CTL_OK)
-        return status;
-    status = version_call_send(ctl, sets, &call, &reply);
-    if (status == CTL_OK && (sets ? view_pairs(reply) < 0 : reply->type != RESP_ARRAY))
-        status = ctl_surprised();
-    if (status == CTL_OK)
-        status = view_rows(ctl, &table, sets ? reply : reply->parts, sets ? 1 : reply->n);
-    resp_value_free(reply);
-    return view_end(ctl, &table, status, "no versions are kept; to start, run 'holdfast versions keep PREFIX'");
+    return action_run_other(ctl, &list_rules);
 }
 
 /* ---- Deleting versions ---- */
 
-static enum ctl_exit delete_versions(const struct ctl *ctl, const char *subcommand, const char *question, bool is_all,
-                                     int64_t *ret)
+static enum ctl_exit confirm_stop(const struct ctl *ctl)
 {
-    struct job_call call;
-    struct resp_value *reply;
-    job_call_init(&call, "VERSIONS", subcommand, namespace_key(ctl->argv[1]));
-    enum ctl_exit status = operator_confirm(ctl->options, question, is_all, "deleted");
-    if (status != CTL_OK || (status = version_call_send(ctl, true, &call, &reply)) != CTL_OK)
-        return status;
-    *ret = reply->n;
-    status = reply->type == RESP_INT ? CTL_OK : ctl_surprised();
-    resp_value_free(reply);
-    return status;
+    bool is_all = ctl->argv[1][0] == '\0';
+    action_expand_key(ctl);
+    return operator_confirm(ctl->options, "Remove the rule and delete its versions?", is_all, "deleted");
 }
 
-static enum ctl_exit run_stop(struct ctl *ctl)
+static enum ctl_exit print_stopped(const struct ctl *ctl, struct resp_value *reply)
 {
-    int64_t n = 0;
-    enum ctl_exit status =
-        delete_versions(ctl, "STOP", "Remove the rule and delete its versions?", ctl->argv[1][0] == '\0', &n);
-    if (status == CTL_OK && n == 0)
-        return ctl_say(CTL_NO, "no rule has the prefix '%s'; 'holdfast versions keep' lists the rules",
-                       namespace_key(ctl->argv[1]));
-    return status == CTL_OK ? view_changed(ctl, true) : status;
+    if (reply->type != RESP_INT)
+        return ctl_surprised();
+    return reply->n == 0 ? action_report_none(ctl) : view_changed(ctl, true);
 }
 
-static enum ctl_exit run_erase(struct ctl *ctl)
+static enum ctl_exit confirm_erase(const struct ctl *ctl)
 {
-    int64_t n = 0;
-    enum ctl_exit status = delete_versions(ctl, "ERASE", "Erase all versions of the key?", false, &n);
-    if (status == CTL_OK)
-        status = view_integer(ctl, "erased", n);
-    return status == CTL_OK && n == 0 ? ctl_say(CTL_NO, "key '%s' has no versions", namespace_key(ctl->argv[1]))
-                                      : status;
+    action_expand_key(ctl);
+    return operator_confirm(ctl->options, "Erase all versions of the key?", false, "deleted");
 }
 
 /* ---- Lists ---- */
@@ -159,11 +146,10 @@ static int compare_newest_first(const void *a, const void *b)
 /* The pages are in the order of the keys, so all of them are needed before the first row. */
 static enum ctl_exit list_prefix(const struct ctl *ctl, const char *prefix, struct view_table *table)
 {
-    struct version_pages p = {.cursor_word = "FROM", .keeps_pages = true};
+    struct version_pages p = {NEW_READ(ctl, "VERSIONS KEYS %s", prefix), .cursor_word = "FROM", .keeps_pages = true};
     struct buf pages = {0}, rows = {0};
     enum ctl_exit status = CTL_OK;
-    job_call_init(&p.call, "VERSIONS", "KEYS", prefix);
-    while (version_pages_next(ctl, &p, &status))
+    while (version_pages_next(&p, &status))
         if (!buf_append(&pages, &p.page, sizeof p.page) ||
             !buf_append(&rows, p.items->parts, (size_t)p.items->n * sizeof *p.items->parts))
             status = ctl_failed(ctl, CLIENT_ENOMEM);
@@ -181,10 +167,9 @@ static enum ctl_exit list_prefix(const struct ctl *ctl, const char *prefix, stru
 
 static enum ctl_exit list_key(const struct ctl *ctl, const char *key, struct view_table *table)
 {
-    struct version_pages p = {.cursor_word = "BEFORE"};
+    struct version_pages p = {NEW_READ(ctl, "VERSIONS LIST %s", key), .cursor_word = "BEFORE"};
     enum ctl_exit status = CTL_OK;
-    job_call_init(&p.call, "VERSIONS", "LIST", key);
-    while (version_pages_next(ctl, &p, &status))
+    while (version_pages_next(&p, &status))
         status = view_rows(ctl, table, p.items->parts, p.items->n);
     resp_value_free(p.page);
     return status;
@@ -196,7 +181,7 @@ static enum ctl_exit run_list(struct ctl *ctl)
     static const struct view_column of_prefix[] = {AUTHOR_COLUMNS, {"key"}, {NULL}};
     const char *prefix = option_text(ctl->options, "prefix");
     if ((prefix != NULL) == (ctl->argc > 1))
-        return ctl_usage(ctl->command, find_verb(ctl->command, "list"));
+        return ctl_usage(ctl->command, ctl->verb);
     const char *name = namespace_key(prefix != NULL ? prefix : ctl->argv[1]);
     struct view_table table = {.columns = prefix != NULL ? of_prefix : of_key};
     enum ctl_exit status = prefix != NULL ? list_prefix(ctl, name, &table) : list_key(ctl, name, &table);
@@ -208,6 +193,7 @@ static enum ctl_exit run_list(struct ctl *ctl)
 // clang-format off
 static const struct ctl_verb keep_verb = {
     .name = "keep", .usage = "[PREFIX]", .args_max = 1, .run = run_keep,
+    .action = ACTION(.prepare = prepare_keep, .write = "VERSIONS KEEP $1 [LAST $last] [FOR $for]", .print = print_rule),
     .options = OPTIONS(
         {"last", "N", OPTION_INTEGER, 0, VERSION_LAST_MAX,
          .help = "Keep at most N versions of each key (default: 100). 0 excludes PREFIX from a shorter rule."},
@@ -241,7 +227,9 @@ static const struct ctl_verb list_verb = {
                     "holdfast versions list --prefix flags:"}};
 
 static const struct ctl_verb erase_verb = {
-    .name = "erase", .usage = "KEY", .args_min = 1, .args_max = 1, .run = run_erase,
+    .name = "erase", .usage = "KEY", .args_min = 1, .args_max = 1, .run = action_run,
+    .action = ACTION(.prepare = confirm_erase, .write = "VERSIONS ERASE $1", .print = action_print_integer,
+                     .json_name = "erased", .none = "key '$1' has no versions"),
     .options = OPTIONS(OPTION_YES, OPTION_DATABASE, OPTION_NAMESPACE),
     .help = {
         .summary = "Erase the versions of a key and print how many there were",
@@ -252,7 +240,9 @@ static const struct ctl_verb erase_verb = {
         .examples = "holdfast versions erase flags:search"}};
 
 static const struct ctl_verb stop_verb = {
-    .name = "stop", .usage = "PREFIX", .args_min = 1, .args_max = 1, .run = run_stop,
+    .name = "stop", .usage = "PREFIX", .args_min = 1, .args_max = 1, .run = action_run,
+    .action = ACTION(.prepare = confirm_stop, .write = "VERSIONS STOP $1", .print = print_stopped,
+                     .none = "no rule has the prefix '$1'; 'holdfast versions keep' lists the rules"),
     .options = OPTIONS(OPTION_YES, OPTION_DATABASE, OPTION_NAMESPACE),
     .help = {
         .summary = "Remove a rule and delete the versions that no other rule covers",
@@ -262,6 +252,7 @@ static const struct ctl_verb stop_verb = {
 
 const struct ctl_command versions_command = {
     .name = "versions", .group = GROUP_KEYS, .run = ctl_run_verb, .args_min = 1, .args_max = INT_MAX, .has_json = true,
+    .send = version_call_send,
     .verbs = VERBS(&keep_verb, &list_verb, &erase_verb, &stop_verb),
     .help = {
         .summary = "Keep and show the history of keys: who changed what, and when",

@@ -3,15 +3,17 @@
 #include "node/cli/keys/fence.h"
 #include "node/client/leader_conn.h"
 #include "store/base/escape.h"
+#include <inttypes.h>
 
-enum ctl_exit version_call_target(const struct ctl *ctl, struct job_call *call, const char *option)
+#define PAGE_ITEMS 1000
+
+enum ctl_exit version_call_target(struct ctl_request *r, const char *option)
 {
     static const char *const words[] = {[MOMENT_NUMBER] = "REVISION", [MOMENT_TIME] = "TIME", [MOMENT_AGO] = "AGO"};
     struct moment moment;
-    if (moment_parse(option, option_text(ctl->options, option), "a revision", &moment) != CTL_OK)
+    if (moment_parse(option, option_text(r->ctl->options, option), "a revision", &moment) != CTL_OK)
         return CTL_USAGE;
-    job_call_text(call, words[moment.kind]);
-    job_call_int(call, moment.kind == MOMENT_TIME ? moment.time_ms : moment.number);
+    ctl_request_add(r, "%s %" PRId64, words[moment.kind], moment.kind == MOMENT_TIME ? moment.time_ms : moment.number);
     return CTL_OK;
 }
 
@@ -50,17 +52,16 @@ static void advise(const struct ctl *ctl, const char *name)
     fputc('\n', stderr);
 }
 
-enum ctl_exit version_call_send(const struct ctl *ctl, bool is_write, const struct job_call *call,
-                                struct resp_value **ret)
+enum ctl_exit version_call_send(const struct ctl_request *r, struct resp_value **ret)
 {
     static bool has_warned;
-    const char *name = call->argc > 2 ? call->argv[2] : "";
+    const char *name = r->argc > 2 ? r->argv[2] : "";
     if (!has_warned && name[0] != '\0' && name[strlen(name) - 1] == '*') {
         ctl_say(CTL_OK, "warning: the '*' in '%s' is an ordinary character; a prefix needs no wildcard", name);
         has_warned = true;
     }
     *ret = NULL;
-    enum ctl_exit status = fence_call(ctl, is_write, call->argc, call->argv, call->lens, ret);
+    enum ctl_exit status = fence_call(r->ctl, r->is_write, r->argc, r->argv, r->lens, ret);
     if (status != CTL_OK || (*ret)->type != RESP_ERROR)
         return status;
     bool is_unknown = leader_conn_reply_is(*ret, "NOVERSION");
@@ -68,36 +69,32 @@ enum ctl_exit version_call_send(const struct ctl *ctl, bool is_write, const stru
     if (status == CTL_PROTOCOL)
         ctl_say(status, "the versions of keys need feature level 5; upgrade all nodes of the cluster");
     if (is_unknown)
-        advise(ctl, call->argv[2]);
+        advise(r->ctl, name);
     return status;
 }
 
 /* Without the permission, this returns CTL_OK with NULL in *ret. */
-static enum ctl_exit try_read(const struct ctl *ctl, const struct job_call *call, struct resp_value **ret)
+static enum ctl_exit try_read(const struct ctl_request *r, struct resp_value **ret)
 {
     *ret = NULL;
-    int rc = client_call(ctl->client, false, call->argc, call->argv, call->lens, ret);
-    return rc == 0 || rc == CLIENT_EDENIED ? CTL_OK : ctl_failed(ctl, rc);
+    int rc = client_call(r->ctl->client, false, r->argc, r->argv, r->lens, ret);
+    return rc == 0 || rc == CLIENT_EDENIED ? CTL_OK : ctl_failed(r->ctl, rc);
 }
 
-bool version_pages_next(const struct ctl *ctl, struct version_pages *p, enum ctl_exit *status)
+bool version_pages_next(struct version_pages *p, enum ctl_exit *status)
 {
     struct resp_value *previous = p->page;
     if (*status != CTL_OK || (previous != NULL && previous->parts[0].type == RESP_NIL))
         return false;
     if (previous == NULL)
-        p->argc = p->call.argc;
-    p->call.argc = p->argc;
-    job_call_text(&p->call, "COUNT");
-    job_call_int(&p->call, JOB_CALL_PAGE);
-    if (previous != NULL) {
-        job_call_text(&p->call, p->cursor_word);
-        if (previous->parts[0].bytes != NULL)
-            job_call_bytes(&p->call, previous->parts[0].bytes, previous->parts[0].len);
-        else
-            job_call_int(&p->call, previous->parts[0].n);
-    }
-    *status = p->ignores_errors ? try_read(ctl, &p->call, &p->page) : version_call_send(ctl, false, &p->call, &p->page);
+        p->argc = p->call->argc;
+    p->call->argc = p->argc;
+    ctl_request_add(p->call, "COUNT %d", PAGE_ITEMS);
+    if (previous != NULL && previous->parts[0].bytes != NULL)
+        ctl_request_add(p->call, "%s %.*s", p->cursor_word, (int)previous->parts[0].len, previous->parts[0].bytes);
+    else if (previous != NULL)
+        ctl_request_add(p->call, "%s %" PRId64, p->cursor_word, previous->parts[0].n);
+    *status = p->ignores_errors ? try_read(p->call, &p->page) : version_call_send(p->call, &p->page);
     resp_value_free(p->keeps_pages ? NULL : previous);
     if (*status != CTL_OK || p->page == NULL || p->page->type == RESP_ERROR)
         return false;

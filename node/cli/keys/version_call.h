@@ -1,15 +1,15 @@
 /* version_call.h - sends the VERSIONS requests of `holdfast versions`, `holdfast revert` and `holdfast get --at`. */
 #pragma once
+#include "node/cli/base/action.h"
 #include "node/cli/base/moment.h"
-#include "node/cli/jobs/job_call.h"
+#include "node/cli/base/namespace.h"
 
 #define MOMENT_HELP "MOMENT is a revision from 'holdfast versions list', " MOMENT_TIME_FORMS "."
 
 /* Adds the value of --`option` as a target of two words. Returns CTL_USAGE, with a message, if it is invalid. */
-enum ctl_exit version_call_target(const struct ctl *ctl, struct job_call *call, const char *option);
+enum ctl_exit version_call_target(struct ctl_request *r, const char *option);
 /* fence_ask(), which also prints the command to run next after the error NOVERSION. */
-enum ctl_exit version_call_send(const struct ctl *ctl, bool is_write, const struct job_call *call,
-                                struct resp_value **ret);
+enum ctl_exit version_call_send(const struct ctl_request *r, struct resp_value **ret);
 
 struct version_limits {
     int64_t last; /* -1: no rule is known. */
@@ -22,7 +22,7 @@ struct version_limits version_call_limits(const struct ctl *ctl, const char *nam
 
 /* Set `call` and `cursor_word`, and zero the rest. The caller frees `page` at the end. */
 struct version_pages {
-    struct job_call call;
+    struct ctl_request *call;
     const char *cursor_word;
     int argc;                 /* Of the call without its cursor. */
     bool keeps_pages;         /* The caller frees every page. */
@@ -32,4 +32,4 @@ struct version_pages {
 };
 
 /* Fetches the next page. Returns false after the last page, or if *status is or becomes a failure. */
-bool version_pages_next(const struct ctl *ctl, struct version_pages *p, enum ctl_exit *status);
+bool version_pages_next(struct version_pages *p, enum ctl_exit *status);
