@@ -31,7 +31,7 @@ WRAPPED(lag_is_long);
  * the other, when a node ends. */
 bool __wrap_lag_is_long(const struct lag *l, size_t rows)
 {
-    if (profile.whole)
+    if (profile.whole || profile.directed)
         return __real_lag_is_long(l, rows);
     return l->commands > 0 && rows > 0 && percent(CHANCE_FLUSHES, RUN_PERCENT);
 }

@@ -23,6 +23,8 @@ struct link {
     uint64_t rate;    /* net_limit_rate() */
     uint64_t number;  /* Of the connection. */
     uint64_t free_us; /* When the last frame under way arrives. */
+    uint64_t busy_us; /* When the last frame has passed the limit on the rate. */
+    size_t backlog;   /* net_backlog() */
     struct frame {
         uint8_t kind;
         size_t len;
@@ -31,6 +33,7 @@ struct link {
     size_t n_sent;
 };
 static struct link links[NODES_MAX][NODES_MAX];
+static bool (*frame_tap)(const struct net_frame *f);
 
 static void forget_last(struct link *l)
 {
@@ -43,6 +46,7 @@ static void forget_last(struct link *l)
 void net_begin(void)
 {
     memset(links, 0, sizeof links);
+    frame_tap = NULL;
     greet_begin();
 }
 
@@ -60,17 +64,27 @@ void net_end(void)
 
 /* ---- Frames ---- */
 
+void net_set_tap(bool (*tap)(const struct net_frame *f))
+{
+    frame_tap = tap;
+}
+
 static void arrive(struct event *e)
 {
     int from = (int)(e->a >> 8), to = e->node;
     struct link *l = &links[from][to];
+    const struct net_frame f = {(uint64_t)from + 1, (uint64_t)to + 1, (uint8_t)e->a, e->bytes, e->len};
+    if (l->number == e->b)
+        l->backlog -= f.len;
     if (l->cut) {
         l->stalled = true;
         return;
     }
     if ((l->number != e->b && !profile.stragglers) || (profile.operators && !greet_accepts(from, to)))
         return;
-    replica_receive(nodes[to].cluster->replica, (uint64_t)from + 1, (uint8_t)e->a, e->bytes, e->len);
+    if (frame_tap != NULL && !frame_tap(&f))
+        return;
+    replica_receive(nodes[to].cluster->replica, f.from, f.kind, f.bytes, f.len);
     node_wants_turn(to);
 }
 
@@ -103,6 +117,20 @@ uint64_t net_travel_us(void)
     return us + (percent(CHANCE_NET, profile.late_percent) ? below(CHANCE_NET, profile.late_us) : 0);
 }
 
+/* When so many more bytes have entered the link. */
+static uint64_t pass_rate_limit(struct link *l, size_t len)
+{
+    if (l->rate == 0)
+        return world.now_us;
+    l->busy_us = (l->busy_us > world.now_us ? l->busy_us : world.now_us) + len * 1000000 / l->rate;
+    return l->busy_us;
+}
+
+size_t net_backlog(int i, int k)
+{
+    return links[i][k].up ? links[i][k].backlog : SIZE_MAX;
+}
+
 void net_send(int from, uint64_t peer, uint8_t kind, const void *head, size_t head_len, const struct io_slice *slices,
               size_t n)
 {
@@ -113,6 +141,8 @@ void net_send(int from, uint64_t peer, uint8_t kind, const void *head, size_t he
     l->stalled = l->stalled || l->cut;
     if (!l->up || l->stalled)
         return;
+    if (l->backlog > FRAME_BYTES_MAX)
+        fail("n%d has queued %zu bytes for n%d: a real link would be closed", from + 1, l->backlog, to + 1);
     size_t len = head_len, put = head_len;
     for (size_t k = 0; k < n; k++)
         len += slices[k].len;
@@ -121,10 +151,11 @@ void net_send(int from, uint64_t peer, uint8_t kind, const void *head, size_t he
         memcpy(bytes, head, head_len);
     for (size_t k = 0; k < n; put += slices[k++].len)
         memcpy(bytes + put, slices[k].blob->bytes + slices[k].offset, slices[k].len);
-    uint64_t when = world.now_us + net_travel_us() + l->slow_us;
+    uint64_t when = pass_rate_limit(l, len) + net_travel_us() + l->slow_us;
     if (when < l->free_us)
         when = l->free_us;
     l->free_us = when;
+    l->backlog += len;
     if (profile.stragglers && kind < FRAME_OWNER)
         remember(l, kind, bytes, len);
     deliver(from, to, when - world.now_us, l->number, kind, bytes, len);
@@ -159,7 +190,8 @@ void net_up(int i, int k)
     send_again(i, k);
     say("n%d links to n%d", i + 1, k + 1);
     l->number++;
-    l->free_us = world.now_us;
+    l->free_us = l->busy_us = world.now_us;
+    l->backlog = 0;
     l->stalled = false;
     l->up = true;
     replica_link(nodes[i].cluster->replica, (uint64_t)k + 1, true);

@@ -73,7 +73,7 @@ static void apply(struct sim_node *n)
 {
     if (world.now_us < n->applies_us)
         return;
-    if (profile.applies_singly && percent(CHANCE_APPLY, APPLY_SLOW_PERCENT))
+    if (profile.applies_singly && !profile.directed && percent(CHANCE_APPLY, APPLY_SLOW_PERCENT))
         n->applies_us = world.now_us + below(CHANCE_APPLY, APPLY_SLOW_US);
     cluster_apply(n->cluster);
 }
@@ -169,7 +169,7 @@ static void disk_works(struct event *e)
 
 uint64_t node_disk_us(const struct sim_node *n)
 {
-    uint64_t us = 50 + n->sync_us + below(CHANCE_DISKS, profile.disk_us);
+    uint64_t us = NODE_DISK_US_MIN + n->sync_us + below(CHANCE_DISKS, profile.disk_us);
     if (percent(CHANCE_DISKS, profile.disk_slow_percent))
         us += below(CHANCE_DISKS, 60000);
     if (n->slow_until_us > world.now_us)
@@ -213,8 +213,7 @@ static void io_peer(struct io *io, uint64_t peer, const char *address)
 
 static size_t io_backlog(struct io *io, uint64_t peer)
 {
-    (void)io, (void)peer;
-    return 0;
+    return profile.directed ? net_backlog(node_of_io(io)->index, (int)peer - 1) : 0;
 }
 
 static int io_space(struct io *io, uint64_t *ret_free)
@@ -281,6 +280,7 @@ static void owner_die(void *ctx, enum node_exit status, const char *why)
     if (n->dying || n->stopping || !fakedisk_powered(n->disk))
         return;
     say("n%d stops with status %d: %s", n->index + 1, (int)status, why);
+    snprintf(n->exit_why, sizeof n->exit_why, "%s", why);
     n->expelled = (status == NODE_EXIT_EXPELLED && members_may_expel(n->index)) ||
                   (status == NODE_EXIT_DATA_DIR && n->may_find_conflict && strstr(why, "history conflict") != NULL);
     if (!n->expelled && (status != NODE_EXIT_DISK || !n->wounded))
@@ -379,6 +379,7 @@ static void snapshot_made(struct event *e)
         cluster_condemn(n->cluster, error);
     else if (rc != 0 && !n->wounded && fakedisk_powered(n->disk))
         fail("n%d cannot make a snapshot: %s", n->index + 1, error);
+    n->n_snapshots_made += rc == 0;
     cluster_snapshot_made(n->cluster, rc == 0 ? NULL : error, &info);
     node_wants_turn(e->node);
 }
@@ -395,8 +396,13 @@ static void snapshot_checked(struct event *e)
     char path[64], error[256] = "";
     struct snapshot_info info;
     snprintf(path, sizeof path, "%s/%s", n->dir, STORE_INCOMING);
+    bool is_corrupt = n->n_snapshots_to_corrupt > 0;
+    if (is_corrupt) {
+        n->n_snapshots_to_corrupt--;
+        fakedisk_tamper(n->disk, STORE_INCOMING, 0, PAGE_BYTES, 0xff);
+    }
     int rc = snapshot_check(path, cluster_id, NULL, error, &info);
-    if (rc != 0 && !n->wounded && !profile.pages_lost && fakedisk_powered(n->disk))
+    if (rc != 0 && !is_corrupt && !n->wounded && !profile.pages_lost && fakedisk_powered(n->disk))
         fail("a snapshot came to n%d damaged: %s", n->index + 1, error);
     cluster_snapshot_checked(n->cluster, rc == 0);
     node_wants_turn(e->node);
@@ -484,7 +490,7 @@ static unsigned level_max_of(const struct sim_node *n)
     /* Some runs begin at the level of a recent release, where the others begin at the newest level. */
     static const unsigned first_levels[4] = {LEVEL_NEWEST, LEVEL_THIRD, LEVEL_FIFTH, LEVEL_FOURTH};
     unsigned recent = is_first_start ? first_levels[world.seed / 3 % 4] : LEVEL_NEWEST;
-    if (profile.workload == &work_versions)
+    if (profile.workload == &work_versions || profile.directed)
         return LEVEL_NEWEST;
     if (profile.jobs)
         return is_upgraded_for_jobs() && is_first_start ? LEVEL_FIRST : recent;
@@ -544,7 +550,8 @@ static int open_cluster(struct sim_node *n, char error[256])
                     .reserve_bytes = RESERVE_BYTES,
                     .keep_entries = profile.keep_entries,
                     .keep_bytes = profile.keep_bytes,
-                    .keeps_on_demand = true},
+                    .keeps_on_demand = !profile.keeps_always,
+                    .snapshot_bytes_per_s = profile.snapshot_bytes_per_s},
         .wants_vote = n->join != NULL && n->join->wants_vote,
         .replaces = n->join != NULL ? n->join->replaces : 0,
         .value_bytes_max = has_small_changes() ? 512 : 1 << 20,
@@ -657,6 +664,7 @@ void node_start(int i)
         if (!n->gone && !n->wounded && fakedisk_powered(n->disk))
             fail("n%d does not start: %s", i + 1, error);
         say("n%d does not start: %s", i + 1, error);
+        snprintf(n->exit_why, sizeof n->exit_why, "%s", error);
         give_back(n);
         n->failing = false; /* It has had its error. */
         world_in(NODE_RETRY_US, -1, start_again)->a = (uint64_t)i;
@@ -846,6 +854,15 @@ void nodes_after(const struct event *e)
         look_after(i);
 }
 
+static void check_after(const struct event *e)
+{
+    if (e->node >= 0 && nodes[e->node].up && nodes[e->node].life == e->life)
+        checks_node(e->node);
+    nodes_after(e);
+}
+
+const struct world_hooks nodes_hooks = {nodes_gate, check_after, checks_describe};
+
 int nodes_leader(void)
 {
     int leader = -1;
@@ -894,7 +911,7 @@ static void roll(struct event *e)
     node_stop((int)e->a, NODE_KILLED, 1000 + below(CHANCE_FILES, 500000));
 }
 
-void nodes_begin(void)
+void nodes_create(void)
 {
     memset(nodes, 0, sizeof nodes);
     for (int i = 0; i < NODES_MAX; i++)
@@ -902,6 +919,11 @@ void nodes_begin(void)
     n_nodes = profile.n_nodes;
     for (int i = 0; i < n_nodes; i++)
         furnish(i);
+}
+
+void nodes_begin(void)
+{
+    nodes_create();
     for (int i = 0; i < n_nodes; i++) {
         node_start(i);
         if (profile.upgrades || is_upgraded_for_jobs())

@@ -9,6 +9,7 @@
 #define NODES_MAX 24
 #define NODE_ADDRESS_BYTES 16
 #define NODE_ELECTION_MS 300
+#define NODE_DISK_US_MIN 50 /* Of an I/O job. */
 
 /* What a node that has joined keeps in its file "join". */
 struct sim_join {
@@ -53,6 +54,8 @@ struct sim_node {
     uint64_t slow_until_us; /* Its disk. */
     bool may_find_conflict; /* The other nodes have committed another history. */
     bool lacks_snapshot_room;
+    unsigned n_snapshots_to_corrupt; /* Of the next ones that it receives. */
+    unsigned n_snapshots_made;
     uint64_t sync_us;             /* Added to every fsync; in a node that is not whole, to every I/O job. */
     uint64_t read_us, report_us;  /* What a read of SQLite and a report of the work meter take a whole node's loop. */
     uint64_t log_blocks_until_us; /* Until then, writes to the standard error of a whole node block. */
@@ -72,8 +75,9 @@ struct sim_node {
     char address[NODE_ADDRESS_BYTES]; /* It listens there, and at this with a dot and a number behind it. */
     struct sim_join *join;            /* NULL: one of the first members. */
     bool disk_lost;                   /* Its disk is not, or not as it was, what others have met. */
-    bool is_tampered;                 /* A transcript has deleted or corrupted some of its files. */
+    bool is_tampered;                 /* A test has deleted or corrupted some of its files, or fails a read. */
     bool expelled;                    /* It is stopping with status 6, as it should. */
+    char exit_why[256];               /* Why it last stopped by itself, or did not start. Not for whole nodes. */
     bool gone;                        /* Ended for good, or never was: an id that was given and not taken up. */
 };
 extern struct sim_node nodes[NODES_MAX];
@@ -81,6 +85,8 @@ extern int n_nodes;
 
 enum node_end { NODE_KILLED, NODE_LOST_POWER, NODE_DIED };
 
+/* Gives the first profile.n_nodes nodes a disk. nodes_begin() also starts them. */
+void nodes_create(void);
 void nodes_begin(void);
 void nodes_end(void);
 void nodes_ease(void); /* Write the state files seldom from now on. */
@@ -119,6 +125,8 @@ int nodes_leader(void);
 /* May this event run? And what is to be done after one: nodes that died, or whose power failed, are stopped. */
 enum gate nodes_gate(const struct event *e, uint64_t *ret_until);
 void nodes_after(const struct event *e);
+/* For world_run(), unless the nodes are whole: these two, and the checks of checks.h. */
+extern const struct world_hooks nodes_hooks;
 /* Is its state to be as that of others in the end? It is up, and a member. */
 bool node_is_judged(int i);
 /* Is it up, with a cluster that can be inspected? */

@@ -16,6 +16,8 @@ struct profile {
     uint64_t disk_us; /* Longest normal disk job. */
     unsigned disk_slow_percent;
     uint64_t segment_bytes, log_memory_bytes, keep_entries, keep_bytes;
+    bool keeps_always;             /* The log keeps that much even while no follower needs it. */
+    uint64_t snapshot_bytes_per_s; /* 0: no limit. */
     size_t cache_bytes, checkpoint_bytes;
     unsigned flush_percent;                /* Of the times housekeeping comes by. */
     uint64_t think_us;                     /* Longest pause of a client between requests. */
@@ -48,6 +50,7 @@ struct profile {
     unsigned split_percent;            /* With whole nodes: the share of writes that arrive in two pieces, */
     size_t client_window_bytes;        /* and how much a client's connection buffers; 0: the default. */
     bool scenarios;                    /* They replace the schedule of faults. Set by scenarios_draw(). */
+    bool directed;                     /* A test injects all faults: no random stalls, flushes or feature levels. */
     const struct workload *workload;   /* Of all clients; NULL: they are drawn. Set by the run. */
     size_t voters_min;                 /* Operators leave so many, */
     uint64_t operators_us;             /* and think no longer than that between acts. */

@@ -17,6 +17,8 @@ struct read_request {
 
 static struct read_request rounds[NODES_MAX][REQUESTS_KEPT], indexes[NODES_MAX][REQUESTS_KEPT];
 
+void (*read_checks_on_ready)(int node, uint64_t ticket, bool ok);
+
 WRAPPED(replica_read);
 WRAPPED(requests_read_ready);
 WRAPPED(replica_send);
@@ -69,6 +71,8 @@ void __wrap_requests_read_ready(struct requests *q, uint64_t ticket, bool ok)
     int i = node_of(q->replica);
     if (ok && i >= 0)
         check(rounds[i], ticket, i, peek_applied(q->replica));
+    if (i >= 0 && read_checks_on_ready != NULL)
+        read_checks_on_ready(i, ticket, ok);
     __real_requests_read_ready(q, ticket, ok);
 }
 

@@ -33,18 +33,9 @@
 #define EXPIRE_MS 3000
 #define CALM_ANSWERS_MIN 40
 
-static void after(const struct event *e)
-{
-    if (e->node >= 0 && nodes[e->node].up && nodes[e->node].life == e->life)
-        checks_node(e->node);
-    nodes_after(e);
-}
-
-static const struct world_hooks hooks = {nodes_gate, after, checks_describe};
-
 static void run_for(uint64_t ms)
 {
-    world_run(world.now_us + ms * 1000, &hooks);
+    world_run(world.now_us + ms * 1000, &nodes_hooks);
 }
 
 /* A cluster may complete only two jobs per second if it has a few KiB of memory, or if its work budgets are so small
@@ -176,15 +167,15 @@ uint64_t run_seed(uint64_t seed, const struct run_options *o)
     if (o->strangers)
         strangers_begin();
     if (profile.scenarios)
-        scenarios_run(o->fault_ms, &hooks);
+        scenarios_run(o->fault_ms, &nodes_hooks);
     else
         run_for(o->fault_ms);
     faults_cease();
     judge();
     if (!profile.priorities)
-        rollbacks_run(&hooks);
+        rollbacks_run(&nodes_hooks);
     else if (!profile.operators) /* They leave learners, and their transfers suspend the priorities. */
-        priorities_finish(&hooks);
+        priorities_finish(&nodes_hooks);
     tell(seed);
     uint64_t digest = world.digest;
     clients_end();
