@@ -6,23 +6,37 @@ set(SWEEP_REAL malloc=__real_malloc calloc=__real_calloc realloc=__real_realloc 
 add_library(failing_storage OBJECT ../support/failing_storage.c)
 target_link_libraries(failing_storage PUBLIC lib_sqlite)
 target_link_options(failing_storage PUBLIC ${WRAP_FILES})
-function(sweep name) # The other arguments are libraries.
-  add_executable(sweep_${name} sweep_${name}.c ../support/failing.c)
+function(sweep_program name) # The other arguments are libraries.
+  add_executable(sweep_${name} sweep_${name}.c)
   target_link_libraries(sweep_${name} ${ARGN} lib_cmocka)
-  target_link_options(sweep_${name} PRIVATE ${WRAP_MEMORY})
   add_dependencies(ctest_programs sweep_${name})
   add_test(NAME sweep_${name} COMMAND sweep_${name})
   set_tests_properties(sweep_${name} PROPERTIES TIMEOUT 1800 LABELS costly COST 1000) # They start first.
 endfunction()
+function(sweep name) # The same, and any allocation of the program can fail.
+  sweep_program(${name} ${ARGN})
+  target_sources(sweep_${name} PRIVATE ../support/failing.c)
+  target_link_options(sweep_${name} PRIVATE ${WRAP_MEMORY})
+endfunction()
 sweep(store failing_storage hf_store)
 sweep(words failing_storage hf_node_server)
 # What stands in for the world, compiled so that it does not fail.
-add_library(sweep_support STATIC ${CMAKE_SOURCE_DIR}/tests/support/fakedisk.c
-  ${CMAKE_SOURCE_DIR}/tests/support/fakecluster.c)
+add_library(sweep_support STATIC ${CMAKE_SOURCE_DIR}/tests/support/fakedisk.c)
 target_compile_definitions(sweep_support PRIVATE ${SWEEP_REAL})
 target_link_libraries(sweep_support PUBLIC hf_raft)
 sweep(log failing_storage sweep_support hf_raft)
-sweep(replica failing_storage sweep_support hf_raft)
+
+# Only the allocations of raft/ are to fail, so --wrap applies to a partial link of its libraries. The program's link
+# prefers that object to the libraries.
+add_library(failing OBJECT ../support/failing.c)
+string(REGEX MATCHALL "--wrap=[a-z]+" wrap_flags "${WRAP_MEMORY}")
+add_custom_command(OUTPUT failing_raft.o
+  COMMAND ${CMAKE_LINKER} -r -o failing_raft.o ${wrap_flags} $<TARGET_OBJECTS:failing> --whole-archive
+    $<TARGET_FILE:hf_raft> $<TARGET_FILE:hf_raft_log> $<TARGET_FILE:hf_raft_io>
+  DEPENDS failing $<TARGET_OBJECTS:failing> hf_raft hf_raft_log hf_raft_io)
+sweep_program(replica replica_fixture simulator)
+target_sources(sweep_replica PRIVATE failing_raft.o)
+target_link_options(sweep_replica PRIVATE LINKER:--wrap=replica_open)
 
 sweep(conn simulator)
 target_compile_definitions(sweep_conn PRIVATE FAILING_IN_ALL_THREADS)

@@ -1,250 +1,229 @@
-/* sweep_replica.c - a cluster whose nodes run out of memory at any call, libraft's own included, or one of whose disks
- * fails at any: a node may stop and say why; nothing acknowledged is lost, no two stories are told, and once nothing
- * fails any more all agree. */
-#include "tests/support/fakecluster.h"
+/* sweep_replica.c - the replicas of a cluster run out of memory at any allocation, including those of libraft, or one
+ * node's disk fails at any call. A node may then exit with a reason. The simulator checks that nothing acknowledged is
+ * lost, and the nodes must agree once the faults have ended. */
+#include "tests/support/replica_fixture.h"
+#include "tests/sim/os/wrap.h"
 #include "tests/sweep/sweep.h"
 
-#define FOUNDERS 3
-#define ENTRY_BYTES 300 /* Few of them fit into the log's memory. */
-#define STATE_SMALL 3000
-#define STATE_LARGE 300000 /* Two pieces of a snapshot. */
-#define PATIENCE_MS 20000
+#define STATE_BYTES 300000 /* Two chunks of a snapshot or more. */
+#define WAIT_MS 20000
+#define SAMPLED_RUNS 3 /* For each disk and kind of fault. */
 
-/* What a cluster goes through while something fails, and what must come of it when nothing does. */
+/* What a cluster does while something fails, and the result that it must reach afterward. */
 struct story {
-    size_t nodes;
-    void (*live)(struct fakecluster *c);
-    bool (*is_over)(struct fakecluster *c, void *ctx);
+    uint64_t n_nodes;
+    void (*run)(void);
+    bool (*is_over)(void);
 };
 
-static void propose_many(struct fakecluster *c, int n)
-{
-    for (int i = 0; i < n; i++) {
-        uint64_t leader = fakecluster_leader(c);
-        if (leader != 0)
-            fakecluster_propose(c, leader, ENTRY_BYTES);
-        fakecluster_run(c, 5);
-    }
-}
-
-/* The node whose disk fails at call sweep_plan.nth, and how; 0: none does. */
+/* The node whose disk fails at call sweep_plan.nth; 0: allocations fail instead. */
 static struct {
-    uint64_t node;
+    uint64_t id;
     enum fakedisk_fault fault;
 } bad_disk;
 
-static bool is_honest(uint64_t id, int rc)
+WRAPPED(replica_open);
+
+int __wrap_replica_open(const struct replica_options *o, char error[256], struct replica **ret)
 {
-    if (rc == REPLICA_EIO || rc == REPLICA_ENOSPC)
-        return id == bad_disk.node;
-    return rc == 0 || rc == REPLICA_ENOMEM;
+    int rc = __real_replica_open(o, error, ret);
+    bool is_disk_error = rc == REPLICA_EIO || rc == REPLICA_ENOSPC;
+    bool has_cause = is_disk_error ? o->id == bad_disk.id : rc == REPLICA_ENOMEM || rc == REPLICA_EEXPELLED;
+    if (rc != 0 && (!has_cause || error[0] == '\0'))
+        fail_msg("call %" PRIu64 " failed, and node %" PRIu64 " reports %d: %s", sweep_plan.nth, o->id, rc, error);
+    return rc;
 }
 
-static void start(struct fakecluster *c, uint64_t id)
+/* ---- Steps that tolerate failures ---- */
+
+static void start_with_fault(uint64_t id)
 {
-    char error[256] = "";
-    if (fakecluster_runs(c, id))
+    if (node(id)->up)
         return;
-    if (id == bad_disk.node) /* A machine that starts again has forgotten what was to fail. */
-        fakedisk_fail_at(fakecluster_disk(c, id), sweep_plan.nth, bad_disk.fault);
-    int rc = fakecluster_start(c, id, error);
-    if (!is_honest(id, rc) || (rc != 0 && error[0] == '\0'))
-        fail_msg("call %" PRIu64 " failed, and node %" PRIu64 " says %d: %s", sweep_plan.nth, id, rc, error);
+    node(id)->failing = bad_disk.id == 0 || bad_disk.id == id; /* The simulator then permits an exit. */
+    if (id == bad_disk.id)                                     /* A restart has cleared the fault. */
+        fakedisk_fail_at(node(id)->disk, sweep_plan.nth, bad_disk.fault);
+    start(id);
 }
 
-static void start_founders(struct fakecluster *c)
+static void start_founders(void)
 {
-    for (uint64_t id = 1; id <= FOUNDERS; id++)
-        start(c, id);
-    fakecluster_until(c, fakecluster_has_leader, NULL, 3000);
+    for (uint64_t id = 1; id <= 3; id++)
+        start_with_fault(id);
+    for (uint64_t end_us = world.now_us + 1000 * ELECTED_MS; leader() == 0 && run_event(end_us);)
+        continue;
 }
 
-static void checkpoint_all(struct fakecluster *c)
+static void try_to_propose(int n, size_t len)
 {
-    for (uint64_t id = 1; id <= FOUNDERS; id++)
-        if (fakecluster_runs(c, id))
-            fakecluster_checkpoint(c, id);
-}
-
-static void stop(struct fakecluster *c, uint64_t id)
-{
-    if (id != 0 && fakecluster_runs(c, id))
-        fakecluster_kill(c, id);
-}
-
-/* Elections, entries, reads, a node that was away and gets entries, or a snapshot when it was away for longer, a change
- * of leaders, and all that by one that was there before. */
-static void live_on(struct fakecluster *c)
-{
-    start_founders(c);
-    uint64_t leader = fakecluster_leader(c), away = leader % FOUNDERS + 1;
-    stop(c, away);
-    propose_many(c, 10);
-    if (leader != 0)
-        fakecluster_read(c, leader);
-    start(c, away);
-    fakecluster_run(c, 300);
-    stop(c, away);
-    propose_many(c, 30);
-    checkpoint_all(c);
-    propose_many(c, 10);
-    start(c, away);
-    fakecluster_run(c, 1500);
-    leader = fakecluster_leader(c);
-    stop(c, leader);
-    fakecluster_run(c, 1500);
-    propose_many(c, 5);
-    start_founders(c);
-    fakecluster_run(c, 300);
-}
-
-static const struct story life = {FOUNDERS, live_on, fakecluster_agrees};
-
-/* ---- The members change ---- */
-
-static const struct replica_change changes[] = {{.kind = CHANGE_ADD, .id = 4, .address = "node4:7000"},
-                                                {.kind = CHANGE_PROMOTE, .id = 4},
-                                                {.kind = CHANGE_REMOVE, .id = 1}};
-#define CHANGES_N (sizeof changes / sizeof *changes)
-
-/* Asks whoever leads until it is done. What there was no memory for is not in the log. */
-static bool is_changed(struct fakecluster *c, void *ctx)
-{
-    uint64_t leader = fakecluster_leader(c), id, index;
-    char why[CHANGE_WHY_MAX] = "";
-    if (leader == 0)
-        return false;
-    struct replica *r = fakecluster_replica(c, leader);
-    uint64_t last = replica_last(r);
-    int rc = replica_change(r, ctx, &id, &index, why);
-    if ((rc != 0 && why[0] == '\0') || (rc == CHANGE_ENOMEM && replica_last(r) != last))
-        fail_msg("call %" PRIu64 " failed, and a change is refused with %d: %s", sweep_plan.nth, rc, why);
-    if (rc == CHANGE_EHANDOVER)
-        replica_transfer(r, 0);
-    return rc == 0 || rc == CHANGE_EEXISTS || rc == CHANGE_EALREADY || rc == CHANGE_ENOENT;
-}
-
-/* One joins by a snapshot and gets a vote, another leaves. */
-static void live_changing(struct fakecluster *c)
-{
-    start_founders(c);
-    propose_many(c, 30);
-    checkpoint_all(c);
-    propose_many(c, 10);
-    for (size_t i = 0; i < CHANGES_N; i++) {
-        fakecluster_until(c, is_changed, (void *)&changes[i], 3000);
-        start(c, 4);
-        propose_many(c, 3);
+    for (int i = 0; i < n; i++) {
+        if (leader() != 0)
+            propose_together(leader(), 1, len);
+        run_ms(5);
     }
 }
 
-static bool are_changed(struct fakecluster *c, void *ctx)
+/* A node that has missed these entries needs a snapshot. */
+static void try_to_compact(void)
 {
-    struct replica_status s;
-    for (size_t i = 0; i < CHANGES_N; i++)
-        if (!is_changed(c, (void *)&changes[i]))
+    try_to_propose(30, ENTRY_BYTES);
+    try_to_propose(1, STATE_BYTES);
+    checkpoint_all();
+}
+
+/* ---- The stories ---- */
+
+/* A follower catches up from the log, and later from a snapshot. Then the leader is replaced, and returns. */
+static void run_restarts(void)
+{
+    start_founders();
+    uint64_t away = leader() % 3 + 1;
+    kill_node(away);
+    try_to_propose(10, ENTRY_BYTES);
+    if (leader() != 0)
+        read_at(leader());
+    start_with_fault(away);
+    run_ms(300);
+    kill_node(away);
+    try_to_compact();
+    try_to_propose(10, ENTRY_BYTES);
+    start_with_fault(away);
+    run_ms(1500);
+    if (leader() != 0)
+        kill_node(leader());
+    run_ms(1500);
+    try_to_propose(5, ENTRY_BYTES);
+    start_founders();
+    run_ms(300);
+}
+
+static const struct story restarts = {3, run_restarts, all_agree};
+
+static const struct replica_change changes[] = {
+    {CHANGE_ADD, .id = 4}, {CHANGE_PROMOTE, .id = 4}, {CHANGE_REMOVE, .id = 1}};
+#define N_CHANGES (sizeof changes / sizeof *changes)
+
+/* Node 4 joins by a snapshot and becomes a voter, and node 1 leaves. */
+static void run_changes(void)
+{
+    start_founders();
+    try_to_compact();
+    for (size_t i = 0; i < N_CHANGES; i++) {
+        for (uint64_t end_us = world.now_us + 3000000;
+             !try_change(changes[i].kind, changes[i].id) && run_event(end_us);)
+            continue;
+        start_with_fault(4);
+        try_to_propose(3, ENTRY_BYTES);
+    }
+}
+
+static bool has_voters_2_to_4(void)
+{
+    for (size_t i = 0; i < N_CHANGES; i++)
+        if (!try_change(changes[i].kind, changes[i].id))
             return false;
-    if (!fakecluster_members_agree(c, ctx))
+    if (!all_agree())
         return false;
-    replica_status(fakecluster_replica(c, fakecluster_leader(c)), &s);
-    bool right = s.n_members == 3;
+    struct replica_status s = status(leader());
     for (size_t i = 0; i < s.n_members; i++)
-        right = right && s.members[i].member.voter && s.members[i].member.id == i + 2;
-    return right;
+        if (!s.members[i].member.voter || s.members[i].member.id != i + 2)
+            return false;
+    return s.n_members == 3;
 }
 
-static const struct story growth = {FOUNDERS + 1, live_changing, are_changed};
+static const struct story replacement = {4, run_changes, has_voters_2_to_4};
 
-/* ---- Whatever fails ---- */
-
-static struct fakecluster *begin(const struct story *s, size_t state_bytes)
-{
-    struct fakecluster *c = fakecluster_new(&(struct fakecluster_options){.n = s->nodes,
-                                                                          .founders = FOUNDERS,
-                                                                          .seed = 3,
-                                                                          .keep_entries = 5,
-                                                                          .keep_bytes = 2048,
-                                                                          .log_memory_bytes = 1000,
-                                                                          .state_bytes = state_bytes});
-    for (uint64_t id = 1; id <= s->nodes; id++)
-        fakecluster_may_fail(c, id, true);
-    return c;
-}
-
-/* Nothing fails any more. */
-static void end(struct fakecluster *c, const struct story *s)
-{
-    fakecluster_calm(c);
-    fakecluster_until(c, s->is_over, NULL, PATIENCE_MS);
-    propose_many(c, 3);
-    bool is_over = fakecluster_until(c, s->is_over, NULL, PATIENCE_MS);
-    if (fakecluster_trouble(c) != NULL || !is_over)
-        fail_msg("call %" PRIu64 "%s failed: %s", sweep_plan.nth, sweep_plan.on ? " and all after it" : "",
-                 is_over ? fakecluster_trouble(c) : "the nodes do not agree");
-    fakecluster_free(c);
-}
-
-/* The nth call of one node's disk fails. False: there are not so many. */
-static bool without_disk(const struct story *s, uint64_t id, enum fakedisk_fault fault)
-{
-    struct fakecluster *c = begin(s, STATE_LARGE);
-    const struct fakedisk *d = fakecluster_disk(c, id);
-    bad_disk.node = id;
-    bad_disk.fault = fault;
-    s->live(c);
-    bad_disk.node = 0;
-    bool hit = (fault == FAKEDISK_READ ? fakedisk_reads(d) : fakedisk_calls(d)) > sweep_plan.nth;
-    end(c, s);
-    return hit;
-}
-
-static void sweep_disks(const struct story *s, enum fakedisk_fault fault, uint64_t step)
-{
-    uint64_t first = sweep_first(&step), n = 0;
-    if (sweep_is_sample()) {
-        step *= 5;
-        first = step / 2;
-    }
-    sweep_plan.on = false;
-    for (uint64_t id = 1; id <= s->nodes; id++)
-        for (sweep_plan.nth = first; without_disk(s, id, fault); sweep_plan.nth += step)
-            n++;
-    print_message("%" PRIu64 " runs\n", n);
-}
+/* ---- The sweeps ---- */
 
 static const struct story *story; /* Of the sweep in progress. */
 
-static void scenario(void)
+static void begin_run(void)
 {
-    struct fakecluster *c = begin(story, STATE_SMALL);
+    create_cluster((struct profile){.keep_entries = 5, .keep_bytes = 2048, .log_memory_bytes = 1000});
+    nodes_extend((int)story->n_nodes - 1);
+}
+
+/* A node may still exit because of an earlier fault. */
+static bool is_over_after_restarts(void)
+{
+    for (uint64_t id = 1; id <= story->n_nodes; id++)
+        if (!node(id)->up && !node(id)->expelled)
+            start(id);
+    return story->is_over();
+}
+
+static void end_run(void)
+{
+    for (int i = 0; i < n_nodes; i++)
+        fakedisk_fail_at(nodes[i].disk, UINT64_MAX, FAKEDISK_POWER);
+    await(is_over_after_restarts(), WAIT_MS);
+    propose_many(3, ENTRY_BYTES);
+    await(story->is_over(), WAIT_MS);
+    end_cluster();
+}
+
+static void run_without_memory(void)
+{
+    begin_run();
     sweep_arm();
-    story->live(c);
+    story->run();
     sweep_disarm();
-    end(c, story);
+    end_run();
+}
+
+/* Returns the number of calls that could have failed. */
+static uint64_t run_with_bad_disk(uint64_t nth)
+{
+    sweep_plan.nth = nth;
+    if (getenv("HOLDFAST_VERBOSE") != NULL) /* The last line is the one that failed. */
+        printf("node %" PRIu64 ", fault %d, call %" PRIu64 "\n", bad_disk.id, (int)bad_disk.fault, nth);
+    begin_run();
+    node(bad_disk.id)->is_tampered = bad_disk.fault == FAKEDISK_READ; /* The checks must not meet the failing read. */
+    story->run();
+    const struct fakedisk *d = node(bad_disk.id)->disk;
+    uint64_t n_calls = bad_disk.fault == FAKEDISK_READ ? fakedisk_reads(d) : fakedisk_calls(d);
+    end_run();
+    return n_calls;
+}
+
+static void sweep_disks(enum fakedisk_fault fault, uint64_t step)
+{
+    uint64_t first = sweep_first(&step), n_runs = 0;
+    bad_disk.fault = fault;
+    for (bad_disk.id = 1; bad_disk.id <= story->n_nodes; bad_disk.id++) {
+        uint64_t n_calls = run_with_bad_disk(UINT64_MAX);
+        if (sweep_is_sample()) {
+            step = n_calls / SAMPLED_RUNS + 1;
+            first = step / 2;
+        }
+        for (uint64_t nth = first; nth < n_calls; nth += step, n_runs++)
+            run_with_bad_disk(nth);
+    }
+    bad_disk.id = 0;
+    print_message("%" PRIu64 " runs\n", n_runs);
 }
 
 static void sweep_story(const struct story *s)
 {
     story = s;
-    sweep(FAILING_MEMORY, 3, 16, scenario);
-    sweep_disks(s, FAKEDISK_POWER, 23);
-    sweep_disks(s, FAKEDISK_ERROR, 23);
-    sweep_disks(s, FAKEDISK_FULL, 23);
-    sweep_disks(s, FAKEDISK_READ, 1);
+    sweep(FAILING_MEMORY, 3, 16, run_without_memory);
+    sweep_disks(FAKEDISK_POWER, 23);
+    sweep_disks(FAKEDISK_ERROR, 23);
+    sweep_disks(FAKEDISK_FULL, 23);
+    sweep_disks(FAKEDISK_READ, 1);
 }
 
-TEST(a_cluster_lives_on)
+TEST(nodes_restart)
 {
-    sweep_story(&life);
+    sweep_story(&restarts);
 }
 
 TEST(members_change)
 {
-    sweep_story(&growth);
+    sweep_story(&replacement);
 }
 
 int main(void)
 {
-    failing_init();
-    return unit_run(NULL, NULL);
+    return unit_run(NULL, teardown_cluster);
 }

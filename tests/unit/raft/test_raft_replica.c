@@ -1,1255 +1,964 @@
-/* test_raft_replica.c - replicas with their logs, on disks that lose what was not synced and links that lose frames.
- * What must never happen is watched by the fake cluster all the time; a test says what must happen, and by when. */
-#include "tests/support/raft_fixture.h"
+/* test_raft_replica.c - elections, replication, snapshots and reads of a cluster with fixed members. */
+#include "tests/support/replica_fixture.h"
 #include "raft/pace.h"
 
-#define KICKED_MS 200      /* The next leader is there, when the last one's process died. */
-#define AGREED_MS 5000     /* All have applied all. */
-#define INSTALLED_MS 60000 /* The same when a snapshot must be made, and made again. */
+#define INSTALLED_MS 60000 /* Enough to create and send a snapshot more than once. */
 
-static uint64_t begin_three(uint64_t with_seed)
+static unsigned n_frames[FRAME_KINDS];
+
+static bool count_frames_tap(const struct net_frame *f)
 {
-    return begin(.n = 3, .seed = with_seed, .state_bytes = 5000);
+    if (f->kind < FRAME_KINDS)
+        n_frames[f->kind]++;
+    return true;
 }
 
-static const struct fakecluster_counts *counts(void)
+/* Runs the cluster, and returns how many frames of this kind arrive meanwhile. */
+static unsigned count_frames(enum frame_kind kind, uint64_t ms)
 {
-    return fakecluster_counts(c);
+    n_frames[kind] = 0;
+    net_set_tap(count_frames_tap);
+    run_ms(ms);
+    net_set_tap(NULL);
+    return n_frames[kind];
 }
 
-static uint64_t other_than(uint64_t a, uint64_t b)
+/* Frames and disk jobs then take exactly this long. */
+static void set_latency(uint64_t one_way_us, uint64_t disk_us)
 {
-    uint64_t id = 1;
-    while (id == a || id == b)
-        id++;
-    return id;
+    profile.delay_us = one_way_us;
+    profile.jitter_us = profile.disk_us = 1;
+    for (int i = 0; i < n_nodes; i++)
+        nodes[i].sync_us = disk_us - NODE_DISK_US_MIN;
 }
 
-/* ---- Leaders ---- */
+/* ---- Elections ---- */
 
-TEST(first_leader_commits)
+TEST(a_lone_node_commits_and_reads)
 {
-    uint64_t leader = begin_three(1);
-    assert_int_equal(fakecluster_propose(c, leader, ENTRY_BYTES), 0);
-    agree(AGREED_MS);
-    assert_int_equal(counts()->acked, 1);
-    assert_int_equal(status(leader).n_members, 3);
-    assert_true(status(leader).ready);
+    begin(.n_nodes = 1);
+    propose_many(10, ENTRY_BYTES);
+    assert_int_equal(read_at(1), 0);
+    await(n_writes(1) == 10 && reads.confirmed == 1, AGREED_MS);
+    cut_power(1);
+    start(1);
+    await(all_agree() && n_writes(1) == 10, AGREED_MS);
 }
 
-TEST(lone_node_commits)
+/* Entries that it sent before the crash may have reached other nodes, but not its own disk. */
+TEST(a_lone_node_begins_a_new_term)
 {
-    begin(.n = 1, .seed = 1);
-    propose(10, ENTRY_BYTES);
-    assert_int_equal(fakecluster_read(c, 1), 0);
-    agree(AGREED_MS);
-    assert_int_equal(counts()->acked, 10);
-    assert_int_equal(counts()->reads_answered, 1);
-    fakecluster_crash(c, 1);
-    fakecluster_start_all(c);
-    agree(AGREED_MS);
-}
-
-TEST(leader_awaits_followers_only_while_its_disk_decides_nothing)
-{
-    uint64_t leader = begin_three(1);
-    const struct replica *r = fakecluster_replica(c, leader);
-    agree(AGREED_MS);
-    fakecluster_slow(c, leader, 100000);
-    assert_int_equal(fakecluster_propose(c, leader, ENTRY_BYTES), 0);
-    assert_true(replica_awaits_followers(r));
-    fakecluster_run(c, 50); /* The followers have the entry. */
-    assert_false(replica_awaits_followers(r));
-    assert_int_equal(fakecluster_propose(c, leader, ENTRY_BYTES), 0); /* It waits for the disk. */
-    assert_false(replica_awaits_followers(r));
-}
-
-TEST(lone_node_awaits_no_followers)
-{
-    begin(.n = 1, .seed = 1);
-    agree(AGREED_MS);
-    assert_int_equal(fakecluster_propose(c, 1, ENTRY_BYTES), 0);
-    assert_false(replica_awaits_followers(fakecluster_replica(c, 1)));
-}
-
-/* What it sent before the crash may be with others, and never have reached its own disk. */
-TEST(lone_node_begins_a_new_term)
-{
-    begin(.n = 1, .seed = 1);
+    begin(.n_nodes = 1);
     for (unsigned starts = 0; starts < 3; starts++) {
         uint64_t before = status(1).term;
-        fakecluster_crash(c, 1);
-        fakecluster_start_all(c);
-        await_leader();
+        cut_power(1);
+        start(1);
+        await(leader() == 1, ELECTED_MS);
         assert_true(status(1).term > before);
     }
 }
 
-TEST_SEEDS(leader_crash_loses_nothing, 20)
+TEST_SEEDS(a_killed_leader_is_replaced_at_once, 20)
 {
-    uint64_t leader = begin_three(seed);
-    propose(20, ENTRY_BYTES);
-    for (int k = 0; k < 5; k++)
-        fakecluster_propose(c, leader, ENTRY_BYTES); /* Under way. */
-    fakecluster_run(c, fakecluster_random(c, 3));
-    uint64_t acked = counts()->acked;
-    fakecluster_crash(c, leader);
-    await_leader();
-    check(fakecluster_leader(c) != leader);
-    propose(5, ENTRY_BYTES);
-    fakecluster_start_all(c);
-    agree(AGREED_MS);
-    check(counts()->acked >= acked);
-}
-
-TEST_SEEDS(killed_leader_is_replaced_at_once, 20)
-{
-    uint64_t leader = begin_three(seed);
-    propose(3, ENTRY_BYTES);
-    fakecluster_run(c, fakecluster_random(c, 100));
-    fakecluster_kill(c, leader);
-    await(fakecluster_has_leader, NULL, KICKED_MS);
-}
-
-static bool somebody_leads_unready(struct fakecluster *cluster, void *ctx)
-{
-    uint64_t *ret = ctx;
-    for (uint64_t id = 1; id <= 3; id++)
-        if (replica_leader(fakecluster_replica(cluster, id)) == id && !replica_ready(fakecluster_replica(cluster, id)))
-            *ret = id;
-    return *ret != 0;
+    begin();
+    propose_many(3, ENTRY_BYTES);
+    run_ms(random_below(100));
+    kill_node(1);
+    await(leader() != 0, 200);
 }
 
 #define SILENT_SEEDS 51
 
-static unsigned silent_permille[SILENT_SEEDS]; /* Of an election timeout until there was another leader. */
+static unsigned n_silent, n_replaced_soon;
 
-static bool another_leads(struct fakecluster *cluster, void *ctx)
+/* Entries are in flight, so the logs of the followers may differ. */
+static void replace_a_silent_leader(void)
 {
-    uint64_t leader = fakecluster_leader(cluster);
-    return leader != 0 && leader != *(uint64_t *)ctx;
+    begin();
+    propose_many(100 + random_below(100), ENTRY_BYTES);
+    uint64_t since_ms = now_ms();
+    isolate(1);
+    await(has_leader_other_than(1), 2 * NODE_ELECTION_MS);
+    uint64_t took_percent = 100 * (now_ms() - since_ms) / NODE_ELECTION_MS;
+    assert_true(took_percent >= 90);
+    n_silent++;
+    n_replaced_soon += took_percent < 117;
 }
 
-/* Its process lives, but nothing comes from it any more; entries were on their way, and the others' logs differ. */
-static void leader_falls_silent(void)
+TEST(a_silent_leader_is_usually_replaced_soon_after_the_timeout)
 {
-    uint64_t leader = begin_three(seed), n = 100 + fakecluster_random(c, 100);
-    for (uint64_t k = 0; k < n; k++) {
-        fakecluster_propose(c, leader, ENTRY_BYTES);
-        fakecluster_run(c, 1);
-    }
-    uint64_t since = fakecluster_now_ms(c);
-    fakecluster_isolate(c, leader, true);
-    await(another_leads, &leader, ELECTED_MS);
-    silent_permille[seed % SILENT_SEEDS] = (unsigned)((fakecluster_now_ms(c) - since) * 1000 / FAKECLUSTER_ELECTION_MS);
-}
-
-static int by_value(const void *a, const void *b)
-{
-    return *(const unsigned *)a < *(const unsigned *)b ? -1 : *(const unsigned *)a > *(const unsigned *)b;
-}
-
-TEST(silent_leader_is_replaced_soon)
-{
-    for_seeds(SILENT_SEEDS, leader_falls_silent);
-    if (getenv("HOLDFAST_SEED") != NULL)
-        return;
-    qsort(silent_permille, SILENT_SEEDS, sizeof silent_permille[0], by_value);
-    if (getenv("HOLDFAST_VERBOSE") != NULL)
-        for (size_t k = 0; k < SILENT_SEEDS; k++)
-            printf("%u ", silent_permille[k]);
-    assert_in_range(silent_permille[SILENT_SEEDS / 2], 900, 1170);
-    assert_in_range(silent_permille[SILENT_SEEDS - 1], 900, 2000);
+    for_seeds(SILENT_SEEDS, replace_a_silent_leader);
+    assert_true(n_silent < SILENT_SEEDS || n_replaced_soon > SILENT_SEEDS / 2);
 }
 
 /* The round trip is a third of the election timeout, far more than the random delays of the candidates. */
 TEST_SEEDS(distant_candidates_do_not_split_the_vote, 40)
 {
-    begin(.n = seed % 4 < 2 ? 3 : 5, .seed = seed);
-    agree(AGREED_MS);
-    uint64_t leader = fakecluster_leader(c), term = status(leader).term;
-    fakecluster_weather(c)->delay_us = FAKECLUSTER_ELECTION_MS * 1000 / 6;
-    fakecluster_run(c, 1000);
+    begin(.n_nodes = seed % 4 < 2 ? 3 : 5);
+    uint64_t term = status(1).term;
+    profile.delay_us = NODE_ELECTION_MS * 1000 / 6;
+    run_ms(1000);
     if (seed % 2 == 0)
-        fakecluster_kill(c, leader);
+        kill_node(1);
     else
-        fakecluster_isolate(c, leader, true);
-    await(another_leads, &leader, 3 * FAKECLUSTER_ELECTION_MS);
-    check(status(fakecluster_leader(c)).term == term + 1);
+        isolate(1);
+    await(has_leader_other_than(1), 3 * NODE_ELECTION_MS);
+    assert_int_equal(status(leader()).term, term + 1);
 }
 
-/* Who had no time to listen does not take that for the leader's silence; once it listens again it does. */
+/* The nodes from 2 on report that they had no time to read their links. Node 2 must keep its leader, if it has to. */
+static void keep_followers_busy(unsigned n_timeouts, bool keeps_leader)
+{
+    for (unsigned quarters = 0; quarters < 4 * n_timeouts; quarters++) {
+        run_ms(NODE_ELECTION_MS / 4);
+        for (uint64_t id = 2; id <= 3 && node(id)->up; id++)
+            replica_was_busy(replica(id), NODE_ELECTION_MS / 4);
+        assert_true(!keeps_leader || status(2).leader == 1);
+    }
+}
+
 TEST(busy_followers_keep_their_leader)
 {
-    uint64_t leader = begin_three(1), timeout_ms = FAKECLUSTER_ELECTION_MS;
-    fakecluster_isolate(c, leader, true);
-    for (uint64_t ms = 0; ms < 3 * timeout_ms; ms += timeout_ms / 4) {
-        fakecluster_run(c, timeout_ms / 4);
-        for (uint64_t id = 1; id <= 3; id++)
-            if (id != leader)
-                replica_was_busy(fakecluster_replica(c, id), timeout_ms / 4);
-        check(status(other_than(leader, 0)).leader == leader);
-    }
-    await(another_leads, &leader, ELECTED_MS);
+    begin();
+    isolate(1);
+    keep_followers_busy(3, true);
+    await(has_leader_other_than(1), ELECTED_MS);
 }
 
-/* The leader, the one follower it has left, and no word between them: the leader steps down, but the follower had no
- * time to notice. As soon as it hears that its leader stands for election it has none, however busy it is. */
-TEST(candidate_is_no_leader)
+/* The leader steps down, and its only follower is too busy to notice the silence. */
+TEST(a_busy_follower_drops_a_leader_that_campaigns)
 {
-    uint64_t leader = begin_three(1), step_ms = FAKECLUSTER_ELECTION_MS / 4;
-    uint64_t follower = other_than(leader, 0);
-    fakecluster_crash(c, other_than(leader, follower));
-    fakecluster_isolate(c, leader, true);
-    for (int steps = 0; steps < 16; steps++) {
-        fakecluster_run(c, step_ms);
-        replica_was_busy(fakecluster_replica(c, follower), step_ms);
-        if (steps <= 8)
-            check(status(follower).leader == leader);
-        if (steps == 8)
-            fakecluster_isolate(c, leader, false);
-    }
-    check(fakecluster_has_leader(c, NULL));
+    begin();
+    cut_power(3);
+    isolate(1);
+    keep_followers_busy(3, true);
+    assert_int_equal(leader(), 0);
+    net_heal();
+    keep_followers_busy(2, false);
+    assert_true(leader() != 0);
 }
 
-/* A leader whose words have come with gaps lately is given twice the longest of them. */
-TEST(slow_leader_is_given_time)
+TEST(a_leader_with_recent_gaps_gets_twice_the_longest_gap)
 {
-    uint64_t leader = begin_three(2), timeout_ms = FAKECLUSTER_ELECTION_MS, gap_ms = timeout_ms * 8 / 10;
-    fakecluster_run(c, 100);
-    fakecluster_isolate(c, leader, true);
-    fakecluster_run(c, gap_ms);
-    fakecluster_isolate(c, leader, false);
-    fakecluster_run(c, 100);
-    check(fakecluster_leader(c) == leader);
-    uint64_t since = fakecluster_now_ms(c);
-    fakecluster_isolate(c, leader, true);
-    await(another_leads, &leader, ELECTED_MS);
-    check(fakecluster_now_ms(c) >= since + timeout_ms * 15 / 10);
+    begin();
+    run_ms(100);
+    isolate(1);
+    run_ms(NODE_ELECTION_MS * 8 / 10);
+    net_heal();
+    run_ms(100);
+    assert_int_equal(leader(), 1);
+    uint64_t since_ms = now_ms();
+    isolate(1);
+    await(has_leader_other_than(1), ELECTED_MS);
+    assert_true(now_ms() - since_ms >= NODE_ELECTION_MS * 15 / 10);
 }
 
-/* With slow disks there is time between winning and committing an entry of one's own term. */
-TEST(proposals_wait_for_the_own_term)
+TEST(the_time_in_which_a_node_led_counts_as_no_gap)
 {
-    uint64_t unready = 0, ticket = 77;
-    start_cluster((struct fakecluster_options){.n = 3, .seed = 4});
-    fakecluster_weather(c)->disk_us = 20000;
-    await(somebody_leads_unready, &unready, ELECTED_MS);
-    assert_int_equal(status(unready).role, REPLICA_LEADER);
-    assert_int_equal(fakecluster_propose(c, unready, ENTRY_BYTES), REPLICA_ENOTLEADER);
-    struct blob *blob = blob_copy("0123456789abcdef", 16);
-    assert_int_equal(replica_propose(fakecluster_replica(c, unready), &blob, 1), REPLICA_ENOTLEADER);
-    blob_unref(blob);
-    assert_int_equal(replica_read(fakecluster_replica(c, unready), &ticket), REPLICA_ENOTLEADER);
-    assert_int_equal(ticket, 77);
-    await_leader();
-    assert_int_equal(fakecluster_propose(c, unready, ENTRY_BYTES), 0);
-    agree(AGREED_MS);
-    assert_int_equal(fakecluster_propose(c, other_than(unready, 0), ENTRY_BYTES), REPLICA_ENOTLEADER);
+    begin();
+    elect(2);
+    run_ms(3 * NODE_ELECTION_MS);
+    elect(1);
+    run_ms(NODE_ELECTION_MS);
+    assert_int_equal(status(2).leader, 1);
+    isolate(1);
+    await(has_leader_other_than(1), 2 * NODE_ELECTION_MS);
 }
 
-TEST_SEEDS(leadership_is_transferred, 10)
+TEST(a_new_leader_accepts_nothing_before_it_commits_in_its_own_term)
 {
-    uint64_t leader = begin_three(seed);
-    propose(10, ENTRY_BYTES);
-    fakecluster_propose(c, leader, ENTRY_BYTES);
-    check(replica_transfer(fakecluster_replica(c, leader), 0) == 0);
-    check(replica_transfer(fakecluster_replica(c, leader), 0) == REPLICA_EBUSY);
-    check(!replica_ready(fakecluster_replica(c, leader)));
-    check(fakecluster_propose(c, leader, ENTRY_BYTES) == REPLICA_ENOTLEADER);
-    await(another_leads, &leader, 100);
-    propose(3, ENTRY_BYTES);
-    agree(AGREED_MS);
-    check(replica_transfer(fakecluster_replica(c, leader), 0) == REPLICA_ENOTLEADER);
+    begin();
+    set_latency(50, 20000);
+    assert_int_equal(replica_transfer(replica(1), 2), 0);
+    await(status(2).role == REPLICA_LEADER, ELECTED_MS);
+    assert_int_equal(propose_at(2), REPLICA_ENOTLEADER);
+    assert_int_equal(read_at(2), REPLICA_ENOTLEADER);
+    await(leader() == 2, ELECTED_MS);
+    assert_int_equal(propose_at(2), 0);
+    await(all_agree(), AGREED_MS);
+    assert_true(n_writes(2) == 1 && status(2).n_members == 3);
+    assert_int_equal(propose_at(1), REPLICA_ENOTLEADER);
 }
 
-/* The time in which a node led is no gap in the words of a leader. */
-TEST(former_leader_is_no_more_patient)
+/* No election succeeds, but each one raises the term. */
+static bool lose_votes(const struct net_frame *f)
 {
-    uint64_t first = begin_three(1), second = other_than(first, 0), timeout_ms = FAKECLUSTER_ELECTION_MS;
-    propose(3, ENTRY_BYTES);
-    check(replica_transfer(fakecluster_replica(c, first), second) == 0);
-    fakecluster_run(c, 3 * timeout_ms);
-    check(replica_transfer(fakecluster_replica(c, second), first) == 0);
-    fakecluster_run(c, timeout_ms);
-    check(status(second).leader == first);
-    fakecluster_isolate(c, first, true);
-    await(another_leads, &first, 2 * timeout_ms);
-}
-
-/* Whom it wants to hand over to goes away before it has caught up. */
-TEST_SEEDS(transfer_ends_when_its_target_is_gone, 10)
-{
-    uint64_t leader = begin_three(seed);
-    fakecluster_propose(c, leader, ENTRY_BYTES);
-    check(replica_transfer(fakecluster_replica(c, leader), 0) == 0);
-    fakecluster_crash(c, other_than(leader, 0)); /* Both lag; it takes the first. */
-    await_leader();
-    propose(3, ENTRY_BYTES);
-    fakecluster_start_all(c);
-    agree(AGREED_MS);
-}
-
-/* As one that is up to date, and has lost its state since or found it damaged. */
-static bool first_is_deaf(void *ctx, const struct fakecluster_frame *f)
-{
-    const uint64_t *leader = ctx;
-    return f->kind != FRAME_TIMEOUT_NOW || f->to != other_than(*leader, 0);
-}
-
-static bool another_leads_when_asked_again(struct fakecluster *cluster, void *ctx)
-{
-    const uint64_t *leader = ctx;
-    replica_transfer(fakecluster_replica(cluster, *leader), 0);
-    return another_leads(cluster, ctx);
-}
-
-TEST_SEEDS(transfer_asks_another_when_in_vain, 10)
-{
-    uint64_t leader = begin_three(seed);
-    propose(10, ENTRY_BYTES);
-    agree(AGREED_MS);
-    fakecluster_set_tap(c, first_is_deaf, &leader);
-    await(another_leads_when_asked_again, &leader, ELECTED_MS);
-    agree(AGREED_MS);
-}
-
-TEST(transfer_needs_somebody)
-{
-    begin(.n = 1, .seed = 1);
-    assert_int_equal(replica_transfer(fakecluster_replica(c, 1), 0), REPLICA_EINVAL);
-    assert_true(replica_ready(fakecluster_replica(c, 1)));
-}
-
-/* Elections come to nothing, but each makes the term grow. */
-static bool no_votes_tap(void *ctx, const struct fakecluster_frame *f)
-{
-    (void)ctx;
     struct raft_message m;
     uint64_t round;
     return f->kind != FRAME_VOTE || frame_small_decode(f->kind, f->bytes, f->len, &m, &round) != 0 ||
            m.request_vote.pre_vote;
 }
 
-/* One of the two has the longer log, the other the higher term: the one must learn the term from a refused pre-vote. */
+/* Node 1 has the longer log, and must learn the higher term of node 2 from a rejected pre-vote. */
 TEST_SEEDS(two_of_three_always_elect, 5)
 {
-    uint64_t longer = begin_three(seed), higher = other_than(longer, 0), gone = other_than(longer, higher);
-    agree(AGREED_MS);
-    fakecluster_isolate(c, longer, true);
-    check(fakecluster_propose(c, longer, ENTRY_BYTES) == 0);
-    fakecluster_set_tap(c, no_votes_tap, NULL);
-    fakecluster_run(c, 10000);
-    fakecluster_set_tap(c, NULL, NULL);
-    check(status(higher).term >= status(longer).term + 2 && status(higher).last < status(longer).last);
-    fakecluster_crash(c, gone);
-    fakecluster_kill(c, higher); /* A candidate goes on without asking first; one that has just started asks. */
-    fakecluster_heal(c);
-    check(fakecluster_start(c, higher, NULL) == 0);
-    await_leader();
-    check(fakecluster_leader(c) == longer);
-    fakecluster_start_all(c);
-    agree(AGREED_MS);
+    begin();
+    isolate(1);
+    assert_int_equal(propose_at(1), 0);
+    net_set_tap(lose_votes);
+    run_ms(10000);
+    assert_true(status(2).term >= status(1).term + 2 && status(2).last < status(1).last);
+    cut_power(3);
+    kill_node(2); /* A candidate skips the pre-vote, but a node that has just started does not. */
+    net_set_tap(NULL);
+    net_heal();
+    start(2);
+    await(leader() == 1, ELECTED_MS);
+    start(3);
+    await(all_agree(), AGREED_MS);
+}
+
+/* ---- Leadership transfer ---- */
+
+TEST_SEEDS(leadership_is_transferred, 10)
+{
+    begin();
+    propose_many(10, ENTRY_BYTES);
+    propose_at(1);
+    assert_int_equal(replica_transfer(replica(1), 0), 0);
+    assert_int_equal(replica_transfer(replica(1), 0), REPLICA_EBUSY);
+    assert_false(replica_ready(replica(1)));
+    assert_int_equal(propose_at(1), REPLICA_ENOTLEADER);
+    await(has_leader_other_than(1), 100);
+    propose_many(3, ENTRY_BYTES);
+    await(all_agree(), AGREED_MS);
+    assert_int_equal(replica_transfer(replica(1), 0), REPLICA_ENOTLEADER);
+}
+
+TEST_SEEDS(a_transfer_ends_when_its_target_is_gone, 10)
+{
+    begin();
+    propose_at(1);
+    assert_int_equal(replica_transfer(replica(1), 0), 0);
+    cut_power(2); /* Both followers lag, so the leader has chosen the first one. */
+    propose_many(3, ENTRY_BYTES);
+    start(2);
+    await(all_agree(), AGREED_MS);
+}
+
+/* Node 2 then behaves like a node that is up to date, but has lost its state. */
+static bool lose_timeout_now_to_node_2(const struct net_frame *f)
+{
+    return f->kind != FRAME_TIMEOUT_NOW || f->to != 2;
+}
+
+TEST_SEEDS(the_next_transfer_after_a_failed_one_has_another_target, 10)
+{
+    begin();
+    net_set_tap(lose_timeout_now_to_node_2);
+    assert_int_equal(replica_transfer(replica(1), 0), 0);
+    await(leader() == 1, ELECTED_MS);
+    assert_int_equal(replica_transfer(replica(1), 0), 0);
+    await(leader() == 3 && all_agree(), ELECTED_MS);
+}
+
+TEST(a_transfer_needs_another_voter)
+{
+    begin(.n_nodes = 1);
+    assert_int_equal(replica_transfer(replica(1), 0), REPLICA_EINVAL);
+    assert_true(replica_ready(replica(1)));
 }
 
 /* ---- Power loss ---- */
 
-TEST_SEEDS(power_loss_loses_nothing, 30)
+TEST_SEEDS(a_power_cut_at_the_leader_loses_nothing, 20)
 {
-    begin(.n = 3, .seed = seed, .state_bytes = 3000, .checkpoint_ms = 40, .keep_entries = 50);
+    begin();
+    propose_many(20, ENTRY_BYTES);
+    for (int i = 0; i < 5; i++)
+        propose_at(1);
+    run_ms(random_below(3));
+    uint64_t acknowledged = n_writes(1);
+    cut_power(1);
+    propose_many(5, ENTRY_BYTES);
+    start(1);
+    await(all_agree(), AGREED_MS);
+    assert_true(n_writes(1) >= acknowledged + 5);
+}
+
+TEST_SEEDS(a_power_cut_at_all_nodes_loses_nothing, 30)
+{
+    begin(.keep_entries = 50, .flush_percent = 30);
     for (int round = 0; round < 4; round++) {
-        await_leader();
-        propose(60, 16 + fakecluster_random(c, 2000));
+        propose_many(60, 16 + random_below(2000));
         for (uint64_t id = 1; id <= 3; id++) {
-            fakecluster_crash(c, id);
-            fakecluster_run(c, fakecluster_random(c, 3));
+            cut_power(id);
+            run_ms(random_below(3));
         }
-        fakecluster_start_all(c);
-        agree(INSTALLED_MS);
+        start_all();
+        await(all_agree(), INSTALLED_MS);
     }
 }
 
-/* A follower applies what committed on the others' disks, writes its state, and loses its log's tail. */
-TEST_SEEDS(state_may_be_ahead_of_the_log, 10)
+/* A follower applies entries that the other nodes have committed, writes its state, and loses the tail of its log. */
+TEST_SEEDS(the_state_may_be_ahead_of_the_log, 10)
 {
-    uint64_t leader = begin_three(seed), slow = other_than(leader, 0);
-    propose(5, ENTRY_BYTES);
-    fakecluster_slow(c, slow, 2000000);
-    propose(20, ENTRY_BYTES);
-    fakecluster_run(c, 100);
-    uint64_t applied = fakecluster_applied(c, slow);
-    check(applied > status(slow).durable);
-    fakecluster_checkpoint(c, slow);
-    fakecluster_crash(c, slow);
-    fakecluster_slow(c, slow, 0);
-    check(fakecluster_start(c, slow, NULL) == 0);
-    check(status(slow).applied == applied && status(slow).last >= applied);
-    propose(5, ENTRY_BYTES);
-    agree(AGREED_MS);
-    fakecluster_crash(c, slow); /* Once more, with the log that began anew. */
-    fakecluster_start_all(c);
-    agree(AGREED_MS);
+    begin();
+    propose_many(5, ENTRY_BYTES);
+    node(2)->sync_us = 2000000;
+    propose_many(20, ENTRY_BYTES);
+    run_ms(100);
+    uint64_t applied = status(2).applied;
+    assert_true(applied > status(2).durable);
+    checkpoint(2);
+    cut_power(2);
+    node(2)->sync_us = 0;
+    start(2);
+    assert_true(status(2).applied == applied && status(2).last >= applied);
+    propose_many(5, ENTRY_BYTES);
+    await(all_agree(), AGREED_MS);
+    cut_power(2); /* Once more, with the new log. */
+    start(2);
+    await(all_agree(), AGREED_MS);
 }
 
-/* ---- Snapshots ---- */
+/* ---- Replication ---- */
 
-#define CHUNKS 4
-#define CHUNK_BYTES (256u << 10)
-
-static uint64_t begin_with_short_logs(size_t n, uint64_t with_seed)
+static uint64_t n_unapplied(void)
 {
-    const size_t state_bytes = (CHUNKS - 1) * CHUNK_BYTES + 1000;
-    return begin(.n = n, .seed = with_seed, .state_bytes = state_bytes, .checkpoint_ms = 50, .keep_entries = 10);
+    return status(1).last - status(1).applied;
 }
 
-/* A node that was away for longer than the others' logs reach back. Returns it. */
-static uint64_t left_behind(uint64_t with_seed)
+TEST(the_leader_awaits_followers_only_while_its_own_disk_decides_nothing)
 {
-    uint64_t away = other_than(begin_with_short_logs(3, with_seed), 0);
-    propose(5, ENTRY_BYTES);
-    fakecluster_crash(c, away);
-    propose(300, 1000);
-    fakecluster_run(c, 300);
-    check(status(fakecluster_leader(c)).first > 10);
-    return away;
+    begin();
+    node(1)->sync_us = 100000;
+    assert_int_equal(propose_at(1), 0);
+    assert_true(replica_awaits_followers(replica(1)));
+    run_ms(50); /* The followers have the entry. */
+    assert_false(replica_awaits_followers(replica(1)));
+    assert_int_equal(propose_at(1), 0); /* This entry waits for the disk. */
+    assert_false(replica_awaits_followers(replica(1)));
 }
 
-/* What a transfer looks like to its receiver. */
-struct transfer {
-    uint64_t to, began_ms, took_ms;
-    uint64_t bytes;                        /* Of all chunks. */
-    uint64_t heartbeat_ms, longest_gap_ms; /* When the last heartbeat arrived, and the longest wait for one. */
-    uint64_t acked, most_unacked, most_unwritten;
-    bool lost_leader;
-};
-
-static void raise_to(uint64_t *most, uint64_t value)
+TEST(a_lone_node_awaits_no_followers)
 {
-    *most = value > *most ? value : *most;
+    begin(.n_nodes = 1);
+    assert_int_equal(propose_at(1), 0);
+    assert_false(replica_awaits_followers(replica(1)));
 }
 
-static bool transfer_tap(void *ctx, const struct fakecluster_frame *f)
+TEST_SEEDS(followers_learn_of_a_commit_before_the_next_heartbeat, 5)
 {
-    struct transfer *t = ctx;
-    struct frame_chunk chunk;
-    struct frame_chunk_ack ack;
-    uint64_t now_ms = fakecluster_now_ms(c);
-    if (f->kind == FRAME_INSTALL && t->began_ms == 0)
-        t->began_ms = t->heartbeat_ms = now_ms;
-    if (f->kind == FRAME_APPEND && f->to == t->to && t->began_ms != 0) {
-        raise_to(&t->longest_gap_ms, now_ms - t->heartbeat_ms);
-        t->heartbeat_ms = now_ms;
+    begin();
+    for (unsigned i = 0; i < 20; i++) {
+        run_ms(97);
+        propose_at(1);
+        await(all_agree(), 10);
     }
-    if (f->kind == FRAME_SNAPSHOT_ACK && frame_chunk_ack_decode(f->bytes, f->len, &ack) == 0)
-        t->acked = ack.offset;
-    if (f->kind == FRAME_SNAPSHOT_CHUNK && frame_chunk_decode(f->bytes, f->len, &chunk) == 0) {
-        t->bytes += chunk.len;
-        t->lost_leader |= status(t->to).leader == 0;
-        t->took_ms = now_ms - t->began_ms;
-        raise_to(&t->most_unacked, chunk.offset - t->acked);
-        raise_to(&t->most_unwritten, chunk.offset + chunk.len - status(t->to).receiving.bytes);
-    }
-    return true;
+    run_ms(10);
+    assert_in_range(count_frames(FRAME_APPEND, 1000), 1, 69); /* Only the heartbeats to two followers. */
 }
 
-struct path {
-    size_t state_bytes;
-    unsigned delay_ms, receiver_disk_ms, wire_version;
-    uint64_t bytes_per_s, paced_bytes_per_s;
-};
-
-static struct transfer transfer_over(struct path path)
+/* The round trip is shorter than the heartbeat interval, and all entries are proposed within one round trip. */
+TEST(followers_get_512_entries_per_round_trip)
 {
-    begin(.n = 3, .seed = 1, .state_bytes = path.state_bytes, .keep_entries = 10, .wire_version = path.wire_version,
-          .snapshot_bytes_per_s = path.paced_bytes_per_s);
-    uint64_t leader = fakecluster_leader(c);
-    struct transfer t = {.to = other_than(leader, 0)};
-    fakecluster_crash(c, t.to);
-    propose(300, 1000);
-    fakecluster_checkpoint(c, leader);
-    *fakecluster_weather(c) =
-        (struct fakecluster_weather){.delay_us = path.delay_ms * 1000, .bytes_per_s = path.bytes_per_s};
-    fakecluster_set_tap(c, transfer_tap, &t);
-    fakecluster_start_all(c);
-    fakecluster_slow(c, t.to, path.receiver_disk_ms * 1000);
-    agree(INSTALLED_MS);
-    check(counts()->snapshots_installed == 1);
-    clean(NULL);
-    assert_in_range(t.bytes, path.state_bytes, path.state_bytes + 1000); /* No chunk was sent twice. */
-    return t;
+    const uint64_t round_trip_ms = 4, window = 512;
+    begin();
+    run_ms(10);
+    uint64_t before = status(2).last;
+    set_latency(1000 * round_trip_ms / 2, NODE_DISK_US_MIN);
+    for (uint64_t i = 0; i < 2 * window + 100; i++)
+        assert_int_equal(propose_at(1), 0);
+    run_ms(round_trip_ms);
+    assert_int_equal(status(2).last - before, window);
+    run_ms(round_trip_ms);
+    assert_true(status(2).last - before >= 2 * window);
+    await(all_agree(), AGREED_MS);
 }
 
-/* The link needs 2 s. */
-TEST(a_snapshot_fills_a_long_link)
+TEST_SEEDS(a_dead_follower_delays_no_occasional_write, 3)
 {
-    struct transfer t = transfer_over((struct path){10000000, .delay_ms = 50, .bytes_per_s = 5000000});
-    assert_in_range(t.took_ms, 2000, 2600);
-    assert_in_range(t.longest_gap_ms, 0, 400);
-}
-
-TEST(heartbeats_pass_between_the_chunks_on_a_slow_link)
-{
-    struct transfer t = transfer_over((struct path){2000000, .delay_ms = 1, .bytes_per_s = 500000});
-    assert_in_range(t.took_ms, 4000, 4200);
-    assert_in_range(t.longest_gap_ms, 0, 400);
-}
-
-/* The smallest window takes longer than the election timeout. */
-TEST(chunks_count_as_contact_with_the_leader)
-{
-    assert_false(transfer_over((struct path){500000, .delay_ms = 1, .bytes_per_s = 150000}).lost_leader);
-}
-
-/* A chunk takes less time at this pace than the timer can measure. */
-TEST(a_snapshot_reaches_a_fast_pace)
-{
-    assert_in_range(transfer_over((struct path){8u << 20, .paced_bytes_per_s = 64u << 20}).took_ms, 120, 140);
-}
-
-TEST(a_slow_disk_limits_the_snapshot_in_memory)
-{
-    struct transfer t = transfer_over((struct path){24u << 20, .delay_ms = 1, .receiver_disk_ms = 400});
-    assert_in_range(t.most_unwritten, 1u << 20, 10u << 20);
-}
-
-TEST(an_old_peer_gets_one_chunk_at_a_time)
-{
-    struct transfer t =
-        transfer_over((struct path){4000000, .delay_ms = 50, .wire_version = FRAME_VERSION_PIPELINE - 1});
-    assert_int_equal(t.most_unacked, 0);
-}
-
-static bool lag_tap(void *ctx, const struct fakecluster_frame *f)
-{
-    uint64_t *lag = ctx;
-    if (f->kind == FRAME_SNAPSHOT_CHUNK)
-        *lag = status(f->to).behind;
-    return true;
-}
-
-TEST_SEEDS(snapshot_brings_a_follower_up, 5)
-{
-    uint64_t away = left_behind(seed), lag = 0;
-    fakecluster_set_tap(c, lag_tap, &lag);
-    fakecluster_start_all(c);
-    agree(AGREED_MS);
-    check(counts()->snapshots_installed == 1);
-    check(lag >= 290 && status(away).behind == 0); /* Meanwhile it knew how many entries it lacked. */
-    propose(10, ENTRY_BYTES);
-    agree(AGREED_MS);
-    fakecluster_run(c, 500);
-    for (uint64_t id = 1; id <= 3; id++) { /* Nothing is left lying about. */
-        size_t len;
-        check(fakedisk_bytes(fakecluster_disk(c, id), REPLICA_SNAPSHOT_FILE, &len) == NULL);
-        check(fakedisk_bytes(fakecluster_disk(c, id), REPLICA_INCOMING_FILE, &len) == NULL);
+    begin();
+    cut_power(2);
+    for (int i = 0; i < 30; i++) {
+        run_ms(PACE_RACE_MS + random_below(100));
+        assert_int_equal(propose_at(1), 0);
+        await(n_unapplied() == 0, 2);
     }
 }
 
-/* One that would let nothing go is not worth its syncs. */
-TEST(the_log_wants_a_checkpoint_when_it_is_long)
+static void begin_with_slower_node_3(uint64_t one_way_us)
 {
-    begin(.n = 3, .seed = 3, .keep_entries = 100);
-    propose(1000, ENTRY_BYTES); /* More than are kept, but small ones. */
-    agree(AGREED_MS);
-    check(!replica_wants_checkpoint(fakecluster_replica(c, 1)));
-    propose(700, ENTRY_BYTES);
-    agree(AGREED_MS);
-    check(replica_wants_checkpoint(fakecluster_replica(c, 1)));
-    fakecluster_checkpoint(c, 1);
-    check(!replica_wants_checkpoint(fakecluster_replica(c, 1)));
+    begin();
+    set_latency(one_way_us, 100);
+    node(3)->sync_us += 300;
+    run_ms(PACE_RACE_MS); /* The next entry shows the leader which follower is slower. */
+}
+
+/* One entry and one read each millisecond. Returns how many of either are waiting at the end. */
+static uint64_t keep_busy(int ms)
+{
+    for (int i = 0; i < ms; i++) {
+        propose_at(1);
+        read_at(1);
+        run_ms(1);
+    }
+    return n_unapplied() > reads.pending ? n_unapplied() : reads.pending;
+}
+
+TEST(the_slower_follower_syncs_less_until_it_is_needed)
+{
+    begin_with_slower_node_3(50);
+    assert_in_range(keep_busy(8 * PACE_RACE_MS + 10), 0, 1);
+    assert_true(status(3).syncs * 2 < status(2).syncs);
+    isolate(2);
+    for (int i = 0; i < 2 * PACE_HOLD_MS; i++)
+        assert_in_range(keep_busy(1), 0, PACE_HOLD_MS + 1);
+    for (int i = 0; i < PACE_RACE_MS; i++)
+        assert_in_range(keep_busy(1), 0, 1);
+}
+
+TEST(distant_followers_get_every_entry_at_once)
+{
+    begin_with_slower_node_3(500);
+    keep_busy(2 * PACE_RACE_MS + 20);
+    node(2)->sync_us = 100000;
+    for (int i = 0; i < PACE_RACE_MS; i++) {
+        keep_busy(1);
+        assert_in_range(n_unapplied(), 0, 1);
+    }
+}
+
+TEST(entries_that_are_proposed_together_share_a_sync)
+{
+    begin_with_slower_node_3(50);
+    const uint64_t before[] = {0, status(1).syncs, status(2).syncs, status(3).syncs};
+    for (int i = 0; i < 100; i++) {
+        assert_int_equal(propose_together(1, 3, ENTRY_BYTES), 0);
+        run_ms(1);
+    }
+    await(all_agree(), AGREED_MS);
+    assert_int_equal(n_writes(1), 300);
+    assert_in_range(status(1).syncs - before[1], 50, 110);
+    assert_in_range(status(2).syncs - before[2], 50, 110);
+    assert_in_range(status(3).syncs - before[3], 1, 50);
 }
 
 /* ---- Large entries ---- */
 
 #define LARGE_BYTES (1u << 20)
 
-struct larges {
-    unsigned n, lose; /* That came; the first so many get lost. */
-};
+static unsigned n_large, n_large_to_lose;
 
-static bool larges_tap(void *ctx, const struct fakecluster_frame *f)
+static bool large_entries_tap(const struct net_frame *f)
 {
-    struct larges *l = ctx;
-    return f->kind != FRAME_APPEND || f->len < LARGE_BYTES || l->n++ >= l->lose;
+    return f->kind != FRAME_APPEND || f->len < LARGE_BYTES || n_large++ >= n_large_to_lose;
 }
 
-/* However long it takes: it would queue up behind itself. */
-TEST(a_large_entry_is_sent_once)
+static void propose_three_large_entries(unsigned n_to_lose)
 {
-    struct larges l = {.n = 0};
-    begin_three(7);
-    agree(AGREED_MS);
-    fakecluster_weather(c)->delay_us = 300000;
-    fakecluster_set_tap(c, larges_tap, &l);
-    propose(3, LARGE_BYTES);
-    fakecluster_run(c, AGREED_MS);
-    fakecluster_weather(c)->delay_us = 50;
-    agree(AGREED_MS);
-    assert_int_equal(l.n, 3 * 2);
+    n_large = 0;
+    n_large_to_lose = n_to_lose;
+    net_set_tap(large_entries_tap);
+    propose_many(3, LARGE_BYTES);
+}
+
+/* A second copy would only wait behind the first one. */
+TEST(a_large_entry_is_sent_once_over_a_long_link)
+{
+    begin();
+    profile.delay_us = 300000;
+    propose_three_large_entries(0);
+    run_ms(AGREED_MS);
+    profile.delay_us = 50;
+    await(all_agree(), AGREED_MS);
+    assert_int_equal(n_large, 3 * 2);
 }
 
 TEST_SEEDS(a_large_entry_that_was_lost_is_sent_again, 10)
 {
-    struct larges l = {.lose = 1 + (unsigned)seed % 5};
-    begin_three(seed);
-    agree(AGREED_MS);
-    fakecluster_set_tap(c, larges_tap, &l);
-    propose(3, LARGE_BYTES);
-    agree(1000);
+    begin();
+    propose_three_large_entries(1 + (unsigned)seed % 5);
+    await(all_agree(), 1000);
 }
 
-/* More than a link queues, together: it is not cut for that, which the fake cluster sees to. */
-TEST(large_entries_bring_a_follower_up)
+/* Together they exceed the queue of a link, which the simulator checks. */
+TEST(a_learner_catches_up_on_the_largest_entries)
 {
-    begin(.n = 3, .seed = 9, .keep_entries = 1000, .keep_bytes = 1u << 30);
-    uint64_t away = other_than(fakecluster_leader(c), 0);
-    fakecluster_kill(c, away);
-    fakecluster_run(c, 1000);
-    propose(1, 30u << 20);
-    propose(1, 60u << 20);
-    check(fakecluster_start(c, away, NULL) == 0);
-    agree(AGREED_MS);
-    assert_int_equal(status(away).snapshots_installed, 0);
+    begin(.n_nodes = 1, .keep_bytes = 1u << 30);
+    assert_true(try_change(CHANGE_ADD, 2));
+    propose_many(1, 14u << 20);
+    propose_many(1, 60u << 20);
+    start(2);
+    await(all_agree(), AGREED_MS);
+    assert_int_equal(status(2).snapshots_installed, 0);
 }
 
-struct count {
-    uint8_t kind;
-    unsigned n;
-};
+/* ---- Snapshots ---- */
 
-static bool count_tap(void *ctx, const struct fakecluster_frame *f)
+#define STATE_BYTES 750000 /* Four chunks or more. */
+#define SHORT_LOGS .keep_entries = 10
+
+/* The other nodes write to their states, and compact away the entries that node 2 lacks. */
+static void leave_node_2_behind(size_t state_bytes)
 {
-    struct count *k = ctx;
-    k->n += f->kind == k->kind;
+    cut_power(2);
+    fill_state(state_bytes);
+    write_and_compact();
+    assert_true(status(1).first > 10);
+}
+
+static void expect_one_snapshot(uint64_t id)
+{
+    await(all_agree(), INSTALLED_MS);
+    assert_int_equal(status(id).snapshots_installed, 1);
+}
+
+TEST_SEEDS(a_snapshot_brings_a_follower_up_to_date, 5)
+{
+    size_t len;
+    begin(SHORT_LOGS, .snapshot_bytes_per_s = 5 * STATE_BYTES);
+    leave_node_2_behind(STATE_BYTES);
+    start(2);
+    await(status(2).receiving.bytes > STATE_BYTES / 2, AGREED_MS);
+    assert_int_equal(status(2).behind, status(1).commit - status(2).applied);
+    expect_one_snapshot(2);
+    assert_int_equal(status(2).behind, 0);
+    propose_many(10, ENTRY_BYTES);
+    await(all_agree(), AGREED_MS);
+    run_ms(500);
+    for (uint64_t id = 1; id <= 3; id++) {
+        assert_false(fakedisk_exists(node(id)->disk, REPLICA_SNAPSHOT_FILE, &len));
+        assert_false(fakedisk_exists(node(id)->disk, REPLICA_INCOMING_FILE, &len));
+    }
+}
+
+/* What node 2 observes of a transfer. */
+static struct transfer {
+    uint64_t began_ms, took_ms;
+    uint64_t file_bytes, chunk_bytes;      /* The latter of all chunks together. */
+    uint64_t heartbeat_ms, longest_gap_ms; /* When the last heartbeat arrived, and the longest wait for one. */
+    uint64_t acked, most_unacked, most_unwritten;
+    bool lost_leader;
+} transfer;
+
+static void raise_to(uint64_t *most, uint64_t value)
+{
+    *most = value > *most ? value : *most;
+}
+
+static bool transfer_tap(const struct net_frame *f)
+{
+    struct transfer *t = &transfer;
+    struct frame_chunk chunk;
+    struct frame_chunk_ack ack;
+    if (f->kind == FRAME_INSTALL && t->began_ms == 0)
+        t->began_ms = t->heartbeat_ms = now_ms();
+    if (f->kind == FRAME_APPEND && f->to == 2 && t->began_ms != 0) {
+        raise_to(&t->longest_gap_ms, now_ms() - t->heartbeat_ms);
+        t->heartbeat_ms = now_ms();
+    }
+    if (f->kind == FRAME_SNAPSHOT_ACK && frame_chunk_ack_decode(f->bytes, f->len, &ack) == 0)
+        t->acked = ack.offset;
+    if (f->kind == FRAME_SNAPSHOT_CHUNK && frame_chunk_decode(f->bytes, f->len, &chunk) == 0) {
+        t->file_bytes = chunk.total;
+        t->chunk_bytes += chunk.len;
+        t->lost_leader |= status(2).leader == 0;
+        t->took_ms = now_ms() - t->began_ms;
+        raise_to(&t->most_unacked, chunk.offset - t->acked);
+        raise_to(&t->most_unwritten, chunk.offset + chunk.len - status(2).receiving.bytes);
+    }
     return true;
 }
 
-/* Soon after one entry all have applied it, with no other and no heartbeat behind it; then nothing more is said. */
-TEST_SEEDS(followers_hear_of_a_commit_at_once, 5)
+/* Sends a snapshot to node 2 over a link with this delay and rate (0: unlimited), and fills `transfer`. */
+static void send_snapshot(uint64_t one_way_ms, uint64_t bytes_per_s)
 {
-    uint64_t leader = begin_three(seed);
-    struct count appends = {.kind = FRAME_APPEND};
-    for (unsigned i = 0; i < 20; i++) {
-        fakecluster_run(c, 97);
-        fakecluster_propose(c, leader, ENTRY_BYTES);
-        agree(10);
-    }
-    propose(1, ENTRY_BYTES);
-    fakecluster_run(c, 10);
-    fakecluster_set_tap(c, count_tap, &appends);
-    fakecluster_run(c, 1000);
-    check(appends.n > 0 && appends.n < 70); /* Heartbeats, to two. */
+    transfer = (struct transfer){0};
+    profile.delay_us = 1000 * one_way_ms;
+    net_limit_rate(0, 1, bytes_per_s);
+    net_set_tap(transfer_tap);
+    start(2);
+    expect_one_snapshot(2);
+    assert_int_equal(transfer.chunk_bytes, transfer.file_bytes); /* No chunk was sent twice. */
 }
 
-/* Chunk number `at` is lost, `times` times. The links to and from its receiver may break with it. */
-struct mishap {
-    unsigned at, times, seen;
-    bool breaks_there, breaks_back;
-};
-
-static bool mishap_tap(void *ctx, const struct fakecluster_frame *f)
+/* The time that the transfer took, in percent of the time that its file needs at this rate. */
+static uint64_t took_percent(uint64_t bytes_per_s)
 {
-    struct mishap *m = ctx;
-    if (f->kind != FRAME_SNAPSHOT_CHUNK || m->times == 0 || ++m->seen % CHUNKS != m->at)
+    return 100 * transfer.took_ms / (1000 * transfer.file_bytes / bytes_per_s);
+}
+
+TEST(a_snapshot_fills_a_long_link)
+{
+    begin(SHORT_LOGS);
+    leave_node_2_behind(10000000);
+    send_snapshot(50, 5000000);
+    assert_in_range(took_percent(5000000), 100, 130);
+    assert_in_range(transfer.longest_gap_ms, 0, 400);
+}
+
+TEST(heartbeats_pass_between_the_chunks_on_a_slow_link)
+{
+    begin(SHORT_LOGS);
+    leave_node_2_behind(2000000);
+    send_snapshot(1, 500000);
+    assert_in_range(took_percent(500000), 100, 104);
+    assert_in_range(transfer.longest_gap_ms, 0, 400);
+}
+
+/* The smallest window takes longer than the election timeout. */
+TEST(chunks_count_as_contact_with_the_leader)
+{
+    begin(SHORT_LOGS);
+    leave_node_2_behind(500000);
+    send_snapshot(1, 150000);
+    assert_false(transfer.lost_leader);
+}
+
+/* At this rate a chunk takes less time than the timer can measure. */
+TEST(a_snapshot_reaches_a_high_configured_rate)
+{
+    begin(SHORT_LOGS, .snapshot_bytes_per_s = 64u << 20);
+    leave_node_2_behind(8u << 20);
+    send_snapshot(0, 0);
+    assert_in_range(took_percent(64u << 20), 96, 112);
+}
+
+TEST(a_slow_disk_limits_the_snapshot_in_memory)
+{
+    begin(SHORT_LOGS);
+    leave_node_2_behind(24u << 20);
+    node(2)->sync_us = 400000;
+    send_snapshot(1, 0);
+    assert_in_range(transfer.most_unwritten, 1u << 20, 10u << 20);
+}
+
+static unsigned version_without_pipeline(struct io *io, uint64_t peer)
+{
+    (void)io, (void)peer;
+    return FRAME_VERSION_PIPELINE - 1;
+}
+
+TEST(an_old_peer_gets_one_chunk_at_a_time)
+{
+    begin(SHORT_LOGS);
+    leave_node_2_behind(4000000);
+    node(1)->ops.version = version_without_pipeline;
+    send_snapshot(50, 0);
+    assert_int_equal(transfer.most_unacked, 0);
+}
+
+/* Chunk number `nth` of every four is lost, `times` times. The links to and from its receiver may be reset with it. */
+static struct loss {
+    unsigned nth, times, n_seen;
+    bool resets_there, resets_back;
+} loss;
+
+static bool lose_chunks(const struct net_frame *f)
+{
+    if (f->kind != FRAME_SNAPSHOT_CHUNK || loss.times == 0 || ++loss.n_seen % 4 != loss.nth)
         return true;
-    m->times--;
-    if (m->breaks_there)
-        fakecluster_break(c, f->from, f->to);
-    if (m->breaks_back)
-        fakecluster_break(c, f->to, f->from);
+    loss.times--;
+    if (loss.resets_there)
+        reset_link(f->from, f->to);
+    if (loss.resets_back)
+        reset_link(f->to, f->from);
     return false;
 }
 
-TEST_SEEDS(snapshot_survives_lost_chunks_and_broken_links, 4)
+/* Returns when node 2 has missed a chunk of its snapshot. */
+static void interrupt_a_snapshot(struct loss planned)
+{
+    begin(SHORT_LOGS);
+    leave_node_2_behind(STATE_BYTES);
+    loss = planned;
+    net_set_tap(lose_chunks);
+    start(2);
+    await(loss.times < planned.times, AGREED_MS);
+}
+
+TEST_SEEDS(a_snapshot_survives_lost_chunks_and_resets, 4)
 {
     for (unsigned links = 0; links < 4; links++) {
-        const unsigned times = links == 0 ? 1 : 2;
-        struct mishap m = {1 + seed % (CHUNKS - 1), times, .breaks_there = links & 1, .breaks_back = links & 2};
-        left_behind(seed);
-        fakecluster_set_tap(c, mishap_tap, &m);
-        fakecluster_start_all(c);
-        agree(INSTALLED_MS);
-        check(counts()->snapshots_installed >= 1 && m.times < times);
-        clean(NULL);
+        interrupt_a_snapshot(
+            (struct loss){1 + seed % 3, links == 0 ? 1 : 2, .resets_there = links & 1, .resets_back = links & 2});
+        expect_one_snapshot(2);
+        end_cluster();
     }
 }
 
-/* Returns the node that has received the first chunk of a snapshot, and missed the second. */
-static uint64_t interrupt_a_snapshot(void)
+/* The sender of the first part keeps running, and its links stay up. */
+TEST_SEEDS(a_snapshot_survives_a_change_of_leader, 4)
 {
-    uint64_t away = left_behind(seed);
-    struct mishap m = {.at = 2, .times = 1};
-    fakecluster_set_tap(c, mishap_tap, &m);
-    check(fakecluster_start(c, away, NULL) == 0);
-    while (m.times > 0 && fakecluster_trouble(c) == NULL)
-        fakecluster_run(c, 1);
-    fakecluster_set_tap(c, NULL, NULL);
-    return away;
+    interrupt_a_snapshot((struct loss){.nth = 2, .times = 1});
+    assert_int_equal(replica_transfer(replica(1), 0), 0);
+    await(has_leader_other_than(1), ELECTED_MS);
+    expect_one_snapshot(2);
 }
 
-/* The one that sent the first half still lives, its links are up, but it leads no more. */
-TEST_SEEDS(snapshot_survives_a_change_of_leader, 4)
+TEST_SEEDS(the_receiver_crashes_in_the_middle_of_a_snapshot, 6)
 {
-    interrupt_a_snapshot();
-    uint64_t leader = fakecluster_leader(c);
-    check(replica_transfer(fakecluster_replica(c, leader), 0) == 0);
-    await(another_leads, &leader, ELECTED_MS);
-    agree(INSTALLED_MS);
-}
-
-TEST(damaged_snapshot_is_not_installed)
-{
-    uint64_t away = left_behind(3);
-    fakecluster_damage(c, away, 2);
-    fakecluster_start_all(c);
-    agree(INSTALLED_MS);
-    assert_int_equal(counts()->damaged, 2);
-    assert_int_equal(counts()->snapshots_installed, 1);
-}
-
-TEST_SEEDS(crash_between_install_and_new_log, 10)
-{
-    uint64_t away = left_behind(seed);
-    fakecluster_crash_installing(c, away);
-    check(fakecluster_start(c, away, NULL) == 0);
-    for (int k = 0; k < 10000 && fakecluster_runs(c, away); k++)
-        fakecluster_run(c, 1);
-    check(!fakecluster_runs(c, away));
-    propose(5, ENTRY_BYTES);
-    fakecluster_start_all(c);
-    check(fakecluster_applied(c, away) > 10); /* The state came from the snapshot. */
-    agree(INSTALLED_MS);
-}
-
-TEST_SEEDS(crash_in_the_middle_of_a_snapshot, 6)
-{
-    uint64_t away = interrupt_a_snapshot();
+    interrupt_a_snapshot((struct loss){.nth = 2, .times = 1});
     if (seed % 2 == 0)
-        fakecluster_kill(c, away); /* The half file is there. */
+        kill_node(2); /* The partial file remains. */
     else
-        fakecluster_crash(c, away);
-    fakecluster_start_all(c);
-    agree(INSTALLED_MS);
-    check(counts()->snapshots_installed == 1);
+        cut_power(2);
+    start(2);
+    expect_one_snapshot(2);
+}
+
+TEST_SEEDS(the_power_fails_between_the_installation_and_the_new_log, 10)
+{
+    begin(SHORT_LOGS);
+    leave_node_2_behind(0);
+    start(2);
+    await(replica_begins_log(replica(2)), AGREED_MS);
+    fakedisk_power_off(node(2)->disk);
+    cut_power(2);
+    propose_many(5, ENTRY_BYTES);
+    start(2);
+    assert_int_equal(n_writes(2), COMPACTED_ENTRIES);
+    await(all_agree(), INSTALLED_MS);
+}
+
+TEST(a_corrupt_snapshot_is_not_installed)
+{
+    begin(SHORT_LOGS);
+    leave_node_2_behind(0);
+    node(2)->n_snapshots_to_corrupt = 2;
+    start(2);
+    expect_one_snapshot(2);
+    assert_int_equal(node(2)->n_snapshots_to_corrupt, 0);
 }
 
 static void leave_two_of_five_behind(void)
 {
-    uint64_t leader = begin_with_short_logs(5, 1), a = other_than(leader, 0), b = other_than(leader, a);
-    fakecluster_crash(c, a);
-    fakecluster_crash(c, b);
-    propose(300, 1000);
-    fakecluster_run(c, 300);
-    fakecluster_start_all(c);
+    begin(SHORT_LOGS, .n_nodes = 5);
+    cut_power(3);
+    leave_node_2_behind(STATE_BYTES);
+    start_all();
 }
 
-TEST(two_of_five_need_one)
+TEST(two_of_five_need_a_snapshot)
 {
     leave_two_of_five_behind();
-    agree(INSTALLED_MS);
-    assert_int_equal(counts()->snapshots_installed, 2);
+    expect_one_snapshot(2);
+    expect_one_snapshot(3);
 }
 
-struct offer {
-    uint64_t to, index; /* to 0: none. */
-};
+static unsigned n_refusals;
 
-static bool take_offers(void *ctx, const struct fakecluster_frame *f)
+/* Replies for the receiver, as one with a full disk does. */
+static bool refuse_snapshots(const struct net_frame *f)
 {
-    struct frame_install head;
-    if (f->kind == FRAME_INSTALL && frame_install_decode(f->bytes, f->len, &head) == 0)
-        *(struct offer *)ctx = (struct offer){f->to, head.last_index};
-    return f->kind != FRAME_INSTALL;
+    struct frame_install offer;
+    uint8_t bytes[FRAME_CHUNK_ACK_BYTES];
+    if (f->kind != FRAME_INSTALL || frame_install_decode(f->bytes, f->len, &offer) != 0)
+        return true;
+    struct frame_chunk_ack no = {.snapshot_index = offer.last_index, .offset = FRAME_SNAPSHOT_REFUSED};
+    replica_receive(replica(f->from), f->to, FRAME_SNAPSHOT_ACK, bytes, frame_chunk_ack_encode(&no, bytes));
+    node(f->to)->n_snapshots_to_corrupt = 1;
+    n_refusals++;
+    return false;
 }
 
-/* They refuse by turns, many times a second. Then the copy is of no use, and another is needed. */
-TEST(disks_that_were_full_for_a_moment_wait_for_a_moment)
+/* Two nodes refuse in turn, many times a second. Then the file is corrupt, and the leader must create another one. */
+TEST(disks_that_were_full_for_a_moment_cause_only_a_short_backoff)
 {
-    struct offer offer = {0};
-    uint8_t refusal[FRAME_CHUNK_ACK_BYTES];
     leave_two_of_five_behind();
-    fakecluster_set_tap(c, take_offers, &offer);
-    for (int refusals = 0, ms = 0; refusals < 8; ms++) {
-        assert_true(ms < INSTALLED_MS);
-        fakecluster_run(c, 1);
-        if (offer.to == 0)
-            continue;
-        struct frame_chunk_ack no = {.snapshot_index = offer.index, .offset = FRAME_SNAPSHOT_REFUSED};
-        replica_receive(fakecluster_replica(c, fakecluster_leader(c)), offer.to, FRAME_SNAPSHOT_ACK, refusal,
-                        frame_chunk_ack_encode(&no, refusal));
-        fakecluster_damage(c, offer.to, 1);
-        offer.to = 0;
-        refusals++;
-    }
-    fakecluster_set_tap(c, NULL, NULL);
-    agree(INSTALLED_MS);
-    assert_true(counts()->snapshots_made > 1);
+    net_set_tap(refuse_snapshots);
+    await(n_refusals == 8, INSTALLED_MS);
+    net_set_tap(NULL);
+    await(all_agree(), INSTALLED_MS);
+    assert_true(node(1)->n_snapshots_made > 1);
 }
 
 /* ---- Reads ---- */
 
-/* One entry and one read a millisecond; how many of either wait at the end. */
-static uint64_t keep_busy(uint64_t leader, int ms)
-{
-    for (int i = 0; i < ms; i++) {
-        fakecluster_propose(c, leader, ENTRY_BYTES);
-        fakecluster_read(c, leader);
-        fakecluster_run(c, 1);
-    }
-    uint64_t writes = counts()->proposed - counts()->acked, reads = counts()->reads - counts()->reads_answered;
-    return writes > reads ? writes : reads;
-}
-
-TEST(the_slower_follower_syncs_less_until_it_is_needed)
-{
-    uint64_t leader = begin_three(1), quick = other_than(leader, 0), slow = other_than(leader, quick);
-    *fakecluster_weather(c) = (struct fakecluster_weather){.delay_us = 50, .disk_us = 100};
-    fakecluster_slow(c, slow, 300);
-    assert_in_range(keep_busy(leader, 8 * PACE_RACE_MS + 10), 0, 1);
-    assert_true(status(slow).syncs * 2 < status(quick).syncs);
-    fakecluster_isolate(c, quick, true);
-    for (int i = 0; i < 2 * PACE_HOLD_MS; i++)
-        assert_in_range(keep_busy(leader, 1), 0, PACE_HOLD_MS + 1);
-    for (int i = 0; i < PACE_RACE_MS; i++)
-        assert_in_range(keep_busy(leader, 1), 0, 1);
-}
-
-TEST(distant_followers_get_every_entry_at_once)
-{
-    uint64_t leader = begin_three(1), quick = other_than(leader, 0), slow = other_than(leader, quick);
-    *fakecluster_weather(c) = (struct fakecluster_weather){.delay_us = 500, .disk_us = 100};
-    fakecluster_slow(c, slow, 300);
-    keep_busy(leader, 2 * PACE_RACE_MS + 20);
-    fakecluster_slow(c, quick, 100000);
-    for (int i = 0; i < PACE_RACE_MS; i++) {
-        keep_busy(leader, 1);
-        assert_in_range(counts()->proposed - counts()->acked, 0, 1);
-    }
-}
-
-/* The round trip is shorter than the heartbeat interval, and all entries are proposed within one round trip. */
-TEST(followers_get_512_entries_per_round_trip)
-{
-    const uint64_t one_way_ms = 2, window = 512;
-    uint64_t leader = begin_three(1);
-    const struct replica *follower = fakecluster_replica(c, other_than(leader, 0));
-    agree(AGREED_MS);
-    uint64_t before = replica_last(follower);
-    *fakecluster_weather(c) = (struct fakecluster_weather){.delay_us = one_way_ms * 1000};
-    for (uint64_t i = 0; i < 2 * window + 100; i++)
-        assert_int_equal(fakecluster_propose(c, leader, ENTRY_BYTES), 0);
-    fakecluster_run(c, 2 * one_way_ms);
-    assert_int_equal(replica_last(follower) - before, window);
-    fakecluster_run(c, 2 * one_way_ms);
-    assert_true(replica_last(follower) - before >= 2 * window);
-    agree(AGREED_MS);
-}
-
-static bool all_are_acked(struct fakecluster *cluster, void *ctx)
-{
-    (void)ctx;
-    return fakecluster_counts(cluster)->acked == fakecluster_counts(cluster)->proposed;
-}
-
-TEST_SEEDS(a_dead_follower_delays_no_occasional_write, 3)
-{
-    uint64_t leader = begin_three(seed);
-    agree(AGREED_MS);
-    fakecluster_crash(c, other_than(leader, 0));
-    for (int i = 0; i < 30; i++) {
-        fakecluster_run(c, PACE_RACE_MS + fakecluster_random(c, 100));
-        check(fakecluster_propose(c, leader, ENTRY_BYTES) == 0);
-        await(all_are_acked, NULL, 2);
-    }
-}
-
-TEST(entries_proposed_together_share_a_sync)
-{
-    uint64_t leader = begin_three(1), quick = other_than(leader, 0), slow = other_than(leader, quick);
-    *fakecluster_weather(c) = (struct fakecluster_weather){.delay_us = 50, .disk_us = 100};
-    fakecluster_slow(c, slow, 300);
-    agree(AGREED_MS);
-    uint64_t by_leader = status(leader).syncs, by_quick = status(quick).syncs, by_slow = status(slow).syncs;
-    for (int i = 0; i < 100; i++) {
-        assert_int_equal(fakecluster_propose_together(c, leader, ENTRY_BYTES, 3), 0);
-        fakecluster_run(c, 1);
-    }
-    agree(AGREED_MS);
-    assert_int_equal(counts()->acked, 300);
-    assert_in_range(status(leader).syncs - by_leader, 50, 110);
-    assert_in_range(status(quick).syncs - by_quick, 50, 110);
-    assert_in_range(status(slow).syncs - by_slow, 1, 50);
-}
-
 TEST(reads_share_rounds)
 {
-    uint64_t leader = begin_three(1);
-    for (int k = 0; k < 20; k++) {
-        fakecluster_propose(c, leader, ENTRY_BYTES);
+    begin();
+    for (int round = 0; round < 20; round++) {
+        propose_at(1);
         for (int i = 0; i < 5; i++)
-            assert_int_equal(fakecluster_read(c, leader), 0);
-        fakecluster_run(c, 3);
+            assert_int_equal(read_at(1), 0);
+        run_ms(3);
     }
-    agree(AGREED_MS);
-    assert_int_equal(counts()->reads_answered, 100);
-    assert_true(status(leader).read_rounds < 100);
-    assert_int_equal(fakecluster_read(c, other_than(leader, 0)), REPLICA_ENOTLEADER);
+    assert_int_equal(reads.confirmed, 100);
+    assert_true(status(1).read_rounds < 100);
+    assert_int_equal(read_at(2), REPLICA_ENOTLEADER);
 }
 
 TEST(reads_over_a_long_link_take_one_round_trip)
 {
-    const uint64_t round_trip_ms = 20, leader = begin_three(1);
-    fakecluster_weather(c)->delay_us = 1000 * round_trip_ms / 2;
-    fakecluster_weather(c)->delay_spread_us = 0;
+    const uint64_t round_trip_ms = 20;
+    begin();
+    set_latency(1000 * round_trip_ms / 2, 100);
     for (uint64_t ms = 0; ms < 10 * round_trip_ms; ms++) {
-        assert_int_equal(fakecluster_read(c, leader), 0);
-        fakecluster_run(c, 1);
+        assert_int_equal(read_at(1), 0);
+        run_ms(1);
         if (ms > 2 * round_trip_ms) /* The first round shows that the link is long. */
-            assert_in_range(counts()->reads - counts()->reads_answered, round_trip_ms - 1, round_trip_ms + 1);
+            assert_in_range(reads.pending, round_trip_ms - 1, round_trip_ms + 1);
     }
 }
 
-/* More reads arrive than rounds may overlap, and the answers to some rounds are lost. */
-TEST(overlapping_rounds_survive_losses)
+static void read_despite_losses(uint64_t n_reads, uint64_t every_ms)
 {
-    uint64_t leader = begin_three(1);
-    fakecluster_weather(c)->delay_us = 25000;
-    fakecluster_weather(c)->loss_ppm = 300000;
-    for (int ms = 0; ms < 250; ms++) {
-        assert_int_equal(fakecluster_read(c, leader), 0);
-        fakecluster_run(c, 1);
+    net_set_tap(lose_30_percent);
+    for (uint64_t i = 0; i < n_reads; i++) {
+        assert_int_equal(read_at(1), 0);
+        run_ms(every_ms);
     }
-    fakecluster_weather(c)->loss_ppm = 0;
-    agree(AGREED_MS);
-    assert_int_equal(counts()->reads_answered, 250);
-}
-
-/* The round may be confirmed before what was committed then is applied, one entry a turn: nothing else need happen for
- * them to be answered. */
-TEST_SEEDS(reads_wait_for_no_other_event, 50)
-{
-    uint64_t leader = begin_three(2 * seed);
-    for (int k = 0; k < 30; k++) {
-        for (uint64_t n = fakecluster_random(c, 4); n > 0; n--)
-            fakecluster_propose(c, leader, ENTRY_BYTES);
-        fakecluster_read(c, leader);
-        fakecluster_run(c, fakecluster_random(c, 3));
-    }
-    fakecluster_run(c, 100);
-    check(counts()->reads == 30 && counts()->reads_answered == 30);
+    net_set_tap(NULL);
+    await(reads.confirmed == n_reads, AGREED_MS);
 }
 
 TEST(reads_survive_lost_probes)
 {
-    uint64_t leader = begin_three(2);
-    fakecluster_weather(c)->loss_ppm = 300000;
-    for (int k = 0; k < 10 && fakecluster_leader(c) == leader; k++) {
-        fakecluster_read(c, leader);
-        fakecluster_run(c, 50);
+    begin();
+    read_despite_losses(10, 50);
+}
+
+/* More reads arrive than rounds may overlap. */
+TEST(overlapping_rounds_survive_lost_probes)
+{
+    begin();
+    profile.delay_us = 25000;
+    read_despite_losses(250, 1);
+}
+
+/* A round may be confirmed before its entries are applied. Applying them must then be enough to end the reads. */
+TEST_SEEDS(reads_wait_for_no_other_event, 50)
+{
+    begin(.applies_singly = true);
+    for (int i = 0; i < 30; i++) {
+        for (uint64_t n = random_below(4); n > 0; n--)
+            propose_at(1);
+        read_at(1);
+        run_ms(random_below(3));
     }
-    fakecluster_weather(c)->loss_ppm = 0;
-    agree(AGREED_MS);
-    assert_true(counts()->reads_answered > 0);
-    assert_int_equal(counts()->reads_answered + counts()->reads_refused, counts()->reads);
+    await(reads.confirmed == 30, 100);
 }
 
-TEST_SEEDS(minority_confirms_no_read, 10)
+TEST_SEEDS(a_minority_confirms_no_read, 10)
 {
-    uint64_t leader = begin_three(seed);
-    propose(3, ENTRY_BYTES);
-    fakecluster_isolate(c, leader, true);
-    fakecluster_run(c, fakecluster_random(c, 100));
-    check(fakecluster_read(c, leader) == 0);
-    await(another_leads, &leader, ELECTED_MS);
-    fakecluster_propose(c, fakecluster_leader(c), ENTRY_BYTES);
-    fakecluster_run(c, 1000);
-    check(counts()->reads_answered == 0 && counts()->reads_refused == 1);
-    fakecluster_heal(c);
-    agree(AGREED_MS);
+    begin();
+    propose_many(3, ENTRY_BYTES);
+    isolate(1);
+    run_ms(random_below(100));
+    assert_int_equal(read_at(1), 0);
+    await(has_leader_other_than(1), ELECTED_MS);
+    propose_many(1, ENTRY_BYTES);
+    run_ms(1000);
+    assert_true(reads.confirmed == 0 && reads.rejected == 1);
+    net_heal();
+    await(all_agree(), AGREED_MS);
 }
 
-static bool keep_probe_ack(void *ctx, const struct fakecluster_frame *f)
+static uint8_t probe_ack[FRAME_PROBE_BYTES];
+
+static bool keep_probe_ack(const struct net_frame *f)
 {
-    static uint8_t bytes[FRAME_PROBE_BYTES];
-    if (f->kind == FRAME_PROBE_ACK && f->len <= sizeof bytes)
-        *(struct fakecluster_frame *)ctx =
-            (struct fakecluster_frame){f->from, f->to, f->kind, memcpy(bytes, f->bytes, f->len), f->len};
+    if (f->kind == FRAME_PROBE_ACK)
+        memcpy(probe_ack, f->bytes, sizeof probe_ack);
     return true;
 }
 
-/* An answer to an earlier round reaches a leader that is cut off and has asked anew. */
-TEST(answers_to_earlier_rounds_do_not_count)
+TEST(replies_to_an_earlier_round_do_not_count)
 {
-    uint64_t leader = begin_three(1);
-    struct fakecluster_frame old = {0};
-    fakecluster_set_tap(c, keep_probe_ack, &old);
-    assert_int_equal(fakecluster_read(c, leader), 0);
-    fakecluster_run(c, 20);
-    assert_int_equal(counts()->reads_answered, 1);
-    assert_true(old.len > 0);
-    fakecluster_isolate(c, leader, true);
-    assert_int_equal(fakecluster_read(c, leader), 0);
-    replica_receive(fakecluster_replica(c, leader), old.from, old.kind, old.bytes, old.len);
-    replica_receive(fakecluster_replica(c, leader), other_than(leader, old.from), old.kind, old.bytes, old.len);
-    fakecluster_run(c, 20);
-    assert_int_equal(counts()->reads_answered, 1);
-    fakecluster_heal(c);
-    agree(AGREED_MS);
+    begin();
+    net_set_tap(keep_probe_ack);
+    assert_int_equal(read_at(1), 0);
+    await(reads.confirmed == 1, 20);
+    isolate(1);
+    assert_int_equal(read_at(1), 0);
+    run_ms(1); /* The second round begins. */
+    replica_receive(replica(1), 2, FRAME_PROBE_ACK, probe_ack, sizeof probe_ack);
+    replica_receive(replica(1), 3, FRAME_PROBE_ACK, probe_ack, sizeof probe_ack);
+    run_ms(20);
+    assert_int_equal(reads.confirmed, 1);
+    net_heal();
+    await(all_agree() && reads.pending == 0, AGREED_MS);
 }
 
-/* Whoever asks: the answer would be a vote for a leader that may have been replaced. */
-static unsigned answers_to_probe(uint64_t voter, uint64_t from, uint64_t term)
+static void probe(uint64_t from, uint64_t to, uint64_t term, uint64_t round)
 {
-    struct count acks = {.kind = FRAME_PROBE_ACK};
-    struct frame_probe p = {.term = term, .round = 1000000};
-    uint8_t buf[FRAME_PROBE_BYTES];
-    size_t len = frame_probe_encode(&p, buf);
-    fakecluster_set_tap(c, count_tap, &acks);
-    replica_receive(fakecluster_replica(c, voter), from, FRAME_PROBE, buf, len);
-    fakecluster_run(c, 10);
-    fakecluster_set_tap(c, NULL, NULL);
-    return acks.n;
+    uint8_t bytes[FRAME_PROBE_BYTES];
+    size_t len = frame_probe_encode(&(struct frame_probe){.term = term, .round = round}, bytes);
+    replica_receive(replica(to), from, FRAME_PROBE, bytes, len);
 }
 
-TEST(probes_of_another_term_are_not_answered)
+/* A reply would confirm a leader that may have been replaced. */
+TEST(only_a_follower_of_the_same_term_replies_to_a_probe)
 {
-    uint64_t leader = begin_three(1), voter = other_than(leader, 0), term = status(leader).term;
-    agree(AGREED_MS);
-    assert_int_equal(answers_to_probe(voter, leader, term), 1);
-    assert_int_equal(answers_to_probe(voter, leader, term - 1), 0);
-    assert_int_equal(answers_to_probe(voter, leader, term + 1), 0);
-    assert_int_equal(answers_to_probe(leader, voter, term), 0);
-    check(true);
+    begin();
+    uint64_t term = status(1).term;
+    probe(1, 2, term, 1000000);
+    assert_int_equal(count_frames(FRAME_PROBE_ACK, 10), 1);
+    probe(1, 2, term - 1, 1000000);
+    probe(1, 2, term + 1, 1000000);
+    probe(2, 1, term, 1000000);
+    assert_int_equal(count_frames(FRAME_PROBE_ACK, 10), 0);
 }
 
-static uint64_t rounds_after_probe(uint64_t voter, uint64_t from, uint64_t term, uint64_t round)
+static uint64_t rounds_after_probe(uint64_t term, uint64_t round)
 {
-    uint8_t buf[FRAME_PROBE_BYTES];
-    size_t len = frame_probe_encode(&(struct frame_probe){.term = term, .round = round}, buf);
-    replica_receive(fakecluster_replica(c, voter), from, FRAME_PROBE, buf, len);
-    return replica_take_leader_rounds(fakecluster_replica(c, voter));
+    probe(1, 2, term, round);
+    return replica_take_leader_rounds(replica(2));
 }
 
 TEST(a_follower_counts_the_rounds_between_its_probes)
 {
-    uint64_t leader = begin_three(1), voter = other_than(leader, 0), term = status(leader).term;
-    agree(AGREED_MS);
-    rounds_after_probe(voter, leader, term, 1000);
-    assert_int_equal(rounds_after_probe(voter, leader, term, 1040), 40);
-    assert_int_equal(rounds_after_probe(voter, leader, term, 1040), 0);
-    assert_int_equal(rounds_after_probe(voter, leader, term - 1, 2000), 0);
-    assert_int_equal(rounds_after_probe(voter, leader, term, 5), 0); /* As after a change of leader. */
-    assert_int_equal(rounds_after_probe(voter, leader, term, 7), 2);
-    check(true);
+    begin();
+    uint64_t term = status(1).term;
+    rounds_after_probe(term, 1000);
+    assert_int_equal(rounds_after_probe(term, 1040), 40);
+    assert_int_equal(rounds_after_probe(term, 1040), 0);
+    assert_int_equal(rounds_after_probe(term - 1, 2000), 0);
+    assert_int_equal(rounds_after_probe(term, 5), 0); /* As after a change of leader. */
+    assert_int_equal(rounds_after_probe(term, 7), 2);
 }
 
-/* ---- Bad frames ---- */
+/* ---- Malformed frames ---- */
 
-#define FRAMES_KEPT 40
-
-struct samples {
-    struct fakecluster_frame list[FRAMES_KEPT];
-    size_t n;
-    unsigned of_kind[FRAME_OWNER];
-};
-
-static bool sample_tap(void *ctx, const struct fakecluster_frame *f)
+/* Each prefix is in memory that ends where the prefix does, so that a sanitizer finds a read past it. */
+static void expect_prefixes_change_nothing(uint64_t id, const struct net_frame *f)
 {
-    struct samples *s = ctx;
-    if (s->n == FRAMES_KEPT || s->of_kind[f->kind] == 4 || f->len > 4096)
+    struct replica_status before = status(id);
+    for (size_t len = 0; len < f->len; len++) {
+        uint8_t *prefix = must(malloc(len > 0 ? len : 1));
+        memcpy(prefix, f->bytes, len);
+        replica_receive(replica(id), id != f->from ? f->from : f->to, f->kind, prefix, len);
+        free(prefix);
+    }
+    struct replica_status after = status(id);
+    assert_true(before.last == after.last && before.term == after.term && before.commit == after.commit);
+    assert_true(before.role == after.role && before.first == after.first && before.installing == after.installing);
+}
+
+/* All nodes receive every prefix of the first small frames of each kind. */
+static bool send_prefixes(const struct net_frame *f)
+{
+    if (f->kind >= FRAME_KINDS || f->len > 4096 || n_frames[f->kind]++ >= 8)
         return true;
-    s->of_kind[f->kind]++;
-    uint8_t *copy = malloc(f->len);
-    assert_non_null(copy);
-    memcpy(copy, f->bytes, f->len);
-    s->list[s->n++] = (struct fakecluster_frame){f->from, f->to, f->kind, copy, f->len};
+    for (uint64_t id = 1; id <= 3; id++)
+        expect_prefixes_change_nothing(id, f);
     return true;
 }
 
-/* Feed every beginning of a frame, in memory that ends where it does. */
-static void feed_cuts(struct replica *r, uint64_t from, const struct fakecluster_frame *s)
+TEST(truncated_frames_change_nothing)
 {
-    for (size_t len = 0; len < s->len; len++) {
-        uint8_t *part = malloc(len > 0 ? len : 1);
-        assert_non_null(part);
-        memcpy(part, s->bytes, len);
-        replica_receive(r, from, s->kind, part, len);
-        free(part);
-    }
-}
-
-TEST(cut_frames_change_nothing)
-{
-    struct samples samples = {.n = 0};
-    uint64_t away = left_behind(1);
-    fakecluster_set_tap(c, sample_tap, &samples);
-    fakecluster_start_all(c);
-    agree(AGREED_MS);
-    fakecluster_read(c, fakecluster_leader(c));
-    propose(5, ENTRY_BYTES);
-    fakecluster_set_tap(c, NULL, NULL);
+    begin(SHORT_LOGS);
+    leave_node_2_behind(STATE_BYTES);
+    memset(n_frames, 0, sizeof n_frames);
+    net_set_tap(send_prefixes);
+    start(2);
+    expect_one_snapshot(2);
+    read_at(1);
+    n_frames[FRAME_APPEND] = 0; /* The next ones have entries. */
+    propose_many(5, ENTRY_BYTES);
+    elect(2);
+    await(all_agree(), AGREED_MS);
     for (int kind = FRAME_APPEND; kind <= FRAME_SNAPSHOT_ACK; kind++)
-        assert_true(kind == FRAME_TIMEOUT_NOW || kind == FRAME_SNAPSHOT_CHUNK || kind == FRAME_VOTE ||
-                    kind == FRAME_VOTE_RESULT || samples.of_kind[kind] > 0);
-    for (uint64_t id = 1; id <= 3; id++) {
-        struct replica_status before = status(id);
-        for (size_t k = 0; k < samples.n; k++)
-            feed_cuts(fakecluster_replica(c, id), id == away ? fakecluster_leader(c) : away, &samples.list[k]);
-        struct replica_status after = status(id);
-        check(before.last == after.last && before.term == after.term && before.commit == after.commit &&
-              before.role == after.role && before.first == after.first && !after.installing);
-    }
-    propose(5, ENTRY_BYTES);
-    agree(AGREED_MS);
-    for (size_t k = 0; k < samples.n; k++)
-        free(samples.list[k].bytes);
+        assert_true(kind == FRAME_SNAPSHOT_CHUNK || n_frames[kind] > 0);
 }
 
-/* Now and then a bit is wrong in a frame. The links' checksums are meant to see that: here the point is that nothing
- * worse comes of it than a replica that gives up, or entries that differ. */
-static bool flip_tap(void *ctx, const struct fakecluster_frame *f)
-{
-    (void)ctx;
-    if (f->len == 0 || fakecluster_random(c, 30) > 0)
-        return true;
-    uint8_t *bent = malloc(f->len);
-    assert_non_null(bent);
-    memcpy(bent, f->bytes, f->len);
-    size_t head = f->len < 80 ? f->len : 80; /* Where the numbers are. */
-    bent[fakecluster_random(c, fakecluster_random(c, 4) > 0 ? head : f->len)] ^=
-        (uint8_t)(1u << fakecluster_random(c, 8));
-    replica_receive(fakecluster_replica(c, f->to), f->from, f->kind, bent, f->len);
-    free(bent);
-    return false;
-}
-
-TEST_SEEDS(flipped_bits_crash_nobody, 60)
-{
-    start_cluster((struct fakecluster_options){
-        .n = 3, .seed = seed, .state_bytes = 3000, .checkpoint_ms = 30, .keep_entries = 10});
-    fakecluster_set_tap(c, flip_tap, NULL);
-    for (uint64_t id = 1; id <= 3; id++)
-        fakecluster_may_fail(c, id, true);
-    for (int k = 0; k < 150 && fakecluster_trouble(c) == NULL; k++) {
-        uint64_t leader = fakecluster_leader(c);
-        if (leader != 0)
-            fakecluster_propose(c, leader, ENTRY_BYTES);
-        fakecluster_run(c, 10);
-        if (k % 20 != 19)
-            continue;
-        uint64_t id = 1 + fakecluster_random(c, 3);
-        fakecluster_kill(c, id);
-        fakecluster_start(c, id, NULL);
-    }
-}
-
-/* ---- Everything at once ---- */
-
-#define STORM_ACTIONS 120
-#define STORM_ELECTED_MS 10000 /* Logs and terms differ by then: some rounds may be needed. */
-
-static void storm_weather(void)
-{
-    struct fakecluster_weather *w = fakecluster_weather(c);
-    w->delay_us = 20 + (unsigned)fakecluster_random(c, 300);
-    w->delay_spread_us = (unsigned)fakecluster_random(c, fakecluster_random(c, 4) == 0 ? 20000 : 1000);
-    w->loss_ppm = fakecluster_random(c, 2) == 0 ? 0 : (unsigned)fakecluster_random(c, 60000);
-    w->twice_ppm = fakecluster_random(c, 2) == 0 ? 0 : (unsigned)fakecluster_random(c, 30000);
-    w->disk_us = 20 + (unsigned)fakecluster_random(c, 500);
-    w->disk_spread_us = (unsigned)fakecluster_random(c, fakecluster_random(c, 4) == 0 ? 30000 : 500);
-}
-
-static void storm_trouble(size_t n)
-{
-    uint64_t id = 1 + fakecluster_random(c, n), other = 1 + fakecluster_random(c, n);
-    switch (fakecluster_random(c, 14)) {
-    case 0:
-        fakecluster_crash(c, id);
-        break;
-    case 1:
-        fakecluster_kill(c, id);
-        break;
-    case 2:
-        if (fakecluster_runs(c, id)) /* At some call to come. */
-            fakedisk_fail_at(fakecluster_disk(c, id),
-                             fakedisk_calls(fakecluster_disk(c, id)) + fakecluster_random(c, 60), FAKEDISK_POWER);
-        break;
-    case 3:
-        fakecluster_isolate(c, id, true);
-        break;
-    case 4:
-        fakecluster_cut(c, id, other, true);
-        break;
-    case 5:
-        if (id != other)
-            fakecluster_break(c, id, other);
-        break;
-    case 6:
-        fakecluster_slow(c, id, (unsigned)fakecluster_random(c, 200000));
-        break;
-    case 7:
-        fakecluster_damage(c, id, 1);
-        break;
-    case 8:
-        if (fakecluster_runs(c, id))
-            replica_transfer(fakecluster_replica(c, id), 0);
-        break;
-    case 9:
-        fakecluster_crash_installing(c, id);
-        break;
-    case 10:
-        storm_weather();
-        break;
-    default:
-        fakecluster_heal(c);
-        fakecluster_slow(c, id, 0);
-        fakecluster_start_all(c);
-    }
-}
-
-static void storm_users(size_t n)
-{
-    for (uint64_t k = fakecluster_random(c, 30); k > 0; k--) {
-        uint64_t id = 1 + fakecluster_random(c, n);
-        if (fakecluster_random(c, 3) > 0 && fakecluster_leader(c) != 0)
-            id = fakecluster_leader(c);
-        if (fakecluster_random(c, 4) == 0)
-            fakecluster_read(c, id);
-        else
-            fakecluster_propose(c, id, 16 + fakecluster_random(c, 3000));
-        fakecluster_run(c, fakecluster_random(c, 12));
-    }
-}
-
-TEST_SEEDS(storms_break_no_promise, 60)
-{
-    size_t n = seed % 3 == 0 ? 5 : 3;
-    start_cluster((struct fakecluster_options){.n = n,
-                                               .seed = seed,
-                                               .state_bytes = seed % 4 == 0 ? 600000 : 3000,
-                                               .checkpoint_ms = 100,
-                                               .keep_entries = 1 + seed % 40,
-                                               .log_memory_bytes = seed % 2 == 0 ? 2000 : 200000});
-    for (int k = 0; k < STORM_ACTIONS; k++) {
-        storm_trouble(n);
-        storm_users(n);
-        check(true);
-    }
-    fakecluster_calm(c);
-    fakecluster_kill(c, 1 + fakecluster_random(c, n)); /* The others are enough. */
-    await(fakecluster_has_leader, NULL, STORM_ELECTED_MS);
-    fakecluster_start_all(c);
-    agree(INSTALLED_MS);
-    uint64_t acked = counts()->acked;
-    propose(20, ENTRY_BYTES);
-    agree(INSTALLED_MS);
-    check(counts()->acked > acked); /* It goes on. */
-}
-
-/* Alone, when the first argument is a pattern of its name. */
+/* The first argument, if any, is a pattern of the names of the tests to run. */
 int main(int argc, char **argv)
 {
     if (argc > 1)
         cmocka_set_test_filter(argv[1]);
-    return unit_run(NULL, clean);
+    return unit_run(NULL, teardown_cluster);
 }

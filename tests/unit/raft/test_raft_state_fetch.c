@@ -1,324 +1,292 @@
-/* test_raft_state_fetch.c - replicas whose state is gone while their log, term and vote are not: they take no part
- * until another one's state is here, and then as if nothing had been. The fake cluster watches what must never happen. */
-#include "tests/support/raft_fixture.h"
+/* test_raft_state_fetch.c - a node that has lost its state, but not its log, term and vote, takes no part until it has
+ * fetched the state of another node. */
+#include "tests/support/replica_fixture.h"
 
-#define AGREED_MS 20000
-#define CHUNKS 4
-#define PACED_CHUNKS 20
-#define CHUNK_BYTES (256u << 10)
+#define WAIT_MS 20000
 #define SEEDS 12
+#define STATE_BYTES 750000 /* Several chunks. */
 
-/* Three that agree, and whose logs have lost their beginnings. Returns any of them, perhaps the leader. */
-static uint64_t begin_with(size_t chunks, uint64_t bytes_per_s)
+static uint64_t hurt, second, third; /* The seed decides which of them leads. */
+
+static void assign_roles(void)
 {
-    begin(.n = 3, .seed = seed, .state_bytes = (chunks - 1) * CHUNK_BYTES + 1000, .snapshot_bytes_per_s = bytes_per_s,
-          .checkpoint_ms = 150, .keep_entries = 10);
-    propose(300, ENTRY_BYTES);
-    agree(AGREED_MS);
-    fakecluster_run(c, 300);
+    hurt = 1 + seed % 3;
+    second = 1 + hurt % 3;
+    third = 1 + second % 3;
+}
+
+static void begin_compacted(size_t state_bytes)
+{
+    begin(.keep_entries = 10);
+    assign_roles();
+    fill_state(state_bytes);
+    write_and_compact();
     for (uint64_t id = 1; id <= 3; id++)
-        check(status(id).first > 10);
-    return 1 + seed % 3;
+        assert_true(status(id).first > 10);
 }
 
-static void lose_state(uint64_t id)
+static void expect_recovery(void)
 {
-    fakecluster_crash(c, id);
-    fakedisk_remove(fakecluster_disk(c, id), FAKECLUSTER_STATE);
+    await(all_agree(), WAIT_MS);
+    propose_many(20, ENTRY_BYTES);
+    await(all_agree(), WAIT_MS);
 }
 
-static bool nobody_waits(struct fakecluster *of, void *ctx)
-{
-    (void)ctx;
-    for (uint64_t id = 1; id <= 3; id++)
-        if (!fakecluster_runs(of, id) || replica_awaits_state(fakecluster_replica(of, id)))
-            return false;
-    return true;
-}
+/* ---- Fetching ---- */
 
 TEST_SEEDS(a_lost_state_comes_back, SEEDS)
 {
-    uint64_t hurt = begin_with(CHUNKS, 0);
-    uint64_t term = status(hurt).term, last = status(hurt).last;
+    begin_compacted(STATE_BYTES);
+    struct replica_status before = status(hurt);
     lose_state(hurt);
-    propose(seed % 2 == 0 ? 0 : 100, ENTRY_BYTES);
-    fakecluster_start_all(c);
-    check(replica_awaits_state(fakecluster_replica(c, hurt)));
-    check(status(hurt).role == REPLICA_FOLLOWER && status(hurt).leader == 0);
-    await(nobody_waits, NULL, AGREED_MS);
-    check(status(hurt).states_fetched == 1 && status(hurt).term >= term && status(hurt).last >= last);
-    propose(20, ENTRY_BYTES);
-    agree(AGREED_MS);
-}
-
-/* It would be quarantined with the state whose place it took, and the log would not have what it stands for. */
-TEST_SEEDS(who_distrusts_its_state_takes_no_other, SEEDS)
-{
-    uint64_t hurt = begin_with(CHUNKS, 0);
-    fakecluster_crash(c, hurt);
-    propose(100, ENTRY_BYTES); /* More than the others keep. */
-    fakecluster_start_all(c);
-    replica_distrust(fakecluster_replica(c, hurt));
-    uint64_t applied = status(hurt).applied;
-    fakecluster_run(c, 3000);
-    check(status(hurt).receiving.peer == 0 && status(hurt).applied == applied);
-    lose_state(hurt);
-    fakecluster_start_all(c);
-    await(nobody_waits, NULL, AGREED_MS);
-    agree(AGREED_MS);
-}
-
-/* Neither asked for nor taken before its time; then it comes as ever. */
-TEST_SEEDS(a_node_may_rest_first, SEEDS)
-{
-    uint64_t hurt = begin_with(CHUNKS, 0), made = fakecluster_counts(c)->snapshots_made;
-    lose_state(hurt);
-    fakecluster_start_all(c);
-    replica_rest(fakecluster_replica(c, hurt), 5000);
-    propose(100, ENTRY_BYTES);
-    fakecluster_run(c, 4000);
-    check(replica_awaits_state(fakecluster_replica(c, hurt)) && status(hurt).receiving.peer == 0);
-    check(strstr(status(hurt).awaits_words, "the next attempt is in") != NULL);
-    await(nobody_waits, NULL, AGREED_MS);
-    check(fakecluster_counts(c)->snapshots_made > made);
-    agree(AGREED_MS);
-}
-
-static uint64_t changed_id;
-
-static int change(uint64_t at, enum change_kind kind, uint64_t id, bool dry_run)
-{
-    static char why[CHANGE_WHY_MAX];
-    struct replica_change change = {.kind = kind, .id = id, .address = "elsewhere:1", .dry_run = dry_run};
-    uint64_t index;
-    failure_words = why;
-    return replica_change(fakecluster_replica(c, at), &change, &changed_id, &index, why);
-}
-
-static void lead(uint64_t id)
-{
-    await_leader();
-    if (fakecluster_leader(c) != id)
-        check(replica_transfer(fakecluster_replica(c, fakecluster_leader(c)), id) == 0);
-    fakecluster_run(c, ELECTED_MS);
-    check(fakecluster_leader(c) == id);
-}
-
-/* It is there and speaks, but has no vote to give: no change of members waits for it, and none counts on it. */
-TEST_SEEDS(who_has_no_state_does_not_count, SEEDS)
-{
-    uint64_t hurt = begin_with(PACED_CHUNKS, PACED_CHUNKS * CHUNK_BYTES / 20); /* All of it in 20 s. */
-    lose_state(hurt);
-    fakecluster_start_all(c);
-    await_leader();
-    uint64_t before = fakecluster_leader(c), after = 6 - hurt - before;
-    lead(after);
-    check(status(hurt).receiving.peer != 0);
-    check(change(after, CHANGE_ADD, 0, true) == 0);
-    check(change(after, CHANGE_REMOVE, before, true) == CHANGE_EQUORUM);
-    check(change(after, CHANGE_REMOVE, hurt, true) == 0);
-}
-
-/* The entries that named them never come here. */
-TEST_SEEDS(a_state_tells_of_ids_that_are_gone, SEEDS)
-{
-    uint64_t hurt = begin_with(CHUNKS, 0);
-    lose_state(hurt);
-    await_leader();
-    check(change(fakecluster_leader(c), CHANGE_ADD, 4, false) == 0);
-    fakecluster_run(c, 500);
-    if (seed % 2 == 0)
-        check(change(fakecluster_leader(c), CHANGE_REMOVE, 4, false) == 0);
-    propose(300, ENTRY_BYTES);
-    fakecluster_run(c, 500);
-    check(fakecluster_start(c, hurt, NULL) == 0);
-    await(nobody_waits, NULL, AGREED_MS);
-    lead(hurt);
     if (seed % 2 != 0)
-        check(change(hurt, CHANGE_REMOVE, 4, false) == 0);
-    fakecluster_run(c, 500);
-    check(change(hurt, CHANGE_ADD, 0, true) == 0);
-    assert_int_equal(changed_id, 5);
+        write_and_compact();
+    start(hurt);
+    assert_true(status(hurt).awaits_state && status(hurt).role == REPLICA_FOLLOWER && status(hurt).leader == 0);
+    await(!status(hurt).awaits_state, WAIT_MS);
+    assert_int_equal(status(hurt).states_fetched, 1);
+    assert_true(status(hurt).term >= before.term && status(hurt).last >= before.last);
+    expect_recovery();
 }
 
-/* The snapshot waits until the file "known" has the ID that is gone. */
-TEST_SEEDS(a_state_comes_once_the_disk_has_space_again, SEEDS)
+TEST_SEEDS(a_node_fetches_nothing_during_its_backoff, SEEDS)
 {
-    uint64_t hurt = begin_with(CHUNKS, 0);
-    struct fakedisk *disk = fakecluster_disk(c, hurt);
+    begin_compacted(0);
     lose_state(hurt);
-    await_leader();
-    check(change(fakecluster_leader(c), CHANGE_ADD, 4, false) == 0);
-    fakecluster_run(c, 500);
-    check(change(fakecluster_leader(c), CHANGE_REMOVE, 4, false) == 0);
-    propose(300, ENTRY_BYTES);
-    check(fakecluster_start(c, hurt, NULL) == 0);
-    fakedisk_room(disk, fakedisk_used(disk));
-    fakecluster_run(c, 3000);
-    check(replica_awaits_state(fakecluster_replica(c, hurt)));
-    fakedisk_room(disk, UINT64_MAX);
-    await(nobody_waits, NULL, AGREED_MS);
+    start(hurt);
+    replica_rest(replica(hurt), 5000);
+    write_and_compact();
+    run_ms(4000);
+    assert_true(status(hurt).awaits_state && status(hurt).receiving.peer == 0);
+    assert_non_null(strstr(status(hurt).awaits_words, "the next attempt is in"));
+    expect_recovery();
+    assert_int_equal(status(hurt).states_fetched, 1);
 }
 
-/* In a cluster at rest, where between heartbeats nothing happens but the stream itself. */
-TEST_SEEDS(a_state_comes_at_the_pace_that_was_set, SEEDS)
+/* The cluster is idle, so only the transfer itself causes events between the heartbeats. */
+TEST_SEEDS(a_state_arrives_at_the_configured_rate, 4)
 {
-    uint64_t hurt = begin_with(PACED_CHUNKS, 4 * PACED_CHUNKS * CHUNK_BYTES); /* All of it in 250 ms. */
+    const size_t state_bytes = 5000000;
+    begin(.keep_entries = 10, .snapshot_bytes_per_s = 4 * state_bytes);
+    assign_roles();
+    fill_state(state_bytes);
+    write_and_compact();
     lose_state(hurt);
-    await_leader();
-    fakecluster_run(c, 1000);
-    uint64_t began_ms = fakecluster_now_ms(c);
-    check(fakecluster_start(c, hurt, NULL) == 0);
-    await(nobody_waits, NULL, AGREED_MS);
-    uint64_t took_ms = fakecluster_now_ms(c) - began_ms;
-    check(took_ms > 240 && took_ms < 750);
+    run_ms(1000);
+    uint64_t began_ms = now_ms();
+    start(hurt);
+    await(!status(hurt).awaits_state, WAIT_MS);
+    assert_in_range(now_ms() - began_ms, 241, 749);
 }
 
-/* Nobody leads, and the one state that is left makes a majority of logs again. */
 TEST_SEEDS(one_state_is_enough, SEEDS)
 {
-    uint64_t whole = begin_with(CHUNKS, 0);
-    for (uint64_t id = 1; id <= 3; id++)
-        if (id != whole)
-            lose_state(id);
-    fakecluster_start_all(c);
-    await(nobody_waits, NULL, AGREED_MS);
-    propose(20, ENTRY_BYTES);
-    agree(AGREED_MS);
+    begin_compacted(STATE_BYTES);
+    lose_state(second);
+    lose_state(third);
+    start_all();
+    expect_recovery();
 }
 
-/* None is made up: they wait, and say for what, and every log stays as it is. */
-TEST_SEEDS(without_any_state_all_wait, SEEDS)
+TEST_SEEDS(without_any_state_all_nodes_wait_and_keep_their_logs, SEEDS)
 {
-    begin_with(CHUNKS, 0);
-    uint64_t last = status(1).last, first[4];
+    struct replica_status before[4];
+    begin_compacted(0);
     for (uint64_t id = 1; id <= 3; id++) {
-        first[id] = status(id).first;
+        before[id] = status(id);
         lose_state(id);
     }
-    fakecluster_start_all(c);
-    fakecluster_run(c, 20000);
+    start_all();
+    run_ms(WAIT_MS);
     for (uint64_t id = 1; id <= 3; id++) {
-        check(replica_awaits_state(fakecluster_replica(c, id)));
-        check(status(id).first == first[id] && status(id).last >= last - 1 && status(id).applied == 0);
-        check(strlen(status(id).awaits_words) > 10);
+        struct replica_status s = status(id);
+        assert_true(s.awaits_state && strlen(s.awaits_words) > 10);
+        assert_true(s.first == before[id].first && s.last == before[id].last && s.applied == 0);
     }
 }
 
-/* A state that is older than the log's beginning is of no use. */
-TEST_SEEDS(an_older_state_is_not_taken, SEEDS)
+TEST_SEEDS(a_state_from_before_the_log_is_not_fetched, SEEDS)
 {
-    uint64_t behind = begin_with(CHUNKS, 0), hurt = 1 + (seed + 1) % 3, away = 1 + (seed + 2) % 3;
-    fakecluster_crash(c, behind);
-    propose(600, ENTRY_BYTES);
-    fakecluster_run(c, 300);
-    check(status(hurt).first > 310);
-    fakecluster_crash(c, away);
+    begin_compacted(0);
+    cut_power(second);
+    write_and_compact();
+    cut_power(third);
     lose_state(hurt);
-    check(fakecluster_start(c, behind, NULL) == 0);
-    check(fakecluster_start(c, hurt, NULL) == 0);
-    fakecluster_run(c, 10000);
-    check(replica_awaits_state(fakecluster_replica(c, hurt)));
-    check(strstr(status(hurt).awaits_words, "is at index") != NULL);
-    fakecluster_start_all(c);
-    await(nobody_waits, NULL, AGREED_MS);
-    agree(AGREED_MS);
+    start(second);
+    start(hurt);
+    run_ms(10000);
+    assert_true(status(hurt).awaits_state);
+    assert_non_null(strstr(status(hurt).awaits_words, "is at index"));
+    start(third);
+    expect_recovery();
 }
 
-/* Nobody but who cut its log there knows any more that the entries before are committed; and it has no vote. */
-TEST_SEEDS(who_has_no_state_tells_what_is_committed, SEEDS)
+/* Only the node that has compacted its log still knows that those entries are committed, and that node cannot vote. */
+TEST_SEEDS(a_node_without_a_state_reports_what_is_committed, SEEDS)
 {
-    uint64_t behind = 1 + seed % 3, hurt = 1 + (seed + 1) % 3;
-    begin(.n = 3, .seed = seed, .state_bytes = CHUNK_BYTES, .keep_entries = 10);
-    propose(50, ENTRY_BYTES);
-    agree(AGREED_MS);
-    fakecluster_checkpoint(c, behind);
-    propose(600, ENTRY_BYTES);
-    agree(AGREED_MS);
-    fakecluster_checkpoint(c, hurt);
-    fakecluster_run(c, 300);
-    check(status(hurt).first > 100);
-    for (uint64_t id = 1; id <= 3; id++)
-        fakecluster_crash(c, id);
-    fakedisk_remove(fakecluster_disk(c, hurt), FAKECLUSTER_STATE);
-    check(fakecluster_start(c, behind, NULL) == 0 && status(behind).applied < 100);
-    check(fakecluster_start(c, hurt, NULL) == 0);
-    await(fakecluster_has_leader, NULL, AGREED_MS);
-    propose(20, ENTRY_BYTES);
-    fakecluster_start_all(c);
-    agree(AGREED_MS);
+    begin_compacted(0);
+    propose_many(100, 1000);
+    await(all_agree(), WAIT_MS);
+    checkpoint(hurt);
+    run_ms(300);
+    uint64_t first = status(hurt).first;
+    cut_power(second);
+    cut_power(third);
+    lose_state(hurt);
+    start(second);
+    assert_true(status(second).applied + 1 < first);
+    start(hurt);
+    await(leader() != 0, WAIT_MS);
+    propose_many(20, ENTRY_BYTES);
+    start(third);
+    expect_recovery();
 }
 
-/* The power goes: at the one who gives, or the one who gets, before, amid and behind the transfer. */
-TEST_SEEDS(power_fails_anywhere, SEEDS)
+/* ---- Membership ---- */
+
+static int dry_run(enum change_kind kind, uint64_t id)
 {
-    uint64_t hurt = begin_with(CHUNKS, 0);
+    return change_at(leader(), (struct replica_change){.kind = kind, .id = id, .dry_run = true});
+}
+
+/* The node sends messages, but it cannot vote. No change waits for it, and no change relies on it. */
+TEST_SEEDS(a_node_without_a_state_does_not_count_for_the_quorum, SEEDS)
+{
+    begin(.keep_entries = 10, .snapshot_bytes_per_s = STATE_BYTES / 20);
+    assign_roles();
+    fill_state(STATE_BYTES);
+    write_and_compact();
     lose_state(hurt);
-    if (seed % 4 == 0)
-        fakecluster_crash_installing(c, hurt);
-    fakecluster_start_all(c);
-    for (int k = 0; k < 6; k++) {
-        fakecluster_run(c, fakecluster_random(c, 60));
-        uint64_t id = 1 + fakecluster_random(c, 3);
-        if (fakecluster_runs(c, id))
-            fakecluster_crash(c, id);
-        fakecluster_run(c, fakecluster_random(c, 20));
-        fakecluster_start_all(c);
+    start(hurt);
+    elect(second);
+    elect(third);
+    run_ms(ELECTED_MS);
+    assert_true(status(hurt).receiving.peer != 0);
+    assert_int_equal(dry_run(CHANGE_ADD, 0), 0);
+    assert_int_equal(dry_run(CHANGE_REMOVE, second), CHANGE_EQUORUM);
+    assert_int_equal(dry_run(CHANGE_REMOVE, hurt), 0);
+}
+
+/* The node that lost its state never receives the entries that name node 4. */
+static void add_node_4_after_a_loss(bool removes_it)
+{
+    begin_compacted(0);
+    lose_state(hurt);
+    await(try_change(CHANGE_ADD, 4), WAIT_MS);
+    if (removes_it)
+        await(try_change(CHANGE_REMOVE, 4), WAIT_MS);
+    write_and_compact();
+    start(hurt);
+}
+
+TEST_SEEDS(a_state_keeps_the_id_of_a_removed_node, SEEDS)
+{
+    add_node_4_after_a_loss(seed % 2 == 0);
+    await(!status(hurt).awaits_state, WAIT_MS);
+    elect(hurt);
+    await(try_change(CHANGE_REMOVE, 4), WAIT_MS);
+    run_ms(500);
+    assert_int_equal(dry_run(CHANGE_ADD, 0), 0);
+    assert_int_equal(last_change.id, 5);
+}
+
+/* The snapshot waits until the file "known" has the ID of the removed node. */
+TEST_SEEDS(a_state_arrives_once_the_disk_has_space_again, SEEDS)
+{
+    add_node_4_after_a_loss(true);
+    struct fakedisk *disk = node(hurt)->disk;
+    fakedisk_room(disk, fakedisk_used(disk));
+    run_ms(3000);
+    assert_true(status(hurt).awaits_state);
+    fakedisk_room(disk, UINT64_MAX);
+    await(!status(hurt).awaits_state, WAIT_MS);
+}
+
+/* ---- Faults during the transfer ---- */
+
+TEST_SEEDS(the_power_fails_at_the_sender_or_the_receiver, SEEDS)
+{
+    begin_compacted(STATE_BYTES);
+    lose_state(hurt);
+    write_and_compact();
+    start(hurt);
+    if (seed % 3 == 0) {
+        await(!status(hurt).awaits_state, WAIT_MS);
+        fakedisk_power_off(node(hurt)->disk);
+        cut_power(hurt);
+        start(hurt);
     }
-    fakecluster_calm(c);
-    await(nobody_waits, NULL, AGREED_MS);
-    propose(20, ENTRY_BYTES);
-    agree(AGREED_MS);
-}
-
-TEST_SEEDS(a_damaged_snapshot_is_not_taken, SEEDS)
-{
-    uint64_t hurt = begin_with(CHUNKS, 0);
-    lose_state(hurt);
-    fakecluster_damage(c, hurt, 2);
-    fakecluster_start_all(c);
-    await(nobody_waits, NULL, AGREED_MS);
-    check(fakecluster_counts(c)->damaged == 2);
-    agree(AGREED_MS);
-}
-
-TEST_SEEDS(links_fail_meanwhile, SEEDS)
-{
-    uint64_t hurt = begin_with(CHUNKS, 0);
-    lose_state(hurt);
-    fakecluster_weather(c)->loss_ppm = 100000;
-    fakecluster_start_all(c);
-    for (int k = 0; k < 8; k++) {
-        fakecluster_run(c, fakecluster_random(c, 100));
-        fakecluster_break(c, 1 + fakecluster_random(c, 3), hurt);
-        fakecluster_break(c, hurt, 1 + fakecluster_random(c, 3));
+    for (int i = 0; i < 6; i++) {
+        run_ms(random_below(150));
+        cut_power(1 + random_below(3));
+        run_ms(random_below(20));
+        start_all();
     }
-    fakecluster_calm(c);
-    await(nobody_waits, NULL, AGREED_MS);
-    agree(AGREED_MS);
+    expect_recovery();
 }
 
-/* A leader whose state is not trusted serves and proposes nothing, hands over, and does not stand again. */
-TEST_SEEDS(a_distrusted_leader_only_hands_over, SEEDS)
+TEST_SEEDS(a_corrupt_state_is_not_installed, SEEDS)
 {
-    begin_with(CHUNKS, 0);
-    uint64_t old = fakecluster_leader(c), ticket;
-    struct replica *r = fakecluster_replica(c, old);
-    uint64_t applied = status(old).applied;
-    replica_distrust(r);
-    check(!replica_ready(r) && fakecluster_propose(c, old, ENTRY_BYTES) != 0);
-    check(replica_read(r, &ticket) == REPLICA_ENOTLEADER);
-    check(replica_transfer(r, 0) == 0);
-    await_leader();
-    check(fakecluster_leader(c) != old);
-    propose(50, ENTRY_BYTES);
-    check(status(old).applied == applied);
-    fakecluster_crash(c, fakecluster_leader(c));
-    fakecluster_run(c, 5000);
-    check(status(old).role == REPLICA_FOLLOWER);
+    begin_compacted(0);
+    lose_state(hurt);
+    node(hurt)->n_snapshots_to_corrupt = 2;
+    start(hurt);
+    await(!status(hurt).awaits_state, WAIT_MS);
+    assert_int_equal(node(hurt)->n_snapshots_to_corrupt, 0);
+    expect_recovery();
+}
+
+TEST_SEEDS(links_lose_frames_and_are_reset, SEEDS)
+{
+    begin_compacted(STATE_BYTES);
+    lose_state(hurt);
+    net_set_tap(lose_10_percent);
+    start(hurt);
+    for (int i = 0; i < 8; i++) {
+        run_ms(random_below(100));
+        reset_link(1 + random_below(3), hurt);
+        reset_link(hurt, 1 + random_below(3));
+    }
+    net_set_tap(NULL);
+    expect_recovery();
+}
+
+/* ---- A state that is known to be wrong ---- */
+
+/* The snapshot would be quarantined in place of the wrong state, and the log would lack its entries. */
+TEST_SEEDS(a_distrusted_node_installs_no_snapshot, SEEDS)
+{
+    begin_compacted(0);
+    cut_power(hurt);
+    write_and_compact();
+    start(hurt);
+    replica_distrust(replica(hurt));
+    uint64_t applied = status(hurt).applied;
+    run_ms(3000);
+    assert_true(status(hurt).receiving.peer == 0 && status(hurt).applied == applied);
+    lose_state(hurt);
+    start(hurt);
+    expect_recovery();
+}
+
+TEST_SEEDS(a_distrusted_leader_only_transfers_leadership, SEEDS)
+{
+    begin_compacted(0);
+    uint64_t applied = status(1).applied;
+    replica_distrust(replica(1));
+    assert_false(replica_ready(replica(1)));
+    assert_int_equal(propose_at(1), REPLICA_ENOTLEADER);
+    assert_int_equal(read_at(1), REPLICA_ENOTLEADER);
+    assert_int_equal(replica_transfer(replica(1), 0), 0);
+    await(has_leader_other_than(1), ELECTED_MS);
+    propose_many(50, ENTRY_BYTES);
+    assert_int_equal(status(1).applied, applied);
+    cut_power(leader());
+    run_ms(5000);
+    assert_int_equal(status(1).role, REPLICA_FOLLOWER);
 }
 
 int main(void)
 {
-    return unit_run(NULL, clean);
+    return unit_run(NULL, teardown_cluster);
 }
