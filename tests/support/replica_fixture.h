@@ -115,5 +115,5 @@ extern struct change_result {
     uint64_t id, index;
     char why[CHANGE_WHY_MAX];
 } last_change;
-/* Asks the leader, if there is one, and transfers leadership if the change needs that. True: the change is in its log. */
+/* Asks the leader, if any, and transfers leadership if the change needs that. True: the change is in its log. */
 bool try_change(enum change_kind kind, uint64_t id);

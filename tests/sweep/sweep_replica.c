@@ -28,7 +28,7 @@ int __wrap_replica_open(const struct replica_options *o, char error[256], struct
 {
     int rc = __real_replica_open(o, error, ret);
     bool is_disk_error = rc == REPLICA_EIO || rc == REPLICA_ENOSPC;
-    bool has_cause = is_disk_error ? o->id == bad_disk.id : rc == REPLICA_ENOMEM || rc == REPLICA_EEXPELLED;
+    bool has_cause = is_disk_error ? o->id == bad_disk.id : rc == REPLICA_ENOMEM;
     if (rc != 0 && (!has_cause || error[0] == '\0'))
         fail_msg("call %" PRIu64 " failed, and node %" PRIu64 " reports %d: %s", sweep_plan.nth, o->id, rc, error);
     return rc;
@@ -171,35 +171,37 @@ static void run_without_memory(void)
     end_run();
 }
 
-/* Returns the number of calls that could have failed. */
-static uint64_t run_with_bad_disk(uint64_t nth)
+/* ret_calls, unless it is NULL, gets the number of calls that could have failed on each node's disk. */
+static void run_with_bad_disk(uint64_t id, uint64_t nth, uint64_t ret_calls[NODES_MAX])
 {
-    sweep_plan.nth = nth;
+    bool fails_reads = bad_disk.fault == FAKEDISK_READ;
     if (getenv("HOLDFAST_VERBOSE") != NULL) /* The last line is the one that failed. */
-        printf("node %" PRIu64 ", fault %d, call %" PRIu64 "\n", bad_disk.id, (int)bad_disk.fault, nth);
+        printf("node %" PRIu64 ", fault %d, call %" PRIu64 "\n", id, (int)bad_disk.fault, nth);
+    bad_disk.id = id;
+    sweep_plan.nth = nth;
     begin_run();
-    node(bad_disk.id)->is_tampered = bad_disk.fault == FAKEDISK_READ; /* The checks must not meet the failing read. */
+    for (int i = 0; i < n_nodes; i++)
+        nodes[i].is_tampered = fails_reads; /* The checks then read nothing from the state file. */
     story->run();
-    const struct fakedisk *d = node(bad_disk.id)->disk;
-    uint64_t n_calls = bad_disk.fault == FAKEDISK_READ ? fakedisk_reads(d) : fakedisk_calls(d);
+    for (int i = 0; i < n_nodes && ret_calls != NULL; i++)
+        ret_calls[i] = fails_reads ? fakedisk_reads(nodes[i].disk) : fakedisk_calls(nodes[i].disk);
     end_run();
-    return n_calls;
+    bad_disk.id = 0;
 }
 
 static void sweep_disks(enum fakedisk_fault fault, uint64_t step)
 {
-    uint64_t first = sweep_first(&step), n_runs = 0;
+    uint64_t first = sweep_first(&step), n_runs = 0, n_calls[NODES_MAX];
     bad_disk.fault = fault;
-    for (bad_disk.id = 1; bad_disk.id <= story->n_nodes; bad_disk.id++) {
-        uint64_t n_calls = run_with_bad_disk(UINT64_MAX);
+    run_with_bad_disk(1, UINT64_MAX, n_calls);
+    for (uint64_t id = 1; id <= story->n_nodes; id++) {
         if (sweep_is_sample()) {
-            step = n_calls / SAMPLED_RUNS + 1;
+            step = n_calls[id - 1] / SAMPLED_RUNS + 1;
             first = step / 2;
         }
-        for (uint64_t nth = first; nth < n_calls; nth += step, n_runs++)
-            run_with_bad_disk(nth);
+        for (uint64_t nth = first; nth < n_calls[id - 1]; nth += step, n_runs++)
+            run_with_bad_disk(id, nth, NULL);
     }
-    bad_disk.id = 0;
     print_message("%" PRIu64 " runs\n", n_runs);
 }
 

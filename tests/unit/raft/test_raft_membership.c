@@ -98,6 +98,7 @@ TEST(a_learner_that_is_behind_is_not_promoted)
     do_change(CHANGE_ADD, 4);
     run_ms(1000);
     assert_int_equal(change(CHANGE_PROMOTE, 4), CHANGE_EBEHIND);
+    assert_int_equal(change(CHANGE_DEMOTE, 4), CHANGE_EALREADY);
     start(4);
     do_change(CHANGE_PROMOTE, 4);
     await(all_agree(), WAIT_MS);

@@ -85,7 +85,7 @@ TEST(an_older_copy_without_a_majority_stops_for_good)
     await(!node(2)->up, 2 * REJECTIONS_GRACE_MS);
     assert_true(node(2)->expelled);
     start(2);
-    assert_false(node(2)->up);
+    assert_true(!node(2)->up && node(2)->gone); /* The same status again. */
     assert_non_null(strstr(node(2)->exit_why, "an older copy"));
 }
 

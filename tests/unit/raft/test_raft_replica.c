@@ -106,14 +106,14 @@ TEST_SEEDS(distant_candidates_do_not_split_the_vote, 40)
     assert_int_equal(status(leader()).term, term + 1);
 }
 
-/* The nodes from 2 on report that they had no time to read their links. Node 2 must keep its leader, if it has to. */
-static void keep_followers_busy(unsigned n_timeouts, bool keeps_leader)
+/* For so many quarters of the election timeout, the followers report that they had no time to read their links. */
+static void keep_followers_busy(unsigned n_quarters, bool must_follow)
 {
-    for (unsigned quarters = 0; quarters < 4 * n_timeouts; quarters++) {
+    for (unsigned i = 0; i < n_quarters; i++) {
         run_ms(NODE_ELECTION_MS / 4);
         for (uint64_t id = 2; id <= 3 && node(id)->up; id++)
             replica_was_busy(replica(id), NODE_ELECTION_MS / 4);
-        assert_true(!keeps_leader || status(2).leader == 1);
+        assert_true(!must_follow || status(2).leader == 1);
     }
 }
 
@@ -121,7 +121,7 @@ TEST(busy_followers_keep_their_leader)
 {
     begin();
     isolate(1);
-    keep_followers_busy(3, true);
+    keep_followers_busy(12, true);
     await(has_leader_other_than(1), ELECTED_MS);
 }
 
@@ -131,10 +131,10 @@ TEST(a_busy_follower_drops_a_leader_that_campaigns)
     begin();
     cut_power(3);
     isolate(1);
-    keep_followers_busy(3, true);
+    keep_followers_busy(9, true);
     assert_int_equal(leader(), 0);
     net_heal();
-    keep_followers_busy(2, false);
+    keep_followers_busy(7, false);
     assert_true(leader() != 0);
 }
 
@@ -167,12 +167,14 @@ TEST(the_time_in_which_a_node_led_counts_as_no_gap)
 
 TEST(a_new_leader_accepts_nothing_before_it_commits_in_its_own_term)
 {
+    uint64_t ticket = 77;
     begin();
     set_latency(50, 20000);
     assert_int_equal(replica_transfer(replica(1), 2), 0);
     await(status(2).role == REPLICA_LEADER, ELECTED_MS);
     assert_int_equal(propose_at(2), REPLICA_ENOTLEADER);
-    assert_int_equal(read_at(2), REPLICA_ENOTLEADER);
+    assert_int_equal(replica_read(replica(2), &ticket), REPLICA_ENOTLEADER);
+    assert_int_equal(ticket, 77);
     await(leader() == 2, ELECTED_MS);
     assert_int_equal(propose_at(2), 0);
     await(all_agree(), AGREED_MS);
@@ -530,7 +532,7 @@ static struct transfer {
     uint64_t file_bytes, chunk_bytes;      /* The latter of all chunks together. */
     uint64_t heartbeat_ms, longest_gap_ms; /* When the last heartbeat arrived, and the longest wait for one. */
     uint64_t acked, most_unacked, most_unwritten;
-    bool lost_leader;
+    bool knew_leader, lost_leader; /* The first chunks may arrive before the first heartbeat. */
 } transfer;
 
 static void raise_to(uint64_t *most, uint64_t value)
@@ -554,7 +556,8 @@ static bool transfer_tap(const struct net_frame *f)
     if (f->kind == FRAME_SNAPSHOT_CHUNK && frame_chunk_decode(f->bytes, f->len, &chunk) == 0) {
         t->file_bytes = chunk.total;
         t->chunk_bytes += chunk.len;
-        t->lost_leader |= status(2).leader == 0;
+        t->lost_leader |= t->knew_leader && status(2).leader == 0;
+        t->knew_leader |= status(2).leader == 1;
         t->took_ms = now_ms() - t->began_ms;
         raise_to(&t->most_unacked, chunk.offset - t->acked);
         raise_to(&t->most_unwritten, chunk.offset + chunk.len - status(2).receiving.bytes);
@@ -604,7 +607,7 @@ TEST(chunks_count_as_contact_with_the_leader)
     begin(SHORT_LOGS);
     leave_node_2_behind(500000);
     send_snapshot(1, 150000);
-    assert_false(transfer.lost_leader);
+    assert_true(transfer.knew_leader && !transfer.lost_leader);
 }
 
 /* At this rate a chunk takes less time than the timer can measure. */
