@@ -8,7 +8,8 @@
  *
  * The limit follows the memory of the smallest member. The leader writes it into the header of each batch.
  *
- * A loop that can change many rows calls footprint_may_continue(), and its op has TRAIT_MANY_ROWS. */
+ * A loop that can change many rows calls footprint_may_continue(), and its op has TRAIT_MANY_ROWS. Without
+ * TRAIT_HEAVY too, the op may change only a few rows for each argument. */
 #pragma once
 #include "store/context/op.h"
 

@@ -22,7 +22,7 @@ enum op_trait {
     TRAIT_QUIET = 1 << 13,      /* Redis has no keyspace notification for its change. Only HISTORY shows its event. */
     TRAIT_ALL_OR_NOTHING = 1 << 14, /* A transaction or script with it is rolled back if any part fails. */
     TRAIT_AUTHOR = 1 << 15,         /* From feature level 5, its stamp has the client too (user.h). */
-    TRAIT_MANY_ROWS = 1 << 20,      /* May rewrite any number of rows, and is rolled back at the limit (footprint.h). */
+    TRAIT_MANY_ROWS = 1 << 20,      /* Is rolled back at the limit. Needs TRAIT_HEAVY or ARGS_ANY (footprint.h). */
 };
 
 #define ANY_KIND (-1)

@@ -83,6 +83,7 @@ __attribute__((constructor)) static void fill_op_table(void)
         for (const struct op_row *row = groups[i]; row->run != NULL; row++) {
             assert(row->op < OP_END);
             assert(op_table[row->op].run == NULL);
+            assert(!op_row_is(row, TRAIT_MANY_ROWS) || op_row_is(row, TRAIT_HEAVY) || row->args_max == ARGS_ANY);
             op_table[row->op] = *row;
         }
     }
