@@ -1,4 +1,5 @@
-/* op_context.h - what an op may read and change while it runs. store_context() makes a context. */
+/* op_context.h - what an op may read and change while it runs. store_context() makes a complete context. Code
+ * that only reads rows, such as an export, fills in what it needs. */
 #pragma once
 #include "store/base/work.h"
 #include "store/codec/outcome.h"
@@ -10,15 +11,15 @@ struct op_context {
     unsigned level;         /* enum feature_level */
     uint64_t identity;      /* Of the cluster. 0 below feature level 3. */
     uint64_t clock_ms;      /* The replicated clock. In a read, that of the last applied entry. */
-    uint64_t now_ms;        /* Only for replying with the time left: a read's estimate, or else clock_ms. */
+    uint64_t now_ms;        /* In a read, an estimate of that clock now. It decides no expiry. Else clock_ms. */
     size_t value_bytes_max; /* The limit on one value. */
-    struct caller caller;   /* The user on whose behalf it runs. */
+    struct caller caller;   /* The user on whose behalf it runs. Only coordination/ and timers set it. */
     unsigned database;      /* The command's database, */
     enum space keys;        /* and the space of its keys. op_enter_database() changes both. */
 
     /* An op may change these. */
-    struct rows *rows;       /* All replicated rows. Change keys only through op_keys.h. */
-    uint64_t *revision;      /* Each change of a row increments it, and the new number is the row's version. */
+    struct rows *rows;       /* All replicated rows. Change keys through op_keys.h or ops/string_edit.h. */
+    uint64_t *revision;      /* Each change increments it, and the new number is the changed row's version. */
     struct work work;        /* Every loop over stored data charges it (op_work.h). */
     struct outcome_buf *out; /* Gets exactly one outcome. Set `failed` if memory runs out: the node then stops. */
 
@@ -35,7 +36,7 @@ struct op_context {
     const struct op_hooks *hooks;   /* op_hooks.h: calls to higher modules. */
 };
 
-/* True: every node runs the command as part of a log entry. False: it is a read, which only this node runs. */
+/* True: the command belongs to a log entry, or to a dry run of one. False: it is a read outside the log. */
 static inline bool op_is_in_log(const struct op_context *cx)
 {
     return cx->ready != NULL;

@@ -1,5 +1,5 @@
 /* op_hooks.h - the calls from lower modules of the store to higher ones. store.c supplies them, so that the modules do
- * not depend on each other in a cycle. A module that calls upward defines its own table. Ops do not use this file. */
+ * not depend on each other in a cycle. A module that calls upward defines its own table. */
 #pragma once
 #include "store/context/op.h"
 

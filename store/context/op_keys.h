@@ -1,5 +1,5 @@
-/* op_keys.h - how an op finds and changes keys. An expired key counts as missing. Each change takes the next revision,
- * charges its work, and updates the deadlines, the versions, the listeners and the waiters.
+/* op_keys.h - how an op finds and changes keys. An expired key counts as missing. A change of a key takes the next
+ * revision, charges its work, and updates the deadlines, versions, listeners and waiters that it affects.
  *
  * A returned row is borrowed until the next lookup or change (store/rows/rows.h). */
 #pragma once
@@ -35,6 +35,7 @@ uint64_t row_patch_work(const struct op_context *cx, const struct row *row);
 /* key_put() that also replaces the key's owner: with this session, or with none if it is 0 (session_keys.h). */
 void key_overwrite(struct op_context *cx, struct bytes key, const struct row *old, enum value_type type,
                    struct bytes value, struct expiry expiry, uint64_t owner);
+/* The key stays even if the deadline has passed. */
 void key_set_expiry(struct op_context *cx, struct bytes key, const struct row *old, struct expiry expiry);
 void key_delete(struct op_context *cx, struct bytes key, const struct row *old);
 /* key_delete() that is reported and counted as an expiry. */
@@ -44,14 +45,15 @@ void key_delete_moved(struct op_context *cx, struct bytes key, const struct row 
 /* For the timer. True: the key had expired, and is removed. */
 bool key_remove_if_expired(struct op_context *cx, struct bytes key);
 
-/* ---- The same in any space ---- */
+/* ---- The same in any space, without waking waiters ---- */
 
-/* Not for ephemeral keys. */
+/* Not for ephemeral keys. Records no version. */
 void space_put(struct op_context *cx, enum space space, struct bytes key, const struct row *old, enum value_type type,
                struct bytes value, struct expiry expiry);
 void space_set_expiry(struct op_context *cx, enum space space, struct bytes key, const struct row *old,
                       struct expiry expiry);
 void space_delete(struct op_context *cx, enum space space, struct bytes key, const struct row *old);
+/* Removes only the rows and their deadlines. The caller takes a revision and reports the change. */
 void space_clear(struct op_context *cx, enum space space);
 /* Enters a deadline into the index again, for a row that was proposed as expired but lives on. */
 void space_note_expiry(struct op_context *cx, enum space space, struct bytes key, int64_t ms);

@@ -22,7 +22,7 @@ struct op_batch {
     bool is_recovery;          /* Sessions are ending because the cluster is being recovered. */
 };
 
-/* A command that runs other commands sets its own fields here, and restores them afterwards. */
+/* A command that runs other commands sets its own fields here, and resets them afterwards. */
 struct op_nesting {
     const struct command *command;      /* The innermost running command. Events are named after it. */
     unsigned depth;                     /* The number of commands around it. */
@@ -39,7 +39,7 @@ struct op_nesting {
 struct op_keyspace {
     uint64_t *databases;     /* See space_of_database(). */
     uint64_t *expired_total; /* The number of keys that have expired. */
-    struct due *due;         /* The index of deadlines. NULL in a dry run. */
+    struct due *due;         /* The index of deadlines. NULL if changes will be rolled back. */
     struct rereads *rereads; /* NULL: lookups are not charged by size. */
 };
 

@@ -3,7 +3,8 @@
 #pragma once
 #include "store/context/op_context.h"
 
-/* A slot keeps its memory from one command to the next, because allocating a large value can cost more than the op. */
+/* A slot keeps its memory from one command to the next, because allocating a large value can cost more than the op.
+ * Each slot is named after its one purpose. An op builds a value in SCRATCH_VALUE, or adds a slot of its own. */
 enum scratch_slot {
     SCRATCH_RECORDS,
     SCRATCH_VALUE,

@@ -1,4 +1,8 @@
-/* op_work.h - how an op charges the work meter (store/base/work.h), and stays within the limits on work and replies. */
+/* op_work.h - how an op charges the work meter (store/base/work.h), and stays within the limits on work and replies.
+ *
+ * op_run() rejects a read that has reached a limit. A write must do that itself, before its first change: it puts its
+ * loop between op_begin_bounded() and op_reject_incomplete(). The callback of rows_walk_in() may not look up or change
+ * rows, so such a loop collects names. A write that then changes many rows also follows footprint.h. */
 #pragma once
 #include "store/context/op_context.h"
 
@@ -12,7 +16,7 @@ static inline void op_charge_from_sixth(struct op_context *cx, uint64_t units)
 }
 
 /* For loops that only read: charges one step (work.h). False: end the loop, because the reply is too large or the work
- * limit is reached. op_run() then rejects the command. */
+ * limit is reached. The command must then be rejected. */
 static inline bool op_step(struct op_context *cx, uint64_t units)
 {
     return work_step(&cx->work, units) && !cx->out->full && !cx->out->failed;
