@@ -6,7 +6,11 @@
  *     BETWEEN --decode_next--> DECODED --prepare--> PREPARED --run_prepared--> BETWEEN
  *        `--> COMPLETE            `--> CUT_BEFORE      `--> CUT_AFTER, REJECTED
  *
- * Any of them may lead to FAILED. end_batch() acts on the final state. */
+ * Any of them may lead to FAILED. end_batch() acts on the final state. The leader's own batches have no budget, so they
+ * are never cut for their work or size, and never paused.
+ *
+ * A recording that ends early gets a marker (effects_add_cut()), at which every node reaches CUT_BEFORE. A rejected
+ * script is recorded with the most work that a command can have, so its replay reaches CUT_AFTER. */
 #include "store/apply_mark.h"
 #include "store/base/little.h"
 #include "store/codec/batch_time.h"
@@ -135,7 +139,7 @@ static enum batch_state decode_next(struct store *s, struct batch_run *b)
     return BATCH_DECODED;
 }
 
-/* Errors: COMMAND_ENOMEM; COMMAND_EMALFORMED: the batch must be cut. */
+/* Errors: COMMAND_ENOMEM; COMMAND_EMALFORMED: the batch must be cut, as at the marker or at a script without effects. */
 static int prepare_scripts(struct store *s, struct batch_run *b)
 {
     struct op_context *cx = &b->context;
@@ -265,8 +269,9 @@ static void run_commands(struct store *s, struct batch_run *b)
     }
 }
 
-/* The rest of the batch does not run. Neither do the origin's batches in flight, which would overtake that rest. */
-static void cut(struct store *s, struct batch_run *b)
+/* The origin sends the rest of the batch again. Its batches in flight would overtake that rest, so they are skipped.
+ * The leader's own batch has no origin. */
+static void report_cut(struct store *s, struct batch_run *b)
 {
     if (b->header->node == 0)
         return;
@@ -310,7 +315,7 @@ static int end_batch(struct store *s, struct batch_run *b)
     if (b->state == BATCH_FAILED)
         return store_check_run(s, cx->out);
     if (b->state == BATCH_CUT_BEFORE || b->state == BATCH_CUT_AFTER)
-        cut(s, b);
+        report_cut(s, b);
     if (b->has_budget && pause_if_heavy(s, cx->work.done / b->header->work_budget) != 0)
         cx->out->failed = true;
     if (s->dry_run == NULL)

@@ -17,7 +17,8 @@ int store_advance_origin(struct store *s, const struct batch_header *h);
 /* Counts the origin's batches that may be in flight as used, so that none of them runs. */
 void store_skip_batches_in_flight(struct store *s, uint64_t node);
 
-/* During a pause, a batch is cut before its first heavy command. It lasts `ms` on the replicated clock. */
+/* During a pause, a batch is cut before its first heavy command. A new pause replaces the previous one, and ends
+ * after `ms` of the replicated clock. */
 int store_begin_pause(struct store *s, uint64_t ms);
 bool store_is_paused(const struct store *s);
 
