@@ -11,6 +11,8 @@ top=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 modules=$(sed 's/#.*//' "$top/deploy/modules.cmake" | tr '\n)' ' \n' | sed -n 's/^ *module(//p' |
     sed -E '/^(raft|store\/base)/!s|$| store/base|')
 
+export ADVICE='; allow a lower module in deploy/modules.cmake, or call a higher one through a function pointer'
+
 # check_order MODULES - a module may use only earlier ones, so there can be no cycle.
 check_order() {
     awk '{
@@ -59,7 +61,7 @@ check_symbols() {
                 allowed = !(u[3] in owners)
                 if (!allowed)
                     for (i = split(owners[u[3]], c, " "); i > 0; i--) allowed += may[u[1], c[i]]
-                if (!allowed) { print u[2] ": " u[1] "/ may not use " u[3] " of " c[1] "/"; bad = 1 }
+                if (!allowed) { print u[2] ": " u[1] "/ may not use " u[3] " of " c[1] "/" ENVIRON["ADVICE"]; bad = 1 }
             }
             exit bad
         }'
@@ -82,6 +84,9 @@ check_includes() {
             for (i in c) plain[c[i] ".h"] = 1
             split("sys/socket netinet/in netinet/tcp arpa/inet netdb poll sys/poll sys/select sys/un sys/epoll net/if sys/eventfd", c)
             for (i in c) socket[c[i] ".h"] = 1
+            field = "cx->(level|identity|clock_ms|now_ms|value_bytes_max|database|keys|work[.]limit|batch|footprint|" \
+                    "scratch|ready|versions|scripts|hooks)([.][a-z_]+)?"
+            changes_context = field "( [-+|&^]?= |[+][+]|--)|([+][+]|--)" field "[;,) ]"
             split(ENVIRON["MODULES"], rows, "\n")
             for (r in rows) {
                 split(rows[r], c, " ")
@@ -109,8 +114,8 @@ check_includes() {
         FNR == 1 { room = room_of(FILENAME); if (!may[room, room]) breach(room "/ is not listed in deploy/modules.cmake") }
         room ~ /^store/ && FILENAME !~ /^store\/base\/clock\.[ch]$/ &&
             /clock_wall_|CLOCK_REALTIME|gettimeofday *\(|[^a-z_]time *\( *(NULL|0) *\)/ { breach("store/ must not know the time of day") }
-        room ~ /^store\// && room != "store/context" && /cx->(keyspace|listeners|(batch|footprint)\.[a-z_]+ [-+]?= )/ {
-            breach("this part of the context has another owner: see store/context/op_context.h")
+        room ~ /^store\// && room != "store/context" && (/cx->(keyspace|listeners)/ || $0 ~ changes_context) {
+            breach("an op may not touch this field of the context: store/context/op_context.h names its owner")
         }
         !/^[[:space:]]*#[[:space:]]*include[[:space:]]/ { next }
         match($0, /"[^"]*"/) {
@@ -118,7 +123,7 @@ check_includes() {
             if (h !~ /^(store|raft|node|lua)\// || h ~ /(^|\/)\.\.?\//)
                 breach("\"" h "\": name our headers by their path from the top of the tree, others with <>")
             else if (!may[room, room_of(h)])
-                breach(room "/ may not include " h)
+                breach(room "/ may not include " h ENVIRON["ADVICE"])
             next
         }
         match($0, /<[^>]*>/) {
@@ -270,6 +275,10 @@ breach|store/ops/a.c|int64_t now = clock_wall_ms();
 breach|store/base/a.c|int64_t now = clock_wall_us();
 breach|store/ops/a.c|due_clear(cx->keyspace.due, space);
 breach|store/ops/a.c|cx->footprint.max = 0;
+breach|store/ops/a.c|cx->footprint.grown++;
+breach|store/ops/a.c|--cx->clock_ms;
+breach|store/ops/a.c|cx->batch = other;
+fine|store/script/a.c|cx->scripts->trial = TRIAL_WRITES;
 fine|store/ops/a.c|return cx->batch.node == 0;
 fine|store/context/a.c|cx->footprint.max = 0;
 fine|store/base/clock.c|clock_gettime(CLOCK_REALTIME, &now);
