@@ -18,8 +18,9 @@ struct ctl_action {
     /* Optional. Checks the command line, and may replace arguments or fill ctl->value. Unless it returns CTL_OK, it has
      * reported the reason, and nothing is sent. */
     enum ctl_exit (*prepare)(const struct ctl *ctl);
-    const char *read, *write; /* One of them is the template of the request. See request.h. */
-    action_print_fn *print;   /* One of those below, or a function of the verb. */
+    /* One of them is the template of the request (request.h). A read is retried freely if its reply is lost. */
+    const char *read, *write;
+    action_print_fn *print; /* One of those below, or a function of the verb. */
 
     /* For `print`. */
     const char *json_name;
@@ -43,7 +44,8 @@ void action_request(const struct ctl *ctl, struct ctl_request *ret);
 
 /* ---- For `prepare` ---- */
 
-/* These put the namespace before $1. See namespace_key() and namespace_name(). */
+/* These put the namespace before $1. See namespace_key() and namespace_name(). The verbs of `queue`, `workflow` and
+ * `schedule` must not use them, because job_run_verb() has done that. */
 enum ctl_exit action_expand_key(const struct ctl *ctl);
 enum ctl_exit action_expand_name(const struct ctl *ctl);
 /* Sets $VALUE. */

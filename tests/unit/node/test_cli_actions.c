@@ -1,6 +1,7 @@
 /* test_cli_actions.c - expands request templates, including those of all rows in the table of commands. */
 #include "node/cli/base/action.h"
 #include "node/cli/commands.h"
+#include "node/cli/jobs/job_call.h"
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -52,6 +53,22 @@ static void expand(struct ctl ctl, int n_args, const char *given)
     options_release(&line);
 }
 
+/* A missing field would crash the CLI, perhaps after a write has been sent. */
+static void check_fields(const struct ctl *ctl)
+{
+    const struct ctl_action *action = ctl->action;
+    const char *template = action->read != NULL ? action->read : action->write;
+    enum ctl_exit (*run)(struct ctl *) = ctl->verb != NULL ? ctl->verb->run : ctl->command->run;
+    assert_true((action->read != NULL) != (action->write != NULL));
+    assert_non_null(run);
+    assert_non_null(ctl->verb != NULL ? ctl->verb->help.summary : ctl->command->help.summary);
+    assert_true(run != action_run || action->print != NULL);
+    assert_true(action->print != action_print_integer || action->json_name != NULL);
+    assert_true(ctl->command->run != job_run_verb || action->prepare != action_expand_name);
+    for (const char *at = template; (at = strchr(at, '$')) != NULL; at++)
+        assert_true(at > template && (at[-1] == ' ' || at[-1] == '[')); /* A placeholder is a whole word. */
+}
+
 static void check_row(struct ctl ctl, int args_min, int args_max)
 {
     const struct ctl_action *action = ctl.action;
@@ -68,7 +85,7 @@ static void check_row(struct ctl ctl, int args_min, int args_max)
         }
     }
     args_max = args_max < ARGS_MAX ? args_max : ARGS_MAX;
-    assert_true((action->read != NULL) != (action->write != NULL));
+    check_fields(&ctl);
     check_names(&ctl, action->read != NULL ? action->read : action->write, args_max);
     check_names(&ctl, action->none != NULL ? action->none : "", args_max);
     expand(ctl, args_min, required);
