@@ -36,7 +36,7 @@ struct node {
     bool joined;      /* Not one of the first members: `join` says who it is. */
     struct join join;
 
-    /* Each subdirectory defines its own state, so the modules below it cannot use that state. */
+    /* The subdirectories define these structs, so the modules below them cannot use that state. */
     struct predecessors *predecessors; /* identity/predecessors.h */
     struct node_access *access;        /* access/access_state.h */
     struct node_backups *backups;      /* backup/backup.h */
