@@ -67,7 +67,8 @@ uint64_t store_sessions(const struct store *s);
 uint64_t store_locks(const struct store *s);     /* Held or waited for. */
 bool store_has_jobs(const struct store *s);      /* Has there ever been a queue, a workflow or a schedule? */
 bool store_has_deadlines(const struct store *s); /* Is there anything, of any kind, that will be due? */
-/* The cluster's Unix time minus the replicated clock. False: no leader has confirmed it yet (store/records/job_time.h). */
+/* The cluster's Unix time minus the replicated clock. False: no leader has confirmed it yet
+ * (store/records/job_time.h). */
 bool store_time_offset(struct store *s, int64_t *ret_ms);
 size_t store_cache_bytes(const struct store *s);
 bool store_caches_all(const struct store *s); /* No lookup needs the disk. */

@@ -116,7 +116,8 @@ static struct bytes take_bytes(struct bytes *from, size_t len)
     return taken;
 }
 
-/* An entry has its commands at the positions that they had in the origin's batch. Empty: there is no such batch here. */
+/* An entry has its commands at the positions that they had in the origin's batch. Empty: there is no such batch
+ * here. */
 static struct bytes take_original(struct bytes *rest)
 {
     return rest->len == 0 ? (struct bytes){0} : take_bytes(rest, command_span(rest->base, rest->len));
@@ -139,7 +140,8 @@ static enum batch_state decode_next(struct store *s, struct batch_run *b)
     return BATCH_DECODED;
 }
 
-/* Errors: COMMAND_ENOMEM; COMMAND_EMALFORMED: the batch must be cut, as at the marker or at a script without effects. */
+/* Errors: COMMAND_ENOMEM; COMMAND_EMALFORMED: the batch must be cut, as at the marker or at a script without
+ * effects. */
 static int prepare_scripts(struct store *s, struct batch_run *b)
 {
     struct op_context *cx = &b->context;

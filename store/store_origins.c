@@ -1,5 +1,6 @@
 /* store_origins.c - a record has three numbers: node, start and seq. Two IDs that no node can have hold other state,
- * which is thereby flushed, sent in snapshots, compared and restored after a dry run. Only this file interprets them. */
+ * which is thereby flushed, sent in snapshots, compared and restored after a dry run. Only this file interprets
+ * them. */
 #include "store/store_origins.h"
 #include "store/store_internal.h"
 

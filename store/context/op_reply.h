@@ -2,8 +2,8 @@
 #pragma once
 #include "store/context/op_context.h"
 
-/* The limits on one reply, and on all replies of a batch, beyond which those with values are rejected. They are the same
- * on every node. Without them, a small entry could ask for any amount of memory, and again at every replay. */
+/* The limits on one reply, and on all replies of a batch, beyond which those with values are rejected. They are the
+ * same on every node. Without them, a small entry could ask for any amount of memory, and again at every replay. */
 #define OP_REPLY_BYTES_MAX ((size_t)48 << 20)
 #define OP_BATCH_REPLIES_BYTES_MAX ((size_t)64 << 20)
 

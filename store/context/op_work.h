@@ -43,8 +43,8 @@ static inline bool op_page_is_full(const struct op_context *cx)
 /* If a read has ended early, replaces its outcome, which begins at offset `at`, by the reason, and returns true. Either
  * way it lifts the bound on the reply, so a read must append nothing after it. */
 bool op_reject_incomplete(struct op_context *cx, size_t at);
-/* For a write that builds its reply before it changes anything: bounds the reply like that of a read. Returns the offset
- * for op_reject_incomplete(), which must follow. */
+/* For a write that builds its reply before it changes anything: bounds the reply like that of a read. Returns the
+ * offset for op_reject_incomplete(), which must follow. */
 size_t op_begin_bounded(struct op_context *cx);
 /* Has op_reject_incomplete() reject the command if so many more units would exceed the limit. Charges nothing. */
 static inline void op_expect_work(struct op_context *cx, uint64_t units)

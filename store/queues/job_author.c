@@ -1,5 +1,5 @@
-/* job_author.c - an event is u8 action, u8 via, u32 number, u16 position, a time of 6 bytes, and the user, address, client
- * and detail, each after its length. */
+/* job_author.c - an event is u8 action, u8 via, u32 number, u16 position, a time of 6 bytes, and the user, address,
+ * client and detail, each after its length. */
 #include "store/queues/job_author.h"
 
 #define TIME_BYTES 6

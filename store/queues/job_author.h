@@ -1,5 +1,5 @@
-/* job_author.h - who has put a job. A worker may turn the job into a run, so the text JOB_AUTHOR has the form in which a
- * run stores its events. Feature level 5. */
+/* job_author.h - who has put a job. A worker may turn the job into a run, so the text JOB_AUTHOR has the form in which
+ * a run stores its events. Feature level 5. */
 #pragma once
 #include "store/coordination/users.h"
 #include "store/queues/job_queue.h"

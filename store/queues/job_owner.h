@@ -4,7 +4,8 @@
  * A queue calls these functions for every job, and each finds out whether the job has an owner. store/jobs/job_owners.c
  * implements them.
  *
- * The job's queue is open during a call, so an owner must not open that queue again. No function replies, and each invalidates borrowed rows. */
+ * The job's queue is open during a call, so an owner must not open that queue again. No function replies, and each
+ * invalidates borrowed rows. */
 #pragma once
 #include "store/queues/job_queue.h"
 #include "store/context/op_hooks.h"

@@ -1,4 +1,5 @@
-/* job_queue_entries.c - finds jobs in the trees of a queue, and stores jobs and their texts. job_queue.c lists the trees. */
+/* job_queue_entries.c - finds jobs in the trees of a queue, and stores jobs and their texts. job_queue.c lists the
+ * trees. */
 #include "store/queues/job_queue_keys.h"
 #include "store/queues/job_record.h"
 

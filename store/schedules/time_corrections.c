@@ -1,5 +1,5 @@
-/* time_corrections.c - a schedule's timer is on the replicated clock, so a correction of the Unix time sets the timers of
- * all schedules again, incrementally. */
+/* time_corrections.c - a schedule's timer is on the replicated clock, so a correction of the Unix time sets the timers
+ * of all schedules again, incrementally. */
 #include "store/schedules/time_corrections.h"
 #include "store/records/job_time.h"
 #include "store/schedules/schedule.h"

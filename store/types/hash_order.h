@@ -10,8 +10,8 @@
 uint64_t hash_order_seed(const struct op_context *cx);
 /* Charges the work meter. */
 uint64_t hash_order_hash(struct op_context *cx, uint64_t seed, struct bytes member);
-/* The hash followed by `rest`, in kept memory (SCRATCH_TREE_KEY). `rest` may come from a row or a tree's entry. The result
- * is empty if memory ran out. */
+/* The hash followed by `rest`, in kept memory (SCRATCH_TREE_KEY). `rest` may come from a row or a tree's entry. The
+ * result is empty if memory ran out. */
 struct bytes hash_order_key(struct op_context *cx, uint64_t hash, struct bytes rest);
 
 /* Appends what SCAN returns for an entry to `out`, and returns the number of values appended. */

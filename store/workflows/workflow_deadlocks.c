@@ -1,4 +1,5 @@
-/* workflow_deadlocks.c - a depth-first search from one run. Its budget also ends a cycle that does not contain that run. */
+/* workflow_deadlocks.c - a depth-first search from one run. Its budget also ends a cycle that does not contain that
+ * run. */
 #include "store/workflows/workflow_deadlocks.h"
 #include "store/coordination/lock_rows.h"
 #include "store/queues/job_links.h"

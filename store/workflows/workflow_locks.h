@@ -50,5 +50,6 @@ void workflow_locks_request(struct workflow *w);
 void workflow_locks_restore(struct workflow *w);
 /* Finishes a later step for a kept lock with the same token. */
 void workflow_locks_reuse(struct workflow *w, const struct workflow_step *kept, struct workflow_step *step);
-/* Records what workflow_locks_have_changed() has found. Stops the run if it has lost a lock. The caller saves the run. */
+/* Records what workflow_locks_have_changed() has found. Stops the run if it has lost a lock. The caller saves the
+ * run. */
 void workflow_locks_update(struct workflow *w);

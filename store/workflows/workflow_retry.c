@@ -1,4 +1,5 @@
-/* workflow_retry.c - a retry repeats the current step, and a rewind deletes steps, so that the worker adds them again. */
+/* workflow_retry.c - a retry repeats the current step, and a rewind deletes steps, so that the worker adds them
+ * again. */
 #include "store/workflows/workflow_retry.h"
 #include "store/workflows/workflow_ending.h"
 #include "store/workflows/workflow_gaps.h"

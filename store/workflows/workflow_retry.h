@@ -2,7 +2,8 @@
 #pragma once
 #include "store/workflows/workflow.h"
 
-/* Deletes the step at that position and all later ones, none of which is a map with open items. The run becomes IDLE. */
+/* Deletes the step at that position and all later ones, none of which is a map with open items. The run becomes
+ * IDLE. */
 void workflow_rewind(struct workflow *w, uint32_t position);
 /* The position of the first undo step if any undo step has begun; otherwise 0. Reads every step. */
 uint32_t workflow_undone_from(struct workflow *w);

@@ -1,5 +1,5 @@
-/* workflow_step_ops.c - the commands with which a worker begins a step, learns its recorded outcome, or finishes the run
- * after its last step. Each checks everything before its first change.
+/* workflow_step_ops.c - the commands with which a worker begins a step, learns its recorded outcome, or finishes the
+ * run after its last step. Each checks everything before its first change.
  *
  * A worker may reach named steps in another order than the worker before it, as in a loop over a hash table. The step
  * that was interrupted then stays unfinished while others run, until the worker reaches it. */

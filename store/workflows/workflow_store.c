@@ -6,8 +6,8 @@
  *     CHANGES    state, revision                       name
  *     TIES       the job's token, the run's token      name
  *
- * The indexes, the session's hold, the locks and the timer all follow from the run, and only closing or deleting changes
- * them. */
+ * The indexes, the session's hold, the locks and the timer all follow from the run, and only closing or deleting
+ * changes them. */
 #include "store/records/job_holds.h"
 #include "store/workflows/workflow.h"
 #include "store/workflows/workflow_gaps.h"

@@ -1,5 +1,5 @@
-/* workflow_timer.c - a run's timer is its deadline, that of its current step, or its removal. Deadlines pass and signals
- * arrive whether or not a worker holds the run. */
+/* workflow_timer.c - a run's timer is its deadline, that of its current step, or its removal. Deadlines pass and
+ * signals arrive whether or not a worker holds the run. */
 #include "store/workflows/workflow_timer.h"
 #include "store/workflows/workflow_cancel.h"
 #include "store/workflows/workflow_ending.h"
