@@ -28,7 +28,7 @@ build = {
     -I. -I"$(LUA_INCDIR)" -I"$(JANSSON_INCDIR)" -I"$(OPENSSL_INCDIR)" \
     lua/native/*.c node/client/*.c \
     node/resp/digits.c node/resp/value.c node/resp/write.c node/settings/settings_file.c \
-    raft/net/resolver.c raft/tls/context.c raft/tls/pem.c raft/tls/secrets.c raft/tls/stream.c \
+    raft/net/resolver.c raft/tls/context.c raft/tls/errors.c raft/tls/pem.c raft/tls/secrets.c raft/tls/stream.c \
     store/base/buf.c store/base/clock.c store/base/disk.c store/base/file.c store/base/generation.c \
     store/base/hashtable.c store/base/host_port.c store/base/text_file.c store/base/thread.c \
     -Wl,--version-script=lua/exports.map -L"$(JANSSON_LIBDIR)" -L"$(OPENSSL_LIBDIR)" \
