@@ -51,7 +51,8 @@ struct replica_status status(uint64_t id)
 
 uint64_t leader(void)
 {
-    return (uint64_t)(nodes_leader() + 1);
+    int index = nodes_leader();
+    return index < 0 ? 0 : (uint64_t)index + 1;
 }
 
 static void add_node(uint64_t id)
