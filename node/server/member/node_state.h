@@ -29,11 +29,11 @@ struct node {
     struct cluster cluster;
     uint8_t cluster_id[STORE_CLUSTER_ID_BYTES];
     char cluster_name[LOG_CLUSTER_NAME_BYTES]; /* "": not known. */
-    bool founded_otherwise;                    /* With other members than the settings name. */
-    bool is_placed;                            /* Where the others look for it has been looked at, */
-    uint64_t place_ticket;                     /* and is being changed. */
-    bool only_checks; /* For node_check_identity(): nothing is open, and nobody may be asked. */
-    bool joined;      /* Not one of the first members: `join` says who it is. */
+    bool founded_otherwise;                    /* It was bootstrapped with other members than in the settings. */
+    bool is_placed;                            /* Its address in the membership has been checked. */
+    uint64_t place_ticket;                     /* Of the request that changes that address. */
+    bool only_checks; /* For node_check_identity(): nothing is open, and no peer is contacted. */
+    bool joined;      /* It has joined a running cluster, and `join` has its identity. */
     struct join join;
 
     /* The subdirectories define these structs, so the modules below them cannot use that state. */
@@ -49,8 +49,8 @@ struct node {
     uv_async_t store_ready;
     bool is_isolated;
     uint64_t newest_peer;
-    bool serves;       /* It has begun to, */
-    uint64_t began_ms; /* then. */
+    bool serves;       /* It has begun to serve requests. */
+    uint64_t began_ms; /* When it began. */
     bool caught_up;
     bool closing;
 

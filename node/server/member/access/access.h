@@ -5,8 +5,8 @@
 #include "node/server/member/node.h"
 #include "node/settings/policy.h"
 
-/* False while it has lost them, lacks changes that a peer had when their link came up, or has yet to learn the
- * cluster's password. */
+/* False while the node has lost its users, lacks changes that a peer had when their link came up, or does not know
+ * the cluster's password yet. */
 bool node_knows_users(const struct node *n);
 /* The running settings, and the hash of their requirepass or "". Call before the loop runs, and after each change. */
 void node_set_access(struct node *n, struct config *running, const char *hash);

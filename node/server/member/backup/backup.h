@@ -18,9 +18,10 @@ struct node_backups {
     atomic_bool stop_work;
 };
 
-/* Begin it on a thread; the cluster is told how it ended. -1: one is under way, or no memory. ctx: the node. */
+/* Starts making a snapshot on a thread, and reports the result to the cluster. `ctx` is the node. Returns -1 if
+ * such work is already running, or memory runs out. */
 int node_make_snapshot(void *ctx);
-/* The same for one that has arrived. It waits for one that is being made. */
+/* The same for checking a received snapshot. The check waits for a snapshot that is being made. */
 int node_check_snapshot(void *ctx);
 
 struct saver *node_saver(struct node *n);

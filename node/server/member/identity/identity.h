@@ -3,12 +3,12 @@
 #include "node/server/member/node.h"
 #include "raft/link/frames.h"
 
-/* Whose directory is this, and of which cluster? Fills in the config's node_id. */
+/* Determines the node and the cluster of the data directory, and sets node_id in the settings. */
 int node_find_identity(struct node *n, char error[256]);
-/* Is it the node that its peers will take it for? */
+/* Checks that the certificate identifies this node. */
 int node_check_certificate(const struct node *n, char error[256]);
-/* After cluster_open(): do the settings name nodes that were never taken in? These would begin a cluster of their
- * own. */
+/* After cluster_open(): checks for members in the settings that were never added. Such nodes would bootstrap a
+ * separate cluster. */
 int node_check_members(const struct node *n, char error[256]);
 /* Do the settings, the certificate and the data directory agree on which node this is? As node_open() decides it, but
  * without a change to the directory, which may be in use. Completes config->peer_listen, or empties it if only the Raft
@@ -17,17 +17,17 @@ int node_check_identity(struct config *config, char error[256]);
 
 /* After cluster_open(), before the links. */
 void node_choose_place(struct node *n);
-/* Where it listens by its own setting, unless that is no place to be found at. */
+/* The address at which peers can reach this node, according to its settings. */
 const char *node_own_place(const struct node *n);
-/* For a greeting: where this node is. */
+/* Puts this node's address into a handshake, if the node has moved. */
 void node_introduce(const struct node *n, struct frame_greeting *g);
-/* Is it a learner that has never come? So are the other members of a cluster that was just recovered. */
+/* Is this member a learner that has never connected? After a recovery, all other members are. */
 bool node_awaits(void *ctx, uint64_t id);
-/* Does that node answer there? */
+/* Is the node with this ID reachable at this address? */
 bool node_is_at(void *ctx, uint64_t id, const char *address);
-/* Where the settings say that a node is, for the links; NULL: they do not. */
+/* A node's peer address in the settings, or NULL if they have none. */
 const char *node_place_by_settings(void *ctx, uint64_t id);
-/* Once this node knows its cluster: do the others look for it where it is? Now and then. */
+/* Periodically, once the node knows its cluster: checks that the membership has its current address. */
 void node_settle_place(struct node *n);
 /* links_seek() */
 bool node_seek(struct node *n, uint64_t id, const char *address);

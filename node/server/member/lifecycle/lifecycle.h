@@ -4,7 +4,7 @@
 
 struct script_host;
 
-/* What the client side lends to the cluster side, for good. */
+/* The functions that the client side supplies. They must stay valid as long as the node. */
 struct node_clients {
     void (*restart)(void);                /* Executes the program again, on any thread, and does not return. */
     void (*restart_with)(char *variable); /* For kept_files_open(). */
@@ -12,16 +12,16 @@ struct node_clients {
     const struct script_host *scripts;
 };
 
-/* Start everything of the cluster side: open the store and the log, start the replica and the peer listener.
- * The RESP server is started by daemon.c after it. Failure: an error sentence, and an exit code (exit.h). */
+/* Opens the store and the log, and starts the replica and the peer listener. daemon.c starts the RESP server
+ * afterwards. Returns 0, or an exit status (exit.h) with a message. */
 int node_open(uv_loop_t *loop, const struct config *config, const struct node_clients *clients, char error[256],
               struct node **ret);
-/* Hand leadership over if this node leads, finish what is in flight (at most the request deadline), then call
- * on_drained once. New writes and reads are refused with REQUEST_STOPPING meanwhile. */
+/* Transfers leadership if this node leads, waits for requests in flight until their deadline, and then calls
+ * on_drained once. Meanwhile, new requests are rejected with REQUEST_STOPPING. */
 void node_drain(struct node *n, void (*on_drained)(void *ctx), void *ctx);
-/* After on_drained and after the server is closed: flush the store, close everything. NULL is fine. */
+/* After on_drained and after the server is closed: flushes the store, and closes everything. Accepts NULL. */
 void node_close(struct node *n);
 
-/* Whom to tell that the state of this node is damaged. It then drains and ends as if told to; node_close() quarantines
- * the damaged state, and a node that is opened again gets another one. */
+/* Sets the function that is called if this node's state is corrupt. The node then drains and shuts down.
+ * node_close() quarantines the state, and the next node_open() fetches a new one. */
 void node_on_damaged(struct node *n, void (*damaged)(void *ctx), void *ctx);

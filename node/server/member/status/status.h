@@ -8,7 +8,7 @@
 struct node_member {
     uint64_t id;
     char peer_address[256];   /* host:port of the peer listener */
-    char client_address[256]; /* host:port told at the handshake, or "" when never heard */
+    char client_address[256]; /* host:port from its handshake, or "" if it has never connected. */
     bool voter, linked;       /* linked: both directions are up (self: true) */
     bool is_stalled;          /* Linked, but it has not replied for some seconds. */
     bool was_met;             /* Its data directory is known here: no other may have its id. */
@@ -16,7 +16,7 @@ struct node_member {
     uint64_t match_index;     /* leader only, else 0 */
     uint64_t last_heard_ms;   /* since anything came from it; UINT64_MAX never; self: 0 */
     uint64_t round_trip_us;   /* 0: not known */
-    char trouble[192];        /* Why we cannot send to it; "": we can, or have yet to try. */
+    char trouble[192];        /* Why this node cannot send to it, or "". */
 };
 
 /* The pointers are valid until the event loop continues. */
@@ -57,7 +57,7 @@ struct node_status {
     const struct compare *compare;
     const struct refused_peers *refused_peers;
     const char *missing_setting; /* The node serves no client until it has this setting; or NULL. */
-    bool damaged;                /* Its state is not to be trusted: it is about to start again without. */
+    bool damaged;                /* Its state is corrupt, and it is about to restart without that state. */
     struct damage damage;        /* The last time. */
     const struct requests_stats *requests;
     const struct histogram *sync_times; /* Of the log. */
@@ -65,10 +65,10 @@ struct node_status {
     struct node_member members[NODE_MEMBERS_MAX];
 };
 void node_status(const struct node *n, struct node_status *ret);
-/* A member that keeps it from rising. 0: it is the newest, is about to rise, or this node cannot tell yet. */
+/* A member that keeps the feature level from rising. 0: the level is the newest or is about to rise, or this node
+ * does not know yet. */
 uint64_t node_level_holder(const struct node *n);
-/* The state file was deleted, or moved, under this node: SQLite goes on with what no longer has a name. Asks the
- * disk. */
+/* Was the state file deleted or moved while SQLite has it open? This call accesses the disk. */
 bool node_lost_state_file(const struct node *n);
 /* How many members besides the leader are known to hold log index `index`; a follower's answer counts itself if it
  * applied it, and the rest of the majority that committed it. For WAIT. */
