@@ -218,10 +218,10 @@ end
 ---@param attempt holdfast.StepAttempt
 ---@return holdfast.Step
 local function step_new(attempt)
-  local fields = attempt.fields
+  local fields, is_late = attempt.fields, attempt.hold.late_step ~= nil
   ---@class holdfast.Step
-  local step = { name = fields.name, key = fields.key ~= "" and fields.key or nil, attempt = fields.attempt,
-    token = integers.from_text(attempt.hold.token) --[[@as integer]] }
+  local step = { name = fields.name, key = fields.key ~= "" and fields.key or nil,
+    attempt = not is_late and fields.attempt or nil, token = integers.from_text(attempt.hold.token) --[[@as integer]] }
 
   --- Saves how far the step has come, so that a later attempt can continue there. Without arguments, the function only
   --- reads the checkpoint. `effects` is a transaction that commits together with the checkpoint, as in `step.complete`.
@@ -341,11 +341,11 @@ local function step_new(attempt)
   end
 
   local public = api.expose(attempt.hold.conn, "step", step)
-  return fields.attempt and public or setmetatable(public, { __index = function(_, name)
+  return not is_late and public or setmetatable(public, { __index = function(_, name)
     if name == "attempt" and not attempt.ended then -- The function may rely on a later attempt having a greater number.
       record_late_step(attempt.hold)
     end
-    return name == "attempt" and 1 or nil
+    return name == "attempt" and fields.attempt or nil
   end })
 end
 
@@ -400,7 +400,7 @@ end
 ---@param words string[] of WORKFLOW STEP, after the position
 ---@param key? string
 ---@param options? table of `w.step`
----@return table? step the fields that the cluster would reply, without `attempt`
+---@return table? step the fields that the cluster would reply
 function workflow_steps.begin_late(hold, words, key, options)
   local replay, handle = hold.replay, hold.allows_late_steps and hold.owner.handle
   if not (handle and handle.send_later and hold.confirmed_ms) or core.now_ms() - hold.confirmed_ms > CONFIRMED_MS_MAX
@@ -412,7 +412,7 @@ function workflow_steps.begin_late(hold, words, key, options)
   replay.n_steps = replay.n_steps + 1
   hold.late_step = compat.move(words, 1, #words, 2, { "*", [#words + 2] = "LATE" })
   handle:send_later("WORKFLOW", "STEP", hold.full, hold.token, hold.late_step)
-  return { position = replay.n_steps, name = words[1], key = key, state = "running" }
+  return { position = replay.n_steps, name = words[1], key = key, state = "running", attempt = 1 }
 end
 
 --- Makes attempts until the step has finished.

@@ -6,7 +6,7 @@ import threading
 
 import lua_programs
 import python_programs
-from cluster import expect, wait_for
+from cluster import BUILD, expect, wait_for
 from job_shell import same
 from python_programs import connect, holdfast, raises
 from releases import node_of_level_4
@@ -202,16 +202,20 @@ def test_a_step_that_reads_its_attempt_or_follows_a_crash_is_recorded_first(node
                 same(current_step(node, name)[:2], ("a", "interrupted"))
 
 
-def test_a_late_step_that_fails_or_saves_has_a_record(node):
+def test_a_late_step_that_fails_saves_or_executes_has_a_record(node):
     cases = [(("error('no')", "1 / 0"), "failed"), (("w.fail('no')", "w.fail('no')"), "failed"),
              (("return print", "print"), "interrupted"), (("step.checkpoint(1)", "step.save(1)"), "done"),
              (("step.complete(1, function(tx) tx.increment('n') end)",
-               "step.complete(1, lambda tx: tx.increment('n'))"), "done")]
+               "step.complete(1, lambda tx: tx.increment('n'))"), "done"),
+             (("step.fail('no')", "step.fail('no')"), "failed"),
+             (("assert(step.execute('exit $((HOLDFAST_STEP_ATTEMPT - 1))'))",
+               "step.execute('exit $((HOLDFAST_STEP_ATTEMPT - 1))')"), "done")]
     for language in RUNNERS:
         for (lua, python), state in cases:
             with new_run(node) as name:
                 run(node, language, workflow("w.step('a', function(step) %s end)" % lua,
-                                             "w.step('a', lambda step: %s)" % python))
+                                             "w.step('a', lambda step: %s)" % python),
+                    HOLDFAST_PROGRAM=BUILD + "/holdfast")
                 same((language, lua, current_step(node, name)), (language, lua, ("a", state, 1)))
         same(node.call("GETDEL", "n"), b"1")
 
