@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Check the manual's links, layout and length, and the references to it from other files."""
+"""Check the manual's links, layout, length and examples, and the references to it from other files."""
 import re
 import sys
 from collections import Counter
@@ -19,6 +19,15 @@ LINK = re.compile(r"\]\(([^)\s]+)\)")
 LIST_ITEM = re.compile(r" *([-*+]|\d+\.) ")
 INLINE_CODE = re.compile(r"`[^`]*`")
 REFERENCE = re.compile(r"(?<!tests/)(?<!commands/)\b(?:docs|doc/holdfast)/([\w/-]+\.md(?:#[\w-]+)?)")
+PROGRAM = re.compile(r"^```(?:lua|python)\n(.*?)^```", re.DOTALL | re.MULTILINE)
+# Outside the reference, a program must not match these patterns. Examples may use os.execute to simulate a fault.
+UNSAFE_FORMS = {
+    r'\A(?!.*raise = true).*local state = require "state"': "configure raise = true",
+    r"\A(?!.*strict ?= ?[tT]rue).*define_workflow": "define the workflow as strict",
+    r"\A(?!.*(lock ?= ?lock|\.token)).*[.:](with_)?lock\(.*\.(set|increment|delete)\(": "fence the write",
+    r'os\.(execute|system)\("(?!kill |holdfast test )|subprocess\.': "run the command with execute",
+    r"state\.(try_)?lock\(": "use with_lock",
+}
 
 
 def lines_of(text: str) -> Iterator[tuple[int, str, str]]:
@@ -116,6 +125,14 @@ class Manual:
         if sum(words.values()) > MANUAL_WORDS_MAX:
             yield f"the written pages have {sum(words.values())} words (limit: {MANUAL_WORDS_MAX})"
 
+    def example_faults(self) -> Iterator[str]:
+        for page, text in self.texts.items():
+            if page.parent in (self.top, self.docs, self.docs / "guides"):
+                for program in PROGRAM.finditer(text):
+                    where = f"{page.relative_to(self.top)}:{len(text[:program.end()].splitlines())}"
+                    yield from (f"{where}: the example above must {advice}" for form, advice in UNSAFE_FORMS.items()
+                                if re.search(form, program[1], re.DOTALL))
+
     def reference_faults(self) -> Iterator[str]:
         """Check the pages that messages, comments and alerts name."""
         for path in sorted(path for name in SOURCE_DIRECTORIES for path in (self.top / name).rglob("*")):
@@ -128,7 +145,7 @@ class Manual:
 
 def main() -> int:
     manual = Manual(TOP)
-    faults = [*manual.page_faults(), *manual.length_faults(), *manual.reference_faults()]
+    faults = [*manual.page_faults(), *manual.length_faults(), *manual.example_faults(), *manual.reference_faults()]
     for fault in faults:
         print("FAIL", fault)
     return 1 if faults else 0

@@ -20,7 +20,8 @@ def faults(page, alert="docs/page.md#twice", index="[page](page.md)", others=())
             (top / name).parent.mkdir(exist_ok=True)
             (top / name).write_text(text)
         manual = Manual(top)
-        return "\n".join([*manual.page_faults(), *manual.length_faults(), *manual.reference_faults()])
+        return "\n".join([*manual.page_faults(), *manual.length_faults(), *manual.example_faults(),
+                          *manual.reference_faults()])
 
 
 class CheckPages(unittest.TestCase):
@@ -32,6 +33,12 @@ class CheckPages(unittest.TestCase):
                                ("[x](../README.md)", "leaves docs/"), ("|" * 161, "161 columns"),
                                ("```\n```", "no language"), ("| a | wrapped\nrow |", "table row")]:
             self.assertIn(expected, faults(GOOD + line))
+
+    def test_an_unsafe_example(self):
+        for program, expected in [('local state = require "state"', "raise = true"), ('os.execute("make")', "execute"),
+                                  ('state.define_workflow("a", f)', "strict"), ('state.try_lock("a")', "with_lock"),
+                                  ('state.with_lock("a", function() state.set("b", 1) end)', "fence")]:
+            self.assertIn(expected, faults(f"{GOOD}\n```lua\n{program}\n```\n"))
 
     def test_an_alert_links_to_a_missing_heading(self):
         self.assertIn("deploy/a: the link page.md#gone leads to no heading", faults(GOOD, alert="docs/page.md#gone"))
