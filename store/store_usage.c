@@ -173,22 +173,16 @@ uint64_t store_share_of(struct store *s, const struct store_usage *u)
            held_by(s, HOLDING_SCRIPTS, u->user) * average_bytes(s, SPACE_SCRIPTS);
 }
 
-static uint64_t room_below(uint64_t limit, uint64_t used)
-{
-    return limit > used + STORE_SMALL_WRITE_BYTES ? limit - used : STORE_SMALL_WRITE_BYTES;
-}
-
 uint64_t store_write_room(struct store *s, struct bytes user)
 {
     struct store_usage u;
-    if (store_level(s) < LEVEL_SIXTH || (s->quota_bytes == 0 && !store_has_user_quota(s)))
+    if (store_level(s) < LEVEL_SIXTH || !store_has_user_quota(s))
         return UINT64_MAX;
     store_usage(s, user, &u);
-    uint64_t own = u.quota != 0 ? room_below(u.quota + u.quota / 10, u.quota_used) : UINT64_MAX;
-    if (s->quota_bytes == 0 || !users_are_several(s->rows))
-        return own;
-    uint64_t shared = room_below(s->quota_bytes - s->quota_bytes / 50, store_data_bytes(s));
-    return shared < own ? shared : own;
+    if (u.quota == 0)
+        return UINT64_MAX;
+    uint64_t limit = u.quota + u.quota / 10;
+    return limit > u.quota_used + STORE_SMALL_WRITE_BYTES ? limit - u.quota_used : STORE_SMALL_WRITE_BYTES;
 }
 
 uint64_t store_sessions_of(struct store *s, struct bytes user)

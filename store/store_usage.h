@@ -34,8 +34,8 @@ bool store_has_user_quota(const struct store *s);
 /* The user's part of store_data_bytes(), by which users share the cluster's quota: the bytes of its names, and its
  * sessions and scripts at their average size. 0 if the cluster has only one user. */
 uint64_t store_share_of(struct store *s, const struct store_usage *u);
-/* How many bytes one command of this user may write. More would exceed its quota by over a tenth, or leave other users
- * almost nothing of the cluster's quota. At least STORE_SMALL_WRITE_BYTES. */
+/* How many bytes one command of this user may write. More would exceed its quota by over a tenth. At least
+ * STORE_SMALL_WRITE_BYTES. */
 #define STORE_SMALL_WRITE_BYTES (16u << 10)
 uint64_t store_write_room(struct store *s, struct bytes user);
 /* How many sessions are recorded under this user (store/coordination/holdings.h). */

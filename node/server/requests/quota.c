@@ -71,10 +71,14 @@ static void read_standing(struct requests *q, struct bytes user, struct standing
         ret->excess = exceeds_share(q, u) ? EXCESS_OF_SHARE : EXCESS_NONE;
 }
 
+/* Version 0.5 grants locks beyond a share. They are therefore rejected only if they alone exceed the share. */
 static bool exceeds_allowance(const struct standing *s, enum usage_kind kind)
 {
+    uint64_t bytes = s->usage.bytes[kind];
     uint64_t limit = s->excess == EXCESS_OF_QUOTA ? s->usage.quota : s->requests->owner->quota_bytes;
-    return s->usage.bytes[kind] >= ALLOWANCE_BYTES_MIN && s->usage.bytes[kind] >= limit / ALLOWANCE_PART;
+    if (bytes < ALLOWANCE_BYTES_MIN || bytes < limit / ALLOWANCE_PART)
+        return false;
+    return s->excess == EXCESS_OF_QUOTA || !share_allows(bytes, shared_bytes(s->requests), limit);
 }
 
 /* These ops work on a full disk, although they can create rows without end. */
@@ -222,8 +226,7 @@ struct blob *quota_enforce(struct requests *q, struct blob *batch)
     struct buf copy = {0};
     size_t copied = 0;
     char text[ERROR_BYTES];
-    bool may_exceed_share = has_shares(q) && (batch->len > STORE_SMALL_WRITE_BYTES || is_nearly_full(q));
-    if (store_level(q->store) < LEVEL_SIXTH || (!has_user_quotas(q) && !may_exceed_share))
+    if (store_level(q->store) < LEVEL_SIXTH || (!has_user_quotas(q) && !is_nearly_full(q)))
         return blob_ref(batch);
     for (size_t at = BATCH_HEADER_BYTES, len; at < batch->len; at += len) {
         uint8_t *command = batch->bytes + at;
