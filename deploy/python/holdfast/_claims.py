@@ -86,6 +86,7 @@ class Claim:
         self.token = 0
         self.expires_at = math.inf
         self.is_granted = self.is_lost = False
+        self.outage: Unavailable | None = None  # The cause of a loss for which a job or step loses no attempt.
         self.follows_loss = False  # The owner's earlier grant has ended without a release by this client.
         self.ended = threading.Lock()  # Only the first release acquires it.
         self.supervisors: set[Supervisor] = set()
@@ -100,6 +101,8 @@ class Claim:
     def alive(self) -> bool:
         if self.ended.locked() or not self.is_granted:
             return False
+        if not self.is_lost and self._lease and self._lease.is_usable() and self._session_left() <= 0:
+            self.outage = Unavailable("the session was not renewed in time")
         if self._session_left() <= 0 or now() >= self.expires_at:
             self.is_lost = True
         return not self.is_lost
@@ -179,7 +182,7 @@ class Claim:
                 yield from self.abandon()
         # After alive() has returned False, the caller may have stopped in the middle of its work.
         if was_reported_lost or not was_held:
-            raise Lost(f"lock {self.name!r} was lost before it was released")
+            raise Lost(f"lock {self.name!r} was lost before it was released") from self.outage
 
     def end_with_warning(self, deadline: float) -> Steps[None]:
         """For the ways to end a hold that cannot raise `Lost`. The caller frees the lock."""
@@ -259,7 +262,7 @@ class Claim:
             state, granted = yield Watch(self.full_name, self.token), self.deadline + self._timeout
         self.expires_at = sent_at + max(granted - requested, 0) / 1000 + ttl
         self._entry = self._entry if state == "held" else 0
-        self.is_granted, self.is_lost = state == "held", False
+        self.is_granted, self.is_lost, self.outage = state == "held", False, None
         return state
 
     def _refresh(self) -> Steps[None]:

@@ -42,7 +42,7 @@ class Lock:
         if self.alive() or claim.terms.owner and not claim.ended.locked():
             self._run(claim.renew(ttl))
         if not self.alive():
-            raise Lost(f"lock {self.name!r} is no longer held")
+            raise Lost(f"lock {self.name!r} is no longer held") from claim.outage
 
     def release(self) -> None:
         """Release the lock, and raise `Lost` if it was lost before. A second call does nothing."""

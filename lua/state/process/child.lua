@@ -11,6 +11,7 @@ local errors = require "state.runtime.errors"
 local integers = require "state.runtime.integers"
 local link = require "state.session.link"
 local loop = require "state.session.loop"
+local owners = require "state.session.owners"
 local threads = require "state.runtime.threads"
 
 local ipairs, next = ipairs, next
@@ -216,6 +217,10 @@ local function results_of(run, outcome, options)
   if outcome.cause == "timeout" then
     return nil, format("the command was stopped because %s ran out of time", label), "timeout", result
   elseif outcome.cause == "expiring" then
+    local end_ms, span_ms = run.covers[1].limit()
+    if not (end_ms and span_ms and end_ms - core.now_ms() <= span_ms / 2) then -- No lease is to blame, but the session.
+      owners.count_unserved(run.conn, false, nil, "unavailable") -- A job or step around a lock then loses no attempt.
+    end
     return nil, format("the command was stopped because %s was about to expire", label), "lost", result
   elseif outcome.cause == "revoked" then
     return nil, format("the command was stopped because %s is no longer held", label), "lost", result

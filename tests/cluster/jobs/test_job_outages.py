@@ -220,6 +220,48 @@ def test_a_lost_quorum_costs_no_attempt() -> None:
         python.finish(python_worker)
 
 
+def test_a_lock_that_an_outage_ends_costs_no_attempt() -> None:
+    """The outage is over before the handler releases its lock, so every request of the handler is served."""
+    in_lua = """if seen then return end
+      seen = true
+      state.with_lock("lua", function(lock)
+        local _, _, code = lock.execute("echo running; sleep 600")
+        print(code)
+        io.read()
+      end)
+      error("the command was stopped")"""
+    in_python = """
+import time
+seen = []
+def handle(job):
+    if not seen:
+        seen.append(job)
+        with client.lock("python") as lock:
+            print("running")
+            while lock.alive():
+                time.sleep(0.01)
+            input("lost\\n")
+""" + PYTHON_WORKER % (TTL_S, "python", "handle(job)")
+    with Cluster(**IMPATIENT) as c:
+        put(c, "lua")
+        put(c, "python")
+        workers = [lua.start(c, WORKER % (TTL_S, "lua", in_lua), HOLDFAST_PROGRAM=HOLDFAST), python.start(c, in_python)]
+        for worker in workers:
+            lua.expect_line(worker, "running")
+        followers = c.followers()
+        for node in followers:
+            node.pause()
+        for worker in workers:
+            lua.expect_line(worker, "lost")
+        for node in followers:
+            node.resume()
+        wait_for(lambda: c.wait_leader().call("SET", "k", 1), 20, "a commit")
+        for worker, queue in zip(workers, ("lua", "python")):
+            proceed(worker)
+            lua.finish(worker)
+            expect_job(c, queue)
+
+
 def test_a_take_with_an_unknown_outcome_costs_no_attempt(node) -> None:
     put(node, "q", "ATTEMPTS", 1)
     lua.run(node, """
