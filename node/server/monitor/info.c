@@ -171,6 +171,8 @@ static void put_memory(struct facts *f)
     say(f, "used_memory_peak:%" PRIu64, peak);
     /** `used_memory_peak` with a unit. */
     put_human(f, "used_memory_peak_human", peak);
+    /** `used_memory` as a percentage of `used_memory_peak`, such as `97.50%`. */
+    say(f, "used_memory_peak_perc:%.2f%%", peak ? 100.0 * (double)resident / (double)peak : 0.0);
     /** Memory that the cache of the state file uses, in bytes. */
     say(f, "used_memory_dataset:%" PRIu64, f->node.cache_bytes);
     /** Physical memory of the machine, in bytes. */

@@ -146,6 +146,15 @@ def test_strangers_at_the_port():
         expect(node.call("GET", "k") == b"v", "clients notice")
 
 
+def test_info_has_used_memory_as_a_percentage_of_its_peak(node):
+    """asynq reads this field. Redis prints two decimals and a percent sign."""
+    node.call("SET", "k", "v" * 1000000)
+    node.call("DEL", "k")
+    memory = node.info("memory")
+    expected = "%.2f%%" % (100 * int(memory["used_memory"]) / int(memory["used_memory_peak"]))
+    expect(memory.get("used_memory_peak_perc") == expected, "expected %s in %s", expected, memory)
+
+
 def test_info_says_each_name_once(node):
     """Tools take the first line of a name, or the last."""
     node.call("SET", "k", "v")
