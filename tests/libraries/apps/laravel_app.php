@@ -11,11 +11,13 @@ use Symfony\Component\Console\Output\NullOutput;
 $app = new Illuminate\Foundation\Application(__DIR__);
 $app->instance('config', new Illuminate\Config\Repository([
     'database' => require 'database.php',
-    'queue' => require 'queue.php',
+    'queue' => [
+        'default' => 'redis',
+        'connections' => ['redis' => ['driver' => 'redis', 'queue' => 'default', 'retry_after' => 10]],
+    ],
     'cache' => ['default' => 'array', 'stores' => ['array' => ['driver' => 'array']]],
     'logging' => ['default' => 'stderr', 'channels' => ['stderr' => ['driver' => 'errorlog']]],
 ]));
-$app['config']->set('queue.connections.redis.retry_after', 10);
 $app['config']->set('queue.failed.driver', 'null');
 $app->instance('env', 'production');
 $app->singleton(ExceptionHandler::class, Illuminate\Foundation\Exceptions\Handler::class);
