@@ -1,7 +1,7 @@
 """Runs a small application of a queue library: one producer and its workers, in a directory of their own.
 
-The directory holds the programs in apps/ and the files that docs/guides/queue-libraries.md marks with `test: save`,
-so the programs connect with the settings of the guide. Only the ports are replaced.
+The directory holds the programs in apps/ and the files that the guides on libraries mark with `test: save`, so the
+programs connect with the settings of the guides. Only the ports are replaced. locks.py uses the same directory.
 
 The producer reads lines "ID KIND" from its input, where KIND is plain, delayed or retried. It repeats each enqueue
 until the library reports success, and then appends "queued ID" to the file `events`. A worker appends "ran ID" when it
@@ -19,16 +19,21 @@ import manual_blocks
 from cluster import BUILD, TOP, Node, die_with_parent, expect
 
 APPS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "apps")
-GUIDE = os.path.join(TOP, "docs", "guides", "queue-libraries.md")
+GUIDES = ("queue-libraries.md", "lock-libraries.md")
 NPM_PREFIX = os.path.join(os.path.abspath(BUILD), "libraries")
 LOCAL_PREFIX = "local-"  # Marks the guide's settings for a node on the client's own host.
 RESTARTS_MAX = 100
 LOG_LINES = 25
 
 
+def guide_blocks(name: str) -> list[manual_blocks.Block]:
+    path = os.path.join(TOP, "docs", "guides", name)
+    with open(path, encoding="utf-8") as guide:
+        return manual_blocks.parse(path, guide.read())
+
+
 def guide_files(local: bool) -> dict[str, str]:
-    with open(GUIDE, encoding="utf-8") as guide:
-        blocks = manual_blocks.parse(GUIDE, guide.read())
+    blocks = [block for name in GUIDES for block in guide_blocks(name)]
     files = {block.directives["save"]: block.code for block in blocks if "save" in block.directives}
     variants = {name.removeprefix(LOCAL_PREFIX): files[name] for name in files if name.startswith(LOCAL_PREFIX)}
     return files | variants if local else files
@@ -42,14 +47,18 @@ class Application:
     def __init__(self, directory: str, nodes: list[Node], local: bool):
         """The three nodes take the place of the guide's ports 7401 to 7403."""
         self.directory = directory
+        self.nodes = nodes
         self.producer: subprocess.Popen[bytes] | None = None
         self.workers: list[tuple[list[str], subprocess.Popen[bytes]]] = []
         self.restarts = 0
         shutil.copytree(APPS, directory)
         files = guide_files(local) | {"events": "", "output": ""}
         for name, code in files.items():
-            with open(os.path.join(directory, name), "w", encoding="utf-8") as file:
-                file.write(re.sub(r"\b740([123])\b", lambda port: str(nodes[int(port[1]) - 1].port), code))
+            self.save(name, code)
+
+    def save(self, name: str, code: str) -> None:
+        with open(os.path.join(self.directory, name), "w", encoding="utf-8") as file:
+            file.write(re.sub(r"\b740([123])\b", lambda port: str(self.nodes[int(port[1]) - 1].port), code))
 
     def spawn(self, command: list[str], stdin: int = subprocess.DEVNULL) -> subprocess.Popen[bytes]:
         environment = dict(os.environ, NODE_PATH=os.path.join(NPM_PREFIX, "node_modules"))

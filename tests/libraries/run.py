@@ -1,10 +1,14 @@
 #!/usr/bin/python3
-"""run.py [TEXT...] - runs queue libraries against three nodes; with TEXT, only the tests whose names contain it.
+"""run.py [TEXT...] - runs queue and lock libraries on three nodes; with TEXT, only the tests whose names contain it.
 
   LIBRARY.failover  1,000 jobs. All clients are connected to the leader, which is killed and stays down.
   LIBRARY.local     The same with all clients on a follower, for the libraries that can lose a job with a connection.
   LIBRARY.workers   Every node lists the workers of all nodes.
   bullmq.drain      A backlog of 100,000 jobs is completed without an election.
+
+  lock.LIBRARY.killed  Four contenders. One leader is killed while the lock is held, and one while it changes hands.
+  lock.LIBRARY.frozen  The leader is stopped with SIGSTOP while the lock is held, and stays stopped.
+  lock.bypassed        Without a lock, the check finds overlapping critical sections.
 """
 import contextlib
 import functools
@@ -17,6 +21,7 @@ from collections.abc import Callable, Iterator
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "harness"))
 
+import locks  # noqa: E402
 from application import NPM_PREFIX, Application, kind_of  # noqa: E402
 from cluster import Cluster, Failed, Node, expect, wait_for  # noqa: E402
 from libraries import LIBRARIES, NPM_PACKAGES, PYTHON, Library  # noqa: E402
@@ -125,6 +130,14 @@ def run_check(program: list[str], deadline_s: int) -> str:
         return "passed"
 
 
+def run_deployed(test: Callable[[Cluster, Application], str]) -> str:
+    with deployment() as (cluster, app):
+        result = test(cluster, app)
+        app.close()  # The nodes' states can be compared only after the writes have ended.
+        cluster.wait_same_state()
+        return result
+
+
 def all_tests() -> dict[str, Callable[[], str]]:
     tests: dict[str, Callable[[], str]] = {}
     for library in LIBRARIES:
@@ -134,6 +147,10 @@ def all_tests() -> dict[str, Callable[[], str]]:
     tests["rq.workers"] = lambda: run_check([PYTHON, "rq_workers.py"], 20)
     tests["bullmq.workers"] = lambda: run_check(["node", "bullmq_checks.js", "workers"], 20)
     tests["bullmq.drain"] = lambda: run_check(["node", "bullmq_checks.js", "drain"], DRAIN_DEADLINE_S)
+    for lock in locks.LOCK_LIBRARIES:
+        for fault, test in (("killed", locks.killed_leader), ("frozen", locks.frozen_leader)):
+            tests[f"lock.{lock.name}.{fault}"] = functools.partial(run_deployed, functools.partial(test, lock))
+    tests["lock.bypassed"] = lambda: run_deployed(locks.bypassed)
     return tests
 
 

@@ -40,6 +40,7 @@ from python_programs import PACKAGE
 
 PAGES = ("README.md", "docs/start.md", "docs/concepts/*.md", "docs/guides/*.md")
 NOT_RUN = (
+    "docs/guides/lock-libraries.md",  # tests/libraries/run.py runs its examples.
     "docs/guides/other-languages.md",  # test_other_languages.py runs its examples.
     "docs/guides/queue-libraries.md",  # tests/libraries/run.py runs its examples.
 )

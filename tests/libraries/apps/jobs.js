@@ -30,4 +30,4 @@ async function produce(enqueue) {
   }
 }
 
-module.exports = { logError, perform, produce };
+module.exports = { logError, perform, produce, record };
