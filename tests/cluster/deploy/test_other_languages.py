@@ -312,8 +312,13 @@ def contend_through_a_failover(signal_name: str, wait_ms: int) -> None:
             programs[-1].wait_for(lambda: len(host.users("waiters")) == len(programs), "a place in the queue")
         queue = [waiter["token"] for waiter in host.users("waiters")]
         signal_leader(m, signal_name)
-        wait_for(lambda: all(w["waiting"] > wait_ms for w in host.users("waiters")), 60, "a long wait")
-        expect([waiter["token"] for waiter in host.users("waiters")] == queue, "a program lost its place in the queue")
+
+        def have_waited() -> bool:
+            waiters = host.users("waiters")
+            expect([waiter["token"] for waiter in waiters] == queue, "the queue %s became %s", queue, waiters)
+            return all(waiter["waiting"] > wait_ms for waiter in waiters)
+
+        wait_for(have_waited, 60, "a long wait")
         expect(not any(program.is_working() for program in programs), "a program works without the lock")
         host.run("holdfast -t 30 lock release deploy --owner test")
         for release in range(1, len(programs) + 1):
