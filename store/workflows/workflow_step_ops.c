@@ -179,6 +179,7 @@ static bool admit(struct request *r)
     return r->is_new ? demand_next(w, r->position, is_named) : demand_switch(w, w->run.current, true);
 }
 
+/* A wait that begins again replaces its own record, and keeps its place in the index of names. */
 static void add_step(struct request *r)
 {
     static const enum workflow_step_state first_states[STEP_KINDS] = {
@@ -187,15 +188,18 @@ static void add_step(struct request *r)
     enum job_arg duration = r->kind == STEP_KIND_SLEEP ? ARG_DURATION : ARG_TIMEOUT;
     bool has_deadline = r->kind != STEP_KIND_MAP && r->a.has[duration];
     bool is_late = r->a.has[ARG_LATE] || r->a.has[ARG_DONE];
+    bool is_named = r->is_new ? r->position == 0 : r->step.is_named;
+    struct job_name key;
+    job_name_set(&key, r->is_new ? r->a.text[ARG_KEY] : job_name_bytes(&r->step.key));
     r->step =
         (struct workflow_step){.position = r->is_new ? w->run.n_steps + 1 : r->step.position,
                                .kind = r->kind,
                                .state = first_states[r->kind],
                                .due_ms = has_deadline ? jobs_after_ms(w->cx, r->a.number[duration]) : ROW_NO_EXPIRY,
                                .started_ms = is_late ? w->run.changed_ms : jobs_time_ms(w->cx),
-                               .is_named = r->position == 0};
+                               .is_named = is_named,
+                               .key = key};
     job_name_set(&r->step.name, r->name);
-    job_name_set(&r->step.key, r->a.text[ARG_KEY]);
     workflow_put_step(w, &r->step);
     if (r->kind == STEP_KIND_WAIT && workflow_take_signal(w, &r->step))
         workflow_finish_step(w, &r->step, STEP_DONE);
