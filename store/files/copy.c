@@ -158,16 +158,20 @@ bool copy_is_superseded(const char *path, const struct copy_info *by, char error
     return !may_be_replacement && copy_may_precede(&old, by);
 }
 
-void copy_follow_runs(const char *dir, const struct copy_info *info, uint64_t *ret_index, uint64_t *ret_term)
+void copy_follow_runs(const char *dir, struct snapshot_info *state)
 {
-    struct run_base at = {info->state.applied, info->state.applied_term, info->state.revision, info->state.hash};
+    struct run_base at = {state->applied, state->applied_term, state->revision, state->hash};
     struct run r;
     for (bool goes_on = true; goes_on && run_read(dir, at.applied, &r) == 0; run_release(&r)) {
         goes_on = memcmp(&at, &r.base, sizeof at) == 0 && r.meta.applied > at.applied;
         at = goes_on ? run_base_of(&r.meta) : at;
+        if (goes_on && r.meta.conf != NULL && r.meta.conf_len <= sizeof state->conf) {
+            memcpy(state->conf, r.meta.conf, r.meta.conf_len);
+            state->conf_len = r.meta.conf_len;
+        }
     }
-    *ret_index = at.applied;
-    *ret_term = at.applied_term;
+    state->applied = at.applied;
+    state->applied_term = at.applied_term;
 }
 
 static int change(const char *path, const char *sql, char error[256])

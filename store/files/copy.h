@@ -37,8 +37,8 @@ bool copy_may_precede(const struct copy_info *earlier, const struct copy_info *l
  * level: a backup of a lower level is the only way back from an upgrade. If the file could not be read, the answer is
  * no and `error` says why. Otherwise `error` is empty. */
 bool copy_is_superseded(const char *path, const struct copy_info *by, char error[256]);
-/* Where the runs of that directory lead from it. */
-void copy_follow_runs(const char *dir, const struct copy_info *info, uint64_t *ret_index, uint64_t *ret_term);
+/* Advances the index, term and configuration of a state through the runs in that directory. */
+void copy_follow_runs(const char *dir, struct snapshot_info *state);
 
 /* Moves its WAL, if it has one, into the file, and syncs the file. */
 int copy_checkpoint(const char *path, char error[256]);

@@ -68,8 +68,12 @@ bool joined_add(struct remains *all, size_t *n, uint64_t until, char error[256])
                           .node_id = first->node_id,
                           .log = log};
     memcpy(r->cluster_id, first->cluster_id, sizeof r->cluster_id);
-    if (state != NULL)
-        r->n_members = member_list_decode(state->copy.state.conf, state->copy.state.conf_len, r->members);
+    if (state != NULL) {
+        struct snapshot_info at_base = state->copy.state;
+        if (base.index > at_base.applied)
+            copy_follow_runs(state->path, &at_base);
+        r->n_members = member_list_decode(at_base.conf, at_base.conf_len, r->members);
+    }
     remains_find_members(r, 0);
     return true;
 }

@@ -21,9 +21,13 @@ static bool look_at_state(struct remains *r, char error[256])
     r->has_state = true;
     memcpy(r->cluster_id, r->copy.cluster_id, sizeof r->cluster_id);
     r->identity = r->copy.identity;
-    r->n_members = member_list_decode(r->copy.state.conf, r->copy.state.conf_len, r->members);
-    if (r->is_directory)
-        copy_follow_runs(r->path, &r->copy, &r->runs_index, &r->runs_term);
+    struct snapshot_info end = r->copy.state;
+    if (r->is_directory) {
+        copy_follow_runs(r->path, &end);
+        r->runs_index = end.applied;
+        r->runs_term = end.applied_term;
+    }
+    r->n_members = member_list_decode(end.conf, end.conf_len, r->members);
     return true;
 }
 
@@ -95,7 +99,7 @@ static bool look_at_log(struct remains *r, char error[256])
     }
     memcpy(r->cluster_id, whose.cluster_id, sizeof r->cluster_id);
     r->node_id = whose.node_id;
-    remains_find_members(r, r->has_state ? r->copy.state.applied : 0);
+    remains_find_members(r, r->has_state ? r->runs_index : 0);
     find_identity(r);
     return true;
 }
@@ -211,7 +215,7 @@ bool remains_replace_state(struct remains *r, const char *path, char error[256])
     look_at_state(r, error);
     memcpy(r->state_trouble, trouble, sizeof trouble);
     if (r->has_state && r->log != NULL) {
-        remains_find_members(r, r->copy.state.applied);
+        remains_find_members(r, r->runs_index);
         find_identity(r);
     }
     return r->has_state;

@@ -85,6 +85,18 @@ def test_recover_does_not_trust_a_log_whose_end_is_unknown() -> None:
             expect(answer(c, "recover", "plan", leader.dir, damaged.dir, stale.dir)["complete"], "two logs are intact")
 
 
+def crash_before_the_first_merge(node: Node) -> None:
+    """Leaves the node with its empty state file, and with a run that has the list of members."""
+    files = {path: path.read_bytes() for path in Path(node.dir).glob("state.db*")}
+    node.start(flush_interval_ms=1)
+    wait_for(lambda: any(Path(node.dir).glob("run-" + "0" * 16)), 10, "the first run")
+    kill_all(node.cluster)
+    for path in Path(node.dir).glob("state.db*"):
+        path.unlink()
+    for path, data in files.items():
+        path.write_bytes(data)
+
+
 def test_recover_joins_logs_that_are_each_corrupt() -> None:
     with Cluster(segment_bytes="64k") as c:
         write(c.wait_leader())
@@ -100,6 +112,7 @@ def test_recover_joins_logs_that_are_each_corrupt() -> None:
         for node in c.nodes:
             wait_incomplete(node.start())
         kill_all(c)
+        crash_before_the_first_merge(c.nodes[0])
         (first,), plan = recovered(c, *directories)
         expect(plan["complete"] and plan["logs_joined"], "%s: %s", plan["missing"], plan)
         expect(first.call("DBSIZE") == WRITES, "writes are lost: %s", plan)
