@@ -12,6 +12,7 @@ from levels import wait_level
 from load import Load, counter
 from members import lead
 from releases import LEVELS, on_release, release_build, release_prefix
+from replies import fields
 
 N_HELD = 10  # Runs that are suspended from before the upgrade until after it.
 SCRIPT = "local n = redis.call('INCR', 'counter') redis.call('SETBIT', 'seen', 100000 + n, 1) return n"
@@ -25,6 +26,24 @@ assert(state.queue("deploys").work(function(job)
     return "deployed " .. job.id
   end, { suspend = true })
 end))
+"""
+
+JOB_WORKER = """
+assert(state.queue("invoices").work(function(job)
+  job.complete("booked", function(tx) tx.increment("booked") end)
+end))
+"""
+
+JOB_PRODUCER = """
+state.configure({ raise = true, timeout = 120 })
+local invoices, n = state.queue("invoices", { attempts = 100 }), 0
+while not state.exists("stop") do
+  n = n + 1
+  invoices.put("invoice", { id = "invoice" .. n })
+  local job = invoices.wait("invoice" .. n, 120)
+  assert(job.result == "booked", job.state)
+end
+print(n)
 """
 
 # From version 0.4: defined workflows with the same steps, in both clients.
@@ -110,14 +129,20 @@ print(n)
 """
 
 
+def call(c, *words):
+    """Retries an idempotent command until it succeeds."""
+    return wait_for(lambda: [c.nodes[0].call(*words)], 30, "a reply to %s" % (words,))[0]
+
+
 def number(c, key):
-    return int(wait_for(lambda: [c.wait_leader().call("GET", key)], 30, "a read")[0] or 0)
+    return int(call(c, "GET", key) or 0)
 
 
 def wait_for_work(c, load):
-    shipped, total = number(c, "shipped"), number(c, "sum")
+    shipped, booked, total = number(c, "shipped"), number(c, "booked"), number(c, "sum")
     load.wait_going_on(c.nodes, time.monotonic())
     wait_for(lambda: number(c, "shipped") >= shipped + 2, 60, "runs to finish")
+    wait_for(lambda: number(c, "booked") >= booked + 2, 60, "jobs to finish")
     wait_for(lambda: number(c, "sum") >= total + 2, 60, "the contended lock to change hands")
 
 
@@ -136,13 +161,14 @@ def start_program(c, stack, version, language, program, **variables):
 
 
 def start_workers(start, level):
-    workers = [start("lua", WORKER) for _ in range(3)]
+    workers = [start("lua", WORKER) for _ in range(3)] + [start("lua", JOB_WORKER) for _ in range(2)]
     return workers + ([start("lua", LUA_WORKER), start("python", PYTHON_WORKER)] if level >= 4 else [])
 
 
-def count_records(c, name, kind):
-    info = c.wait_leader().call("LOCK", "INFO", name)
-    return len(dict(zip(info[::2], info[1::2]))[kind])
+def tokens_of(c, name):
+    """Returns the tokens of the lock's holders, and those of its waiters in the order of the queue."""
+    info = fields(call(c, "LOCK", "INFO", name))
+    return [[fields(record)["token"] for record in info[kind]] for kind in ("holders", "waiters")]
 
 
 def start_held_locks(c, start, languages):
@@ -153,18 +179,19 @@ def start_held_locks(c, start, languages):
         wait_for(lambda: number(c, "entered:" + name) == 1, 60, "the holder")
         for language in languages:
             locks[name].append(start(language, HOLDER[language], LOCK=name))
-            wait_for(lambda: count_records(c, name, b"waiters") == len(locks[name]) - 1, 60, "the waiter")
+            wait_for(lambda: len(tokens_of(c, name)[1]) == len(locks[name]) - 1, 60, "the waiter")
     return locks
 
 
-def pass_locks_on(c, locks):
+def pass_locks_on(c, locks, tokens_before):
     for name, processes in locks.items():
         expect(number(c, "entered:" + name) == 1, "the lock %s was granted while it was held", name)
-        tokens = []
-        for process in processes:
-            n_holders = count_records(c, name, b"holders")
-            expect(n_holders == 1, "the lock %s has %d holders after %d releases", name, n_holders, len(tokens))
-            tokens.append(int(lua_programs.finish(process)))
+        tokens = sum(tokens_before[name], [])
+        for i, process in enumerate(processes):
+            found, expected = tokens_of(c, name), [tokens[i:i + 1], tokens[i + 1:]]
+            expect(found == expected, "after %d releases, the lock %s has %s, not %s", i, name, found, expected)
+            output = lua_programs.finish(process)
+            expect(output == "%d\n" % tokens[i], "the holder of the token %d printed %r", tokens[i], output)
         expect(tokens == sorted(set(tokens)), "the lock %s was not granted in arrival order: %s", name, tokens)
 
 
@@ -172,9 +199,9 @@ def start_held_runs(c, defined):
     """Returns the names of the runs."""
     ids = ["held%d" % i for i in range(N_HELD)]
     for held in ids:
-        c.nodes[0].call("QUEUE", "PUT", "deploys", "held", "ID", held, "ATTEMPTS", 100)
+        call(c, "QUEUE", "PUT", "deploys", "held", "ID", held, "ATTEMPTS", 100)
         for workflow in defined:
-            c.nodes[0].call("WORKFLOW", "CREATE", workflow, "ID", held, "INPUT", "held", "TYPE", "str")
+            call(c, "WORKFLOW", "CREATE", workflow, "ID", held, "INPUT", "held", "TYPE", "str")
     names = ["%s:%s" % (workflow, held) for workflow in ("deploy", *defined) for held in ids]
     wait_for(lambda: number(c, "built") == len(names), 60, "the runs to start")
     return names
@@ -194,14 +221,16 @@ def upgrade(version, leader_first, rolls_back_first=False):
     level = LEVELS[version]
     defined, languages = (DEFINED, ("lua", "python")) if level >= 4 else ((), ("lua",))
     with on_release(version, Cluster()) as c, contextlib.ExitStack() as stack:
-        first = wait_level(c, level)
+        wait_level(c, level)
         start = partial(start_program, c, stack, version)
         workers = start_workers(start, level)
         locks = start_held_locks(c, start, languages)
+        tokens = {name: tokens_of(c, name) for name in locks}
         contenders = [start(language, CONTENDER[language]) for language in ("lua", *languages)]
         held = start_held_runs(c, defined)
         producer = start("lua", PRODUCER, DEFINED=" ".join(defined))
-        load, sha = Load(c.nodes), first.call("SCRIPT", "LOAD", SCRIPT)
+        job_producer = start("lua", JOB_PRODUCER)
+        load, sha = Load(c.nodes), call(c, "SCRIPT", "LOAD", SCRIPT)
         for client in load.workers:
             client.command = ("EVALSHA", sha, 0)
         with load:
@@ -211,21 +240,25 @@ def upgrade(version, leader_first, rolls_back_first=False):
             restart_all(c, load, [], leader_first)
             wait_level(c)
             wait_for_work(c, load)
-        first.call("SET", "stop", 1)
-        pass_locks_on(c, locks)
+        call(c, "SET", "stop", 1)
+        pass_locks_on(c, locks, tokens)
         n_turns = sum(int(lua_programs.finish(contender)) for contender in contenders)
         expect(number(c, "sum") == n_turns, "two programs held the contended lock at once")
+        n_jobs = int(lua_programs.finish(job_producer))
+        expect(number(c, "booked") == n_jobs, "a job was lost or committed twice")
         n_runs = len(held) + int(lua_programs.finish(producer))
+        expect(number(c, "shipped") == n_runs - len(held), "a suspended run has continued without its signal")
         for name in held:
-            first.call("WORKFLOW", "SIGNAL", name, "approved")
-        wait_for(lambda: number(c, "shipped") >= n_runs, 60, "the suspended runs to finish")
+            call(c, "WORKFLOW", "SIGNAL", name, "approved")
+        for name in held:
+            wait_for(lambda: fields(call(c, "WORKFLOW", "GET", name))["state"] == b"done", 60, name + " to finish")
         expect(number(c, "built") == number(c, "shipped") == n_runs, "a step was lost or repeated")
         expect(all(worker.poll() is None for worker in workers), "a worker has exited")
-        expect(first.call("BITCOUNT", "seen") == counter(c), "a script was applied in part")
+        expect(call(c, "BITCOUNT", "seen") == counter(c), "a script was applied in part")
         expect(not any("NOSCRIPT" in op.error for op in load.errors(c.nodes)), "the script was forgotten")
         c.wait_same_state()
         expect(all(n.info()["healings"] == "0" for n in c.nodes), "a state has differed")
-        return "%d runs, %d scripts acknowledged, %d unknown" % (n_runs, *load.check(counter(c)))
+        return "%d jobs, %d runs, %d scripts acknowledged, %d unknown" % (n_jobs, n_runs, *load.check(counter(c)))
 
 
 test_followers_first_from_0_3_slow = partial(upgrade, "0.3", leader_first=False)
