@@ -17,7 +17,8 @@ from cluster import HARNESS, SEED, Unavailable, die_with_parent, expect
 from faults.detour import IFF_NO_PI, IFF_TUN, PACKET_BYTES_MAX, TUNSETIFF
 from faults.network import Namespaces, run
 
-NEAR_ADDRESS, FAR_ADDRESS = "10.80.0.1", "10.80.0.2"
+NEAR_ADDRESSES, FAR_ADDRESSES = "10.80.%d.1", "10.80.%d.2"  # By the number of the link.
+NEAR_ADDRESS = NEAR_ADDRESSES % 0
 QUEUE_PACKETS = 10000  # A busy machine must not add losses of its own.
 
 
@@ -41,21 +42,23 @@ class FarEnd(Namespaces):
 
 
 @contextlib.contextmanager
-def long_link(round_trip_ms: float, loss: float) -> Iterator[FarEnd]:
+def long_link(round_trip_ms: float, loss: float, number: int = 0) -> Iterator[FarEnd]:
     """Yields a new network namespace, whose only route leads over the link to the caller's namespace.
 
-    The caller must be in a private namespace. `loss` is the share of packets that is lost in each direction."""
+    The caller must be in a private namespace. `loss` is the share of packets that is lost in each direction.
+    Each link of one namespace needs its own `number`."""
+    near = f"near{number}"
     with contextlib.ExitStack() as stack:
         far = stack.enter_context(contextlib.closing(FarEnd()))
         devices = []
-        for name in ("near", "far"):
+        for name in (near, "far"):
             devices.append(open_device(name))
             stack.callback(os.close, devices[-1])
         run("ip", "link", "set", "far", "netns", str(far.pid))
-        run("ip", "link", "set", "near", "up", "txqueuelen", str(QUEUE_PACKETS))
-        run("ip", "address", "add", NEAR_ADDRESS + "/24", "dev", "near")
-        far.ip("link set lo up", f"link set far up txqueuelen {QUEUE_PACKETS}", f"address add {FAR_ADDRESS}/24 dev far",
-               "route add default dev far")
+        run("ip", "link", "set", near, "up", "txqueuelen", str(QUEUE_PACKETS))
+        run("ip", "address", "add", NEAR_ADDRESSES % number + "/24", "dev", near)
+        far.ip("link set lo up", f"link set far up txqueuelen {QUEUE_PACKETS}",
+               f"address add {FAR_ADDRESSES % number}/24 dev far", "route add default dev far")
         arguments = map(str, (*devices, loss, SEED))
         far.relay = stack.enter_context(subprocess.Popen([sys.executable, "-m", __name__, *arguments], cwd=HARNESS,
                                                          pass_fds=devices, stdin=subprocess.PIPE, text=True,
