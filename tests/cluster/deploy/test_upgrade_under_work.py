@@ -2,12 +2,14 @@
 in flight. The workers are those of the release, and they are never restarted."""
 import contextlib
 import signal
+import subprocess
 import time
 from functools import partial
 
 import lua_programs
 import python_programs
 from cluster import Cluster, expect, wait_for
+from faults.far_nodes import FarCluster
 from levels import wait_level
 from load import Load, counter
 from members import lead
@@ -15,6 +17,7 @@ from releases import LEVELS, on_release, release_build, release_prefix
 from replies import fields
 
 N_HELD = 10  # Runs that are suspended from before the upgrade until after it.
+LONGER_THAN_TTL_MS = 12000  # The default TTL of a session is 10 s.
 SCRIPT = "local n = redis.call('INCR', 'counter') redis.call('SETBIT', 'seen', 100000 + n, 1) return n"
 
 WORKER = """
@@ -108,6 +111,20 @@ with client.lock(name, wait=600) as lock:
     print(lock.token)
 """
 
+# From version 0.5, this waits without a connection.
+HOLDER["thread"] = """
+import concurrent.futures
+concurrent.futures.ThreadPoolExecutor().submit(exec, %r, globals()).result()
+""" % HOLDER["python"]
+
+HOLDER["shell"] = """
+exec holdfast lock "$LOCK" --wait 600 -- sh -ec '
+  holdfast incr "entered:$LOCK" --timeout 120 >/dev/null
+  cat
+  holdfast set "left:$LOCK" "$HOLDFAST_TOKEN" --fenced --timeout 120 >/dev/null
+  echo "$HOLDFAST_TOKEN"'
+"""
+
 # These lose an update unless the lock excludes the others.
 CONTENDER["lua"] = """
 state.configure({ raise = true, timeout = 120 })
@@ -146,6 +163,12 @@ def wait_for_work(c, load):
     wait_for(lambda: number(c, "sum") >= total + 2, 60, "the contended lock to change hands")
 
 
+def outlast_sessions(c):
+    """A session or a waiter that the new level has dropped is gone after this."""
+    call(c, "SET", "timer", "", "PX", LONGER_THAN_TTL_MS)
+    wait_for(lambda: not call(c, "EXISTS", "timer"), 30, "a session's TTL to pass")
+
+
 def killed_at_exit(stack, process):
     stack.enter_context(process)
     stack.callback(process.kill)
@@ -156,6 +179,12 @@ def start_program(c, stack, version, language, program, **variables):
     build = release_build(version)
     if language == "lua":
         return killed_at_exit(stack, lua_programs.start(c, program, build=build, **variables))
+    if language == "shell":
+        environment = lua_programs.environment(c, build) | variables
+        environment["PATH"] = build + ":" + environment["PATH"]
+        return killed_at_exit(stack, subprocess.Popen(
+            ["sh", "-c", program], env=environment, text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT, preexec_fn=lua_programs.prepare_process))
     package = build + "/source/deploy/python"
     return killed_at_exit(stack, python_programs.start(c, program, PYTHONPATH=package, **variables))
 
@@ -217,14 +246,17 @@ def restart_all(c, load, prefix, leader_first, **settings):
         c.wait_ready()
 
 
-def upgrade(version, leader_first, rolls_back_first=False):
+def upgrade(version, leader_first, rolls_back_first=False, round_trip_ms=0):
+    """With a round trip between the nodes, the locks also outlast a rolling restart at the new level."""
     level = LEVELS[version]
     defined, languages = (DEFINED, ("lua", "python")) if level >= 4 else ((), ("lua",))
-    with on_release(version, Cluster()) as c, contextlib.ExitStack() as stack:
+    holders = (*languages, "thread", "shell") if round_trip_ms else languages
+    cluster = FarCluster(round_trip_ms) if round_trip_ms else Cluster()
+    with on_release(version, cluster) as c, contextlib.ExitStack() as stack:
         wait_level(c, level)
         start = partial(start_program, c, stack, version)
         workers = start_workers(start, level)
-        locks = start_held_locks(c, start, languages)
+        locks = start_held_locks(c, start, holders)
         tokens = {name: tokens_of(c, name) for name in locks}
         contenders = [start(language, CONTENDER[language]) for language in ("lua", *languages)]
         held = start_held_runs(c, defined)
@@ -239,6 +271,9 @@ def upgrade(version, leader_first, rolls_back_first=False):
                 restart_all(c, load, release_prefix(version), leader_first, feature_level_max=None)
             restart_all(c, load, [], leader_first)
             wait_level(c)
+            if round_trip_ms:
+                restart_all(c, load, [], leader_first)
+                outlast_sessions(c)
             wait_for_work(c, load)
         call(c, "SET", "stop", 1)
         pass_locks_on(c, locks, tokens)
@@ -266,3 +301,8 @@ test_leader_first_from_0_3_slow = partial(upgrade, "0.3", leader_first=True)
 test_from_0_4_and_back_and_again_slow = partial(upgrade, "0.4", leader_first=True, rolls_back_first=True)
 test_leader_first_from_0_5 = partial(upgrade, "0.5", leader_first=True)
 test_from_0_5_and_back_and_again_slow = partial(upgrade, "0.5", leader_first=True, rolls_back_first=True)
+
+# Lua and the CLI of 0.5 give each renewal 1 s, including a new connection. At 200 ms, that leaves a busy machine no
+# margin, and their locks are sometimes lost.
+test_leader_first_from_0_5_at_100_ms_slow = partial(upgrade, "0.5", leader_first=True, round_trip_ms=100)
+test_followers_first_from_0_5_at_100_ms_slow = partial(upgrade, "0.5", leader_first=False, round_trip_ms=100)
