@@ -220,8 +220,11 @@ end
 local function step_new(attempt)
   local fields, is_late = attempt.fields, attempt.hold.late_step ~= nil
   ---@class holdfast.Step
-  local step = { name = fields.name, key = fields.key ~= "" and fields.key or nil,
-    attempt = not is_late and fields.attempt or nil, token = integers.from_text(attempt.hold.token) --[[@as integer]] }
+  local step = { name = fields.name, key = fields.key ~= "" and fields.key or nil, attempt = fields.attempt,
+    token = integers.from_text(attempt.hold.token) --[[@as integer]] }
+  if is_late then
+    step.attempt = nil -- The metatable below provides it.
+  end
 
   --- Saves how far the step has come, so that a later attempt can continue there. Without arguments, the function only
   --- reads the checkpoint. `effects` is a transaction that commits together with the checkpoint, as in `step.complete`.
