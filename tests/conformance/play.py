@@ -44,6 +44,8 @@ class Play:
         self.driver_of: dict[str, Driver] = {}
         self.shared: dict[Client, Driver] = {}
         self.pending: dict[str, str] = {}  # The name in each actor's unanswered call.
+        # A client of an earlier case may keep its connection for watches a little longer.
+        self.earlier_connections = self.waiting_connections()
 
     def run(self) -> None:
         """Raises Failed or Skipped."""
@@ -215,9 +217,14 @@ class Play:
         info = self.stage.node.call("LOCK", "INFO", self.key(name))
         return [fields(member) for member in fields(info)[role]] if info else []
 
+    def waiting_connections(self) -> set[str]:
+        """The IDs of the connections that are blocked or watch locks."""
+        lines = self.stage.node.call("CLIENT", "LIST").decode().splitlines()
+        connections = [dict(field.split("=", 1) for field in line.split()) for line in lines]
+        return {each["id"] for each in connections if "b" in each["flags"] or each["cmd"] == "lock|watch"}
+
     def has_waiting_connection(self) -> bool:
-        node = self.stage.node
-        return int(node.info("clients")["blocked_clients"]) > 0 or "cmd=lock|watch" in str(node.call("CLIENT", "LIST"))
+        return bool(self.waiting_connections() - self.earlier_connections)
 
     def advance(self, seconds: float) -> None:
         node, timer = self.stage.node, self.key("timer")
