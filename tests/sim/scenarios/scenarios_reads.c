@@ -122,11 +122,19 @@ void restarts_during_reads(void)
 
 /* ---- The leader alone serves reads ---- */
 
+/* Reads under a lease take no round, so they do not wait for a follower. */
+static uint64_t leader_rounds(void)
+{
+    struct replica_status status;
+    replica_status(replica_at(scene.leader), &status);
+    return status.read_rounds;
+}
+
 /* The followers run no command, but their background work must yield as well. */
 void steady_reads_on_leader(void)
 {
     bool was_busy[NODES_MAX] = {false};
-    uint64_t first = peek_read_confirmed(replica_at(scene.leader));
+    uint64_t first = leader_rounds();
     clients_hold(HOLD_US);
     for (int k = 0; k < STEADY_READS; k++) {
         if (!start_read())
@@ -138,7 +146,7 @@ void steady_reads_on_leader(void)
             was_busy[i] |= k >= STEADY_READS / 2 && store_is_busy(nodes[i].cluster->store);
         }
     }
-    uint64_t rounds = peek_read_confirmed(replica_at(scene.leader)) - first;
+    uint64_t rounds = leader_rounds() - first;
     for (int i = 0; i < n_nodes && old_leader_leads() && rounds >= BUSY_ROUNDS_MIN; i++)
         if (i != scene.leader && !was_busy[i])
             fail("n%d considers itself idle during %llu read rounds of its leader", i + 1, (unsigned long long)rounds);
