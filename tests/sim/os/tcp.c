@@ -291,6 +291,14 @@ bool tcp_is_writable(const struct tcp *s)
     return s->error != 0 || (s->state == TCP_IS_CONNECTED && (s->is_shut || free_window(s) > 0));
 }
 
+/* As in a kernel, the bytes are readable at once. Only a thread that waits for them wakes up later. */
+static void write_to_itself(struct tcp *s, struct bytes bytes)
+{
+    receive(s, bytes);
+    s->n_written += bytes.len;
+    send_up_to(s, s->n_written);
+}
+
 long tcp_write(struct tcp *s, struct bytes bytes)
 {
     if (s->error != 0 || s->is_shut)
@@ -301,6 +309,10 @@ long tcp_write(struct tcp *s, struct bytes bytes)
     /* A node whose power has failed in a disk call runs until it next waits. Its output must not leave. */
     if (s->host != PROCESS_CLIENT_HOST && !fakedisk_powered(nodes[s->host].disk))
         return (long)len;
+    if (s->peer == s) {
+        write_to_itself(s, bytes_at(bytes.base, len));
+        return (long)len;
+    }
     must(buf_append(&s->out, bytes.base, len) ? s : NULL);
     if (rate_of(s) != 0) {
         s->n_written += len;
