@@ -565,6 +565,7 @@ TEST(the_first_write_opens_the_session)
     assert_true(client_session(client) == 7 && client_session_alive(client, 7) && !client_session_alive(client, 6));
     client_close(client);
     client = NULL;
+    fake_await(&a, &a.n_seen, 5); /* The client holds nothing, so it does not wait for the reply. */
     expect_seen(&a, OPENED "ONCE 7 1 ACK 0 SET x 1|SET x 1|ONCE 7 2 ACK 1 SET x 1|SESSION CLOSE 7|");
 }
 
