@@ -4,21 +4,21 @@
 #include "store/workflows/workflow_locks.h"
 #include "store/workflows/workflow_map.h"
 
-/* Empty: the lock has had another holder since any run has left it. */
-static struct bytes last_holder(struct op_context *cx, struct bytes lock)
+/* The last holder is empty if the lock has had another holder since any run has left it. */
+static bool is_last_holder(struct op_context *cx, struct bytes lock, struct bytes run)
 {
     struct job_tree t;
     struct btree_entry entry;
     if (jobs_record(cx, JOB_KIND_SHARED, bytes_of_text(WORKFLOW_GAPS_TREE)) == NULL)
-        return bytes_of_text("");
+        return run.len == 0;
     job_tree_open_shared(cx, WORKFLOW_GAPS_TREE, false, &t);
-    return btree_get(&t.tree, lock, &entry) ? entry.value : bytes_of_text("");
+    return btree_get(&t.tree, lock, &entry) ? bytes_equal(entry.value, run) : run.len == 0;
 }
 
 void workflow_gaps_set_last_holder(struct op_context *cx, struct bytes lock, struct bytes run)
 {
     struct job_tree t;
-    if (cx->level < LEVEL_SIXTH || (run.len == 0 && last_holder(cx, lock).len == 0))
+    if (cx->level < LEVEL_SIXTH || (run.len == 0 && is_last_holder(cx, lock, run)))
         return;
     job_tree_open_shared(cx, WORKFLOW_GAPS_TREE, true, &t);
     if (run.len > 0)
@@ -30,7 +30,7 @@ void workflow_gaps_set_last_holder(struct op_context *cx, struct bytes lock, str
 
 bool workflow_gaps_is_taken(struct workflow *w, const struct workflow_step *lock)
 {
-    return !bytes_equal(last_holder(w->cx, job_name_bytes(&lock->name)), w->name);
+    return !is_last_holder(w->cx, job_name_bytes(&lock->name), w->name);
 }
 
 void workflow_gaps_forget(struct workflow *w, uint32_t position)
