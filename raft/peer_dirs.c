@@ -10,7 +10,7 @@
 #define PEER_DIRS_NODE_BYTES_V1 24
 #define PEER_DIRS_FILE_BYTES (PEER_DIRS_HEAD_BYTES + PEER_DIRS_NODES_MAX * PEER_DIRS_NODE_BYTES)
 
-static const uint8_t peer_dirs_magic[8] = "HFLTKNOW";
+static const uint8_t peer_dirs_magic[8] = {'H', 'F', 'L', 'T', 'K', 'N', 'O', 'W'};
 
 static struct peer_dir *find(struct peer_dirs *k, uint64_t id)
 {

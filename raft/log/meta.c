@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-static const uint8_t meta_magic[8] = "HFLTMETA";
+static const uint8_t meta_magic[8] = {'H', 'F', 'L', 'T', 'M', 'E', 'T', 'A'};
 
 static int log_from_io(int rc)
 {

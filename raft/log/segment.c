@@ -15,7 +15,7 @@
 #define FLAG_ANEW 1u
 #define FLAG_PREPARED 2u
 
-static const uint8_t segment_magic[8] = "HFLTSEGM";
+static const uint8_t segment_magic[8] = {'H', 'F', 'L', 'T', 'S', 'E', 'G', 'M'};
 
 void segment_name(char name[SEGMENT_NAME_BYTES], uint64_t number)
 {
