@@ -1,5 +1,6 @@
 # Holdfast. Release by default; -DHOLDFAST_SANITIZE=ON for ASan and UBSan.
-cmake_minimum_required(VERSION 3.25)
+# The tools of choice are GCC 16 and CMake 4.4. The packages are built with Debian's, so GCC 12 and CMake 3.25 must work.
+cmake_minimum_required(VERSION 3.25...4.4)
 file(STRINGS lua/state/version.lua version REGEX "^return")
 string(REGEX MATCH "[0-9.]+" version "${version}")
 project(holdfast VERSION ${version} LANGUAGES NONE)
@@ -10,7 +11,7 @@ if(NOT CMAKE_SYSTEM_NAME STREQUAL Linux)
     "Use a container or a Linux virtual machine. ${SEE_SYSTEMS}")
 endif()
 enable_language(C)
-set(CMAKE_C_STANDARD 11)
+set(CMAKE_C_STANDARD 23)
 set(CMAKE_C_EXTENSIONS ON)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 if(NOT CMAKE_BUILD_TYPE)

@@ -12,7 +12,8 @@ command -v $tool >/dev/null || { echo "tidy.sh: $tool is missing"; exit 1; }
 depth=(--extra-arg={-Xclang,-analyzer-config,-Xclang,"max-nodes=${TIDY_NODES:-4000}"})
 log=$(mktemp)
 trap 'rm -f "$log"' EXIT
-tidy() { sort -z | xargs -0 -r -n 4 -P "$(nproc)" "$tool" -p "$build" --quiet "$@" >>"$log" 2>/dev/null; }
+# CMake omits -std if the compiler uses C23 by default, which clang-tidy does not.
+tidy() { sort -z | xargs -0 -r -n 4 -P "$(nproc)" "$tool" -p "$build" --extra-arg=-std=gnu23 --quiet "$@" >>"$log" 2>/dev/null; }
 # A test ends at its first failure, so what it leaks then is no finding. Those left out are compiled by the test that runs them.
 if find store raft node lua -type f -name '*.c' -print0 | tidy "${depth[@]}" &&
     find tests -name '*.c' ! -name fork.c ! -name client_hiredis_tls.c ! -name "*_etcd.c" -print0 |
