@@ -22,9 +22,11 @@ say() { printf '%s\n' "$*"; }
 tally() {
     local code=$1 log=$2 line
     left_out=$(grep -ac '^skip ' "$log")
-    line=$(grep -aE '^[0-9]+(% tests passed, | passed, [0-9]+ failed)' "$log" | tail -n 1)
+    line=$(grep -aE '^[0-9]+(% tests passed| passed, [0-9]+ failed)' "$log" | tail -n 1)
     if [[ $line =~ ([0-9]+)\ tests?\ failed\ out\ of\ ([0-9]+) ]]; then
         refused=${BASH_REMATCH[1]} counted=$((BASH_REMATCH[2] - BASH_REMATCH[1]))
+    elif [[ $line =~ ^100%\ tests\ passed\ out\ of\ ([0-9]+) ]]; then
+        counted=${BASH_REMATCH[1]} refused=0
     elif [[ $line =~ ([0-9]+)\ passed,\ ([0-9]+)\ failed(,\ ([0-9]+)\ skipped)? ]]; then
         counted=${BASH_REMATCH[1]} refused=${BASH_REMATCH[2]} left_out=${BASH_REMATCH[4]:-$left_out}
     elif [ "$code" -eq 0 ] && [ "$left_out" -gt 0 ] && [ -z "${CI+set}" ]; then

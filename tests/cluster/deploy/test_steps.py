@@ -51,6 +51,7 @@ def test_results_are_counted():
     done = run_steps("""
         step runner echo '5 passed, 0 failed, 3 skipped'
         step ctest echo '80% tests passed, 2 tests failed out of 10'
+        step ctest echo '100% tests passed out of 20'
         step crash sh -c 'echo 1 passed, 0 failed; exit 3'
         CI=true step skip echo 'skip tool: it is missing'""")
-    expect(done.returncode == 1 and done.stdout.endswith("14 passed, 4 failed, 4 skipped\n"), "%s", done)
+    expect(done.returncode == 1 and done.stdout.endswith("34 passed, 4 failed, 4 skipped\n"), "%s", done)
