@@ -2,8 +2,8 @@
 import sys
 from dataclasses import dataclass
 
-NPM_PACKAGES = {"bullmq": "6.9.0", "bull": "4.16.5", "bee-queue": "2.0.0", "ioredis": "5.11.1",
-                "redlock": "5.0.0-beta.2", "redis-semaphore": "5.8.0"}
+NPM_PACKAGES = {"bullmq": "6.9.14", "bull": "4.16.5", "bee-queue": "2.0.0", "ioredis": "6.2.0",
+                "redlock": "5.0.0-beta.2", "redis-semaphore": "6.0.0"}
 
 
 @dataclass

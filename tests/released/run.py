@@ -75,7 +75,7 @@ class Tree:
         copy(RELEASES / version, self.build, BUILT_CLIENTS if has_old_clients else ())
 
     def start(self, script: str, *arguments: str) -> subprocess.Popen[str]:
-        modules = os.environ.get("HOLDFAST_NODE_MODULES", str(BUILD / "npm" / "node_modules"))
+        modules = os.environ.get("HOLDFAST_NODE_MODULES", str(RELEASES / "0.5" / "npm" / "node_modules"))
         variables = dict(os.environ, HOLDFAST_BUILD=str(self.build), HOLDFAST_RELEASED=str(RELEASES),
                          HOLDFAST_NODE_MODULES=modules, HOLDFAST_MANUAL_NODE_MODULES=modules, HOLDFAST_OFFLINE="1")
         return subprocess.Popen([sys.executable, self.source / "tests" / script, *arguments], cwd=self.source,
