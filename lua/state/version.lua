@@ -1,2 +1,2 @@
 -- The version of all of Holdfast. CMake reads it here, because a rock is built without CMake.
-return "0.6.0"
+return "0.7.0"

@@ -69,7 +69,7 @@ bool frame_kind_known(uint8_t kind);
  * Its layout is the same in every version. If version_min is FRAME_VERSION_LEVEL_THIRD or higher, a tail with
  * `identity` and `expected` follows it. An older peer rejects such a version before it reads further. */
 #define FRAME_VERSION_MIN 1
-#define FRAME_VERSION_MAX 7
+#define FRAME_VERSION_MAX 8
 #define FRAME_VERSION_LINEAGE 6     /* From this version on a peer knows FRAME_LINEAGE. */
 #define FRAME_VERSION_LEVELS 3      /* From this one on a peer knows of feature levels. */
 #define FRAME_VERSION_LEVEL_THIRD 4 /* From this version on a peer knows feature level 3. */

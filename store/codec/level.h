@@ -20,6 +20,7 @@ enum feature_level {
     /* Version 0.6: absent lock waiters, the first lease of an owner's request, reservations of rate limits, and strict
      * workflows. */
     LEVEL_SIXTH = 6,
+    LEVEL_SEVENTH = 7, /* Version 0.7. */
     /* Level N belongs to version 0.N. New replicated behavior goes into the newest level, until that is released. */
-    LEVEL_NEWEST = LEVEL_SIXTH,
+    LEVEL_NEWEST = LEVEL_SEVENTH,
 };

@@ -5,7 +5,7 @@
 #define SCHEMA_VERSION 3           /* Of a new file. */
 #define SCHEMA_VERSION_DATABASES 4 /* With several databases. */
 #define SCHEMA_VERSION_LEVEL 5     /* With them, a feature level and users. */
-#define SCHEMA_VERSION_NEWEST 9    /* At feature level 6. Each level has a version of its own. */
+#define SCHEMA_VERSION_NEWEST 10   /* At feature level 7. Each level has a version of its own. */
 #define SCHEMA_VERSION_OLDEST 1    /* That can still be read. */
 #define TEXT_OF(number) TEXT_OF_(number)
 #define TEXT_OF_(number) #number

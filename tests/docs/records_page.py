@@ -5,7 +5,7 @@ import subprocess
 import generate
 
 SOURCE = generate.TOP / "store" / "codec" / "job_items.c"
-LEVELS = {"LEVEL_FOURTH": 4, "LEVEL_FIFTH": 5, "LEVEL_SIXTH": 6}
+LEVELS = {"LEVEL_FOURTH": 4, "LEVEL_FIFTH": 5, "LEVEL_SIXTH": 6, "LEVEL_SEVENTH": 7}
 FIRST_LEVEL = 3
 
 

@@ -18,7 +18,7 @@ from ._versions import Change, PrefixRevert, Version, VersionRule
 from ._workers import Counts
 from ._workflows import Definition, Run, RunInfo
 
-__version__ = "0.6.0"  # Must equal lua/state/version.lua.
+__version__ = "0.7.0"  # Must equal lua/state/version.lua.
 
 __all__ = [
     "Canceled", "Change", "Client", "CommandError", "Counts", "Definition", "Denied", "Error", "ExecuteResult",
