@@ -5,8 +5,8 @@ from cluster import BUILD, Cluster, Unavailable
 from matrix import FULL
 
 RELEASES = os.environ.get("HOLDFAST_RELEASED", os.path.join(BUILD, "released"))
-LEVELS = {"0.1": 1, "0.2": 2, "0.3": 3, "0.4": 4, "0.5": 5}  # The highest feature level of each release.
-LAST = list(LEVELS)[-1]  # The only release that CI builds.
+LEVELS = {"0.1": 1, "0.2": 2, "0.3": 3, "0.4": 4, "0.5": 5, "0.6": 6}  # The highest feature level of each release.
+LAST = "0.6"  # The only release that is built. The data of the others is recorded in released/.
 
 
 def release_build(version: str) -> str:
