@@ -22,8 +22,7 @@ from ._watches import Watch
 
 _RENEWALS_MAX = 6  # Of a late grant. Only a lease that is shorter than a few commits needs them all.
 _OWNER_BYTES_MAX = 255
-_FIRST_LEASE_MAX_S = 10  # Of an owner's request that has waited. Nodes of 0.5 use this value by themselves.
-_OLD_NODES_S = 10  # For how long the client does not try LOCK REQUEST again.
+_FIRST_LEASE_MAX_S = 10  # Of an owner's request that has waited.
 _CROWD = 100  # LOCK INFO lists every waiter, so a crowd of waiters that time out must not send it.
 
 
@@ -65,15 +64,6 @@ def check_owner(owner: Key) -> bytes:
     return data
 
 
-def is_unsupported(reply: Any) -> bool:
-    """Was this the reply of a cluster below feature level 5? It can also mean that an argument is invalid."""
-    return isinstance(reply, Error) and reply.reply_code == "ERR"
-
-
-def owners_unsupported(reply: Error) -> Refused:
-    return Refused(f"a lock with an owner needs feature level 5 and valid arguments; the node replied: {reply}")
-
-
 class Claim:
     """It exists before its request, so that `abandon` can clean up after an interrupt at any point."""
 
@@ -96,7 +86,7 @@ class Claim:
         self._closing: Lease | None = None  # An operation can be stopped before it has sent SESSION CLOSE.
         self._entry = 0  # The ID of an entry that the owner has or may get, and that this claim must leave.
         self._n_expired = 0
-        self._sends_first_lease = bool(terms.owner and terms.wait)  # Until the cluster rejects the option.
+        self._sends_first_lease = bool(terms.owner and terms.wait)  # Until the user is denied LOCK EXTEND.
 
     def alive(self) -> bool:
         if self.ended.locked() or not self.is_granted:
@@ -230,25 +220,11 @@ class Claim:
         first_lease = min(self.pool.ttl, _FIRST_LEASE_MAX_S)  # A frozen owner costs no more than a frozen session.
         if self._sends_first_lease:
             words += ["FIRSTLEASE", milliseconds(first_lease)]
-        if not self.terms.owner and now() < self.pool.has_old_nodes_until:
-            reply = yield from self._write(lease, ("LOCK", "ACQUIRE", *words), self._timeout, wait)
-            if is_unsupported(reply):  # The arguments were at fault, not the nodes.
-                self.pool.has_old_nodes_until = 0
-            reply = ["held", reply, 0, 0] if isinstance(reply, int) else reply or ["timeout", 0, 0, 0]
-        else:
-            blocked = wait if blocks else 0
-            reply = yield from self._write(lease, ("LOCK", "REQUEST", *words, *flags(BLOCK=blocked > 0)),
-                                           self._timeout + wait - blocked, blocked)
-            if isinstance(reply, Error) and not isinstance(reply, TEMPORARY):
-                self._entry = 0
-            if is_unsupported(reply) and self._sends_first_lease:
-                self._sends_first_lease = False
-                return "canceled"
-            if is_unsupported(reply) and self.terms.owner:
-                raise owners_unsupported(reply)
-            if is_unsupported(reply):
-                self.pool.has_old_nodes_until = now() + _OLD_NODES_S
-                return "canceled"
+        blocked = wait if blocks else 0
+        reply = yield from self._write(lease, ("LOCK", "REQUEST", *words, *flags(BLOCK=blocked > 0)),
+                                       self._timeout + wait - blocked, blocked)
+        if isinstance(reply, Error) and not isinstance(reply, TEMPORARY):
+            self._entry = 0
         if isinstance(reply, Timeout):
             return "timeout"
         if getattr(reply, "reply_code", "") in ("LOCKCANCELED", "NOAUTH"):  # The waiter's old password was removed.
@@ -266,7 +242,7 @@ class Claim:
         return state
 
     def _refresh(self) -> Steps[None]:
-        """After a failover, a pause, or a wait at a node of 0.4, the grant may be about to expire."""
+        """After a failover or a pause, the grant may be about to expire."""
         ttl = self.terms.ttl or 0
         allowed = min(ttl / 10, 1)
         for _ in range(_RENEWALS_MAX):

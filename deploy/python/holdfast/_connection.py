@@ -69,10 +69,9 @@ class Connection:
         self.is_checked = False  # The node has accepted the login, and belongs to the right cluster.
         self.check_at = 0.0  # When to ask this node for the leader again.
         self.has_declared_capa = False
-        self.early_replies: list[Any] = []  # These were read too early, and `receive` returns them again.
         self._timeout = _NODE_TIMEOUT_MS_DEFAULT / 1000
         self._lock_grace_ms = 0
-        self._n_extra_replies = 0  # Those of `raise_timeout` and `set_lock_grace`, which older nodes reject.
+        self._n_extra_replies = 0  # Those of `raise_timeout` and `set_lock_grace`, which `receive` discards.
         self._socket: Any = None
         self._pid = os.getpid()
         self._unsent, self._received = bytearray(), bytearray()
@@ -177,8 +176,6 @@ class Connection:
 
     def receive(self) -> Io[Any]:
         """Return the next reply. An error reply is returned as an exception object."""
-        if self.early_replies:
-            return self.early_replies.pop(0)
         n_extra, self._n_extra_replies = self._n_extra_replies, 0
         for _ in range(n_extra):
             yield from self.receive()

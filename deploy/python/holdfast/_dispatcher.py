@@ -3,7 +3,6 @@
 An operation is a generator, which yields what it needs and receives the result:
 
     a Request with one command or none    the list of replies; requests are sent and answered in order
-    a Request with `wait`                 the same, from a thread of its own; only nodes of 0.4 need this
     a Watch and its deadline              the outcome of the watch
     a Pause                               nothing, a little later
 
@@ -40,7 +39,7 @@ Steps = Generator[Request | tuple[Watch, float] | Pause, Any, T]
 
 
 def run_here(link: Link, steps: Steps[None]) -> None:
-    """Run an operation that needs no watch in the calling thread."""
+    """Run an operation in the calling thread. Its requests may block, but it cannot use a watch."""
     result: Any = None
     with contextlib.suppress(StopIteration):
         while True:
@@ -218,15 +217,9 @@ class Dispatcher:
         elif isinstance(step, Pause):
             operation.request = Request([], 0)
             self._paused.append(operation)
-        elif step.wait:
-            threading.Thread(target=self._block, args=(operation, step), name="holdfast-wait", daemon=True).start()
         else:
             operation.request, operation.deadline = step, now() + step.timeout
             self._ready.append(operation)
-
-    def _block(self, operation: Operation, request: Request) -> None:
-        result = _send(self.link, request)
-        self._post(lambda: self._advance(operation, result))
 
     def _stop_watching(self, operation: Operation) -> None:
         if operation.watch:

@@ -119,8 +119,8 @@ class CommandError(Error):
     code = "command_error"
 
 
-class LockConflict(Refused, CommandError):
-    """The lock is in use in another mode, or the session has too many locks. Version 0.4 raised `CommandError`."""
+class LockConflict(Refused):
+    """The lock is in use in another mode, or the session has too many locks."""
 
 
 class ProtocolError(Error):

@@ -65,7 +65,7 @@ class Execution:
         self.attempt, self.run = attempt, run
         self.held: tuple[Word, Word] = (run["name"], run["token"])
         self.is_ending = run["ending"] is not None  # The function is replayed only to find its undo steps.
-        self.has_level_5, self.is_strict = "bug" in run, "strict" in run
+        self.is_strict = "strict" in run
         self.scope = Scope(attempt.backend, set(map(as_bytes, run.get("locks") or ())))
         self.exit: Exit | None = None
         self.allows_late_steps = bool(run.get("late-steps")) and attempt.fields["attempt"] == 1 and COMBINES_WRITES
@@ -87,10 +87,6 @@ class Execution:
 
     def mismatch(self, text: str) -> NoReturn:
         self.leave(StepsChanged(f"STEPMISMATCH workflow '{self.run['name']}' {text}"))
-
-    def need_level_5(self, feature: str) -> None:
-        if not self.has_level_5:
-            raise RuntimeError(f"{feature} needs feature level 5; upgrade all nodes of the cluster")
 
     def or_leave(self, send: Callable[[], T]) -> T:
         self.check_held()

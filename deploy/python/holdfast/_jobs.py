@@ -162,7 +162,8 @@ class Attempt:
             self.next, self.ended = as_dict(self._lease.write_or_repeat(command)), "done"
         except Error as error:
             self.end("done", "COMPLETE", *words, effects=effects)
-            self.was_next_rejected = error.reply_code in ("ERR", "NOPERM")  # QUEUES needs feature level 6.
+            # The user lacks a permission, or a script cannot run these effects. The next job would fare the same.
+            self.was_next_rejected = error.reply_code in ("ERR", "NOPERM")
 
     def end(self, how: Ending, verb: str, *words: Word, effects: Effects | None = None) -> None:
         if self.ended == "lost":
@@ -231,12 +232,7 @@ class Attempt:
         """A job with a single attempt must not run twice, so it fails even if the cluster is to blame."""
         if self.fields["attempts"] == 1 or not self.is_excused(error):
             reason, trace = describe(error)
-            try:
-                self.end("failed", "FAIL", reason, "TRACE", trace)
-            except Error as rejection:
-                if rejection.reply_code != "ERR":  # TRACE needs feature level 4.
-                    raise
-                self.end("failed", "FAIL", reason)
+            self.end("failed", "FAIL", reason, "TRACE", trace)
             return
         deadline = now() + _OUTAGE_WAIT_S
         while not self.is_stopping() and now() < deadline and self.rejects_writes():

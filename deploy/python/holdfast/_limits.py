@@ -1,5 +1,4 @@
 """Rate limits. The cluster counts the calls, so every client shares a limit."""
-import random
 import time
 from typing import Literal, NamedTuple
 
@@ -12,7 +11,6 @@ Algorithm = Literal["window", "gcra"]
 
 _RATE_MAX = 1_000_000
 _WINDOW_MAX_S = 366 * 86400
-_SPREAD_MAX_S = 5  # Of the random delay that a polling waiter adds to `retry_after`.
 
 
 class RateLimit(NamedTuple):
@@ -54,35 +52,23 @@ def arguments(limit: int, window: float, cost: int, algo: Algorithm, burst: int 
 def take(backend: Backend, key: Key, words: list[Word]) -> RateLimit:
     try:
         allowed, remaining, retry_ms, _ = backend.write("LIMIT", backend.name(key), *words)
-    except CommandError as error:  # The key has a limit with the other algorithm, or the cluster lacks RESERVE.
+    except CommandError as error:  # The key has a limit with the other algorithm.
         raise WrongType(f"rate limit {key!r}: {error}") from None
     return RateLimit(allowed == 1, remaining, retry_ms / 1000)
 
 
 def take_within(backend: Backend, key: Key, words: list[Word], wait: float) -> RateLimit:
-    """Reserve a slot, and sleep until its time. Below feature level 6, poll instead.
-
-    Polling waiters get the same `retry_after`, so each adds a random delay, which grows after each denial."""
-    deadline, spread, reserves = now() + check_seconds("wait", wait), 0.001, True
+    """Reserve a slot, and sleep until its time. An outage does not end the wait."""
+    deadline = now() + check_seconds("wait", wait)
     while True:
-        left_ms = int((deadline - now()) * 1000) if reserves else 0
         try:
-            result = take(backend, key, [*words, "RESERVE", left_ms] if left_ms > 0 else words)
-        except WrongType:
-            if left_ms <= 0:
-                raise
-            reserves = False  # An error for another reason recurs without RESERVE.
-            continue
+            result = take(backend, key, [*words, "RESERVE", max(int((deadline - now()) * 1000), 0)])
+            break
         except Unavailable:
             if now() >= deadline:
                 raise
             backend.link.back_off(4)
-            continue
-        if result:
-            time.sleep(result.retry_after)
-            return result._replace(retry_after=0.0)
-        slack = deadline - now() - result.retry_after
-        if slack < 0:
-            raise Timeout(f"rate limit {key!r} allows no call within {wait:g} s; retry in {result.retry_after:g} s")
-        time.sleep(result.retry_after + min(spread, slack) * random.random())
-        spread = min(spread * 2, _SPREAD_MAX_S)
+    if not result:
+        raise Timeout(f"rate limit {key!r} allows no call within {wait:g} s; retry in {result.retry_after:g} s")
+    time.sleep(result.retry_after)
+    return result._replace(retry_after=0.0)

@@ -15,7 +15,7 @@ from ._connection import Command, Connection, Io, NodeFailed, timeout_command, w
 from ._errors import CommandError, Denied, Error, Unavailable, Unknown, from_reply
 from ._nodes import STALL_S, Kind, Nodes, now
 from ._profile import Address, Settings
-from ._values import Word, as_bytes, as_dict
+from ._values import Word, as_bytes
 
 Stop = Callable[[], bool]
 
@@ -46,7 +46,7 @@ class Request:
     is_heartbeat: bool = False  # Waiters follow it to another node. Without commands, it only checks the node.
     stop: Stop | None = None
     in_doubt: bool = False  # An attempt without a definite reply may have been applied.
-    script: tuple[int, int] | None = None  # The session and the sequence number, if the write is a script.
+    is_script: bool = False  # Its own errors look like the node's if the user may not run CLIENT CAPA.
 
 
 def encode(words: Sequence[Word]) -> Command:
@@ -64,22 +64,9 @@ def _may_be_script(command: Command) -> bool:
     return any(word[:4].upper() == b"EVAL" for word in command[:9])
 
 
-def _may_imitate_refusal(reply: Any) -> bool:
-    """Versions up to 0.4 do not mark a script's errors. Most real refusals say that nothing was done."""
-    is_refusal = isinstance(reply, Error) and (isinstance(reply, Unavailable) or reply.reply_code == "UNBLOCKED")
-    return is_refusal and "; nothing was " not in str(reply)
-
-
 def _unmark(reply: Any) -> Any:
     is_marked = isinstance(reply, Error) and reply.reply_code == "SCRIPTERROR"
     return from_reply(str(reply).partition(" ")[2], CommandError) if is_marked else reply
-
-
-def _has_run(connection: Connection, session: int, sequence: int) -> Io[bool]:
-    reply = yield from connection.call(*encode(("SESSION", "INFO", session)))
-    if not isinstance(reply, list):
-        raise NodeFailed(f"cannot find out whether the script has run: {reply}")
-    return bool(as_dict(reply)["last-serial"] >= sequence)
 
 
 def _backoff(n_failures: int, longest: float) -> float:
@@ -360,12 +347,6 @@ class _Race:
         self._count_doubts(+1)
         connection.send(request.commands)
         replies = yield from connection.receive_many(len(request.commands))
-        if request.script and _may_imitate_refusal(replies[0]) and (yield from _has_run(connection, *request.script)):
-            attempt.is_reusable = True
-            if self._n_doubts > 1:  # This may be a real refusal, while another copy has run the script.
-                raise NodeFailed(str(replies[0]))
-            self._count_doubts(-1)
-            return [from_reply(str(replies[0]), CommandError)]
         codes = {reply.reply_code for reply in replies if isinstance(reply, Error)}
         attempt.is_reusable = not (codes and request.is_transaction)  # The transaction may still be open.
         if "UNKNOWN" not in codes:

@@ -7,10 +7,10 @@ from typing import Any
 
 from . import _abandoned, _deadlocks, _scope
 from ._backend import Backend
-from ._claims import Claim, Terms, check_owner, is_unsupported, owners_unsupported
+from ._claims import Claim, Terms, check_owner
 from ._connection import has_green_sockets
 from ._dispatcher import Operation, Steps, run_here
-from ._errors import Error, Lost
+from ._errors import Lost
 from ._execute import CommandLine, ExecuteResult, Hold, execute
 from ._nodes import now
 from ._sessions import log
@@ -227,10 +227,7 @@ def hold(backend: Backend, name: Key, terms: Terms) -> Lock:
 
 
 def unlock(backend: Backend, name: Key, owner: Key) -> bool:
-    try:
-        was_held = bool(backend.write("LOCK", "RELEASE", backend.name(name), "OWNER", check_owner(owner)))
-    except Error as error:
-        raise owners_unsupported(error) if is_unsupported(error) else error from None
+    was_held = bool(backend.write("LOCK", "RELEASE", backend.name(name), "OWNER", check_owner(owner)))
     claim = backend.sessions.owned.pop((backend.name(name), as_bytes(owner)), None)
     if claim and (claim.follows_loss or not was_held) and not claim.ended.locked():
         log.warning("lock %r was lost, or another client has released it", name)

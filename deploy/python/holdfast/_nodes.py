@@ -165,10 +165,7 @@ class Nodes:
                 raise from_reply(f"{reply} (this client's password {oddity})") if oddity else reply
         reply = yield from connection.receive()
         self.measure("round trip", now() - sent_at)
-        if isinstance(reply, Error) and reply.reply_code in ("ERR", "NOPERM"):  # The node is older than version 0.4.
-            connection.send([[b"INFO", b"holdfast"]])
-            *connection.early_replies, reply = yield from connection.receive_many(len(joined) + 1)
-        if isinstance(reply, Error) and reply.reply_code != "NOPERM":
+        if isinstance(reply, Error):
             raise reply
         return reply if isinstance(reply, str) else ""
 

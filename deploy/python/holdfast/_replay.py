@@ -101,8 +101,7 @@ class Workflow:
     def sender(self, signal: str) -> Sender | None:
         """Return who has ended the latest `wait(signal)`. Every start of the run gets the same result.
 
-        Returns None if the wait has timed out, or if the signal was sent below feature level 5."""
-        self._execution.need_level_5("w.sender")
+        Returns None if the wait has timed out, or if the cluster has not recorded the sender."""
         if signal not in self._waits:
             raise RuntimeError(f"cannot call w.sender before w.wait has waited for the signal {signal!r}")
         event = as_dict(self._waits[signal].get("sender"))
@@ -117,7 +116,6 @@ class Workflow:
         The run keeps the lock until it unlocks or ends. A `with` block unlocks only if it ends without an exception."""
         _check_on_failure(on_failure)
         execution = self._execution
-        execution.need_level_5("w.lock")
         self._unlock_late()
         full_name = as_text(execution.attempt.backend.name(name))
         if full_name in self._locks:
@@ -172,7 +170,6 @@ class Workflow:
         shared = options(KEY=key, PARALLEL=parallel, PRIORITY=priority)
         of_jobs = options(ATTEMPTS=attempts, TIMEOUT=duration("timeout", timeout))
         if undo is not None:
-            self._execution.need_level_5("the option undo of w.map")
             check_function("undo", undo)
             n_arguments = 2 if takes_result(undo) else 1
             undo_target = undo_queue or target

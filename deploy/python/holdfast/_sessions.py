@@ -89,11 +89,11 @@ class Lease:
         """If the previous write is in doubt, `words` must be the same write. The server then applies it only once."""
         sent_at, is_repeated = now(), self.in_doubt
         request, reply = self._send(words, wait, stop)
-        if isinstance(reply, Denied) and reply.reply_code == "NOAUTH" and not request.script:
+        if isinstance(reply, Denied) and reply.reply_code == "NOAUTH" and not request.is_script:
             request, reply = self._send(words, wait, stop)  # The waiter's old password was removed.
         if isinstance(reply, SessionExpired) and not self._is_renewable():  # A command can name another session.
             self.pool.end(self, request)
-        elif isinstance(reply, SessionExpired) and request.script:
+        elif isinstance(reply, SessionExpired) and request.is_script:
             reply = from_reply(str(reply), CommandError)
         if not isinstance(reply, Error) and not is_repeated:  # An earlier call's write may be older than `sent_at`.
             self.renewed(sent_at)
@@ -106,7 +106,7 @@ class Lease:
         sequence = self.sequence + (not self.in_doubt)
         request = Request([encode(("ONCE", self.id, sequence, "ACK", sequence - 1, *words))],
                           timeout, wait, is_write=True, stop=stop, in_doubt=self.in_doubt,
-                          script=(self.id, sequence) if is_script(words) else None)
+                          is_script=is_script(words))
         self.sequence, self.in_doubt = sequence, True
         self.pool.has_held |= b"-" in request.commands[0]
         return request
@@ -140,7 +140,6 @@ class Sessions:
     def __init__(self, link: Link) -> None:
         self.link, self.ttl, self.pid = link, link.settings.session_ttl, os.getpid()
         self.dispatcher = Dispatcher(link)
-        self.has_old_nodes_until = 0.0  # They do not know LOCK REQUEST.
         self.is_closed = False
         self.has_held = False  # A write has named its session, as it does to get a lock or a job.
         self.claims: set[Claim] = set()  # The held locks that end with their sessions.

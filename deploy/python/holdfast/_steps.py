@@ -16,10 +16,6 @@ StepFunction = Callable[["Step"], object]
 _RESULT_BYTES_MAX = 256 * 1024
 
 
-class UnstoredStep(Bug):
-    """A step has run, but its result cannot be stored."""
-
-
 def result_words(result: object) -> list[Word]:
     """Return the arguments that store the result of a step or a run, or raise the reason why it cannot be stored."""
     if is_none(result):
@@ -145,4 +141,4 @@ class Step:
             _warnings.if_failure("step", function, result)
 
     def _stop(self, error: Exception) -> None:
-        self._execution.leave(UnstoredStep(error, f"cannot store the result of step {self.name!r}: "))
+        self._execution.leave(Bug(error, f"cannot store the result of step {self.name!r}: "))

@@ -6,7 +6,7 @@ from typing import Any
 from . import _locks
 from ._backend import Backend
 from ._commands import moment
-from ._errors import CommandError, NoVersion, Refused, WrongType
+from ._errors import NoVersion, Refused, WrongType
 from ._locks import Fence
 from ._values import Key, Word, as_bytes, as_dict, as_text, decode, duration, flags, options
 
@@ -187,11 +187,6 @@ class VersionCalls:
         return as_text(as_bytes(full).removeprefix(self._full_prefix("")))
 
     def _send_versions(self, *words: Word, is_write: bool = False, lock: Fence | None = None) -> Any:
-        try:
-            if is_write:
-                return _locks.write(self._backend, lock, ("VERSIONS", *words))
-            return self._backend.link.call("VERSIONS", *words)
-        except CommandError as error:
-            if str(error).startswith("ERR unknown command "):  # The text is that of Redis.
-                error.args = ("ERR versions need feature level 5; upgrade all nodes of the cluster",)
-            raise
+        if is_write:
+            return _locks.write(self._backend, lock, ("VERSIONS", *words))
+        return self._backend.link.call("VERSIONS", *words)

@@ -9,14 +9,13 @@ from typing import Any
 
 from . import _check, _scope
 from ._backend import Backend
-from ._errors import TEMPORARY, Canceled, Error, Failed, Lost, Refused, StepsChanged, Stopped
+from ._errors import TEMPORARY, Canceled, Error, Failed, Lost, StepsChanged, Stopped
 from ._execution import Bug, Decision, Execution, Exit, StepFailed
 from ._jobs import Attempt, Ending, describe
 from ._link import Stop
 from ._queues import Queue
 from ._replay import Workflow
 from ._sessions import log
-from ._steps import UnstoredStep
 from ._user_code import is_bug
 from ._values import (Key, Word, as_bytes, as_dict, as_text, check_function, decode_field, duration, flags, optional,
                       options)
@@ -107,7 +106,6 @@ class Definition:
         self._keep, self._is_strict = options(KEEP=duration("keep", keep)), strict
         self._deadline = duration("deadline", deadline, 0.001)
         self._mismatch_delays: dict[Word, int] = {}
-        self._bugs: dict[Word, Bug] = {}  # Below feature level 5, by the name of the run.
 
     def start(self, id: Word | None = None, input: object = None, *, delay: float | None = None,
               priority: int | None = None, group: Word | None = None, deadline: float | None = None) -> Run:
@@ -130,13 +128,7 @@ class Definition:
         return _check.check(self._backend, self.queue._full_name, self._needed_function())
 
     def _send(self, write: Callable[..., Any], deadline_ms: int | None, *words: Word) -> dict[str, Any]:
-        try:
-            return as_dict(write("WORKFLOW", *words, *options(DEADLINE=deadline_ms), *flags(STRICT=self._is_strict)))
-        except Error as error:
-            if (deadline_ms or self._is_strict) and error.reply_code == "ERR":
-                need = "strict needs feature level 6" if self._is_strict else "deadline needs feature level 5"
-                raise Refused(f"{need} and valid arguments; the node replied: {error}") from None
-            raise
+        return as_dict(write("WORKFLOW", *words, *options(DEADLINE=deadline_ms), *flags(STRICT=self._is_strict)))
 
     def _needed_function(self) -> WorkflowFunction:
         if self._function is None:
@@ -171,8 +163,6 @@ class Definition:
         execution = Execution(attempt, run)
         workflow = Workflow(execution, self.run(attempt.fields["id"]).name)
         try:
-            if run["name"] in self._bugs and as_dict(run["step"]).get("state") == "interrupted":
-                execution.leave(self._bugs[run["name"]])  # This code would repeat the step's effects in vain.
             execution.load()
             with _scope.entered(execution.scope):
                 attempt.ended = (_undo if execution.is_ending else _execute)(execution, workflow, function)
@@ -195,13 +185,9 @@ class Definition:
             error = Bug(error)
         if isinstance(error, Bug):
             log.warning("workflow %r has a bug, and waits for corrected code", name, exc_info=error.__cause__)
-            if execution.has_level_5:
-                attempt.write("WORKFLOW", "ABORT", *execution.held, str(error), "TRACE", error.trace, "BUG")
-                attempt.ended = "failed"
-                return
-            if isinstance(error, UnstoredStep):
-                self._bugs[name] = error
-            error = StepsChanged(f"STEPMISMATCH workflow '{name}' has met a bug in the worker's code: {error}")
+            attempt.write("WORKFLOW", "ABORT", *execution.held, str(error), "TRACE", error.trace, "BUG")
+            attempt.ended = "failed"
+            return
         delay = None
         if not isinstance(error, (Lost, *TEMPORARY)):
             execution.give_up(str(error))
@@ -211,7 +197,6 @@ class Definition:
             attempt.mismatch = str(error)
             if len(self._mismatch_delays) >= _MISMATCHES_REMEMBERED_MAX:
                 self._mismatch_delays.clear()
-                self._bugs.clear()
             # A job keeps its place in the queue, so many short delays would starve the later jobs.
             delay = max(self._mismatch_delays.get(name, _MISMATCH_FIRST_MS),
                         min(len(self._mismatch_delays) * _MISMATCH_PER_RUN_MS, _MISMATCH_MAX_MS))

@@ -1,4 +1,4 @@
-"""Versions and reverts in the Python client. For both clients: lost replies, permissions and older clusters."""
+"""Versions and reverts in the Python client. For both clients: lost replies and permissions."""
 from datetime import datetime, timezone
 
 import lua_programs as lua
@@ -140,11 +140,3 @@ def test_the_dry_run_of_a_prefix_needs_only_read_permission():
             with raises(holdfast.Denied):
                 client.revert("k")
         same(lua.run(c, program, HOLDFAST_USER="reader", HOLDFAST_PASSWORD="secret"), "0\tdenied\n")
-
-
-def test_an_older_cluster_is_named():
-    with Cluster(1, feature_level_max=4) as c, connect(c) as client, client.lock("l") as lock:
-        for call in (client.version_rules, lambda: client.keep_versions("k"), lambda: client.revert("k", lock=lock)):
-            with raises(holdfast.CommandError, "feature level 5"):
-                call()
-        same(lua.run(c, "print(state.revert('k', { lock = state.hold('m') }))").count("feature level 5"), 1)

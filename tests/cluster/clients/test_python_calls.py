@@ -5,7 +5,7 @@ from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
 import lua_programs as lua
-from cluster import Cluster, wait_for
+from cluster import wait_for
 from job_shell import same
 from python_programs import connect, holdfast, raises
 from replies import fields
@@ -61,11 +61,6 @@ def test_a_denied_call_is_false_and_a_waiter_gets_its_turn(node):
         same([bool(client.rate_limit("hourly", 1, 3600)) for _ in range(2)], [True, False])
         with node.ticking():
             same([client.rate_limit("fast", 1, 0.05, wait=60) for _ in range(3)], [(True, 0, 0)] * 3)
-
-
-def test_a_waiter_polls_a_rate_limit_below_level_6():
-    with Cluster(1, feature_level_max=5) as c, connect(c) as client:
-        same([client.rate_limit("fast", 1, 0.05, wait=60) for _ in range(3)], [(True, 0, 0)] * 3)
 
 
 def test_once_records_true_for_a_result_that_cannot_be_stored(node):

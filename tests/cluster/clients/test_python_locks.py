@@ -1,5 +1,4 @@
 """The locks of the Python client. test_exclusion.py checks them under faults."""
-import asyncio
 import signal
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -9,7 +8,6 @@ import python_programs as python
 from cluster import IMPATIENT, Cluster, expect, wait_for
 from job_shell import losing_reply, same
 from python_programs import connect, holdfast, raises, waiters
-from releases import node_of_level_4
 
 
 def test_a_timeout_names_the_lock_and_its_holder():
@@ -119,45 +117,10 @@ def test_a_grant_after_a_long_wait_has_its_whole_lease_without_a_renewal():
 
 def test_another_number_of_permits_is_refused(node):
     with connect(node) as client, client.lock("l", permits=(1, 2)):
-        expect_conflict(lambda: client.hold("l", permits=(1, 3)))
+        with raises(holdfast.LockConflict, "LOCKPERMITS"):
+            client.hold("l", permits=(1, 3))
         with raises(holdfast.CommandError):
             client.hold("other", permits=(3, 2))
-
-
-def expect_conflict(call):
-    try:
-        call()
-    except holdfast.CommandError as error:
-        same((isinstance(error, holdfast.Refused), error.code), (True, "refused"))
-    else:
-        expect(False, "the request was not refused")
-
-
-def test_nodes_of_0_4_serve_threads_and_tasks_but_no_owners():
-    async def enter(name):
-        async with client.lock(name, ttl=1) as lock:
-            return lock.alive()
-
-    async def main():
-        canceled = asyncio.create_task(enter("kept"))
-        await asyncio.to_thread(wait_for, lambda: waiters(client, "kept") == 1, 20, "a waiter")
-        canceled.cancel()
-        await asyncio.wait([canceled])
-        wait_for(lambda: waiters(client, "kept") == 0, 20, "the waiter to leave")
-        client.hold("l", ttl=1.2)
-        return await asyncio.gather(enter("l"), enter("l"))
-
-    with node_of_level_4() as c, connect(c) as client:
-        client.hold("kept")
-        same(asyncio.run(main()), [True, True])
-        with raises(holdfast.Refused, "not free"):
-            client.hold("kept", wait=0)
-        with raises(holdfast.Timeout, "timed out"):
-            client.hold("kept", wait=0.05)
-        expect_conflict(lambda: client.hold("kept", permits=(1, 3)))
-        for call in (lambda: client.hold("l", owner="o", ttl=5), lambda: client.unlock("l", owner="o")):
-            with raises(holdfast.Refused, "feature level 5"):
-                call()
 
 
 def test_a_lock_with_an_owner_outlives_its_process(node):
@@ -172,7 +135,8 @@ def test_a_lock_with_an_owner_outlives_its_process(node):
         with raises(KeyboardInterrupt), client.lock("l", owner="run-1", ttl=60):
             raise KeyboardInterrupt
         node.advance(120)
-        expect_conflict(lambda: client.hold("l", owner="run-1", ttl=60, shared=True))
+        with raises(holdfast.LockConflict, "LOCKMODE"):
+            client.hold("l", owner="run-1", ttl=60, shared=True)
         same([client.unlock("l", owner=owner) for owner in ("run-2", "run-1", "run-1")], [False, True, False])
         with raises(holdfast.Lost):
             client.hold("l", owner="run-1", ttl=60, held=True)

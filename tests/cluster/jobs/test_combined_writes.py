@@ -6,10 +6,10 @@ import threading
 
 import lua_programs
 import python_programs
-from cluster import BUILD, expect, wait_for
+from cluster import BUILD, Cluster, expect, wait_for
 from job_shell import same
+from logins import set_user
 from python_programs import connect, holdfast, raises
-from releases import node_of_level_4
 from replies import fields
 
 N = 40
@@ -81,14 +81,14 @@ def test_a_job_costs_one_commit(node):
         same((node.call("GETDEL", "n"), counts(node, "a")), (b"%d" % N, [0, 0, 0]))
 
 
-def test_an_older_cluster_serves_two_queues():
-    with node_of_level_4() as cluster:
+def test_a_worker_that_may_not_run_scripts_stops_combining():
+    with Cluster(1) as cluster:
         node = cluster.nodes[0]
-        for language in RUNNERS:
-            put_jobs(node, "a", "b")
-            same(lua_programs.finish(start(cluster, language, TWO_QUEUES)), "ab" * N)
-        expect(int(re.search(r"errorstat_ERR:count=(\d+)", node.call("INFO", "errorstats").decode())[1]) < N / 2,
-               "a worker sends QUEUES again after its rejection")
+        set_user(cluster, "plain", "on >secret ~* +@all -eval")
+        put_jobs(node, "a")
+        lua_programs.finish(start(cluster, "python", WITH_WRITES, HOLDFAST_USER="plain", HOLDFAST_PASSWORD="secret"))
+        same((node.call("GET", "n"), counts(node, "a")), (b"%d" % N, [0, 0, 0]))
+        same(re.findall(r"errorstat_NOPERM:count=(\d+)", node.call("INFO", "errorstats").decode()), ["1"])
 
 
 def test_a_worker_that_ends_keeps_no_next_job(node):

@@ -9,7 +9,6 @@ from unittest import mock
 import python_programs as python
 from cluster import PATIENCE, Cluster, expect, wait_for
 from job_shell import losing_reply, same
-from levels import wait_level
 from python_programs import connect, holdfast, raises
 
 
@@ -95,15 +94,6 @@ def test_a_plain_worker_refuses_a_run(node):
             flow.queue.work(lambda job: 1 / 0, until_empty=True)
         same(states(flow.queue, "r"), [("waiting", 0)])
         same(client.work(flow, until_empty=True).done, 1)
-
-
-def test_a_worker_at_level_3_fails_jobs():
-    with Cluster(1, feature_level_max=3) as c, connect(c) as client:
-        wait_level(c, 3)
-        queue = client.queue("q", attempts=1)
-        queue.put(0, id="j")
-        same(queue.work(lambda job: 1 / job.payload, until_empty=True).failed, 1)
-        expect("ZeroDivisionError" in queue.get("j").error, "the reason is missing")
 
 
 def test_queues_take_turns_and_threads_stop_by_an_event(node):

@@ -8,7 +8,6 @@ from unittest import mock
 from cluster import wait_for
 from job_shell import same
 from python_programs import connect, holdfast, raises
-from releases import node_of_level_4
 
 
 def throw(error):
@@ -97,27 +96,6 @@ def test_a_deliberate_exception_fails_the_run_and_undoes_it(node):
             with raises(holdfast.Failed, text):
                 run.result()
             same((text, log), (text, ["charge", "refund"]))
-
-
-def test_at_level_4_a_bug_or_a_new_feature_leaves_the_run_to_other_code():
-    cases = {
-        "NameError": lambda w: eval("typo"),
-        "cannot store": lambda w: w.step("s", lambda step: log.append("ship") or object()),
-        "w.lock needs feature level 5": lambda w: w.lock("l"),
-        "w.map needs feature level 5": lambda w: w.map("m", client.queue("q"), [1], undo=max),
-    }
-    with node_of_level_4() as c, connect(c) as client:
-        log = []
-        defined = client.define_workflow("order", order(log, lambda w, how: cases[how](w)))
-        for text in cases:
-            defined.start(text, text)
-        left = client.work(defined, until_empty=True).mismatched
-        same(sorted(job.id for job in left if job.id in job.message), sorted(cases))
-        client.work(defined, limit=2 * len(cases))
-        client.work(client.define_workflow("order", order(log, lambda w, _: w.step("s", id))), until_empty=True)
-        same((sorted(log), defined.run("NameError").get().bug), (["charge"] * len(cases) + ["ship"], False))
-        with raises(holdfast.Refused, "needs feature level 5"):
-            defined.start(deadline=1)
 
 
 def test_undo_functions_that_share_a_loop_variable_run_with_a_warning(node):

@@ -6,7 +6,6 @@ import subprocess
 from cluster import HOLDFAST
 from job_shell import NO, REFUSED, Shell, same
 from python_programs import connect, holdfast, raises
-from releases import node_of_level_4
 
 
 def nothing(*_):
@@ -131,11 +130,6 @@ def test_an_undo_step_gets_the_recorded_results_or_does_not_run(node):
             hooks[place] = nothing
             client.work(defined, until_empty=True)
             same((i, run.get().state, refunds), (i, "canceled", ["pay-1"]))
-
-
-def test_an_older_cluster_rejects_a_strict_run():
-    with node_of_level_4() as node, connect(node) as client, raises(holdfast.Refused, "feature level 6"):
-        client.define_workflow("order", strict=True).start(1)
 
 
 def test_the_refusal_of_a_retry_prints_a_command_that_starts_the_work_again(node):
