@@ -4,7 +4,6 @@ import json
 from browser import Browser
 from certs import TlsCluster
 from cluster import expect, free_ports, wait_for
-from releases import on_release
 from sessions import HOUR_MS, contend
 from web import MARKUP, PASSWORD, Protected, Scraped, n_logins
 from web_pages import expect_no_harm, go, log_in, look_with_devices
@@ -256,14 +255,3 @@ def test_other_sites_can_embed_an_open_node_but_not_log_in_slow():
             script = "document.getElementById('verdict')?.textContent"
             return [b.call("Runtime.evaluate", expression=script, contextId=frame)["result"].get("value") for frame in frames]
         wait_for(lambda: "Healthy" in str(verdicts()), 30, "the framed page to show the cluster")
-
-
-def test_beside_a_released_node_slow():
-    with on_release("0.2", Protected(3), 2) as c, Browser() as b:
-        c.nodes[0].call("MSET", "a*:1", "one", "ab:2", "two", timeout=60)
-        b.open("http://127.0.0.1:%d/" % c.nodes[0].http)
-        go(b, "keys", prefix="a*", key="a*:1")
-        log_in(b, "default", PASSWORD)
-        b.wait_text("browse-list", "a*:1", "1 key shown")
-        b.wait_text("browse-details", "one")
-        expect_no_harm(b)

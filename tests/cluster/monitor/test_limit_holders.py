@@ -73,22 +73,18 @@ def test_removing_the_last_team_waits_for_its_sessions() -> None:
         expect(c.wait_leader().call("SESSION", "LIST") == [], "sessions remain")
 
 
-def test_cleaning_up_needs_no_session_at_level_4() -> None:
-    with LockedCluster(1, feature_level_max=4) as c, team(c, c.nodes[0], "a") as a:
-        create_jobs(a, "a")
-        a.call("WORKFLOW", "CREATE", "a:w", "ID", "1")
-        expect(leak_sessions(a) == 200000, "the limit is not used up")
+def test_cleaning_up_needs_no_session() -> None:
+    """Only the sole user of a cluster can use up a whole limit."""
+    with LockedCluster(1) as c, c.nodes[0].wire() as w:
+        create_jobs(w, "a")
+        w.call("WORKFLOW", "CREATE", "a:w", "ID", "1")
+        expect(leak_sessions(w) == 200000, "the limit is not used up")
         run(c, "status", status=1, says="has reached its limit on sessions")
-        expect("holds" not in run(c, "user", "show", "a"), "usage without feature level 5")
-        for verb in ("list", "kill"):
-            run(c, "session", verb, "a", status=5, says="needs feature level 5")
-        run(c, "user", "disable", "a")
         run(c, "schedule", "delete", "a:nightly")
         run(c, "workflow", "cancel", "a:w:1")
         run(c, "workflow", "delete", "a:run", "--force")
         run(c, "queue", "delete", "a:q", "--force")
         run(c, "call", "SCRIPT", "FLUSH")
-        run(c, "user", "remove", "a", says="its sessions will expire")
 
 
 def test_connections_and_jobs() -> None:

@@ -6,7 +6,6 @@ from browser import Browser
 from cluster import expect, wait_for
 from job_shell import pairs
 from job_states import EXPOSED, create_one_of_each, start_workflow
-from releases import on_release
 from sessions import HOUR_MS, contend, session, waiter
 from web import MARKUP, Scraped, get
 
@@ -77,15 +76,6 @@ def test_others_need_neither_a_page_nor_their_client_port():
                         "the other's figures, with no client but this one")
         expect([r["name"] for r in seen["slow"] if r["command"] == "set"] == ["only"], "slow: %s", seen["slow"])
         expect(other.kill(signal.SIGTERM) == 0, "a node that is asked does not end in order")
-
-
-def test_beside_released_nodes_slow():
-    with on_release("0.1", Scraped(**NOTED), 2) as c:
-        for node in c.nodes[1:]:
-            node.call("SET", "k", "v", timeout=90)
-        seen = wait_now(c.nodes[0], lambda s: slow_at(s, "set") == {2} and s["members"][1]["round_trip_us"]
-                        and [m["untelling"] for m in s["members"]] == [False, False, True], "one that tells, and one that does not")
-        expect(seen["members"][2]["says"] is None and seen["members"][2]["round_trip_us"] is None, "%s", seen["members"])
 
 
 def look_at_panels(b):

@@ -12,7 +12,6 @@ from cli import name
 from cluster import HOLDFAST, Failed, expect, free_ports, wait_for
 from faults.network import own_network
 from faults.switch import SwitchedCluster
-from releases import on_release
 from state_file import SETTINGS as SHORT_LOG, fill
 from web import Scraped, get
 
@@ -158,15 +157,6 @@ def test_a_node_that_resyncs_does_not_take_the_others_for_lost():
         report = page(shown)
         expect(report["level"] == "bad" and "has no state" in json.dumps(report), "%s", report)
         expect("leader unknown" in report["summary"] and "lost" not in json.dumps(report), "%s", report)
-
-
-def test_a_member_of_version_0_2_slow():
-    with on_release("0.2", Scraped(), 2) as c:
-        report = wait_for(lambda: (seen := page(c.nodes[0]))["level"] == "warn" and "2 of 3 nodes up, 1 unknown" in seen["summary"] and seen,
-                          30, "the old member")
-        expect("older version" in report["problems"][0] and "finish the upgrade" in report["next"][0], "%s", report)
-        expect("lost" not in json.dumps(report), "%s", report)
-        wait_for(lambda: (seen := status(c))["level"] == "warn" and "finish the upgrade" in " ".join(seen["next"]), 30, "status")
 
 
 def test_every_text_that_the_judge_reads_reaches_the_web_ui():

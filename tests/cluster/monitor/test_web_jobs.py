@@ -5,7 +5,6 @@ import lua_programs
 from browser import Browser
 from cluster import expect, wait_for
 from job_states import EXPOSED, create_one_of_each, end_job, kill_job, start_workflow
-from releases import on_release
 from replies import fields, run_all
 from sessions import HOUR_MS, contend, open_session, waiter
 from web import MARKUP, PASSWORD, Protected
@@ -375,21 +374,6 @@ def test_a_hundred_thousand_jobs_slow():
         click(b, "Cancel all")
         confirm(b, "100,000 waiting jobs", "Cancel all")
         b.wait_text("outcome", "Canceled 100,000 jobs.")
-        expect_no_harm(b)
-
-
-def test_during_an_upgrade_from_0_3_slow():
-    with on_release("0.3", Protected(3), 2) as c, Browser() as b, c.nodes[0].wire(60) as w:
-        create_one_of_each(w, "old", "broken")
-        open_as(b, c.nodes[0], "default", PASSWORD)
-        b.wait_text("browse-page", "needs a person", "1 dead job", "broken")
-        for tab, names, text in [("queue", dict(name="old"), "1 job shown"), ("runs", dict(), "2 runs shown"),
-                                 ("schedule", dict(name="old"), "@yearly"), ("run", dict(name="old"), "has stopped")]:
-            go(b, tab, **names)
-            b.wait_text("browse-view", text)
-        click(b, "Skip the step")
-        confirm(b, "old", "Skip the step")
-        b.wait_text("outcome", "was skipped")
         expect_no_harm(b)
 
 

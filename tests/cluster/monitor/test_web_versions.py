@@ -237,13 +237,3 @@ def test_differences_and_pages_slow():
         look_at_differences(b, w)
         look_at_pages(b, w)
         expect_no_harm(b)
-
-
-def test_the_panel_is_hidden_below_level_5():
-    with Protected(feature_level_max=4) as c, Browser() as b:
-        wait_level(c, 4).call("SET", "k", "the value")
-        open_as(b, c.nodes[0])
-        go(b, "keys", key="k")
-        b.wait_text("browse-details", "the value")
-        b.wait("document.getElementById('browse-versions-section').offsetHeight === 0")
-        expect_no_harm(b)

@@ -6,7 +6,6 @@ import { ReplyError, decode, encode, fromArray, toArray } from "./resp.js";
 /** @typedef {Array<string | number | bigint>} Command */
 /**
  * @typedef {object} Scope What the user may read.
- * @property {number} level The cluster's feature level.
  * @property {string[]} prefixes The user may read all names with these prefixes. None begins with another.
  * @property {boolean} isComplete The user may read no other names.
  */
@@ -129,9 +128,9 @@ export async function may(commands) {
 /** @returns {Promise<Scope>} */
 export async function scope() {
   if (known && performance.now() - known.atMs < SCOPE_FRESH_MS) return known;
-  const [{ level, patterns }] = await postAsUser("user"), isPrefix = (pattern) => /^[^\\*?[]*\*$/.test(pattern), prefixes = [];
+  const [{ patterns }] = await postAsUser("user"), isPrefix = (pattern) => /^[^\\*?[]*\*$/.test(pattern), prefixes = [];
   for (const prefix of patterns.filter(isPrefix).map((pattern) => pattern.slice(0, -1)).sort())
     if (prefixes.length === 0 || !prefix.startsWith(prefixes.at(-1))) prefixes.push(prefix);
-  known = { level: Number(level), prefixes, isComplete: prefixes[0] === "" || patterns.every(isPrefix), atMs: performance.now() };
+  known = { prefixes, isComplete: prefixes[0] === "" || patterns.every(isPrefix), atMs: performance.now() };
   return known;
 }

@@ -2,7 +2,7 @@
 import { badge, bytes, count, faint, html, micros, millis, name, nodeLabel, several, show } from "../base/draw.js";
 
 const isAway = (m) => !m.linked || m.silent;
-export const isAwaited = (m) => !m.says && !m.untelling && !isAway(m);
+export const isAwaited = (m) => !m.says && !isAway(m);
 const complaint = (m) => (isAwaited(m) ? "Connected, but not reporting its status." : m.says?.readyz !== "ready" && m.says?.readyz);
 const hasTrouble = (m) => isAway(m) || (!isAwaited(m) && Boolean(complaint(m)));
 
@@ -24,7 +24,7 @@ function card(m, node) {
   const heard = m.heard_ms === null ? "No contact yet." : `Last contact ${millis(m.heard_ms)} ago.`;
   return html("article", {},
     html("div", { class: "head" }, html("h3", {}, nodeLabel(m.id), m.id === node.id && faint(" (this node)")), role(m, node)),
-    faint(name([m.address, m.untelling ? "version too old to report statistics" : m.says?.holdfast_version].filter(Boolean).join(" · "))),
+    faint(name([m.address, m.says?.holdfast_version].filter(Boolean).join(" · "))),
     isAway(m) ? trouble("bad", `${heard} ${m.trouble}`) : [figures(m), trouble("warn", complaint(m))]);
 }
 

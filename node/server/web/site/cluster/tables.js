@@ -58,12 +58,10 @@ function folded(requests) {
 }
 
 function showSlow({ slow, members, node }) {
-  const missing = members.filter((m) => !m.says && !m.untelling);
-  const untelling = members.filter((m) => m.untelling);
+  const missing = members.filter((m) => !m.says);
   const row = (r) => [[command(r.command), r.n > 1 && faint(` ×${r.n}`)], micros(r.us), nodeLabel(r.node), phases(r), when(1000 * r.time), who(r)];
   show("slow",
     missing.length > 0 && note(`No data from ${nodeList(missing)} yet.`),
-    untelling.length > 0 && note(`The Holdfast version on ${nodeList(untelling)} is too old to report slow requests.`),
     table(["command", "duration", "node", "longest phase", "time", "client"], folded(slow).map(row)) ||
       note(node.slow_us < 0 ? "The slow log is disabled on this node." : `No request has taken ${micros(node.slow_us)} or longer.`));
 }

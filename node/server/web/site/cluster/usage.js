@@ -1,5 +1,5 @@
 // usage.js - the parts of the Cluster tab that name users, and therefore need a login.
-import { may, nullIfDenied, read, scope } from "../base/api.js";
+import { may, nullIfDenied, read } from "../base/api.js";
 import { bar, bytes, count, faint, html, note, table } from "../base/draw.js";
 import { label } from "../base/text.js";
 
@@ -32,8 +32,8 @@ async function readClientUsers() {
 /** @param {(id: string, ...content: any[]) => void} show */
 export async function showUsage(show) {
   const [isAllowed] = await may([["ACL", "USAGE"]]);
-  const limits = isAllowed && (await scope()).level >= 5 && await read(0, "ACL", "USAGE").catch(nullIfDenied);
+  const limits = isAllowed && await read(0, "ACL", "USAGE").catch(nullIfDenied);
   show("limits", limits ? table(["limit", "in use", "share", "largest holders that you may see"], limits.map(limitRow))
-    : note(isAllowed ? "This panel needs feature level 5." : "You may not see the limits."));
+    : note("You may not see the limits."));
   await readClientUsers();
 }

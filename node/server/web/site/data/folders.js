@@ -35,13 +35,13 @@ async function scanPage({ db, prefix, cursor = "0" }) {
   return { entries: [...keys].sort().map((name) => ({ name })), next: cursor === "0" ? null : { cursor } };
 }
 
-/** Skips the rest of a folder that continues beyond one read. @param {Route} route @returns {Promise<?Page>} Null: VLIST is not available. */
+/** Skips the rest of a folder that continues beyond one read. @param {Route} route @returns {Promise<?Page>} Null: VLIST is denied. */
 async function orderedPage(route) {
   const entries = [];
   let from = route.from ?? route.prefix;
   while (from !== null && entries.length <= PAGE_ENTRIES) {
     const [reply] = await readAll(route.db, [["VLIST", route.prefix, "FROM", from, "COUNT", route.flat ? PAGE_ENTRIES + 1 : READ_KEYS, "KEYSONLY"]]);
-    if (isDenied(reply) || reply.code === "ERR") return null;
+    if (isDenied(reply)) return null;
     group(entries, succeeded(reply)[0], route);
     const last = entries.at(-1);
     from = reply[1];
@@ -54,8 +54,7 @@ async function orderedPage(route) {
 }
 
 /**
- * VLIST needs feature level 3, and permission for all keys with the prefix. Above the prefixes that a user may read, those
- * prefixes are the folders.
+ * VLIST needs permission for all keys with the prefix. Above the prefixes that a user may read, those prefixes are the folders.
  * @param {Route} route @returns {Promise<?Page>} Null: the user may read no key with the prefix.
  */
 export async function keyPage(route) {

@@ -1,7 +1,7 @@
 // versions.js - the kept versions of a key, and the last change of each kept key with a prefix. In the route, `before` is
 // the page of versions, and `kept` and `row` are the page of the keys.
 import { Outdated, buttons } from "../base/actions.js";
-import { act, isDenied, nullIfDenied, read, scope, succeeded } from "../base/api.js";
+import { act, isDenied, nullIfDenied, read, succeeded } from "../base/api.js";
 import { badge, bytes as size, code, count, dateTime, faint, html, millis, note } from "../base/draw.js";
 import { href, itemLink, link, pagedTable, pager } from "../base/route.js";
 import { label } from "../base/text.js";
@@ -12,7 +12,7 @@ import { ancestors } from "./folders.js";
 /** @typedef {import("../base/actions.js").Action} Action */
 /** @typedef {Object<string, any>} Version As in the reply to VERSIONS LIST. */
 
-const VERSIONS_LEVEL = 5, PAGE_VERSIONS = 10, KEYS_READ = 1000;
+const PAGE_VERSIONS = 10, KEYS_READ = 1000;
 const STRING_TYPES = ["raw", "str", "int", "float", "bool", "json"];
 
 /** @param {Version} v @returns {string} The event `existed` has the time at which the rule began. */
@@ -128,9 +128,8 @@ async function lastChanges(route) {
     })];
 }
 
-/** @param {Route} route @returns {Promise<any[]>} Nothing if the cluster has no versions yet, which hides the panel. */
+/** @param {Route} route @returns {Promise<any[]>} */
 export async function versionList(route) {
-  if ((await scope()).level < VERSIONS_LEVEL) return [];
   const denial = route.key === undefined
     ? ["To see who changed or deleted keys, enter a prefix whose keys you may all read. You also need ", code("+versions|keys +vget"), "."]
     : ["To see versions, you need permission to read the key, and ", code("+versions|list +vget"), "."];

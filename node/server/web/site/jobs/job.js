@@ -3,7 +3,7 @@ import { Outdated, buttons, readFirst, send } from "../base/actions.js";
 import { badge, count, factList, html, note } from "../base/draw.js";
 import { link } from "../base/route.js";
 import { block, label } from "../base/text.js";
-import { callout, duration, failedAttempts, hasLevel4, heading, moment, queueLink, readTimed, runLink, section, storedValue, took } from "./parts.js";
+import { callout, duration, failedAttempts, heading, moment, queueLink, readTimed, runLink, section, storedValue, took } from "./parts.js";
 import { JOB_TONES } from "./states.js";
 
 /** @typedef {import("../base/route.js").Route} Route */
@@ -52,7 +52,7 @@ const ownerNote = ({ state, workflow, parent }) => state === "dead" && (workflow
 
 /** @param {Route} route @returns {Promise<any>} */
 export async function jobPage({ queue = "", id = "" }) {
-  const job = await readTimed("QUEUE", "GET", queue, id, ...(await hasLevel4() ? ["HISTORY"] : []));
+  const job = await readTimed("QUEUE", "GET", queue, id, "HISTORY");
   const path = [link({ tab: "jobs" }, "Queues"), queueLink(queue, job?.state)];
   if (!job) return heading(path, label(id), null, note("This job does not exist. A finished job is removed after its retention."));
   const failures = job.history?.length > 0 && section("Failed attempts", "the last ten, newest first", failedAttempts(job.history, job.state !== "done"));

@@ -3,7 +3,7 @@ import { isDenied, may, nullIfDenied, readAll, scope } from "../base/api.js";
 import { about, badge, code, count, faint, html, note, several } from "../base/draw.js";
 import { link, pagedTable, pager } from "../base/route.js";
 import { label } from "../base/text.js";
-import { ago, deniedPage, duration, errorLine, hasLevel4, queueLink, readTimed, runLink, searchForm, section } from "./parts.js";
+import { ago, deniedPage, duration, errorLine, queueLink, readTimed, runLink, searchForm, section } from "./parts.js";
 import { isStalled } from "./queue.js";
 import { MISMATCH, isMismatched, readRuns, runBadge, runCounts } from "./runs.js";
 import { readSchedules, scheduleLink, scheduleProblem } from "./schedules.js";
@@ -19,7 +19,6 @@ const readQueues = ({ prefix = "", from = "" }) => readTimed("QUEUE", "LIST", "P
 
 /** The badges of the tab. @param {(id: string, ...content: any[]) => void} show */
 export async function showAttention(show) {
-  if ((await scope()).level < 3) return;
   const [next, queues] = await readQueues({}), dead = queues.reduce((sum, queue) => sum + queue.dead, 0n), stopped = (await runCounts())?.stopped;
   show("attention", stopped > 0 && badge("warn", `${count(stopped)} stopped`), dead > 0 && badge("bad", `${count(dead)}${next === null ? "" : "+"} dead`));
 }
@@ -40,7 +39,7 @@ async function runIncidents(state, total) {
 
 /** @returns {Promise<any[]>} */
 async function mismatchIncidents() {
-  const filter = { state: "idle", search: MISMATCH }, page = await hasLevel4() && await readRuns(filter, SHOWN + 1, RUN_READS_MAX).catch(nullIfDenied);
+  const filter = { state: "idle", search: MISMATCH }, page = await readRuns(filter, SHOWN + 1, RUN_READS_MAX).catch(nullIfDenied);
   const runs = page?.items?.filter(isMismatched) ?? [];
   return [runs.slice(0, SHOWN).map((run) => incident([runLink(run.name), " ", runBadge(run)], ago(run["changed-at"]), errorLine(run.error, 300))),
     runs.length > SHOWN && more({ tab: "runs", ...filter }, "All runs that do not fit the code")];
@@ -55,8 +54,8 @@ async function missingPermissions() {
 /** A queue is left out if all its dead jobs belong to runs that are shown. @param {any[]} queues @param {any[]} shownRuns @returns {Promise<any[]>} */
 async function deadIncidents(queues, shownRuns) {
   const nShown = (queue) => shownRuns.filter((run) => run.queue === queue.name && run["job-state"] === "dead").length;
-  const dying = queues.filter((queue) => queue.dead > nShown(queue)).sort((a, b) => Number(b.dead - a.dead)), order = await hasLevel4() ? ["REVERSE"] : [];
-  const pages = await readAll(0, dying.slice(0, SHOWN).map((queue) => ["QUEUE", "JOBS", queue.name, "STATE", "dead", "COUNT", 1, "BRIEF", ...order]));
+  const dying = queues.filter((queue) => queue.dead > nShown(queue)).sort((a, b) => Number(b.dead - a.dead));
+  const pages = await readAll(0, dying.slice(0, SHOWN).map((queue) => ["QUEUE", "JOBS", queue.name, "STATE", "dead", "COUNT", 1, "BRIEF", "REVERSE"]));
   const row = (page, i) => {
     const job = isDenied(page) ? null : page[1][0];
     return incident([queueLink(dying[i].name, "dead"), " ", badge("bad", several(Number(dying[i].dead), "dead job"))], job && ago(job["finished-at"]),
@@ -67,7 +66,7 @@ async function deadIncidents(queues, shownRuns) {
 
 /** @param {any[]} queues @returns {Promise<any[]>} */
 async function unservedIncidents(queues) {
-  const stalled = await hasLevel4() ? queues.filter(isStalled).sort((a, b) => Number(b.oldest - a.oldest)).slice(0, 4 * SHOWN) : [];
+  const stalled = queues.filter(isStalled).sort((a, b) => Number(b.oldest - a.oldest)).slice(0, 4 * SHOWN);
   const workers = await readAll(0, stalled.map((queue) => ["QUEUE", "WORKERS", queue.name]));
   return stalled.filter((_, i) => workers[i].length === 0).slice(0, SHOWN).map((queue) => incident([queueLink(queue.name, "waiting"), " ", badge("warn", "no worker")], null,
     faint(`${several(Number(queue.waiting), "job")} waiting, the oldest for ${duration(queue.oldest)}`)));
@@ -115,8 +114,7 @@ function queueTable(route, queues) {
 
 /** @param {Route} route @returns {Promise<any>} */
 export async function overviewPage(route) {
-  const { level, prefixes } = await scope();
-  if (level < 3) return section("Jobs", null, note("Jobs need feature level 3. Finish the upgrade of all nodes."));
+  const { prefixes } = await scope();
   const [next, queues, denial] = await readQueues(route), first = { tab: "jobs", prefix: route.prefix };
   document.getElementById("browse-chart")?.parentNode.toggleAttribute("hidden", prefixes[0] !== ""); // The chart covers all users.
   return [await attention(queues, next !== null || route.from !== undefined || route.prefix !== ""),

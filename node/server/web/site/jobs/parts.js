@@ -1,6 +1,6 @@
 // parts.js - what the pages of jobs, runs and schedules have in common: links, times, stored values and failed attempts.
 import { button } from "../base/actions.js";
-import { isDenied, readAll, scope, succeeded } from "../base/api.js";
+import { isDenied, readAll, succeeded } from "../base/api.js";
 import { badge, bytes as size, count, faint, html, millis, note, when } from "../base/draw.js";
 import { toArray } from "../base/resp.js";
 import { href, link } from "../base/route.js";
@@ -11,9 +11,6 @@ import { block, characterStart, fromInput, hexDump, indentedJson, isBinary, labe
 const SHOWN_BYTES = 16 * 1024, HEX_BYTES = 512, SEARCH_BYTES_MAX = 100;
 const OUTCOMES = { failed: "failed", timeout: "timed out", lost: "lost its worker" };
 let clockOffsetMs = 0;
-
-/** @returns {Promise<boolean>} Searches, histories, workers and bulk actions need feature level 4. */
-export const hasLevel4 = async () => (await scope()).level >= 4;
 
 /** Also sets the clock of nowMs(). @param {import("../base/api.js").Command} command @returns {Promise<any>} */
 export async function readTimed(...command) {

@@ -6,7 +6,7 @@ import { badge, count, factList, faint, html, note, several, table } from "../ba
 import { currentRoute, href, link, pagedTable, pager } from "../base/route.js";
 import { label } from "../base/text.js";
 import { changeEach, collect, describeTally, heldPage, newTally, selectableTable } from "./listing.js";
-import { ago, callout, duration, errorLine, filterTabs, hasLevel4, heading, jobLink, readTimed, runLink, searchForm, section } from "./parts.js";
+import { ago, callout, duration, errorLine, filterTabs, heading, jobLink, readTimed, runLink, searchForm, section } from "./parts.js";
 import { JOB_TONES } from "./states.js";
 
 /** @typedef {import("../base/route.js").Route} Route */
@@ -106,9 +106,9 @@ const COLUMNS = {
   batch: { state: (job) => badge(JOB_TONES[job.state], job.state), outcome: (job) => (job.state === "done" ? preview(job.result) : errorLine(job.error)) },
 };
 
-/** Finished jobs are shown from the newest, and the others in the order in which they are due. @param {Route} route @param {string} state @param {boolean} canSearch */
-function readJobs(route, state, canSearch) {
-  const isReversed = canSearch && state !== "batch" && !OPEN_STATES.includes(state) !== Boolean(route.reverse);
+/** Finished jobs are shown from the newest, and the others in the order in which they are due. @param {Route} route @param {string} state */
+function readJobs(route, state) {
+  const isReversed = state !== "batch" && !OPEN_STATES.includes(state) !== Boolean(route.reverse);
   const options = [...(state === "batch" ? ["BATCH", route.batch] : ["STATE", state]), ...filters(route), ...(isReversed ? ["REVERSE"] : [])];
   return collect((cursor, n) => read(0, "QUEUE", "JOBS", route.name, ...options, "CURSOR", cursor, "COUNT", n), route.cursor);
 }
@@ -116,21 +116,21 @@ function readJobs(route, state, canSearch) {
 /** @param {Route} route @returns {Promise<any>} */
 export async function queueJobs(route) {
   if (!info) return null;
-  const { name, search } = route, state = route.batch ? "batch" : route.state, canSearch = await hasLevel4();
-  const { items, next, selected } = await heldPage(route, () => readJobs(route, state, canSearch));
+  const { name, search } = route, state = route.batch ? "batch" : route.state;
+  const { items, next, selected } = await heldPage(route, () => readJobs(route, state));
   const first = { ...route, state: route.batch ? undefined : state, cursor: undefined }, columns = COLUMNS[state];
   const onSelection = await buttons(actionsOnSelection(name, state, [...selected])), canSelect = onSelection.hasChildNodes();
   const cells = (job) => [html("span", {}, jobLink(name, job.id), job.workflow && html("div", {}, faint("run "), runLink(job.workflow))),
     preview(job.payload), ...Object.values(columns).map((cell) => cell(job))];
   return section("Jobs", route.batch && ["of the batch ", label(route.batch)],
     filterTabs(Object.keys(JOB_TONES).map((s) => ({ text: s, route: { tab: "queue", name, state: s, search }, isCurrent: s === state, n: info[s], tone: s === "dead" && "bad" }))),
-    html("div", { class: "tools" }, canSearch && searchForm(first, "search", "ID, payload, error, group or batch"),
-      selected.size > 0 ? onSelection : await buttons([canSearch && items.length > 0 && actionOnAll(route, state)])),
+    html("div", { class: "tools" }, searchForm(first, "search", "ID, payload, error, group or batch"),
+      selected.size > 0 ? onSelection : await buttons([items.length > 0 && actionOnAll(route, state)])),
     html("div", {}, route.cause !== undefined && note("Only jobs with the error ", label(route.cause), ". ", link({ ...first, cause: undefined }, "Show all"))),
     selectableTable(canSelect ? selected : null, ["job", "payload", ...Object.keys(columns)], items, (job) => job.id, cells) ||
       note(next ? "No job has matched so far. The search continues on the next page." : filters(route).length > 0 ? "No job matches." : `No ${route.batch ? "" : `${state} `}jobs.`),
     pager(items.length > 0 && `${several(items.length, "job")} shown`, {
-      "Reverse the order": canSearch && !route.batch && items.length > 1 && { ...first, reverse: route.reverse ? undefined : 1 },
+      "Reverse the order": !route.batch && items.length > 1 && { ...first, reverse: route.reverse ? undefined : 1 },
       First: route.cursor !== undefined && first, Next: next && { ...first, cursor: next },
     }));
 }
@@ -151,7 +151,7 @@ async function countCauses(name) {
 
 /** The dead jobs are counted again only if they have changed. @param {Route} route @returns {Promise<any>} */
 export async function queueCauses(route) {
-  if (!info || route.batch || route.state !== "dead" || info.dead < 2 || !await hasLevel4()) return null;
+  if (!info || route.batch || route.state !== "dead" || info.dead < 2) return null;
   const version = `${info.dead} ${info["total-dead"]} ${route.name}`;
   if (causes.version !== version || causes.isAbandoned) causes = { version, ...await countCauses(route.name) };
   const row = ({ cause, count: n }) => [link({ tab: "queue", name: route.name, state: "dead", cause }, label(cause)), count(n)];
@@ -162,7 +162,7 @@ export async function queueCauses(route) {
 
 /** @param {Route} route @returns {Promise<any>} */
 export async function queueWorkers(route) {
-  const workers = info && await hasLevel4() && await read(0, "QUEUE", "WORKERS", route.name).catch(nullIfDenied);
+  const workers = info && await read(0, "QUEUE", "WORKERS", route.name).catch(nullIfDenied);
   if (!workers) return null;
   const row = (w) => [w.name ? label(w.name) : `session ${w.session}`, w.active > 0 ? badge("blue", "working") : badge("grey", "idle"), count(w.active)];
   const none = "No worker holds a job of this queue or waits for one.";

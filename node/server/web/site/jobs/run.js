@@ -7,7 +7,7 @@ import { link, offsetPager, pager, position } from "../base/route.js";
 import { block, label } from "../base/text.js";
 import { holderLink, lockLink } from "../data/locks.js";
 import { itemTable, mapProgress, readFailedItems } from "./items.js";
-import { callout, duration, failedAttempts, hasLevel4, heading, jobLink, moment, nowMs, queueLink, readTimed, runLink, section, storedValue, took } from "./parts.js";
+import { callout, duration, failedAttempts, heading, jobLink, moment, nowMs, queueLink, readTimed, runLink, section, storedValue, took } from "./parts.js";
 import { answerWait, retryFrom, runActions } from "./run_actions.js";
 import { RETRIED_STATES, cannotContinue, isAwaiting, isCause, isMismatched, runBadge, stepName } from "./runs.js";
 import { STEP_TONES } from "./states.js";
@@ -24,7 +24,7 @@ const endOf = (run, step) => Number(step["finished-at"] ?? (RETRIED_STATES.inclu
 
 /** The step that has failed is not the current one if undo steps have followed it. @param {any} run @returns {Promise<any>} */
 async function findFailedStep(run) {
-  if (!run.step || !await hasLevel4()) return null;
+  if (!run.step) return null;
   const first = run["step-count"] > 1000n ? run["step-count"] - 999n : 1n;
   const { steps = [] } = await read(0, "WORKFLOW", "GET", run.name, "BRIEF", "HISTORY", "FROMSTEP", first) ?? {};
   return steps.findLast((step) => isCause(run, step));
@@ -143,7 +143,7 @@ const facts = (run) => factList([
 /** @param {Route} route @returns {Promise<any>} */
 export async function runPage(route) {
   const { name = "" } = route, path = link({ tab: "runs" }, "Runs");
-  const run = await readTimed("WORKFLOW", "GET", name, "FROMSTEP", position(route.at) + 1, "COUNT", PAGE_STEPS, ...(await hasLevel4() ? ["HISTORY"] : []));
+  const run = await readTimed("WORKFLOW", "GET", name, "FROMSTEP", position(route.at) + 1, "COUNT", PAGE_STEPS, "HISTORY");
   if (!run) return heading(path, label(name), null, note("This run does not exist. A finished run is removed after its retention."));
   return [
     heading(path, [label(name, 512), " ", runBadge(run)], await buttons(runActions(run)), html("div", {}, await need(run), run.state !== "stopped" && run["awaited-lock"] && await lockWait(run)), facts(run)),

@@ -1,7 +1,6 @@
 // run_actions.js - what a person can do to one run.
 import { Outdated, readFirst, send } from "../base/actions.js";
 import { label, utf8 } from "../base/text.js";
-import { hasLevel4 } from "./parts.js";
 import { OPEN_STATES, RETRIED_STATES, cannotContinue, isAwaiting, isCause, stepName } from "./runs.js";
 
 /** @typedef {import("../base/actions.js").Action} Action */
@@ -42,8 +41,7 @@ export function answerWait(run) {
     label: "Send the signal", kind: "primary", command,
     ask: { title: ["Send ", label(name), " to ", label(run.name), "?"], text: "The run continues, and receives the payload as the result of this step.", fields: valueFields("Payload"), check },
     async run(answers) {
-      const id = await hasLevel4() ? ["ID", `web-ui-${position}-${since}`] : [];
-      const reply = await sendIfUnchanged(run, ...command, ...valueArguments("PAYLOAD", answers), ...id);
+      const reply = await sendIfUnchanged(run, ...command, ...valueArguments("PAYLOAD", answers), "ID", `web-ui-${position}-${since}`);
       if (reply === REPEATED) throw new Outdated("the run has already received this signal.");
       return reply === 1n ? "The signal was delivered, and the run continues." : "The run no longer waits for the signal, so the signal was stored.";
     },

@@ -5,7 +5,7 @@ import { badge, faint, html, note, several } from "../base/draw.js";
 import { pager } from "../base/route.js";
 import { label } from "../base/text.js";
 import { PAGE_ITEMS, changeEach, collect, describeTally, heldPage, newTally, selectableTable } from "./listing.js";
-import { ago, errorLine, filterTabs, hasLevel4, nowMs, readTimed, runLink, searchForm, section, took } from "./parts.js";
+import { ago, errorLine, filterTabs, nowMs, readTimed, runLink, searchForm, section, took } from "./parts.js";
 import { RUN_TONES } from "./states.js";
 
 /** @typedef {import("../base/route.js").Route} Route */
@@ -35,8 +35,8 @@ export const runBadge = (run) => (run.state === "stopped" ? badge("warn", run.bu
 
 /** @returns {Promise<?Object<string, bigint>>} The user's runs by state. Null: the user's permissions are not plain prefixes. */
 export async function runCounts() {
-  const { prefixes, isComplete, level } = await scope();
-  if (!isComplete || (level < 4 && prefixes[0] !== "")) return null;
+  const { prefixes, isComplete } = await scope();
+  if (!isComplete) return null;
   const parts = await readAll(0, prefixes.map((prefix) => ["WORKFLOW", "COUNTS", ...(prefix ? ["PREFIX", prefix] : [])]));
   if (parts.some((part) => part instanceof Error)) return null;
   return Object.fromEntries(Object.keys(RUN_TONES).map((state) => [state, parts.reduce((sum, part) => sum + part[state], 0n)]));
@@ -52,10 +52,6 @@ async function readAwaiting(options, cursor, n) {
 /** @param {{state?: string, search?: string, cursor?: string}} filter @param {number} [wanted] @param {number} [readsMax] @returns {Promise<Page>} */
 export async function readRuns({ state, search, cursor }, wanted = PAGE_ITEMS, readsMax = undefined) {
   const options = search ? ["SEARCH", search] : [], ofState = state && state !== "awaiting" ? ["STATE", state] : [];
-  if (!await hasLevel4()) {
-    const [, runs] = await readTimed("WORKFLOW", "LIST", "RECENT", ...ofState, "COUNT", state === "awaiting" ? 1000 : wanted);
-    return { items: state === "awaiting" ? runs.filter(isAwaiting).slice(0, wanted) : runs, next: null };
-  }
   return collect((at, n) => (state === "awaiting" ? readAwaiting(options, at, n)
     : readTimed("WORKFLOW", "LIST", "RECENT", ...ofState, ...options, "CURSOR", at, "COUNT", n)), cursor, wanted, readsMax);
 }
@@ -108,13 +104,13 @@ const cells = (run) => [runLink(run.name), runBadge(run), run.step && (OPEN_STAT
 /** @param {Route} route @returns {Promise<any>} */
 export async function runsPage(route) {
   const state = Object.hasOwn(FILTERS, route.state) ? route.state : "", { search } = route, first = { tab: "runs", state: state || undefined, search };
-  const counts = await runCounts(), canSearch = await hasLevel4();
+  const counts = await runCounts();
   const { items, next, selected } = await heldPage(route, () => readRuns({ ...route, state }));
   const canSelect = (await buttons(actionsOnSelection(items))).hasChildNodes();
   const tab = ([s, text]) => ({ text, route: { ...first, state: s || undefined }, isCurrent: s === state, n: counts?.[s], tone: { stopped: "warn", failed: "bad" }[s] });
   return section("Runs", "of workflows, from the one that changed last", filterTabs(Object.entries(FILTERS).map(tab)),
-    html("div", { class: "tools" }, canSearch && searchForm(first, "search", "Name or error"),
-      await buttons(selected.size > 0 ? actionsOnSelection(items.filter((run) => selected.has(run.name))) : canSearch && items.length > 0 ? actionsOnAll({ state, search }, items[0], counts?.[state]) : [])),
+    html("div", { class: "tools" }, searchForm(first, "search", "Name or error"),
+      await buttons(selected.size > 0 ? actionsOnSelection(items.filter((run) => selected.has(run.name))) : items.length > 0 ? actionsOnAll({ state, search }, items[0], counts?.[state]) : [])),
     selectableTable(canSelect ? selected : null, ["run", "state", "step", "error", "duration", "changed", "user"], items, (run) => run.name, cells) ||
       note(next ? "No run has matched so far. The search continues on the next page." : state || search ? "No run matches." : "No runs yet."),
     pager(items.length > 0 && `${several(items.length, "run")} shown`, { First: route.cursor !== undefined && first, Next: next && { ...first, cursor: next } }));

@@ -3,7 +3,7 @@ import { buttons } from "../base/actions.js";
 import { badge, count, factList, faint, html, note } from "../base/draw.js";
 import { link, pagedTable, pager } from "../base/route.js";
 import { label } from "../base/text.js";
-import { ago, callout, deniedPage, duration, hasLevel4, heading, jobLink, moment, queueLink, readTimed, searchForm, section, storedValue } from "./parts.js";
+import { ago, callout, deniedPage, duration, heading, jobLink, moment, queueLink, readTimed, searchForm, section, storedValue } from "./parts.js";
 
 /** @typedef {import("../base/route.js").Route} Route */
 
@@ -29,9 +29,9 @@ export async function schedulesPage(route) {
     pager("", { "First schedules": route.from !== undefined && first, "Further schedules": next !== null && { ...first, from: next } }));
 }
 
-/** @param {any} s @param {boolean} canRun @returns {Array<import("../base/actions.js").Action | false>} */
-const actions = ({ name, queue, paused }, canRun) => [
-  canRun && {
+/** @param {any} s @returns {import("../base/actions.js").Action[]} */
+const actions = ({ name, queue, paused }) => [
+  {
     label: "Run now", kind: "primary", command: ["SCHEDULE", "RUN", name], outcome: (id) => ["Put the job ", jobLink(queue, id), "."],
     ask: { title: ["Run ", label(name), " now?"], text: ["This puts one additional job into the queue ", label(queue), "."] },
   },
@@ -45,7 +45,7 @@ const actions = ({ name, queue, paused }, canRun) => [
 export async function schedulePage({ name = "" }) {
   const s = await readTimed("SCHEDULE", "GET", name), path = link({ tab: "schedules" }, "Schedules");
   if (!s) return heading(path, label(name), null, note("This schedule does not exist."));
-  return [heading(path, [label(name), " ", status(s)], await buttons(actions(s, await hasLevel4())),
+  return [heading(path, [label(name), " ", status(s)], await buttons(actions(s)),
     html("div", {}, scheduleProblem(s) && callout("bad", scheduleProblem(s))), factList([
       ["cron", cron(s)], ["queue", queueLink(s.queue)], s["next-at"] && ["next run", moment(s["next-at"])], s["last-at"] && ["last run", moment(s["last-at"])],
       s["last-job"] && ["last job", jobLink(s.queue, s["last-job"])], s["succeeded-at"] && ["last success", moment(s["succeeded-at"])],
