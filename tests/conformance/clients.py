@@ -39,7 +39,8 @@ class Client:
         return [sys.executable, "-B", path] if path.endswith(".py") else [path]
 
     def environment(self, distant: DistantCluster | None) -> dict[str, str]:
-        build, package = (client_build(), python_package()) if distant else (BUILD, f"{TOP}/deploy/python")
+        is_chosen = distant or "HOLDFAST_CLIENT" in os.environ
+        build, package = (client_build(), python_package()) if is_chosen else (BUILD, f"{TOP}/deploy/python")
         variables = (self.runtime or REFERENCE).environment("", build) | (distant.credentials() if distant else {})
         del variables["HOLDFAST_NODES"]
         return dict(variables, PYTHONPATH=f"{HERE}:{package}", LUA_PATH=f"{DRIVERS}/?.lua;{build}/lua/?.lua;;")

@@ -24,18 +24,13 @@ class Step:
 @dataclass
 class Case:
     name: str
-    level: int = 0
-    skips: dict[str, tuple[float, str]] = field(default_factory=dict)  # By client: below which level, and why.
+    skips: dict[str, str] = field(default_factory=dict)  # The reason, by client.
     steps: list[Step] = field(default_factory=list)
 
     def actors(self, call: str | None = None) -> list[str]:
         """All actors, or those that have a step with this call."""
         names = {name for step in self.steps for name in step.subjects if call in (None, step.call)}
         return sorted(names - {"cluster"})
-
-    def why_skipped(self, client: str, level: int) -> str:
-        below, reason = self.skips.get(client, (0, ""))
-        return reason if level < below else ""
 
 
 def value_of(word: str, tick_s: float, variables: dict[str, Any]) -> Any:
@@ -61,10 +56,8 @@ def load() -> list[Case]:
     for line, text in enumerate(map(str.strip, PATH.read_text(encoding="utf-8").splitlines()), 1):
         if text.startswith("case "):
             cases.append(Case(text.removeprefix("case ")))
-        elif match := re.fullmatch(r"needs level (\d+)", text):
-            cases[-1].level = int(match[1])
-        elif match := re.fullmatch(r"skip ([\w.-]+)(?: below level (\d+))?: (.+)", text):
-            cases[-1].skips[match[1]] = float(match[2] or "inf"), match[3]
+        elif match := re.fullmatch(r"skip ([\w.-]+): (.+)", text):
+            cases[-1].skips[match[1]] = match[2]
         elif text and not text.startswith("#"):
             cases[-1].steps.append(parse_step(line, text))
     return cases

@@ -9,11 +9,11 @@ from dataclasses import dataclass
 from typing import Any
 
 from clients import Client, Driver, Drivers, Message
-from cluster import PATIENCE, Failed, Node, expect, wait_for
+from cluster import Failed, Node, expect, wait_for
 from contract import PATH, Case, Step, value_of
 from replies import fields
 
-MANUAL_TICK_S, REAL_TICK_S = 60, 2 * PATIENCE  # No timer of a client fires within a manual tick.
+TICK_S = 60  # Of the node's manual clock. No timer of a client fires within a tick.
 LONG_TICKS = 200  # For waits and sessions that must not expire.
 WAIT_S = 10
 
@@ -28,8 +28,6 @@ class Stage:
 
     node: Node
     nodes: str
-    level: int
-    has_manual_clock: bool
     variables: dict[str, Any]
     drivers: Drivers
 
@@ -37,7 +35,6 @@ class Stage:
 class Play:
     def __init__(self, stage: Stage, case: Case, cast: dict[str, Client]) -> None:
         self.stage, self.case, self.cast = stage, case, cast
-        self.tick_s = MANUAL_TICK_S if stage.has_manual_clock else REAL_TICK_S
         self.namespace = uuid.uuid4().hex[:8]
         self.variables = dict(stage.variables)
         self.highest: dict[str, int] = {}  # The latest token or version of each name.
@@ -49,10 +46,8 @@ class Play:
 
     def run(self) -> None:
         """Raises Failed or Skipped."""
-        if self.case.level > self.stage.level:
-            raise Skipped(f"needs feature level {self.case.level}")
         for actor, client in self.cast.items():
-            if reason := (self.case.why_skipped(client.name, self.stage.level)
+            if reason := (self.case.skips.get(client.name)
                           or actor in self.case.actors("cancel") and client.why_no_cancel):
                 raise Skipped(f"{client.name}: {reason}")
         try:
@@ -87,7 +82,7 @@ class Play:
         return f"{self.namespace}:{name}"
 
     def value(self, word: str) -> Any:
-        return value_of(word, self.tick_s, self.variables)
+        return value_of(word, TICK_S, self.variables)
 
     def matches(self, word: str, got: Any, name: str) -> bool:
         is_number = type(got) in (int, float)
@@ -114,7 +109,7 @@ class Play:
 
     def mismatch(self, got: object) -> Failed:
         bound = {name: value for name, value in self.variables.items() if name not in self.stage.variables}
-        return Failed(f"got {got!r:.600} (a tick is {self.tick_s:g} s; variables: {bound})")
+        return Failed(f"got {got!r:.600} (a tick is {TICK_S:g} s; variables: {bound})")
 
     # ---- Steps of actors ----
 
@@ -126,7 +121,7 @@ class Play:
     def connect(self, actor: str, options: dict[str, Any]) -> Driver:
         driver = self.driver_of[actor] = self.stage.drivers.take(self.cast[actor])
         self.ask_process(driver, "connect", dict(nodes=self.stage.nodes, namespace=self.namespace, timeout=60,
-                                                 session_ttl=LONG_TICKS * self.tick_s) | options)
+                                                 session_ttl=LONG_TICKS * TICK_S) | options)
         return driver
 
     def driver(self, actor: str) -> Driver:
@@ -182,7 +177,7 @@ class Play:
         if step.call == "cancel" and driver.client.cancels_by_signal:
             driver.signal(signal.SIGINT)
         elif step.call:
-            defaults = {"wait": LONG_TICKS * self.tick_s} if step.call in ("lock", "enter", "once") else {}
+            defaults = {"wait": LONG_TICKS * TICK_S} if step.call in ("lock", "enter", "once") else {}
             driver.send(actor, step.call, [self.value(word) for word in step.arguments], defaults | options)
             self.pending.setdefault(actor, "".join(step.arguments[:1]))
 
@@ -205,7 +200,7 @@ class Play:
         if driver.has_replied(actor):
             reply, _ = self.reply(actor)
             raise Skipped(reply["skip"]) if "skip" in reply else self.mismatch(reply)
-        if "wait" in options and self.stage.has_manual_clock:
+        if "wait" in options:
             # A request that expires before its LOCK WATCH counts as canceled. The client would then queue again,
             # because the manual clock does not advance its own.
             wait_for(self.has_waiting_connection, WAIT_S, "a connection that waits")
@@ -227,13 +222,9 @@ class Play:
         return bool(self.waiting_connections() - self.earlier_connections)
 
     def advance(self, seconds: float) -> None:
-        node, timer = self.stage.node, self.key("timer")
-        if not self.stage.has_manual_clock:
-            node.call("SET", timer, "", "PX", round(seconds * 1000))
-            wait_for(lambda: not node.call("EXISTS", timer), seconds + WAIT_S, "time to pass")
-            return
+        node = self.stage.node
         # A session that is shorter than a tick is the client's own choice. In real time, the client would renew it.
-        short = [each for each in map(fields, node.call("SESSION", "LIST")) if each["ttl"] < self.tick_s * 1000]
+        short = [each for each in map(fields, node.call("SESSION", "LIST")) if each["ttl"] < TICK_S * 1000]
         n_parts = math.ceil(max((seconds * 2000 / each["ttl"] for each in short), default=1))
         with node.wire() as wire:
             wire.pipeline([*(("SESSION", "KEEPALIVE", each["id"]) for each in short),

@@ -1,11 +1,14 @@
 #!/usr/bin/python3
-"""Runs the cases of contract.txt against clients. README.md is the guide."""
+"""Runs the cases of contract.txt against clients. README.md is the guide.
+
+HOLDFAST_CLIENT selects the clients of the last release, by its version, or of another build directory."""
 import argparse
 import sys
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "harness"))
 import clients  # noqa: E402
+import releases  # noqa: E402
 import suite  # noqa: E402
 
 
@@ -14,7 +17,7 @@ def main() -> int:
     parser.add_argument("names", nargs="*", metavar="CLIENT",
                         help=f"{', '.join(clients.BY_NAME)} or mixed (default: the first six and mixed)")
     parser.add_argument("-k", dest="part", default="", metavar="TEXT", help="run only the cases whose name has TEXT")
-    parser.add_argument("--release", choices=["0.4", "0.5"], help="use three nodes of this release, on the real clock")
+    parser.add_argument("--release", choices=[releases.LAST], help="use a node of this release")
     parser.add_argument("--round-trip", type=float, default=0, metavar="MS",
                         help="connect with TLS and a password, over a link with this round trip; needs root")
     parser.add_argument("--loss", type=float, default=0, metavar="PERCENT",

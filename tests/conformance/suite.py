@@ -19,7 +19,6 @@ from play import Play, Skipped, Stage
 from releases import LEVELS, on_release
 
 VALUE_BYTES_MAX = 65536
-CASES_AT_ONCE = 6  # On the real clock, where cases mostly wait. A manual clock serves one case at a time.
 NODES_AT_ONCE = 12  # Over a long link, each of these nodes has its own manual clock and plays some of the cases.
 FAILURES_MAX = 5  # A failure can take a whole timeout, so a run stops early.
 
@@ -53,23 +52,23 @@ class Report:
 
 @contextlib.contextmanager
 def open_stage(release: str | None, link: Link | None = None) -> Iterator[Stage]:
-    settings: dict[str, Any] = dict(max_value_bytes=VALUE_BYTES_MAX, segment_bytes="8m")
-    distant = DistantCluster(1, link.round_trip_ms, link.loss, manual_clock="yes", **settings) if link else None
-    cluster = distant or (on_release(release, Cluster(3, **settings)) if release
-                          else Cluster(1, manual_clock="yes", **settings))
-    level = LEVELS[release] if release else NEWEST_LEVEL
+    settings: dict[str, Any] = dict(manual_clock="yes", max_value_bytes=VALUE_BYTES_MAX, segment_bytes="8m")
+    distant = DistantCluster(1, link.round_trip_ms, link.loss, **settings) if link else None
+    cluster = distant or Cluster(1, **settings)
+    if release:
+        on_release(release, cluster)
     with cluster, contextlib.closing(Drivers(distant)) as drivers, socket.socket() as deaf:
-        wait_level(cluster, level)
+        wait_level(cluster, LEVELS[release] if release else NEWEST_LEVEL)
         set_user(cluster, "guest", "on >guest +@all ~*:public")
         set_user(cluster, "basic", "on >basic +@all -lock|extend ~*")
         deaf.bind(("127.0.0.1", 0))
         variables = {"$nowhere": "%s:%d" % deaf.getsockname(), "$too_long": "x" * (VALUE_BYTES_MAX + 1)}
-        yield Stage(cluster.wait_leader(), cluster.addresses(), level, not release, variables, drivers)
+        yield Stage(cluster.wait_leader(), cluster.addresses(), variables, drivers)
 
 
-def mixed_casts(case: contract.Case, position: int, level: int) -> list[Cast]:
+def mixed_casts(case: contract.Case, position: int) -> list[Cast]:
     """Neighbors in USUAL play the actors. The gate tries two of the rotations, and a full run tries all."""
-    actors, able = case.actors(), [client for client in USUAL if not case.why_skipped(client.name, level)]
+    actors, able = case.actors(), [client for client in USUAL if client.name not in case.skips]
     shifts = matrix.sample(range(position, position + len(able)), 2) if len(actors) > 1 else []
     return [{actor: able[(shift + i) % len(able)] for i, actor in enumerate(actors)} for shift in shifts]
 
@@ -94,16 +93,14 @@ def run(name: str, release: str | None = None, part: str = "", link: Link | None
             return sum(play(stage, *each) for each in unplayed)
 
     report = Report()
-    level = LEVELS[release] if release else NEWEST_LEVEL
     plays = [(case, cast) for position, case in enumerate(contract.load()) if part in case.name
-             for cast in (mixed_casts(case, position, level) if name == "mixed"
+             for cast in (mixed_casts(case, position) if name == "mixed"
                           else [dict.fromkeys(case.actors(), BY_NAME[name])])]
     if link:
         unplayed = iter(plays)
         with ThreadPoolExecutor(NODES_AT_ONCE) as pool:
             report.n_passed = sum(pool.map(play_some, range(min(NODES_AT_ONCE, len(plays)))))
         return report
-    # A driver dies with the thread that started it, so the pool's threads must outlive the cases.
-    with ThreadPoolExecutor(CASES_AT_ONCE if release else 1) as pool, open_stage(release) as stage:
-        report.n_passed = sum(pool.map(lambda each: play(stage, *each), plays))
+    with open_stage(release) as stage:
+        report.n_passed = sum(play(stage, *each) for each in plays)
     return report

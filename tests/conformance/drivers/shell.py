@@ -127,14 +127,9 @@ class ShellActor(Actor):
             process, token = self.under_lock(name, options, BLOCK)
             self.holds[name] = Hold(int(token), process=process)
             return results(int(token))
-        if "owner" not in options and not self.has_owners():
-            return {"skip": "cli: a lease needs an owner, and therefore feature level 5"}
         options.setdefault("owner", uuid.uuid4().hex)
         self.holds[name] = Hold(int(finish(self.start("lock acquire", name, *flags(options)))[1]), options["owner"])
         return results(self.holds[name].token)
-
-    def has_owners(self) -> bool:
-        return int(self.ask("call", "INFO", "holdfast").partition("\nfeature_level:")[2].split()[0]) >= 5
 
     def do_enter(self, name: str, **options: Any) -> Reply:
         process, token = self.under_lock(name, options, BLOCK)
