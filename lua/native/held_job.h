@@ -30,5 +30,5 @@ void held_job_release(struct held_job *j);
 /* Returns the running job, if there is one. False: the cluster has not replied. */
 bool held_job_return_running(struct held_job *j, struct client *c, unsigned delay_ms, int64_t until_ms);
 /* Returns a job that the session's latest request has taken, but that the worker has not started. That happens while a
- * handler blocks the event loop. Needs feature level 4. Call this function after held_job_return_running(). */
+ * handler blocks the event loop. Call this function after held_job_return_running(). */
 void held_job_return_unseen(const struct held_job *j, struct client *c, unsigned delay_ms, int64_t until_ms);

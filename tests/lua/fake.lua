@@ -3,10 +3,12 @@
 -- wire.answer(words) may return an answer (true, reply; or false, message, code) instead of the table's.
 local runtime = require "runtime"
 
-local HAS_TRANSPORT = pcall(runtime.searchpath, "state.transport")
-local real = require(HAS_TRANSPORT and "state.transport" or "state.core")
+local real = require "state.transport"
 
 local fake = {}
+
+-- The table's user lacks these commands, so the client falls back to simpler ones.
+local DENIED = { VLEN = true, VLIST = true, VPOP = true, VPUSH = true }
 
 local commands = {}
 
@@ -94,8 +96,8 @@ local function handle_new(wire)
         return ok, reply, code
       end
     end
-    if words[1] == "VLEN" or words[1] == "VLIST" then -- As below feature level 3, so the client falls back.
-      return false, "ERR unknown command '" .. words[1] .. "'", "protocol"
+    if DENIED[words[1]] then
+      return false, "NOPERM " .. words[1], "denied"
     end
     return true, assert(commands[words[1]], words[1])(data, runtime.unpack(words, 2))
   end
@@ -173,7 +175,7 @@ function fake.new(environment)
       error("sets the global " .. tostring(name), 2)
     end,
   })
-  return allowed.require(HAS_TRANSPORT and "holdfast" or "state"), wire
+  return allowed.require("holdfast"), wire
 end
 
 return fake

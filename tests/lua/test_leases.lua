@@ -17,8 +17,7 @@ end
 
 -- A client and the server's side of its session's holds. server.delays lists, for each grant in turn,
 -- { ms before the grant, ms between the grant and the reply }. While server.down is set, every request fails.
--- `level` is the cluster's feature level (default: 5).
-local function modelled(delays, level)
+local function modelled(delays)
   local state, wire = fake.new()
   local server = { holds = {}, delays = delays or {}, token = 0, extend_ms = 0 }
 
@@ -56,13 +55,10 @@ local function modelled(delays, level)
       return true, 1
     elseif name ~= "LOCK" then
       return nil
-    elseif (level or 5) < (({ REQUEST = 5, CANCEL = 5, EXTEND = 3 })[verb] or 1) then
-      return false, "ERR unknown subcommand '" .. verb .. "'", "protocol"
     end
     wire.session_until_ms = wire.session_until_ms and wire.now_ms + 10000
-    if verb == "REQUEST" or verb == "ACQUIRE" then
-      local reply = acquire({ ... })
-      return true, verb == "ACQUIRE" and reply and reply[2] or reply
+    if verb == "REQUEST" then
+      return true, acquire({ ... })
     elseif verb == "INFO" then
       return true, nil
     end
@@ -98,17 +94,15 @@ local function verbs(wire)
 end
 
 add("a lease that was waited for, or learned late, lasts its whole time", function()
-  for level = 4, 5 do
-    for _, delay in ipairs({ { 200, 0 }, { 2400, 0 }, { 9000, 0 }, { 0, 2400 }, { 3000, 1000 } }) do
-      for _, options in ipairs({ {}, { shared = true }, { reentrant = true }, { wait = 0 } }) do
-        local state, wire, server = modelled({ delay }, level)
-        options.ttl = 2.5
-        local _, lock = state.lock("l", options)
-        check.equal(lock.token, 1)
-        check.equal(server.hold().depth, 1)
-        check.equal(verbs(wire), level == 4 and "REQUEST ACQUIRE EXTEND" or delay[2] > 0 and "REQUEST EXTEND" or "REQUEST")
-        lasts(wire, server, lock, 2500)
-      end
+  for _, delay in ipairs({ { 200, 0 }, { 2400, 0 }, { 9000, 0 }, { 0, 2400 }, { 3000, 1000 } }) do
+    for _, options in ipairs({ {}, { shared = true }, { reentrant = true }, { wait = 0 } }) do
+      local state, wire, server = modelled({ delay })
+      options.ttl = 2.5
+      local _, lock = state.lock("l", options)
+      check.equal(lock.token, 1)
+      check.equal(server.hold().depth, 1)
+      check.equal(verbs(wire), delay[2] > 0 and "REQUEST EXTEND" or "REQUEST")
+      lasts(wire, server, lock, 2500)
     end
   end
 end)
@@ -130,26 +124,6 @@ add("a lease never begins after its reply, even if the cluster's clock has jumpe
   check.equal(lock.alive(), false)
 end)
 
-add("a cluster without LOCK REQUEST is asked for it again after 10 s", function()
-  local state, wire = modelled({}, 4)
-  for _, now_ms in ipairs({ 0, 9999, 10000 }) do
-    wire.now_ms = now_ms
-    check.returns({ 1 }, state.with_lock("l", function() return 1 end))
-  end
-  check.equal(verbs(wire), "REQUEST ACQUIRE RELEASE ACQUIRE RELEASE REQUEST ACQUIRE RELEASE")
-end)
-
-add("a lock with an owner has no fallback", function()
-  local state, wire = fake.new()
-  function wire.answer()
-    return false, "ERR any text", "protocol"
-  end
-  local failure = { false, "a lock with an owner needs a cluster at feature level 5; upgrade all nodes", "refused" }
-  check.returns(failure, state.lock("l", { owner = "o", ttl = 5 }))
-  check.returns(failure, state.unlock("l", { owner = "o" }))
-  check.equal(verbs(wire), "REQUEST RELEASE")
-end)
-
 add("a lock with an owner follows its lease, and not the session", function()
   local state, wire = fake.new()
   local lost = {}
@@ -167,13 +141,6 @@ add("a lock with an owner follows its lease, and not the session", function()
     state.get("k")
   end
   check.equal({ lost, lock.alive(), verbs(wire) }, { { 3500 }, false, "REQUEST EXTEND" })
-end)
-
-add("a cluster without LOCK EXTEND grants a lease again that may have expired", function()
-  local state, wire, server = modelled({ { 9000, 0 } }, 2)
-  local _, lock = state.lock("l", { ttl = 2.5 })
-  check.equal(server.hold(1), nil)
-  lasts(wire, server, lock, 2500)
 end)
 
 add("a grant that expired before its reply came is requested again", function()
@@ -214,13 +181,11 @@ add("a lease shorter than a request is reported as lost", function()
 end)
 
 add("a second shared lease that was waited for lasts its whole time", function()
-  for level = 4, 5 do
-    local state, wire, server = modelled({ { 0, 0 }, { 2000, 0 } }, level)
-    state.lock("l", { shared = true })
-    local _, second = state.lock("l", { shared = true, ttl = 2.5 })
-    check.equal({ server.hold(1).depth, second.token, server.token }, { 1, 2, 2 })
-    lasts(wire, server, second, 2500)
-  end
+  local state, wire, server = modelled({ { 0, 0 }, { 2000, 0 } })
+  state.lock("l", { shared = true })
+  local _, second = state.lock("l", { shared = true, ttl = 2.5 })
+  check.equal({ server.hold(1).depth, second.token, server.token }, { 1, 2, 2 })
+  lasts(wire, server, second, 2500)
 end)
 
 add("a grant that comes when the session is overdue is confirmed", function()

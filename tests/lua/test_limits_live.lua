@@ -118,28 +118,4 @@ add("a waiter sends one request, and sleeps until its slot", function()
   check.equal({ wire.calls, wire.now_ms }, { { "w LIMIT k ALGO window RATE 10 PER 1000 RESERVE 10000" }, 1200 })
 end)
 
-add("a waiter polls a cluster that lacks RESERVE", function()
-  local state, wire = require("fake").new()
-  function wire.answer()
-    if wire.calls[#wire.calls]:find("RESERVE") then
-      return false, "ERR syntax error", "protocol"
-    end
-    return true, wire.now_ms < 500 and { 0, 0, 500, 500 } or { 1, 0, 0, 1000 }
-  end
-  check.returns({ true, 0, 0.0 }, state.rate_limit("k", 1, 1, { wait = 10 }))
-  check.equal(#wire.calls, 3)
-end)
-
-add("waiters that lose the race spread their retries", function()
-  local state, wire = require("fake").new()
-  local times = {}
-  function wire.answer()
-    times[#times + 1] = wire.now_ms
-    return true, { 0, 0, 10, 10 }
-  end
-  check.equal(select(3, state.rate_limit("k", 100, 1, { wait = 600 })), "timeout")
-  check.truthy(times[2] - times[1] <= 11, "the first retry is prompt")
-  check.truthy(#times < 1000 and wire.now_ms <= 600001, #times .. " requests instead of 60000")
-end)
-
 return tests

@@ -1,6 +1,6 @@
 --- state/cache/records.lua - how the results of `once` and `cached` are stored in keys.
 --
--- The key holds the first result as `set` would store it, so that `get` and older clients read it. A first result that
+-- The key holds the first result as `set` would store it, so that `get` and other clients read it. A first result that
 -- JSON cannot express is wrapped: { ["holdfast.result"] = its serialization }. Further results are in a second key,
 -- together with a copy of the first key's bytes. They count only while that copy matches, because any client may
 -- overwrite or delete the first key without knowing of the second.

@@ -20,7 +20,7 @@ return redis.call('HMGET', KEYS[1], 'count', 'sum')]]
 local INCREMENT_OPTIONS = { ttl = true, lock = true }
 
 ---@class holdfast.IncrementOptions
----@field ttl? number seconds until the key expires, if the key has no TTL yet; needs feature level 3
+---@field ttl? number seconds until the key expires, if the key has no TTL yet
 ---@field lock? holdfast.Lock write only while this lock is held
 
 --- Checks the options of increment or decrement, and sends the request.
@@ -49,8 +49,6 @@ local function add(conn, name, key, full, delta, options)
   local ok, answer, code = write(conn, "VINCR", full, text, words)
   if code == "wrong_type" then
     return nil, "key '" .. key .. "' does not contain a number", code
-  elseif code == "protocol" and words[3] then
-    return nil, answer .. " (the option ttl needs a cluster at feature level 3)", code
   elseif not ok then
     return nil, answer, code
   end

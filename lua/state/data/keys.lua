@@ -89,7 +89,7 @@ local function read_piece(conn, piece, map, convert)
   return true
 end
 
---- Reads the keys that match a glob pattern, with their values. Needs neither feature level 3 nor VLIST.
+--- Reads the keys that match a glob pattern, with their values. Needs no permission for VLIST.
 ---@param conn table
 ---@param glob string
 ---@param convert fun(answer: table, key: string): any, string?, holdfast.Code? makes a value from a reply of VGET
@@ -245,7 +245,7 @@ local function bind_keys(state, conn)
   function s.list(prefix)
     local start = prefix == nil and "" or check_string("list", prefix, 1)
     local map, message, code = list_by_pages(conn, start)
-    if code == "denied" or link.is_err_reply(message --[[@as string]], code) then
+    if code == "denied" then
       return read_matching(conn, glob_escape(start) .. "*", decode)
     elseif not map then
       return nil, message, code

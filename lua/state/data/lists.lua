@@ -1,8 +1,8 @@
 --- state/data/lists.lua - JSON arrays and Redis lists, changed at their ends.
 --
 -- VPUSH, VPOP and VLEN do the work in one step. If the server rejects one of them, the client reads the array and
--- rewrites it by compare-and-swap. That covers a cluster below feature level 3 and a user without permission for these
--- commands. It also gives every unusual value the same result as on such a cluster.
+-- rewrites it by compare-and-swap. That covers a user without permission for these commands. It also gives an unusual
+-- value the same result, whatever the user's permissions are.
 local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local check = require "state.session.check"
@@ -14,7 +14,6 @@ local format, sub = string.format, string.sub
 local bad_argument, expected, check_key, check_value = check.bad_argument, check.expected, check.key, check.value
 local check_fence = check.fence
 local read, write, decode, change = link.read, link.write, link.decode, link.change
-local is_err_reply = link.is_err_reply
 
 local PUSH_OPTIONS = { lock = true, redis_list = true }
 
@@ -46,8 +45,7 @@ local function check_array_item(item)
   bad_argument(2, "list_push", why)
 end
 
---- Sends VPUSH or VPOP. A read first finds out whether the cluster has these commands. The write cannot show that
---- safely: after a lost reply, its retry could get ERR from a node that lags, although the first attempt was applied.
+--- Sends VPUSH or VPOP.
 ---@param conn table
 ---@param command string
 ---@param full string the key with its namespace
@@ -56,20 +54,9 @@ end
 ---@return any reply or message
 ---@return holdfast.Code? code
 local function write_in_one_step(conn, command, full, ...)
-  if not conn.has_list_commands then
-    local ok, message, code = read(conn, "VLEN", full)
-    if code == "denied" or is_err_reply(message, code) then
-      return nil
-    elseif not ok and code ~= "wrong_type" then
-      return false, message, code
-    end
-    conn.has_list_commands = true
-  end
   local ok, reply, code = write(conn, command, full, ...)
   if code == "denied" or code == "wrong_type" then
     return nil
-  elseif is_err_reply(reply, code) then -- An older cluster may have replaced this one.
-    conn.has_list_commands = false
   end
   return ok, reply, code
 end
@@ -296,7 +283,7 @@ local function bind_lists(state, conn)
     local ok, length, code = read(conn, "VLEN", full)
     if ok then
       return length
-    elseif code == "denied" or code == "wrong_type" or is_err_reply(length, code) then
+    elseif code == "denied" or code == "wrong_type" then
       return length_by_reading(conn, key, full)
     end
     return 0, length, code

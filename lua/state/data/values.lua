@@ -38,7 +38,7 @@ local read, write, decode, not_found = link.read, link.write, link.decode, link.
 ---@field if_absent? boolean write only if the key does not exist
 ---@field if_present? boolean write only if the key exists
 ---@field if_version? integer write only if the key has this version; 0 means that the key must not exist
----@field ephemeral? boolean delete the key when the client's session ends; needs feature level 3
+---@field ephemeral? boolean delete the key when the client's session ends
 ---@field lock? holdfast.Lock write only while this lock is held
 
 ---@class holdfast.Fence

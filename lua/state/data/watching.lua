@@ -34,7 +34,7 @@ local OMITTED = { notstring = "wrong_type", toolarge = "too_large", compacted = 
 
 ---@class holdfast.WatchOptions
 ---@field from? integer deliver the changes after this version (default: the changes from now on)
----@field initial? boolean first deliver the existing keys; not with `from`; needs feature level 3 (default: false)
+---@field initial? boolean first deliver the existing keys; not with `from` (default: false)
 ---@field wait? number seconds until the watch ends (default: no limit)
 ---@field timeout? number another name for `wait`
 ---@field values? boolean include the value in each change (default: false)

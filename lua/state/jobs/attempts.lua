@@ -29,7 +29,6 @@ local SENDS_MAX = 5 -- Of a worker's request that keeps failing although the clu
 local PAUSE_FIRST_MS, PAUSE_MAX_MS = 50, 1000 -- Upper bounds of the random pauses during an outage.
 local SETTLE_MS_MAX = 2000 -- Of each request after an abandoned take, so that an outage does not keep an idle worker.
 local STOPPED = "the worker stopped before the job had finished" -- Also in lua/native/held_job.c.
-local SESSION_ENDED = "the worker's session ended" -- Feature level 3 stores only this text for a lost attempt.
 local MAIN_THREAD = {}
 
 ---@class holdfast.Attempt: holdfast.Evidence
@@ -55,7 +54,6 @@ local MAIN_THREAD = {}
 ---@class holdfast.Taker lets a completion take the worker's next job
 ---@field words fun(): string[]? the options of QUEUE COMPLETE; nil if the worker must not take a job now
 ---@field accept fun(reply: any[])
----@field lacks_level_6 boolean?
 
 local attempts = {}
 
@@ -137,16 +135,9 @@ function attempts.follows_loss(attempt)
   if attempt.fields.attempt == 1 then
     return false
   end
-  local ok, reply, code = job_link.read(attempt.conn, "QUEUE", "GET", attempt.queue, attempt.id, "BRIEF", "HISTORY")
-  if not ok and link.is_err_reply(reply, code) then
-    ok, reply = job_link.read(attempt.conn, "QUEUE", "GET", attempt.queue, attempt.id, "BRIEF")
-  end
-  local job = job_link.fields(ok and reply or {})
-  local last = job.history and job.history[#job.history]
-  if last then
-    return job_link.fields(last).outcome == "lost"
-  end
-  return job.error == SESSION_ENDED
+  local ok, reply = job_link.read(attempt.conn, "QUEUE", "GET", attempt.queue, attempt.id, "BRIEF", "HISTORY")
+  local history = job_link.fields(ok and reply or {}).history or {}
+  return job_link.fields(history[#history] or {}).outcome == "lost"
 end
 
 ---@alias holdfast.Send fun(): boolean, any, holdfast.Code?
@@ -288,17 +279,10 @@ function attempts.complete(attempt, bytes, kind, effects, takes_next)
   end
   local taker, result = attempt.taker, bytes and { "RESULT", bytes, "TYPE", kind } or {}
   local next_words = takes_next and taker and not attempt.owner.was_aborted and taker.words() or nil
-  local function send()
+  local ok, reply, code = finish(attempt, "done", function()
     return send_completion(attempt, result, effects, next_words)
-  end
-  local ok, reply, code = finish(attempt, "done", send)
-  if not (taker and next_words) then
-    return ok, reply, code
-  elseif next_words[2] and link.is_err_reply(reply, code) then -- QUEUES needs feature level 6.
-    next_words = nil
-    ok, reply, code = finish(attempt, "done", send)
-    taker.lacks_level_6 = ok
-  elseif ok and type(reply) == "table" then
+  end)
+  if ok and taker and next_words and type(reply) == "table" then
     taker.accept(reply)
   end
   return ok, reply, code
@@ -314,12 +298,7 @@ end
 function attempts.fail(attempt, reason, options, traceback)
   table.insert(options, 1, sub(reason, 1, REASON_BYTES_MAX))
   if traceback then
-    local words = compat.move(options, 1, #options, 1, {})
-    words[#options + 1], words[#options + 2] = "TRACE", traceback
-    local ok, reply, code = finish_with(attempt, "failed", "FAIL", words)
-    if ok or not link.is_err_reply(reply, code) then -- TRACE needs feature level 4.
-      return ok, reply, code
-    end
+    compat.move({ "TRACE", traceback }, 1, 2, #options + 1, options)
   end
   return finish_with(attempt, "failed", "FAIL", options)
 end
@@ -400,9 +379,8 @@ function attempts.release_unknown(conn, queue)
   local info = ok and job_link.fields(reply)
   if info and info.jobs == 0 then -- The request may still be in a wait queue, where ONCE would block.
     return true, nil, nil
-  elseif info then -- Below feature level 4, this request may block, so it must not share a connection.
-    ok, reply, code = job_link.translate(owners.send(conn.owner, "wait_read", 1, "ONCE", session,
-      integers.text(info["last-serial"]), "QUEUE", "RELEASE", queue, "auto-0", "1"))
+  elseif info then
+    ok, reply, code = job_link.read(conn, "ONCE", session, integers.text(info["last-serial"]), "QUEUE", "RELEASE", queue, "auto-0", "1")
   end
   local job = ok and type(reply) == "table" and job_link.fields(reply)
   if job and job.token then -- The release uses no sequence number.
@@ -467,8 +445,7 @@ function attempts.take(queues, owner, wait_ms, until_empty, should_end)
     return nil, reply, code
   elseif not ok then
     note_take(owner, code)
-    local hint = queues[2] and link.is_err_reply(reply, code) and " (a worker of several queues needs feature level 4)"
-    return nil, reply .. (hint or ""), code
+    return nil, reply, code
   elseif type(reply) ~= "table" then
     return reply, nil, nil
   end

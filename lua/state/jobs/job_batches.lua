@@ -17,22 +17,11 @@ local FINISHED = check.set_of "done dead canceled"
 ---@field errors? table<string, string> from `batch.wait`: the last errors of the dead jobs, by job ID
 ---@field missing? integer from `batch.wait`: finished jobs that had been removed, so that their results are unknown
 
---- Below feature level 5, the server knows only batches that have a job, so the queue object remembers the empty ones.
----@param queue holdfast.QueueState
----@param name string
----@param reply any[]? of QUEUE BATCH
----@param message? string
----@param code? holdfast.Code
----@return holdfast.BatchCounts? counts
----@return string? message
----@return holdfast.Code? code
-local function counts_of(queue, name, reply, message, code)
-  if not reply and not (code == "not_found" and queue.empty_batches[name]) then
-    return nil, message, code
-  end
-  local info = job_link.fields(reply or {})
-  return { total = info.total or 0, pending = info.pending or 0, done = info.done or 0, failed = info.dead or 0,
-    canceled = info.canceled or 0 }
+---@param reply any[] of QUEUE BATCH
+---@return holdfast.BatchCounts
+local function counts_of(reply)
+  local info = job_link.fields(reply)
+  return { total = info.total, pending = info.pending, done = info.done, failed = info.dead, canceled = info.canceled }
 end
 
 ---@param queue holdfast.QueueState
@@ -83,12 +72,11 @@ local function batch_new(queue, name)
   ---@return holdfast.Code? code
   function batch.wait(timeout)
     local ms = check.wait("wait", timeout, 1)
-    local counts, message, code = counts_of(queue, name, job_link.wait(queue.conn, ms, { "QUEUE", "WAITBATCH", queue.full, name },
-      "batch '" .. name .. "'"))
-    if not counts then
+    local reply, message, code = job_link.wait(queue.conn, ms, { "QUEUE", "WAITBATCH", queue.full, name }, "batch '" .. name .. "'")
+    if not reply then
       return nil, message, code
     end
-    return add_results(queue, name, counts)
+    return add_results(queue, name, counts_of(reply))
   end
 
   --- Counts the jobs of the batch, without waiting.
@@ -105,7 +93,10 @@ local function batch_new(queue, name)
   ---@return holdfast.Code? code
   function batch.counts()
     local ok, reply, code = job_link.read(queue.conn, "QUEUE", "BATCH", queue.full, name)
-    return counts_of(queue, name, ok and reply or nil, reply, code)
+    if not ok then
+      return nil, reply, code
+    end
+    return counts_of(reply)
   end
 
   return api.expose(queue.conn, "batch", batch)

@@ -3,7 +3,6 @@ local _ENV = require "state.runtime.standard"()
 local compat = require "state.runtime.compat"
 local integers = require "state.runtime.integers"
 local job_link = require "state.session.job_link"
-local link = require "state.session.link"
 
 local ipairs = ipairs
 local seconds, value = job_link.seconds, job_link.value
@@ -84,28 +83,21 @@ function job_listing.history(replies)
   return history
 end
 
---- Reads a job with its history. Only a job with an error has a history, and feature level 3 rejects HISTORY with ERR.
+--- Reads a job with its history.
 ---@param queue holdfast.QueueState
 ---@param id string
 ---@return holdfast.JobInfo? job
 ---@return string? message
 ---@return holdfast.Code? code
 function job_listing.get(queue, id)
-  local ok, reply, code = job_link.read(queue.conn, "QUEUE", "GET", queue.full, id)
-  if ok and reply and job_link.fields(reply).error then
-    local without_history = reply
-    ok, reply, code = job_link.read(queue.conn, "QUEUE", "GET", queue.full, id, "HISTORY")
-    if not ok and link.is_err_reply(reply, code) then
-      ok, reply = true, without_history
-    end
-  end
+  local ok, reply, code = job_link.read(queue.conn, "QUEUE", "GET", queue.full, id, "HISTORY")
   if not ok then
     return nil, reply, code
   elseif not reply then
     return nil, "job not found: " .. id
   end
   local job = job_listing.describe(reply)
-  job.history = job_listing.history(job_link.fields(reply).history or {})
+  job.history = job_listing.history(job_link.fields(reply).history)
   return job
 end
 

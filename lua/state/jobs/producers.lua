@@ -5,7 +5,6 @@ local check = require "state.session.check"
 local compat = require "state.runtime.compat"
 local job_link = require "state.session.job_link"
 local job_options = require "state.session.job_options"
-local link = require "state.session.link"
 
 local format, move = string.format, compat.move
 
@@ -94,10 +93,9 @@ function producers.put_many(queue, payloads, options)
     return nil, fault, "too_large", {}
   elseif not chunks[1] and options and options.batch then
     local ok, message, code = send(queue, conn, "PUTMANY", head)
-    if not ok and not link.is_err_reply(message, code) then
+    if not ok then
       return nil, message, code, {}
     end
-    queue.empty_batches[job_options.id("put_many", options.batch, "batch")] = not ok or nil
   end
   local ids = {}
   for _, chunk in ipairs(chunks) do

@@ -19,7 +19,6 @@ local STATES = check.set_of "waiting delayed active done dead canceled"
 ---@field full string the name with the namespace
 ---@field config string[] the options of QUEUE CONFIG
 ---@field is_configured boolean?
----@field empty_batches table<string, boolean> see job_batches.lua
 
 --- Sends a command whose reply is OK, 1 or 0.
 ---@param q holdfast.QueueState
@@ -96,8 +95,7 @@ local function add_producing(object, q)
   local queue = object
 
   --- Adds a job. With the option `id`, the call is idempotent until retention removes the finished job. The
-  --- options `unique` and `replace` [debounce](../guides/job-flow-control.md#debounce) a job, and need feature level 4.
-  --- `start_timeout` and `max_delay` need level 5.
+  --- options `unique` and `replace` [debounce](../guides/job-flow-control.md#debounce) a job.
   ---
   --- Returns the job's ID, and whether the job is new. On failure, returns `nil, message, code`. The code is `queue_full`
   --- if the queue has `max_jobs` unfinished jobs.
@@ -313,7 +311,7 @@ local function add_reading(object, q)
   end
 
   --- Counts the last errors of the jobs in one state by their cause. Errors that differ only in IDs, addresses or quoted
-  --- texts have the same cause. The call needs feature level 4.
+  --- texts have the same cause.
   ---
   --- Returns an array of tables, from the most frequent cause. On failure, returns `nil, message, code`.
   ---
@@ -362,7 +360,7 @@ local function add_managing(object, q)
 
   --- Gives dead jobs all their attempts again, from the oldest. The call skips a job if another job with its `unique` key
   --- is waiting or delayed, or if the job would overlap another job of a schedule that forbids that. The call is not
-  --- atomic, and needs feature level 4.
+  --- atomic.
   ---
   --- Returns a table. On failure, returns `nil, message, code`, and some jobs may have been retried.
   ---
@@ -448,7 +446,7 @@ local function add_managing(object, q)
     return ensure(q, "RESUME", {})
   end
 
-  --- Deletes the queue with its jobs and settings. The next `put` creates the queue again. From feature level 5, a queue
+  --- Deletes the queue with its jobs and settings. The next `put` creates the queue again. A queue
   --- that has workers keeps its settings. The call first closes this client's idle worker sessions, which would
   --- count as workers.
   ---
@@ -480,7 +478,6 @@ local function bind_queues(state, conn)
 
   --- Creates a handle for a job queue. The options are settings of the queue itself, which all clients share. The handle
   --- sends them once, before it first puts or takes a job. A setting that you omit keeps its value in the cluster.
-  --- `rate`, `fair`, `ordered` and `jitter` need feature level 4, and `start_timeout` needs level 5.
   ---
   --- Returns a queue object. The call sends no request.
   ---
@@ -493,7 +490,7 @@ local function bind_queues(state, conn)
   ---@param options? holdfast.QueueOptions
   ---@return holdfast.Queue
   function s.queue(name, options)
-    local q = { conn = conn, full = job_options.name(conn, "queue", name, 1), empty_batches = {} }
+    local q = { conn = conn, full = job_options.name(conn, "queue", name, 1) }
     q.config = job_options.add({}, job_options.QUEUE, "queue", options, 2)
     local queue = {}
     add_producing(queue, q)

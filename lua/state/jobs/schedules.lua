@@ -110,7 +110,7 @@ local function schedule_new(conn, full)
   end
 
   --- Puts a job now, with the schedule's payload and options, but without its delay. The slots do not move, and a paused
-  --- schedule stays paused. Needs feature level 4.
+  --- schedule stays paused.
   ---
   --- Returns the job's ID. On failure, returns `nil, message, code`. The code is `not_found` if there is no such schedule,
   --- and `refused` if the schedule has `overlap = false` and an unfinished job.
@@ -225,7 +225,7 @@ local function define(conn, full, cron, options)
     ok, reply, code = job_link.write(conn, "SCHEDULE", "SET", full, words)
   end
   -- Only the server can check the expression and the zone. It gives no other ERR for what this client sends.
-  local why = code == "protocol" and not match(reply, "^ERR unknown command ") and match(reply, "^ERR (.*)")
+  local why = code == "protocol" and match(reply, "^ERR (.*)")
   if why then
     check.raise(format("bad argument to 'schedule' (%s)", why))
   end

@@ -80,7 +80,7 @@ local function bind_workers(state, conn)
 
   --- Runs the jobs of up to 64 queues and defined workflows, one job at a time. Queues that have jobs take turns, so a long
   --- backlog in one queue does not starve the others. Each job is handled as by [`queue.work`](#queuework), which has the
-  --- same options. More than one entry needs a cluster at feature level 4.
+  --- same options.
   ---
   --- The worker [drains](../guides/workers.md) at SIGTERM: it takes no more jobs, lets the running job finish, and returns.
   --- After `drain` seconds (default: 25), or at a second SIGTERM, the job is released and the process ends.

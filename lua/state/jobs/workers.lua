@@ -265,7 +265,7 @@ local function taker_new(worker)
   local taker, queues = {}, worker.queues
   function taker.words()
     if worker.n_left <= 0 or stopping.has_begun(worker.stop) or worker.seat and not isolation.allows_next()
-      or queues[2] and (taker.lacks_level_6 or not job_link.COMBINES_WRITES) then
+      or queues[2] and not job_link.COMBINES_WRITES then
       return nil
     end
     local words = { queues[2] and "QUEUES" or "NEXT" }

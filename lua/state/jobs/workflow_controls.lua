@@ -7,7 +7,6 @@ local integers = require "state.runtime.integers"
 local job_link = require "state.session.job_link"
 local job_listing = require "state.jobs.job_listing"
 local job_options = require "state.session.job_options"
-local link = require "state.session.link"
 local workflow_options = require "state.jobs.workflow_options"
 
 local ipairs = ipairs
@@ -76,7 +75,7 @@ end
 ---@field locks string[] the locks that the run holds
 ---@field awaited_lock? string the lock that the run waits for
 ---@field history? table[] from `control.get`: the errors that the function has raised outside its steps
----@field events? holdfast.RunEvent[] from `control.get` at feature level 5: who has started and changed the run, oldest first
+---@field events? holdfast.RunEvent[] from `control.get`: who has started and changed the run, oldest first
 ---@field step? table the current step, without its result and checkpoint
 ---@field steps? table[] from `control.get`: all steps
 ---@field signals? string[] from `control.get`: the names of the signals that no step has consumed
@@ -111,9 +110,6 @@ local function get(conn, full)
   local steps = {}
   while true do
     local ok, reply, code = job_link.read(conn, "WORKFLOW", "GET", full, "FROMSTEP", integers.text(#steps + 1), "HISTORY")
-    if not ok and link.is_err_reply(reply, code) then -- HISTORY needs feature level 4.
-      ok, reply, code = job_link.read(conn, "WORKFLOW", "GET", full, "FROMSTEP", integers.text(#steps + 1))
-    end
     if not ok then
       return nil, reply, code
     elseif not reply then
@@ -125,8 +121,8 @@ local function get(conn, full)
     end
     if #steps >= fields["step-count"] then
       local run = describe(conn, fields)
-      run.steps, run.events = steps, fields.events and {}
-      for i, event in ipairs(fields.events or {}) do
+      run.steps, run.events = steps, {}
+      for i, event in ipairs(fields.events) do
         run.events[i] = describe_event(event)
       end
       return run

@@ -60,7 +60,7 @@ local function execute(attempt, fn, defaults)
     return job_link.write(attempt.conn, "WORKFLOW", "RESUME", attempt.queue, attempt.id, attempt.token, words)
   end)
   if not ok then
-    end_attempt(attempt, hold, { message = workflow_link.explain_level(defaults, reply, code), code = code })
+    end_attempt(attempt, hold, { message = reply, code = code })
     return
   end
   local run = job_link.fields(reply)
@@ -145,8 +145,7 @@ local function definition_new(conn, meta, queue)
       ok, reply, code = job_link.write(conn, words)
     end
     if not ok then
-      local used = { strict = meta.defaults.strict, deadline = meta.defaults.deadline or options and options.deadline }
-      return nil, workflow_link.explain_level(used, reply, code), code
+      return nil, reply, code
     end
     local created = job_link.fields(reply --[[@as table]])
     return workflow_controls.new(conn, created.name), created.new == 1
@@ -200,7 +199,7 @@ local function bind_definitions(state, conn)
   --- Defines a workflow, whose runs any client can start and any worker of [`state.work`](#statework) executes. `fn` receives
   --- the run's input. It is called from its beginning at each start, and its steps are found by their name and `key`, in any
   --- order. A sleep, a wait, a backoff or a map frees the worker. Pass `strict = true`, or
-  --- else the [older rules](#older-rules) apply. Defined workflows need feature level 4.
+  --- else the [older rules](#older-rules) apply.
   ---
   --- A *bug* stops the run and undoes nothing. A bug is any error outside the steps, or a result of a step or of `fn` that cannot
   --- be stored. Each worker retries such runs when it starts.

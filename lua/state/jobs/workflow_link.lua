@@ -10,7 +10,6 @@ local compat = require "state.runtime.compat"
 local holds = require "state.session.holds"
 local integers = require "state.runtime.integers"
 local job_link = require "state.session.job_link"
-local link = require "state.session.link"
 local owners = require "state.session.owners"
 local raising = require "state.runtime.raising"
 
@@ -25,8 +24,6 @@ local WAIT_MS_MAX = job_link.WAIT_MS_MAX
 ---@field job holdfast.Attempt? the attempt that the run is tied to
 ---@field suspends boolean release the job instead of blocking
 ---@field may_drain boolean release the job when its worker drains
----@field is_level_4 boolean
----@field is_level_5 boolean
 ---@field is_strict boolean
 ---@field allows_late_steps boolean a step may begin before the cluster has recorded it: see workflow_steps.lua
 ---@field late_step? string[] WORKFLOW STEP after the token, for the running step that the cluster may not have recorded
@@ -43,7 +40,6 @@ local WAIT_MS_MAX = job_link.WAIT_MS_MAX
 ---@field n_holds integer `holds.n_added` at the start
 ---@field n_skipped integer calls that an ending run has passed over
 ---@field outer? holdfast.WorkflowHold the run whose function has started this one
----@field has_parent boolean
 ---@field has_failed_step boolean? its history has the traceback that matters
 ---@field is_in_step boolean?
 ---@field step_stops boolean? the running step must not be interrupted
@@ -77,24 +73,6 @@ function workflow_link.check_between_steps(hold, call)
   if hold.is_in_step then
     raising.mistake(format("cannot call w.%s while another step of the workflow is under way", call))
   end
-end
-
----@param hold holdfast.WorkflowHold
----@param feature string
-function workflow_link.check_level_5(hold, feature)
-  if not hold.is_level_5 then
-    workflow_link.exit(hold, feature .. " needs a cluster at feature level 5", workflow_link.BUG)
-  end
-end
-
---- Explains why an older node has rejected a command that has the option STRICT or DEADLINE.
----@param options { strict: any, deadline: any }
----@param message any
----@param code holdfast.Code?
----@return any message
-function workflow_link.explain_level(options, message, code)
-  local need = options.strict and "strict needs feature level 6" or options.deadline and "deadline needs feature level 5"
-  return need and link.is_err_reply(message, code) and format("%s (the option %s)", message, need) or message
 end
 
 --- A suspension unwinds the job's function, which would end a session's lock that it has acquired.
@@ -196,13 +174,12 @@ function workflow_link.record(hold, verb, words)
   return step
 end
 
---- Appends TRACE if the cluster stores it.
----@param hold holdfast.WorkflowHold
+--- Appends TRACE if there is a traceback.
 ---@param words string[]
 ---@param traceback string?
 ---@return string[] words
-function workflow_link.add_trace(hold, words, traceback)
-  if traceback and hold.is_level_4 then
+function workflow_link.add_trace(words, traceback)
+  if traceback then
     compat.move({ "TRACE", traceback }, 1, 2, #words + 1, words)
   end
   return words
@@ -245,7 +222,7 @@ function workflow_link.reach(hold, verb, words, last)
   local wait_ms = suspends and 0 or WAIT_MS_MAX
   local all = compat.move(words, 1, #words, 5, { "WORKFLOW", verb, hold.full, hold.token })
   compat.move({ "WAIT", integers.text(wait_ms) }, 1, 2, #all + 1, all)
-  all[#all + 1] = suspends and hold.is_level_4 and "SUSPEND" or nil
+  all[#all + 1] = suspends and "SUSPEND" or nil
   compat.move(last or {}, 1, last and #last or 0, #all + 1, all)
   while true do
     if may_leave and hold.may_drain and attempts.is_stopping(hold.job) then
@@ -264,8 +241,6 @@ function workflow_link.reach(hold, verb, words, last)
       local step = job_link.fields(reply)
       hold.replay.n_steps = math.max(hold.replay.n_steps, step.position)
       return step
-    elseif suspends then
-      suspend(hold)
     end
   end
 end

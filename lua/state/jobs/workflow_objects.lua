@@ -248,10 +248,9 @@ local function add_steps(hold, object)
   end
 
   --- Identifies the sender of the signal that the latest `w.wait(signal)` has consumed, or the person who has skipped that
-  --- wait. The sender is recorded with the wait, so every start of the run gets the same result. The function needs feature
-  --- level 5.
+  --- wait. The sender is recorded with the wait, so every start of the run gets the same result.
   ---
-  --- Returns a table, or `nil` if the wait has timed out or the signal was sent below feature level 5.
+  --- Returns a table, or `nil` if the wait has timed out or the cluster has not recorded the signal's sender.
   ---
   --- ```lua
   --- assert(state.workflow_control("deploy:v4").signal("approved"))
@@ -264,7 +263,6 @@ local function add_steps(hold, object)
   ---@return holdfast.RunEvent? sender
   function w.sender(signal)
     local name = job_options.id("sender", signal, "signal name")
-    workflow_link.check_level_5(hold, "w.sender")
     if not hold.waits[name] then
       raising.mistake(format("cannot call w.sender before w.wait has waited for the signal '%s'", name))
     end
@@ -283,12 +281,12 @@ local function add_structure(hold, object)
   --- is canceled. The list must have the same items at every start, in any order.
   ---
   --- When more than `max_failures` items have failed, no further item begins, and the map fails as soon as the running ones
-  --- have ended. A retry of the run repeats only the items that are not done. The function needs feature level 4.
+  --- have ended. A retry of the run repeats only the items that are not done.
   ---
   --- With `undo`, a run that fails or is canceled reverses each item that has begun. `undo(item, result)` does no work itself: it
   --- returns the payload of the job that reverses the item, or `false` for none. `result` is `false` if the item is not done;
   --- such a child run has already executed its own undo steps. The undo jobs get the item's group, and the map's
-  --- `parallel`, `priority`, `attempts` and `timeout`. If one fails, the run stops. The option needs feature level 5.
+  --- `parallel`, `priority`, `attempts` and `timeout`. If one fails, the run stops.
   ---
   --- Returns an array of the results in the order of the list, and a table of errors by index. A result is `nil` if the job
   --- has none, and `false` if the item has failed. A map that has failed is reported as by `w.step`.
@@ -316,7 +314,6 @@ local function add_structure(hold, object)
     local map = workflow_maps.new(hold.conn, text, target, items, options)
     if map.options.undo then
       check_between_steps(hold, "map")
-      workflow_link.check_level_5(hold, "the option undo of w.map")
       if not hold.is_ending and not workflow_replay.peek(hold, "map", text, key_of(options)) then
         check_execution(hold, "map", text, true)
       end
@@ -344,8 +341,7 @@ local function add_structure(hold, object)
 
   --- Registers a step that runs only if the run fails or is canceled. Such steps run in reverse order, after the running step
   --- and the running jobs of a map have ended. Register one before the work that it undoes, because that work can fail when
-  --- it is half done. If an undo step fails, the run stops until you retry or skip that step. The function needs feature
-  --- level 4.
+  --- it is half done. If an undo step fails, the run stops until you retry or skip that step.
   ---
   --- Returns nothing.
   ---
@@ -389,7 +385,7 @@ local function add_structure(hold, object)
 
   --- Decides between old and new code, so that you can change a workflow while its runs are under way. Each run always gets
   --- the same answer. A worker that would begin a step without having made the call leaves a run that has taken the new path
-  --- to other workers. The function needs feature level 4.
+  --- to other workers.
   ---
   --- Returns `false` if the run passed this point under code without the call, and otherwise `true`.
   ---
@@ -428,7 +424,7 @@ local function add_locks(hold, object)
 
   --- Acquires an exclusive lock for the run, which keeps it through sleeps, crashes, stops and undo steps, until it unlocks or
   --- ends. The lock excludes other runs, `state.with_lock` and `holdfast lock`. Waiting for it frees the worker, as `w.wait`
-  --- does. The function needs feature level 5.
+  --- does.
   ---
   --- Returns a table that fences a write, as the option `lock`. A timeout is reported as by `w.wait`.
   ---
@@ -447,7 +443,6 @@ local function add_locks(hold, object)
   function w.lock(name, options)
     local full = job_options.name(hold.conn, "lock", name, 1, LOCK_BYTES_MAX)
     local words = job_options.add({}, workflow_options.LOCK, "lock", options, 2)
-    workflow_link.check_level_5(hold, "w.lock")
     if hold.sections[full] then
       raising.mistake(format("the workflow already holds the lock '%s'", check.string("lock", name, 1)))
     end

@@ -28,7 +28,7 @@ end
 ---@class holdfast.WorkflowOptions
 ---@field keep? number seconds to keep the run after it has finished (default: 30 days)
 ---@field wait? number seconds to wait while another worker runs the workflow, up to 86,400 (default: no limit)
----@field deadline? number seconds from the run's creation, after which it fails and is undone; needs feature level 5 (default: none)
+---@field deadline? number seconds from the run's creation, after which it fails and is undone (default: none)
 ---@field suspend? boolean in a job: free the worker during sleeps, waits and backoffs, and resume in a later attempt
 ---@field job? table|false a job from `queue.take` to tie the run to, or `false` for none (default: the job of `queue.work`)
 
@@ -82,7 +82,7 @@ workflow_options.MAP = { parallel = integer("PARALLEL", 1, 1000), max_failures =
   undo = function(_, value) return type(value) ~= "function" and check.expected("function", value) or nil end }
 
 ---@class holdfast.DefinitionOptions
----@field strict? boolean new runs follow the [strict rules](../guides/workflows.md#the-three-rules); needs feature level 6
+---@field strict? boolean new runs follow the [strict rules](../guides/workflows.md#the-three-rules)
 ---@field keep? number seconds to keep a run after it has finished (default: 30 days)
 ---@field deadline? number as for `state.workflow`; a run's `delay` is added
 ---@field concurrency? integer as for `state.queue`; a run counts only while a worker executes it

@@ -55,18 +55,15 @@ function workflow_starts.current(conn)
   return conn.hold_of and conn.hold_of[threads.task(true) or MAIN_THREAD]
 end
 
---- Stops the run without undoing it. A cluster below level 5 cannot do that, so the run waits for other code there.
+--- Stops the run without undoing it.
 ---@param hold holdfast.WorkflowHold
 ---@param reason string
 ---@param outcome holdfast.Outcome
 ---@param is_bug boolean false for a deliberate error in an ending run
 ---@return holdfast.WorkflowEnd
 local function stop(hold, reason, outcome, is_bug)
-  if not hold.is_level_5 then
-    return { message = format("STEPMISMATCH workflow '%s' waits for corrected code: %s", hold.full, reason), code = "steps_changed" }
-  end
   local words = hold.exit and hold.exit.code == workflow_link.STEP_FAILED and { reason, "POSITION", integers.text(hold.failed_position) }
-    or workflow_link.add_trace(hold, { reason, is_bug and "BUG" or nil }, reasons.traceback(outcome))
+    or workflow_link.add_trace({ reason, is_bug and "BUG" or nil }, reasons.traceback(outcome))
   local ok, message, code = workflow_link.write(hold, "ABORT", words)
   return ok and workflow_starts.halted(hold.conn, hold.full, "stopped", reason) or { message = message, code = code }
 end
@@ -78,7 +75,7 @@ end
 ---@return holdfast.WorkflowEnd
 local function fail(hold, reason, outcome)
   local trace = not hold.has_failed_step and reasons.traceback(outcome) or nil
-  local words = workflow_link.add_trace(hold, { reason, hold.is_strict and "UNDO" or nil }, trace)
+  local words = workflow_link.add_trace({ reason, hold.is_strict and "UNDO" or nil }, trace)
   local ok, message, code = workflow_link.write(hold, "ABORT", words)
   if not ok then
     return { message = message, code = code }
@@ -181,8 +178,7 @@ end
 ---@return holdfast.WorkflowEnd
 function workflow_starts.with_hold(hold, run, body)
   local conn, thread, outer = hold.conn, threads.task() or MAIN_THREAD, workflow_starts.current(hold.conn)
-  hold.n_unserved, hold.n_holds, hold.outer, hold.has_parent = conn.n_unserved, holds.n_added, outer, run.parent ~= nil
-  hold.is_level_4, hold.is_level_5 = run.defined ~= nil, run.bug ~= nil
+  hold.n_unserved, hold.n_holds, hold.outer = conn.n_unserved, holds.n_added, outer
   hold.is_defined, hold.is_strict, hold.is_ending = run.defined == 1, run.strict == 1, run.ending ~= nil
   hold.undo, hold.patched, hold.n_skipped, hold.locks, hold.sections, hold.waits = {}, {}, 0, {}, {}, {}
   for _, name in ipairs(run.locks or {}) do

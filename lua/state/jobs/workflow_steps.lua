@@ -352,13 +352,11 @@ local function step_new(attempt)
   end })
 end
 
---- A result that cannot be stored is a bug. Below level 5, every worker would then repeat the step's effects, so the
---- step fails instead if that undoes nothing.
+--- A result that cannot be stored is a bug.
 ---@param attempt holdfast.StepAttempt
 local function check_stored(attempt)
-  local hold = attempt.hold
-  if attempt.fault and not attempt.ended and (hold.is_level_5 or next(hold.undo) or hold.has_parent) then
-    workflow_link.exit(hold, format("step '%s': %s", attempt.fields.name, attempt.fault), workflow_link.BUG)
+  if attempt.fault and not attempt.ended then
+    workflow_link.exit(attempt.hold, format("step '%s': %s", attempt.fields.name, attempt.fault), workflow_link.BUG)
   end
 end
 
@@ -386,7 +384,7 @@ local function run_attempt(hold, fields, fn, undoes)
       workflow_link.write(hold, "RELEASE", { "REASON", reason }) -- The step counts as interrupted, not as failed.
       workflow_link.exit(hold, reason, "lost")
     end
-    fail(attempt, reason, workflow_link.add_trace(hold, {}, reasons.traceback(outcome)))
+    fail(attempt, reason, workflow_link.add_trace({}, reasons.traceback(outcome)))
   elseif not attempt.ended then
     local ok, message = complete(attempt, outcome[2])
     check_stored(attempt)

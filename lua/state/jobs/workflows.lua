@@ -15,7 +15,6 @@ local link = require "state.session.link"
 local mismatches = require "state.jobs.mismatches"
 local owners = require "state.session.owners"
 local raising = require "state.runtime.raising"
-local workflow_link = require "state.jobs.workflow_link"
 local workflow_starts = require "state.jobs.workflow_starts"
 local workflow_options = require "state.jobs.workflow_options"
 
@@ -35,7 +34,6 @@ local CONCERNS_OUTER_RUN = check.set_of "suspended steps_changed"
 ---@field job holdfast.Attempt?
 ---@field outer holdfast.WorkflowHold? the run whose function makes this call
 ---@field suspends boolean
----@field has_deadline boolean
 ---@field may_drain boolean
 ---@field owner holdfast.Owner?
 ---@field has_started boolean? the cluster has replied, so outages no longer end the call
@@ -108,8 +106,7 @@ local function start(call)
       leave_owner(call, code == "unknown")
       local waits = call.has_started or call.job and call.job.is_worker
       if is_closed or not waits or left_ms == 0 or not job_link.is_temporary(code) then
-        return nil, workflow_link.explain_level({ deadline = call.has_deadline }, reply, code),
-          (code == "unknown" or code == "stopped") and "unavailable" or code
+        return nil, reply, (code == "unknown" or code == "stopped") and "unavailable" or code
       end
       n_failures = n_failures + 1
       attempts.back_off(call.conn, n_failures)
@@ -223,7 +220,7 @@ local function call_new(conn, name, fn, options)
       .. "with w.map")
   end
   local may_suspend = job ~= nil and may_interrupt(outer)
-  return { conn = conn, full = full, fn = fn, words = words, job = job, outer = outer, has_deadline = options.deadline ~= nil,
+  return { conn = conn, full = full, fn = fn, words = words, job = job, outer = outer,
     suspends = may_suspend and options.suspend == true,
     may_drain = may_suspend and (options.suspend == true or job ~= nil and job.fields.attempts ~= 1),
     wait_ms = options.wait and check.wait("workflow", options.wait, 3) or compat.INFINITY }

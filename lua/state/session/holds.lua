@@ -87,7 +87,7 @@ local function find_strays(owner, full)
   return true, tokens
 end
 
---- Only an outage keeps the doubt. A cluster below feature level 5 has no LOCK CANCEL, and a user may lack the permission.
+--- Only an outage keeps the doubt. A user may lack the permission for LOCK CANCEL.
 ---@param owner holdfast.Owner
 ---@param stray { full: string, token: integer|false|nil, entry: string[]? }
 ---@return boolean ok

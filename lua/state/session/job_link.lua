@@ -32,8 +32,6 @@ end
 function job_link.translate(ok, reply, code)
   if code == "protocol" and sub(reply, 1, 8) == "REFUSED " then
     return false, reply, "refused"
-  elseif code == "protocol" and sub(reply, 1, 20) == "ERR unknown command " then -- The text is that of Redis.
-    return false, reply .. " (queues, workflows and schedules need a cluster at feature level 3)", code
   end
   return ok, reply, code
 end

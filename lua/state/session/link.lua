@@ -213,14 +213,6 @@ local function decode(answer, key)
   return value
 end
 
---- Did the server reply with its code ERR? It does so for a command that it does not have.
----@param message string
----@param code holdfast.Code?
----@return boolean
-local function is_err_reply(message, code)
-  return code == "protocol" and message:sub(1, 4) == "ERR "
-end
-
 local function not_found(key)
   return nil, "key not found: " .. key
 end
@@ -329,7 +321,6 @@ return {
   patiently = patiently,
   decode = decode,
   not_found = not_found,
-  is_err_reply = is_err_reply,
   read_version = read_version,
   holds = holds,
   retry_conflicts = retry_conflicts,

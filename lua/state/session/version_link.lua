@@ -53,9 +53,7 @@ end
 ---@return holdfast.Code? code nil unless the request has failed
 function version_link.send(conn, method, ...)
   local ok, reply, code = link[method](conn, "VERSIONS", ...)
-  if code == "protocol" and reply:find("^ERR unknown command ") then -- The text is that of Redis.
-    return nil, "ERR versions need feature level 5; upgrade all nodes of the cluster", code
-  elseif not ok then
+  if not ok then
     return nil, select(2, job_link.translate(false, reply, code))
   end
   return reply, nil, nil

@@ -84,17 +84,16 @@ end
 
 --- Makes a new lock ready for use, unless it has expired.
 ---@param attempt holdfast.LockAttempt
----@param grant holdfast.Grant
 ---@return string? message of an outage that has lasted until the deadline
 ---@return holdfast.Code? code
-local function prepare(attempt, grant)
+local function prepare(attempt)
   local owner, lock = assert(attempt.owner), assert(attempt.lock)
-  local _, message, code = lock_objects.renew_if_late(lock, owner, grant.slack_ms)
+  local _, message, code = lock_objects.renew_if_late(lock, owner)
   while code == "unavailable" or code == "unknown" do
     if not grants.await_node(attempt) then
       return message, code
     end
-    _, message, code = lock_objects.renew_if_late(lock, owner, grant.slack_ms)
+    _, message, code = lock_objects.renew_if_late(lock, owner)
   end
   if attempt.ask.holder then
     write_holder(owner.conn, attempt.full, lock, attempt.ask)
@@ -118,7 +117,7 @@ local function request_lock(attempt)
     end
     local lock = lock_objects.new(owner, attempt.full, grant, attempt.ask)
     attempt.lock = lock
-    message, code = prepare(attempt, grant)
+    message, code = prepare(attempt)
     if lock.alive() and not (code and lock.owner) then -- An owner relies on its whole lease.
       return true, lock
     end

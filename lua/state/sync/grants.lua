@@ -1,7 +1,7 @@
 --- state/sync/grants.lua - requests a lock from the cluster, and waits for the grant.
 --
 -- A caller that blocks sends LOCK REQUEST with BLOCK. A coroutine that yields only queues its request, and then watches it,
--- which needs no thread or connection of its own. Below feature level 5, both send LOCK ACQUIRE.
+-- which needs no thread or connection of its own.
 --
 -- Requests go straight to the owner. Through link.lua they could run on_lost callbacks, or give back the very grant
 -- that is arriving, because it is not in owner.held yet.
@@ -11,7 +11,6 @@ local compat = require "state.runtime.compat"
 local holds = require "state.session.holds"
 local integers = require "state.runtime.integers"
 local lines = require "state.session.lines"
-local link = require "state.session.link"
 local loop = require "state.session.loop"
 local owners = require "state.session.owners"
 local shutdown = require "state.loops.shutdown"
@@ -20,10 +19,7 @@ local insert = table.insert
 local max, min = math.max, math.min
 
 local REQUEUE_PAUSE_MS = 100 -- Upper bound of the random pause before a request with a new session.
-local FALLBACK_MS = 10000 -- After a cluster has rejected LOCK REQUEST, the client does not try it for this long.
-local SLACK_MS, ACQUIRE_SLACK_MS = 1000, 50 -- See holdfast.Grant. With LOCK ACQUIRE, the wait itself uses up the slack.
-local FIRST_LEASE_MS_MAX = 10000 -- Of an owner's request that has waited. Nodes of 0.5 use this value by themselves.
-local SHARED_WIDTH = 3 -- How many coroutines wait in LOCK ACQUIRE for the same shared lock or semaphore.
+local FIRST_LEASE_MS_MAX = 10000 -- Of an owner's request that has waited.
 
 ---@class holdfast.LockAttempt
 ---@field full string the name with the namespace
@@ -32,7 +28,6 @@ local SHARED_WIDTH = 3 -- How many coroutines wait in LOCK ACQUIRE for the same 
 ---@field owner? holdfast.Owner while a request is in progress
 ---@field queued? integer the token of that request, while it is known to be queued
 ---@field entry? string[] the entry that the request makes for its owner: see `holds.add_stray`
----@field lacks_first_lease? boolean the cluster has rejected FIRSTLEASE
 ---@field lock? holdfast.Lock
 
 ---@class holdfast.Grant
@@ -40,9 +35,8 @@ local SHARED_WIDTH = 3 -- How many coroutines wait in LOCK ACQUIRE for the same 
 ---@field session integer
 ---@field entry? string[]
 ---@field began_ms number the hold and its lease began no earlier than this
----@field slack_ms integer the lease is renewed if more than this, or a tenth of it, may have passed before its use
 
-local grants = { NEEDS_LEVEL = "a lock with an owner needs a cluster at feature level 5; upgrade all nodes" }
+local grants = {}
 
 ---@param attempt holdfast.LockAttempt
 ---@return integer
@@ -63,28 +57,21 @@ local function first_lease_ms(owner)
   return min(owner.conn.options.session_ttl_ms, FIRST_LEASE_MS_MAX)
 end
 
----@param attempt holdfast.LockAttempt with an owner
----@return boolean
-local function needs_first_lease(attempt)
-  return not attempt.lacks_first_lease and tonumber(attempt.ask.ttl_ms) > first_lease_ms(assert(attempt.owner))
-end
-
 ---@param attempt holdfast.LockAttempt
----@param verb "REQUEST"|"ACQUIRE"
 ---@param wait_ms integer
 ---@return boolean ok
 ---@return any reply or message
 ---@return holdfast.Code? code
-local function send(attempt, verb, wait_ms)
+local function send(attempt, wait_ms)
   local owner, full, ask = assert(attempt.owner), attempt.full, attempt.ask
-  local words, yields = { compat.unpack(ask.words) }, loop.yields(owner.conn)
+  local words = { compat.unpack(ask.words) }
   if ask.owner_name then
     local id = string.format("%.0f", 1 + math.floor(core.random() * 2 ^ 52))
     attempt.entry = { full, "OWNER", ask.owner_name, "ENTRY", id }
     insert(words, "ENTRY")
     insert(words, id)
   end
-  if ask.owner_name and wait_ms > 0 and needs_first_lease(attempt) then
+  if ask.owner_name and wait_ms > 0 and tonumber(ask.ttl_ms) > first_lease_ms(owner) then
     insert(words, "FIRSTLEASE")
     insert(words, integers.text(first_lease_ms(owner)))
   end
@@ -96,15 +83,14 @@ local function send(attempt, verb, wait_ms)
     insert(words, "WAIT")
     insert(words, integers.text(wait_ms))
   end
-  if wait_ms == 0 or yields and verb == "REQUEST" then
-    return owners.send(owner, "write", "LOCK", verb, full, "-", words)
-  elseif verb == "REQUEST" then
-    insert(words, "BLOCK")
+  if wait_ms == 0 or loop.yields(owner.conn) then
+    return owners.send(owner, "write", "LOCK", "REQUEST", full, "-", words)
   end
-  if owner.handle and not yields and not owner.held[full] then
+  insert(words, "BLOCK")
+  if owner.handle and not owner.held[full] then
     owner.handle:on_interrupt("LOCK", "RELEASE", full, "-")
   end
-  return owners.send(owner, "wait", wait_ms, "LOCK", verb, full, "-", words)
+  return owners.send(owner, "wait", wait_ms, "LOCK", "REQUEST", full, "-", words)
 end
 
 --- Notes that the cluster may have the attempt's request, or a hold from it. `holds.settle_doubts` takes either back.
@@ -145,14 +131,14 @@ local function await_grant(attempt, token)
   return nil, message, is_settled and "timeout" or cause
 end
 
---- Sends LOCK REQUEST. This function and the next two return the code `timeout` for a lock that was not free in time.
+--- Sends LOCK REQUEST. The code is `timeout` for a lock that was not free in time.
 ---@param attempt holdfast.LockAttempt
 ---@return holdfast.Grant? grant
 ---@return string? message
 ---@return holdfast.Code? code
 local function request(attempt)
   local sent_ms = core.now_ms()
-  local ok, reply, code = send(attempt, "REQUEST", left_ms(attempt))
+  local ok, reply, code = send(attempt, left_ms(attempt))
   if not ok then
     return nil, reply, code
   end
@@ -168,66 +154,7 @@ local function request(attempt)
   if has_waited and attempt.entry then -- The short first lease counts as a late grant, so it is renewed.
     began_ms = began_ms - max(tonumber(attempt.ask.ttl_ms) - first_lease_ms(assert(attempt.owner)), 0)
   end
-  return { token = reply[2], session = session, entry = attempt.entry, began_ms = began_ms, slack_ms = SLACK_MS }
-end
-
---- Sends LOCK ACQUIRE, whose reply does not say when the hold began.
----@param attempt holdfast.LockAttempt
----@param wait_ms integer
----@return holdfast.Grant? grant
----@return string? message
----@return holdfast.Code? code
-local function acquire(attempt, wait_ms)
-  local sent_ms = core.now_ms()
-  local ok, token, code = send(attempt, "ACQUIRE", wait_ms)
-  if not ok then
-    return nil, token, code
-  elseif not token then
-    return nil, "the lock was not granted", "timeout"
-  end
-  return { token = token, session = session_of(assert(attempt.owner)), began_ms = sent_ms, slack_ms = ACQUIRE_SLACK_MS }
-end
-
---- A wait in LOCK ACQUIRE needs a thread and a connection. Coroutines therefore queue in memory, and the first one
---- checks whether it must wait at all.
----@param attempt holdfast.LockAttempt
----@return holdfast.Grant? grant
----@return string? message
----@return holdfast.Code? code
-local function acquire_in_line(attempt)
-  local owner, ask = assert(attempt.owner), attempt.ask
-  if left_ms(attempt) == 0 or not loop.yields(owner.conn) or owner.held[attempt.full] then
-    return acquire(attempt, left_ms(attempt))
-  end
-  local width = (ask.shared or ask.permits) and SHARED_WIDTH or 1
-  return lines.wait(owner.conn, "lock " .. attempt.full, width, attempt.deadline, function(wait_ms, has_queued)
-    local grant, message, code = acquire(attempt, has_queued and wait_ms or 0)
-    if code == "timeout" and not has_queued then
-      return acquire(attempt, left_ms(attempt))
-    end
-    return grant, message, code
-  end)
-end
-
----@param attempt holdfast.LockAttempt
----@return holdfast.Grant? grant
----@return string? message
----@return holdfast.Code? code
-local function request_or_acquire(attempt)
-  local conn, has_owner = assert(attempt.owner).conn, attempt.ask.owner_name ~= nil
-  if has_owner or core.now_ms() >= (conn.lock_fallback_until_ms or 0) then
-    local grant, message, code = request(attempt)
-    if grant or not link.is_err_reply(message --[[@as string]], code) then
-      return grant, message, code
-    elseif has_owner and needs_first_lease(attempt) then
-      attempt.lacks_first_lease = true
-      return request_or_acquire(attempt)
-    elseif has_owner then
-      return nil, grants.NEEDS_LEVEL, "refused"
-    end
-    conn.lock_fallback_until_ms = core.now_ms() + FALLBACK_MS
-  end
-  return acquire_in_line(attempt)
+  return { token = reply[2], session = session, entry = attempt.entry, began_ms = began_ms }
 end
 
 --- Waits for the end of an outage. That needs a thread, so one coroutine does it for all.
@@ -273,7 +200,7 @@ function grants.obtain(attempt)
   local owner = assert(attempt.owner)
   while true do
     local sessions_lost = owner.handle and owner.handle:sessions_lost() or 0
-    local grant, message, code = request_or_acquire(attempt)
+    local grant, message, code = request(attempt)
     local is_outage = code == "unavailable" or code == "unknown"
     if code ~= "canceled" and not (is_outage and recover(attempt, code --[[@as holdfast.Code]], sessions_lost)) then
       return grant, message, code

@@ -23,7 +23,6 @@ local write = link.write
 local RATE_MAX = 1000000
 local PERIOD_SECONDS_MAX = 366 * 86400
 local REFILL_SECONDS_MAX = 10 * PERIOD_SECONDS_MAX
-local SPREAD_MS_MAX = 5000 -- Bounds the random delay that a polling waiter adds to `retry_after`.
 local LIMIT_OPTIONS = { cost = true, burst = true, algo = true, wait = true }
 local CIRCUIT_OPTIONS = { failures = true, window = true, cooldown = true, probes = true }
 
@@ -80,45 +79,28 @@ local function circuit_fault(options)
     or out_of_range("circuit", 2, "cooldown: at most %d seconds (366 days)", options.cooldown, PERIOD_SECONDS_MAX)
 end
 
---- Reserves a slot, and sleeps until its time. Below feature level 6, RESERVE is an ERR and the caller polls. All such
---- waiters get the same `retry_after`, so each adds a random delay, which grows whenever another caller was faster.
+--- Reserves a slot, and sleeps until its time.
 ---@param conn table
 ---@param words string[] the arguments of LIMIT
 ---@param wait_ms integer
 ---@return boolean ok
----@return any reply the last one; or message
+---@return any reply or message
 ---@return holdfast.Code? code
 local function take_within(conn, words, wait_ms)
-  local deadline, spread_ms, reserves = core.now_ms() + wait_ms, 1, true
-  local function request()
+  local deadline = core.now_ms() + wait_ms
+  local ok, reply, code = link.patiently(conn, deadline, function()
     local left_ms = deadline - core.now_ms()
-    if reserves and left_ms > 0 then
-      local reserving = compat.move({ "RESERVE", format("%d", left_ms) }, 1, 2, #words + 1, { unpack(words) })
-      local ok, reply, code = write(conn, "LIMIT", reserving)
-      if ok or not link.is_err_reply(reply, code) then
-        return ok, reply, code
-      end
-      reserves = false -- An ERR for another reason recurs without RESERVE.
-    end
-    return write(conn, "LIMIT", words)
+    local reserve = left_ms > 0 and { "RESERVE", format("%d", left_ms) } or {}
+    return write(conn, "LIMIT", compat.move(reserve, 1, #reserve, #words + 1, { unpack(words) }))
+  end)
+  if not ok or reply[1] == 0 or reply[3] == 0 then
+    return ok, reply, code
   end
-  while true do
-    local ok, reply, code = link.patiently(conn, deadline, request)
-    if not ok or reply[3] == 0 then
-      return ok, reply, code
-    end
-    local is_reserved, slack_ms = reply[1] == 1, deadline - core.now_ms() - reply[3]
-    if not is_reserved and slack_ms < 0 then
-      return true, reply
-    end
-    loop.sleep(conn, reply[3] + (is_reserved and 0 or min(spread_ms, slack_ms) * core.random()), shutdown.is_due)
-    if shutdown.is_due() then
-      return false, shutdown.interrupt()
-    elseif is_reserved then
-      return true, { 1, reply[2], 0 }
-    end
-    spread_ms = min(spread_ms * 2, SPREAD_MS_MAX)
+  loop.sleep(conn, reply[3], shutdown.is_due)
+  if shutdown.is_due() then
+    return false, shutdown.interrupt()
   end
+  return true, { 1, reply[2], 0 }
 end
 
 --- Reports the outcome of a probe that Ctrl-C or `coroutine.close` has ended. After Ctrl-C the report gets little time.
@@ -242,9 +224,8 @@ local function bind_limits(state, conn)
   --- so that no wait could allow the call.
   ---
   --- With the option `wait`, the function reserves the next free slot and sleeps until its time. Waiters are served in
-  --- arrival order, and no later call overtakes them. The slot of an interrupted waiter stays unused. Below feature
-  --- level 6, waiters poll and have no order. If no slot is free in time, the function fails at once: it returns
-  --- `false, message, "timeout"` and the seconds to wait.
+  --- arrival order, and no later call overtakes them. The slot of an interrupted waiter stays unused. If no slot is
+  --- free in time, the function fails at once: it returns `false, message, "timeout"` and the seconds to wait.
   ---
   --- ```lua
   --- for _ = 1, 3 do
@@ -282,7 +263,7 @@ local function bind_limits(state, conn)
     end
     local ok, answer, code = take_within(conn, { full, "ALGO", algo, "RATE", rate, "PER", per, unpack(words) }, wait_ms)
     if not ok then -- The arguments are valid, so ERR means that the key has a limit with the other algorithm.
-      return nil, answer, link.is_err_reply(answer, code) and "wrong_type" or code
+      return nil, answer, code == "protocol" and answer:sub(1, 4) == "ERR " and "wrong_type" or code
     elseif answer[1] == 0 and options.wait then
       return false, format("rate limit '%s' allows no call within the wait of %d ms; retry in %d ms",
         full:sub(#conn.prefix + 1), wait_ms, answer[3]), "timeout", answer[3] / 1000

@@ -21,6 +21,8 @@ local format, sub = string.format, string.sub
 local floor, max, min = math.floor, math.max, math.min
 local INFINITY, NOT_HELD = compat.INFINITY, holds.NOT_HELD
 
+local SLACK_MS = 1000 -- A lease is renewed if more than this, or a tenth of it, may have passed before its use.
+
 local lock_objects = {}
 
 --- The key that has the holder's name of the older form `lock(name, holder, secs)`.
@@ -281,15 +283,14 @@ end
 --- One LOCK EXTEND then renews both. It bypasses link.lua, which would give up a hold that looks expired.
 ---@param lock holdfast.Lock
 ---@param owner holdfast.Owner whose session has requested the lock
----@param slack_ms integer of the grant
 ---@return boolean ok
 ---@return string? message
 ---@return holdfast.Code? code
-function lock_objects.renew_if_late(lock, owner, slack_ms)
+function lock_objects.renew_if_late(lock, owner)
   local hold = getmetatable(lock).hold
   local lease_ms, half_ttl_ms = hold.lease_ms, floor(owner.conn.options.session_ttl_ms / 2)
   local has_session = hold.named or owner.handle and owner.handle:alive(hold.session, half_ttl_ms)
-  if has_session and (not lease_ms or hold.until_ms - core.now_ms() >= lease_ms - min(lease_ms / 10, slack_ms)) then
+  if has_session and (not lease_ms or hold.until_ms - core.now_ms() >= lease_ms - min(lease_ms / 10, SLACK_MS)) then
     return true
   end
   local ttl_ms = lease_ms or 1 -- A hold without a lease does not get one.
@@ -404,8 +405,7 @@ local function functions_of(hold)
   end
 
   --- Extends the lease, so that it lasts at least `seconds` from now. The fencing token stays the same. The call never
-  --- shortens a lease. For a lock without a lease, it only asks the cluster whether the lock is still held. The cluster
-  --- must be at feature level 3.
+  --- shortens a lease. For a lock without a lease, it only asks the cluster whether the lock is still held.
   ---
   --- Returns `true`. On failure, returns `false, message, code`. The code is `lost` if the lock was no longer held.
   --- After any other failure, the old lease still applies.

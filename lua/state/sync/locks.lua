@@ -159,9 +159,9 @@ local function bind_locks(state, conn)
   ---
   --- With the option `owner`, the lock belongs to that name instead of a session. It lasts until it is released or its
   --- lease expires, even if the process exits. Any client that gives the same owner enters the lock at once: it gets the
-  --- same token, and the lease restarts with its `ttl`, but never becomes shorter. The cluster must be at feature level 5.
+  --- same token, and the lease restarts with its `ttl`, but never becomes shorter.
   ---
-  --- From feature level 6, a waiter leaves the queue about 2 s after its process has ended. A frozen or unreachable
+  --- A waiter leaves the queue about 2 s after its process has ended. A frozen or unreachable
   --- waiter delays the next one by at most its `session_ttl`. So an owner that has waited must notice its grant within
   --- that time, and within 10 s, or it queues again.
   ---

@@ -3,7 +3,6 @@
 -- Such a lock is in no session, so its holds are in no `owner.held`. All holds of a client with the same token inherit the
 -- fields of one lease. The client forgets the lease when neither the program nor `holds.remember` has those holds.
 local _ENV = require "state.runtime.standard"()
-local grants = require "state.sync.grants"
 local holds = require "state.session.holds"
 local link = require "state.session.link"
 local raising = require "state.runtime.raising"
@@ -59,9 +58,7 @@ function named_locks.unlock(conn, full, name)
   local unreleased, lease = holds.unreleased(conn, full, name), conn.named_leases[key_of(full, name)]
   named_locks.give_up(lease)
   local ok, released, code = link.write(conn, "LOCK", "RELEASE", full, "OWNER", name)
-  if not ok and link.is_err_reply(released --[[@as string]], code) then
-    return false, grants.NEEDS_LEVEL, "refused"
-  elseif not ok then
+  if not ok then
     return false, released, code
   end
   local gone

@@ -1,4 +1,4 @@
-"""The Lua client as a process: leases that were waited for, outages, Ctrl-C, os.exit(), and records shared with released clients."""
+"""The Lua client as a process: leases that were waited for, outages, Ctrl-C and os.exit()."""
 import signal
 import subprocess
 
@@ -6,8 +6,7 @@ import lua_programs as lua
 from certs import TlsCluster
 from cluster import IMPATIENT, TOP, Cluster, expect, wait_for
 from logins import LockedCluster, set_user
-from matrix import FULL, sample
-from releases import LEVELS, on_release, release_build, release_prefix
+from matrix import sample
 
 TAKES_A_TURN = """
 print(state.with_lock("d", function(lock)
@@ -21,24 +20,21 @@ end, { ttl = 2.5, wait = 60 }))
 
 
 def test_a_lease_that_was_waited_for_excludes():
-    """Six workers wait for longer than their leases last, on today's server and on 0.2."""
-    for version in sample([None, "0.2"]):
-        c = Cluster(1)
-        c.nodes[0].prefix = release_prefix(version) if version else []
-        with c:
-            node = c.nodes[0]
-            session = node.call("SESSION", "OPEN", "TTL", 600000)
-            node.call("LOCK", "ACQUIRE", "d", session)
-            workers = [lua.start(c, TAKES_A_TURN) for _ in range(6)]
+    """Six workers wait for longer than their leases last."""
+    with Cluster(1) as c:
+        node = c.nodes[0]
+        session = node.call("SESSION", "OPEN", "TTL", 600000)
+        node.call("LOCK", "ACQUIRE", "d", session)
+        workers = [lua.start(c, TAKES_A_TURN) for _ in range(6)]
 
-            def have_waited():
-                waiters = node.call("LOCK", "INFO", "d")[-1]
-                return len(waiters) == 6 and waiters[0][waiters[0].index(b"waiting") + 1] > 2500
+        def have_waited():
+            waiters = node.call("LOCK", "INFO", "d")[-1]
+            return len(waiters) == 6 and waiters[0][waiters[0].index(b"waiting") + 1] > 2500
 
-            wait_for(have_waited, 20, "six workers in the queue, the first for a whole lease")
-            node.call("SESSION", "CLOSE", session)
-            outputs = [lua.finish(w) for w in workers]
-            expect(outputs == ["0\ttrue\n"] * 6, "other workers inside, and alive(): %s", outputs)
+        wait_for(have_waited, 20, "six workers in the queue, the first for a whole lease")
+        node.call("SESSION", "CLOSE", session)
+        outputs = [lua.finish(w) for w in workers]
+        expect(outputs == ["0\ttrue\n"] * 6, "other workers inside, and alive(): %s", outputs)
 
 
 CHANGES_THE_PERMITS = """
@@ -52,17 +48,13 @@ print((new.semaphore("s", 3).acquire()))
 
 
 def test_a_different_number_of_permits_is_refused():
-    """On today's server, for a user who may not run LOCK INFO, and on the released servers."""
+    """Also for a user who may not run LOCK INFO."""
     wanted = "refused\trefused\trefused\ntrue\n"
     with LockedCluster(1) as c:
         for rules in ("+@all", "+@all -lock|info"):
             set_user(c, "worker", "reset on >secret ~* " + rules)
             output = lua.run(c, CHANGES_THE_PERMITS, HOLDFAST_USER="worker", HOLDFAST_PASSWORD="secret")
             expect(output == wanted, "with %s: %r", rules, output)
-    for version in LEVELS if FULL else ():
-        with on_release(version, Cluster(1)) as c:
-            output = lua.run(c, CHANGES_THE_PERMITS)
-            expect(output == wanted, "on %s: %r", version, output)
 
 
 ENDS_IN_AN_OUTAGE = """
@@ -181,17 +173,6 @@ def test_exit_frees_locks_after_the_connected_node_has_died():
         c.wait_ready()
         lua.finish(worker)
         wait_for(lambda: c.wait_leader().call("LOCK", "LIST") == [], 10, "the lock to be free")
-
-
-def test_records_are_shared_with_released_clients_slow(node):
-    lua.run(node, r"state.once('several', function() return 'a', 'b' end) state.once('binary', function() return { out = '\xe9' } end)")
-    for version in ("0.1", "0.2"):
-        old = release_build(version)
-        output = lua.run(node, "print(state.once('several', error)) local t, ran = state.once('binary', error) print(type(t), ran)", build=old)
-        expect(output == "a\tfalse\ntable\tfalse\n", "%s read new records as %r", version, output)
-        lua.run(node, "state.once('%s', function() return { n = 1 }, 2 end)" % version, build=old)
-        output = lua.run(node, "local t, ran, more = state.once('%s', error) print(t.n, ran, more)" % version)
-        expect(output == "1\tfalse\tnil\n", "a record of %s was read as %r", version, output)
 
 
 def test_once_needs_no_new_permissions():

@@ -1,14 +1,12 @@
-"""Lua lists under contention and on older clusters, and Lua watches through outages."""
+"""Lua lists under contention and without permissions, and Lua watches through outages."""
 import json
 import os
 import signal
 
 import lua_programs as lua
 from cluster import IMPATIENT, Cluster, expect, wait_for
-from levels import wait_level
 from logins import LockedCluster, set_user
 from matrix import FULL
-from releases import on_release, release_build
 
 WORKERS, ITEMS, ROUNDS = (16, 10000, 20) if FULL else (8, 1000, 20)
 
@@ -49,28 +47,6 @@ def test_lists_fall_back_without_permission():
             set_user(c, "worker", "reset on >secret ~* +@all " + rules)
             output = lua.run(c, USES_A_LIST, HOLDFAST_USER="worker", HOLDFAST_PASSWORD="secret")
             expect(output == LIST_OUTPUT, "with %s: %r", rules, output)
-
-
-def test_a_running_client_follows_an_upgrade_from_0_2_slow():
-    with on_release("0.2", Cluster(1)) as c:
-        node = c.nodes[0]
-        client = lua.start(c, "state = state.connect({ timeout = 60 })" + USES_A_LIST + """
-            print(select(2, state.increment("n", 1, { ttl = 60 })):match("feature level 3"), state.exists("n"))
-            io.read()
-            print(state.list_push("l", { b = 1.0 }), state.list_pop("redis"))""")
-        for line in LIST_OUTPUT.splitlines() + ["feature level 3\tfalse"]:
-            lua.expect_line(client, line)
-        node.call("RPUSH", "redis", "x")
-        for prefix, settings in (([], {"feature_level_max": 2}), ([], {})):
-            node.kill(signal.SIGTERM)
-            node.prefix = prefix
-            node.start(**settings)
-            c.wait_ready()
-            expect(lua.run(c, USES_A_LIST) == LIST_OUTPUT, "lists with %s", settings)
-        wait_level(c)
-        expect(lua.finish(client) == "1\tx\n", "the client does not use the new commands")
-        output = lua.run(c, "print(state.compare_swap('l', { { b = 1.0 } }, {}))", build=release_build("0.2"))
-        expect(output == "true\n", "the client of 0.2 does not match the pushed list: %s", output)
 
 
 WATCHES = """

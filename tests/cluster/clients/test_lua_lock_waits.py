@@ -1,4 +1,4 @@
-"""Waits for locks in the Lua client: what they cost, failovers, outages, Ctrl-C, and nodes of 0.4."""
+"""Waits for locks in the Lua client: what they cost, failovers, outages and Ctrl-C."""
 import os
 import signal
 import subprocess
@@ -10,7 +10,6 @@ from logins import LockedCluster, set_user
 from lua_hosts import hold, holders, proceed, start, waiters
 from lua_runtimes import GOPHER, REFERENCE, Runtime
 from matrix import FULL
-from releases import node_of_level_4
 from shared_node import SharedNode
 
 # together(n, fn) runs fn(1) to fn(n) as coroutines of an event loop.
@@ -49,25 +48,20 @@ CALLERS = ((REFERENCE, "%s"), (REFERENCE, "together(1, function() %s end)"), (GO
 
 
 def test_a_lease_is_requested_and_released_once() -> None:
-    """Whether it is free or has to be waited for. The wait is long enough that a node of 0.4 needs a renewal."""
-    with Cluster(1) as c, node_of_level_4() as old:
+    """Whether it is free or has to be waited for."""
+    with Cluster(1) as c:
         for runtime, caller in CALLERS:
             before = n_writes(c)
             expect(lua.finish(run(c, caller % TAKES_A_LEASE, runtime)) == "true\n", "the lease")
             expect(n_writes(c) - before == 2, "%d writes for a free lock", n_writes(c) - before)
-        started = []
-        for cluster in (c, old):
-            session, before = hold(cluster, "l"), n_writes(cluster)
-            programs = [run(cluster, caller % TAKES_A_LEASE, runtime) for runtime, caller in CALLERS]
-            await_waiters(cluster, "l", len(CALLERS))
-            started.append((cluster, session, before, programs))
-        # On 0.4 each caller also sends the rejected request and an extension, and the coroutine tries without waiting.
-        for (cluster, session, before, programs), most in zip(started, (6, 13)):
-            wait_for(lambda: waiters(cluster, "l")[-1][7] > 1000, 60, "a second of waiting")
-            cluster.nodes[0].call("SESSION", "CLOSE", session)
-            outputs = [lua.finish(program) for program in programs]
-            expect(outputs == ["true\n"] * len(CALLERS), "%s", outputs)
-            expect(n_writes(cluster) - before <= most, "%d writes, not %d", n_writes(cluster) - before, most)
+        session, before = hold(c, "l"), n_writes(c)
+        programs = [run(c, caller % TAKES_A_LEASE, runtime) for runtime, caller in CALLERS]
+        await_waiters(c, "l", len(CALLERS))
+        wait_for(lambda: waiters(c, "l")[-1][7] > 1000, 60, "a second of waiting")
+        c.nodes[0].call("SESSION", "CLOSE", session)
+        outputs = [lua.finish(program) for program in programs]
+        expect(outputs == ["true\n"] * len(CALLERS), "%s", outputs)
+        expect(n_writes(c) - before <= 2 * len(CALLERS), "%d writes after waiting", n_writes(c) - before)
 
 
 def test_another_number_of_permits_costs_one_request(node: SharedNode) -> None:
@@ -81,7 +75,6 @@ def test_another_number_of_permits_costs_one_request(node: SharedNode) -> None:
 
 TAKE_TURNS = """
 local order, n_calls = {}, 0
-assert(state.with_lock("first", state.stats)) -- Finds out whether the cluster has LOCK REQUEST.
 together(%d, function()
   n_calls = n_calls + 1
   local place = n_calls
@@ -92,17 +85,15 @@ print(#order)
 """
 
 
-def test_many_coroutines_share_a_few_threads_on_nodes_of_0_4() -> None:
+def test_many_coroutines_share_a_few_threads() -> None:
     n = 1000 if FULL else 100
-    with node_of_level_4() as c:
+    with Cluster(1) as c:
         session = hold(c, "l")
         program = run(c, TAKE_TURNS % n)
-        await_waiters(c, "l", 1, 200)
+        await_waiters(c, "l", n)
         n_threads = len(os.listdir(f"/proc/{program.pid}/task"))
         c.nodes[0].call("SESSION", "CLOSE", session)
         expect(lua.finish(program) == f"{n}\n" and n_threads < 10, "%d threads", n_threads)
-        output = lua.finish(run(c, 'print(select(2, state.lock("l", { owner = "o", ttl = 60 })))'))
-        expect("feature level 5" in output and output.endswith("\trefused\n"), "%s", output)
 
 
 def test_waiting_coroutines_keep_their_places_in_a_failover() -> None:

@@ -5,7 +5,6 @@ import signal
 import lua_hosts
 import lua_programs as lua
 from cluster import PATIENCE, TOP, Cluster, expect, wait_for
-from levels import wait_level
 from lua_runtimes import GOPHER, USUAL
 from matrix import sample
 from python_programs import await_blocked
@@ -152,8 +151,7 @@ def test_the_drain_time_ends_a_handler_that_hangs(node):
 
 
 def test_a_second_sigterm_ends_the_drain():
-    with Cluster(1, feature_level_max=3) as c:
-        wait_level(c, 3)
+    with Cluster(1) as c:
         put(c, "q", "a")
         worker = start(c, HANGS % ("io.read()", 3600), Q="q")
         lua.expect_line(worker, "running")
@@ -284,9 +282,8 @@ end)
 
 
 def test_a_job_that_crashes_its_process_spares_its_neighbors():
-    for level, poison in sample([(4, "a"), (4, "h"), (3, "d")]):
-        with Cluster(1, feature_level_max=level) as c:
-            wait_level(c, level)
+    for poison in sample(["a", "h", "d"]):
+        with Cluster(1) as c:
             put(c, "q", *"abcdefgh")
             for _ in range(3):
                 await_exit(start(c, CRASHES, POISON=poison), -signal.SIGKILL)
@@ -295,27 +292,6 @@ def test_a_job_that_crashes_its_process_spares_its_neighbors():
             await_exit(start(c, CRASHES, POISON=poison), 0)
             for job_id in "abcdefgh":
                 expect_job(c, "q", job_id, *(("dead", 3) if job_id == poison else ("done", 2)))
-
-
-AT_LEVEL_3 = """
-local q = state.queue("q")
-print(state.work({ { q, function() error({ code = 1 }) end } }, { until_empty = true }).failed, q.get("a").error)
-print(select(2, state.work({ { q, error }, { state.queue("r"), error } })))
-report(state.work({ { q, error } }))
-"""
-
-
-def test_a_worker_at_level_3_fails_jobs_and_drains():
-    with Cluster(1, feature_level_max=3) as c:
-        wait_level(c, 3)
-        put(c, "q", "a", attempts=1)
-        worker = start(c, AT_LEVEL_3)
-        lua.expect_line(worker, "1\t{code = 1}")
-        refusal = worker.stdout.readline()
-        expect("needs feature level 4" in refusal, "%r", refusal)
-        await_blocked(c, 1)
-        worker.terminate()
-        expect(await_exit(worker, 0) == "0\t0\ttrue\n", "the worker has not drained")
 
 
 BUSY = """
@@ -328,14 +304,12 @@ end, { limit = 1 }))
 
 
 def test_the_bridge_keeps_the_job_of_a_handler_that_sends_no_request():
-    for level in sample([4, 3]):
-        with Cluster(1, feature_level_max=level) as c:
-            wait_level(c, level)
-            put(c, "q", "a")
-            worker = start(c, BUSY, GOPHER)
-            lua.expect_line(worker, "running")
-            wait_for(lambda c=c: all(fields(s)["name"] != b"idle" for s in c.nodes[0].call("SESSION", "LIST")), 20,
-                     "the bridge to close the unused session")
-            expect_job(c, "q", "a", "active", 1)
-            lua.finish(worker)
-            expect_job(c, "q", "a", "done", 1)
+    with Cluster(1) as c:
+        put(c, "q", "a")
+        worker = start(c, BUSY, GOPHER)
+        lua.expect_line(worker, "running")
+        wait_for(lambda: all(fields(s)["name"] != b"idle" for s in c.nodes[0].call("SESSION", "LIST")), 20,
+                 "the bridge to close the unused session")
+        expect_job(c, "q", "a", "active", 1)
+        lua.finish(worker)
+        expect_job(c, "q", "a", "done", 1)
