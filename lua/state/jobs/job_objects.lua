@@ -53,7 +53,6 @@ local function complete(attempt, result, effects, options)
   if effects ~= nil and type(effects) ~= "function" then
     check.bad_argument(2, "complete", check.expected("function", effects))
   end
-  options = type(options) == "table" and options or nil -- Released versions ignore a third argument.
   local takes_next = job_options.add({}, job_options.COMPLETE, "complete", options, 3)[1] ~= nil
   local ok, message, code = attempts.complete(attempt, bytes, kind, effects, takes_next)
   attempt.failure = not ok and "job.complete failed: " .. message or nil

@@ -290,8 +290,7 @@ local function add_managing(object, conn, full)
   ---@return string? message
   ---@return holdfast.Code? code
   function control.cancel(options)
-    local given = type(options) == "table" and options or nil -- Release 0.3 ignored any argument.
-    return change(conn, "CANCEL", full, job_options.add({}, job_options.DELETE, "cancel", given, 1))
+    return change(conn, "CANCEL", full, job_options.add({}, job_options.DELETE, "cancel", options, 1))
   end
 
   --- Deletes the run. Afterward, the same name starts a new run, which repeats all steps. Deleting an

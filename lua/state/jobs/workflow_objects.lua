@@ -203,7 +203,6 @@ local function add_steps(hold, object)
   ---@param seconds number from 0 to 100 years
   ---@param options? { key: holdfast.Key? } as for `w.step`
   function w.sleep(name, seconds, options)
-    options = type(options) == "table" and options or nil -- Version 0.3 ignored a third argument, such as a call's second result.
     local words = { job_options.id("sleep", name, "step name"), duration("sleep", seconds) }
     block(hold, "sleep", job_options.add(words, workflow_options.SLEEP, "sleep", options, 3), options)
   end

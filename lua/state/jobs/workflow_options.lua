@@ -48,9 +48,7 @@ local key = rules.text("KEY")
 
 workflow_options.SLEEP = { key = key }
 workflow_options.PATCH = { optional = flag(nil) }
-workflow_options.AWAIT = { key = key, on_failure = function(words, value)
-  return value ~= "raise" and choice("undo", "return")(words, value) or nil
-end }
+workflow_options.AWAIT = { key = key, on_failure = choice("undo", "return") }
 workflow_options.STEP = { attempts = job_options.QUEUE.attempts, backoff = job_options.QUEUE.backoff, timeout = job_options.QUEUE.timeout,
   if_interrupted = choice("retry", "stop", "IFINTERRUPTED"), on_failure = workflow_options.AWAIT.on_failure, key = key }
 workflow_options.UNDO = { attempts = job_options.QUEUE.attempts, backoff = job_options.QUEUE.backoff,

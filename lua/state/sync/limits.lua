@@ -25,58 +25,47 @@ local PERIOD_SECONDS_MAX = 366 * 86400
 local REFILL_SECONDS_MAX = 10 * PERIOD_SECONDS_MAX
 local LIMIT_OPTIONS = { cost = true, burst = true, algo = true, wait = true }
 local CIRCUIT_OPTIONS = { failures = true, window = true, cooldown = true, probes = true }
-
--- A value between one of these limits and RATE_MAX is out of range: see `out_of_range`.
 local CIRCUIT_MAX = { failures = 1000, probes = 100 }
 
 local function check_count(name, value, n, least, what, most)
-  if not integers.whole(value) or value < least or value > RATE_MAX then
-    bad_argument(n, name, check.invalid(format("%sinteger from %d to %d", what or "", least, most or RATE_MAX), value))
+  most = most or RATE_MAX
+  if not integers.whole(value) or value < least or value > most then
+    bad_argument(n, name, check.invalid(format("%sinteger from %d to %d", what or "", least, most), value))
   end
   return format("%d", value)
 end
 
-local function check_seconds(name, value, n, what)
+local function check_period(name, value, n, what)
   local ms, why = milliseconds(value)
-  if not ms then
+  if ms and tonumber(ms) > PERIOD_SECONDS_MAX * 1000 then
+    why = check.invalid(format("at most %d seconds (366 days)", PERIOD_SECONDS_MAX), value)
+  end
+  if why then
     bad_argument(n, name, (what or "") .. why)
   end
   return ms
 end
 
---- Describes an argument that only the server used to reject. Released programs get such a mistake as a result with the
---- code `protocol`, so it does not raise an error.
----@param name string the function
----@param n integer the argument's position
----@param what string
----@param value? number
----@param most number
----@return string? message nil if the value is in range
-local function out_of_range(name, n, what, value, most)
-  if value and value >= most + 0.0005 then -- Durations are rounded to milliseconds.
-    return format("bad argument #%d to '%s' (%s)", n, name, check.invalid(format(what, most), value))
+---@param limit integer
+---@param window number
+---@param burst? integer
+local function check_burst(limit, window, burst)
+  local most = min(math.floor(REFILL_SECONDS_MAX * limit / window), RATE_MAX)
+  if burst and burst > most then
+    bad_argument(4, "rate_limit", check.invalid(format("burst: at most %d (a refill of 10 years)", most), burst))
   end
 end
 
+--- A cost often comes from the program's input, so one that can never be allowed is a failure and raises no error.
 ---@param limit integer
----@param window number
 ---@param options holdfast.RateLimitOptions
 ---@return string? message
-local function limit_fault(limit, window, options)
-  local cost_range = options.burst and "cost: at most %d (the burst)" or "cost: at most %d (the limit)"
-  return out_of_range("rate_limit", 3, "at most %d seconds (366 days)", window, PERIOD_SECONDS_MAX)
-    or out_of_range("rate_limit", 4, cost_range, options.cost, options.burst or limit)
-    or out_of_range("rate_limit", 4, "burst: at most %d (a refill of 10 years)", options.burst,
-      min(math.floor(REFILL_SECONDS_MAX * limit / window), RATE_MAX))
-end
-
----@param options holdfast.CircuitOptions
----@return string? message
-local function circuit_fault(options)
-  return out_of_range("circuit", 2, "failures: integer from 1 to %d", options.failures, CIRCUIT_MAX.failures)
-    or out_of_range("circuit", 2, "probes: integer from 1 to %d", options.probes, CIRCUIT_MAX.probes)
-    or out_of_range("circuit", 2, "window: at most %d seconds (366 days)", options.window, PERIOD_SECONDS_MAX)
-    or out_of_range("circuit", 2, "cooldown: at most %d seconds (366 days)", options.cooldown, PERIOD_SECONDS_MAX)
+local function cost_fault(limit, options)
+  local most = options.burst or limit
+  if options.cost and options.cost > most then
+    local range = format("cost: at most %d (the %s)", most, options.burst and "burst" or "limit")
+    return format("bad argument #4 to 'rate_limit' (%s)", check.invalid(range, options.cost))
+  end
 end
 
 --- Reserves a slot, and sleeps until its time.
@@ -189,7 +178,7 @@ local function circuit_words(options)
     if value ~= nil then
       words[#words + 1] = word
       words[#words + 1] = count and check_count("circuit", value, 2, 1, word .. ": ", CIRCUIT_MAX[word])
-        or check_seconds("circuit", value, 2, word .. ": ")
+        or check_period("circuit", value, 2, word .. ": ")
     end
   end
   return words
@@ -250,14 +239,15 @@ local function bind_limits(state, conn)
   function s.rate_limit(key, limit, window, options)
     local full = check_key(conn, "rate_limit", key)
     local rate = check_count("rate_limit", limit, 2, 1)
-    local per = check_seconds("rate_limit", window, 3)
+    local per = check_period("rate_limit", window, 3)
     local algo, words = limit_words(options, 4)
     options = options or {}
     local wait_ms, why = check.wait_milliseconds(options.wait == nil and 0 or options.wait)
     if not wait_ms then
       bad_argument(4, "rate_limit", "wait: " .. why)
     end
-    local fault = limit_fault(limit, window, options)
+    check_burst(limit, window, options.burst)
+    local fault = cost_fault(limit, options)
     if fault then
       return nil, fault, "too_large"
     end
@@ -291,7 +281,6 @@ local function bind_limits(state, conn)
   ---@return holdfast.Circuit
   function s.circuit(name, options)
     local full, words = check_key(conn, "circuit", name), circuit_words(options)
-    local fault = circuit_fault(options or {})
 
     ---@param verb string
     ---@return string[] words the arguments of BREAKER
@@ -302,9 +291,6 @@ local function bind_limits(state, conn)
     -- -> state, reason, allowed, ms; or nil, message, code
     local function ask(verb, fence)
       local through = check_fence(conn, verb:lower(), fence, 1)
-      if fault then
-        return nil, fault, "too_large"
-      end
       local ok, answer, code = write(through, "BREAKER", words_for(verb))
       if not ok then
         return nil, answer, code
