@@ -2,13 +2,13 @@
 
 A public function has a description, a paragraph that starts with "Returns", one example in a `lua` block, and a @param
 line for each parameter. A `text` block replaces the syntax that is derived from the parameters. A description that
-starts with "Older name: use ..." lists the function among the older names. In an example, `--> text` is a line of
+starts with "Alias: use ..." lists the function among the aliases. In an example, `--> text` is a line of
 expected output, which tests/lua/test_reference_live.lua checks."""
 import re
 from dataclasses import dataclass, field
 from pathlib import Path
 
-OLDER = "Older name: use "
+ALIAS = "Alias: use "
 BLOCK = re.compile(r"((?:^ *---.*\n)+)(.*)", re.MULTILINE)
 # The tables that hold public functions.
 PUBLIC = "s|module|lock|tx|semaphore|election|latch|barrier|circuit|queue|job|batch|w|step|control|workflow|schedule"

@@ -9,7 +9,7 @@ lua_annotations.py describes the annotations. A line of the template can be one 
     {{calls NAME...}}    these functions
     {{files FILE...}}    the current functions of these files that no {{calls}} names
     {{fields CLASS}}     the fields of a class; other classes appear with the first function that uses them
-    {{older}}            the older names
+    {{aliases}}          the aliases
 """
 import os
 import re
@@ -18,7 +18,7 @@ import subprocess
 import layout
 from cluster import BUILD
 from generate import HERE, TOP, template
-from lua_annotations import OLDER, Function, Item, Module, Undocumented, read_module
+from lua_annotations import ALIAS, Function, Item, Module, Undocumented, read_module
 from topics import assemble
 
 DIRECTIVE = re.compile(r"^\{\{(\w+)(.*)\}\}$", re.MULTILINE)
@@ -117,10 +117,10 @@ class Renderer:
         functions = self.module.functions
         if verb == "calls":
             return [functions[name] for name in arguments]
-        if verb == "older":
-            return [f for _, f in sorted(functions.items()) if f.prose.startswith(OLDER)]
+        if verb == "aliases":
+            return [f for _, f in sorted(functions.items()) if f.prose.startswith(ALIAS)]
         chosen = [f for file in arguments for f in functions.values() if f.file == file]
-        return [f for f in chosen if f.name not in self.named and not f.prose.startswith(OLDER)]
+        return [f for f in chosen if f.name not in self.named and not f.prose.startswith(ALIAS)]
 
     def expand(self, directive: re.Match[str]) -> str:
         verb, arguments = directive[1], directive[2].split()

@@ -135,7 +135,7 @@ local function bind_changes(state, conn)
     return swapped == 1
   end
 
-  --- Older name: use `state.compare_swap`.
+  --- Alias: use `state.compare_swap`.
   ---
   --- ```lua
   --- print(state.compare_and_swap("job:7", nil, "queued")) --> true

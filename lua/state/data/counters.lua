@@ -86,7 +86,7 @@ local function bind_counters(state, conn)
     return add(conn, "increment", key, full, number, options)
   end
 
-  --- Older name: use `state.increment`.
+  --- Alias: use `state.increment`.
   ---
   --- ```lua
   --- print(state.atomic_increment("builds")) --> 1

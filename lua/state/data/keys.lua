@@ -282,7 +282,7 @@ local function bind_keys(state, conn)
     end
   end
 
-  --- Older name: use `state.list()`.
+  --- Alias: use `state.list()`.
   ---
   --- Returns a table that maps each key to its value. On failure, returns `nil, message, code`.
   ---

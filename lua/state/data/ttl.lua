@@ -78,7 +78,7 @@ local function bind_ttl(state, conn)
     return ms / 1000
   end
 
-  --- Older name: use `state.get_ttl`.
+  --- Alias: use `state.get_ttl`.
   ---
   --- ```lua
   --- print(state.ttl("upload:8")) --> -2

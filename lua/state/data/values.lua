@@ -130,7 +130,7 @@ local function bind_values(state, conn)
     return store(through, full, bytes, kind, words)
   end
 
-  --- Older name: use `state.set(key, value, { ttl = seconds })`.
+  --- Alias: use `state.set(key, value, { ttl = seconds })`.
   ---
   --- Returns `true`. On failure, returns `false, message, code`.
   ---
@@ -256,7 +256,7 @@ local function bind_values(state, conn)
     return count > 0
   end
 
-  --- Older name: use `state.exists`.
+  --- Alias: use `state.exists`.
   ---
   --- ```lua
   --- print(state.has("maintenance")) --> false

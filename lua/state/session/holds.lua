@@ -268,7 +268,7 @@ end
 --- such a hold is returned separately.
 ---@param conn table
 ---@param full string
----@param holder? string the holder's name in the older form of `lock`
+---@param holder? string the holder's name in `lock(name, holder, secs)`
 ---@return holdfast.Hold? latest
 ---@return holdfast.Hold? reported
 function holds.find_latest(conn, full, holder)

@@ -25,7 +25,7 @@ local SLACK_MS = 1000 -- A lease is renewed if more than this, or a tenth of it,
 
 local lock_objects = {}
 
---- The key that has the holder's name of the older form `lock(name, holder, secs)`.
+--- The key that has the holder's name of the form `lock(name, holder, secs)`.
 ---@param full string
 ---@return string
 function lock_objects.holder_key(full)

@@ -180,7 +180,7 @@ local function bind_locks(state, conn)
   --- ```
   ---@param name holdfast.Key
   ---@param options? number|holdfast.LockOptions a table of options, or just `wait`
-  ---@param secs? number only in the older form `lock(name, holder, secs)`: the lease, in seconds
+  ---@param secs? number only in the form `lock(name, holder, secs)`: the lease, in seconds
   ---@return boolean ok
   ---@return holdfast.Lock|string lock or message
   ---@return holdfast.Code? code
@@ -250,7 +250,7 @@ local function bind_locks(state, conn)
   --- print(state.unlock("deploy", { owner = "run-42" })) --> true
   --- ```
   ---@param name holdfast.Key
-  ---@param options? { owner: string|integer }|string in the older form, the holder that was given to `lock`
+  ---@param options? { owner: string|integer }|string a string is the holder that was given to `lock`
   ---@return boolean ok
   ---@return string? message
   ---@return holdfast.Code? code
@@ -301,7 +301,7 @@ local function bind_locks(state, conn)
   ---@param name holdfast.Key
   ---@param fn fun(lock: holdfast.Lock): ... receives the lock object
   ---@param options? number|holdfast.LockOptions a table of options, or just `wait`
-  ---@param holder_fn? function only in the older form `with_lock(name, holder, secs, fn)`: the function
+  ---@param holder_fn? function only in the form `with_lock(name, holder, secs, fn)`: the function
   ---@return any ... the results of fn; or nil, message, code
   ---@overload fun(name: holdfast.Key, holder: string, secs: number, fn: function): ...
   function s.with_lock(name, fn, options, holder_fn)
