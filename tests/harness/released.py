@@ -1,19 +1,12 @@
-#!/usr/bin/python3
-"""released.py make VERSION - keep what a released version knows and stores, for test_released.py: HOLDFAST_BUILD is a build of it.
+"""Writes every kind of data that a release can store, and checks it later. Also lists the public names of a build.
 
-released/VERSION/words.txt has a line for every command, option, setting, field, metric and Lua function; later versions know them
-all. The archives are data directories of one node: stopped in order, killed under load, and a copy of its state file."""
+tests/released/record.py runs the writers with a release, and the tests run the checks on its recordings."""
 import hashlib
 import json
 import os
 import re
-import shutil
-import signal
 import subprocess
 import sys
-import tarfile
-import threading
-import time
 import typing
 import urllib.request
 
@@ -22,17 +15,18 @@ from cluster import Cluster, Node, expect, free_ports, wait_for
 from job_stock import job_holdings, stock_jobs, without
 from level_4_stock import continue_level_4, level_4_values, write_level_4
 from level_5_stock import continue_level_5, level_5_values, write_level_5
-from releases import LEVELS
+from level_6_stock import continue_level_6, level_6_values, write_level_6
+from recordings import DIRECTORY
 from replies import fields
-from state_file import copy_of
 from stock import stock_trees
-from wire import Lost, ReplyError
+from wire import Wire
 
-HERE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "released")
+HERE = str(DIRECTORY)
 DIGESTS = "digests.json"  # In the archives of 0.3 and later: digests() as the release computed them.
 DAY_MS = 24 * 3600 * 1000
 YEAR_MS = 365 * DAY_MS
 MEMBERS = "1=127.0.0.1:7501"  # A cluster is known by these; where its node listens is another matter.
+POLICY = dict(data_quota_bytes="1g", web_actions="no", web_login_max_s="600")
 
 # What is written, what asks for it afterwards, and its answer.
 ROWS = [
@@ -104,11 +98,19 @@ def check_rows(node: Node) -> None:
     expect(node.call("ONCE", known["waiter"], 1, "LOCK", "ACQUIRE", "deploy", "-") == holder["token"], "and is told so")
 
 
-def write_level_3(node: Node) -> None:
+def small_trees(w: Wire) -> None:
+    """The keys of stock_trees() with a few members each, for recordings that must stay small."""
+    for command in ("SADD tags a b", "SADD crowd 1 2", "ZADD scores -inf low 0.1 high", "ZADD ranks 1 a", "XADD events 1-1 n 1",
+                    "XGROUP CREATE events workers 0", "XREADGROUP GROUP workers ann STREAMS events >",
+                    "XADD drained MAXLEN 0 7-7 a b", "XGROUP CREATE unused g $ MKSTREAM"):
+        w.call(*command.split())
+
+
+def write_level_3(node: Node, write_trees: typing.Callable[[Wire], None]) -> None:
     """Writes the kinds of data that version 0.3 added."""
     wait_for(lambda: int(node.info()["feature_level"]) >= 3, 20, "feature level 3")
     with node.wire(30) as w:
-        stock_trees(w)
+        write_trees(w)
         w.call("SETBIT", "bits", 1001, 1)
         w.call("PFADD", "visitors", *range(50))
         w.call("VSET", "ephemeral", 1, "SESSION", w.call("SESSION", "OPEN", "TTL", DAY_MS))
@@ -143,14 +145,16 @@ def level_3_digests(node: Node) -> dict[str, str]:
     return {name: hashlib.sha256(canonical(value).encode()).hexdigest() for name, value in found.items()}
 
 
-def write_levels(node: Node, level: int) -> None:
+def write_levels(node: Node, level: int, write_trees: typing.Callable[[Wire], None] = stock_trees) -> None:
     """Writes the kinds of data that levels 3 and later added, up to this level."""
     if level >= 3:
-        write_level_3(node)
+        write_level_3(node, write_trees)
     if level >= 4:
         write_level_4(node)
     if level >= 5:
         write_level_5(node)
+    if level >= 6:
+        write_level_6(node)
 
 
 def continue_levels(node: Node, level: int) -> None:
@@ -159,11 +163,13 @@ def continue_levels(node: Node, level: int) -> None:
         continue_level_4(node)
     if level >= 5:
         continue_level_5(node)
+    if level >= 6:
+        continue_level_6(node)
 
 
 def digests(node: Node, level: int) -> dict[str, str]:
     """Describes what write_levels() wrote. A later version may return more entries, but must not change any."""
-    readers = {3: level_3_digests, 4: level_4_values, 5: level_5_values}
+    readers = {3: level_3_digests, 4: level_4_values, 5: level_5_values, 6: level_6_values}
     return {name: value for since, read in readers.items() if level >= since for name, value in read(node).items()}
 
 
@@ -238,7 +244,8 @@ def words_of(node: Node, metrics_port: int) -> typing.Set[str]:
                     "queue errors paced", "workflow show release:asleep", "workflow show release:mapping",
                     "workflow show release:undoing", "schedule show month-end", "user list", "user show shop",
                     "versions list flag:beta", "versions keep", "lock info owned", "workflow show patch:locked",
-                    "workflow show patch:queued", "workflow show patch:buggy", "queue config urgent"):
+                    "workflow show patch:queued", "workflow show patch:buggy", "queue config urgent",
+                    "workflow show pay:kept", "workflow show pay:broken", "user show team"):
         for document in documents(output_of(cluster.HOLDFAST, "--nodes", node.address(), *command.split(), "-o", "json")):
             words |= {"json " + path for path in paths_of(document, command.split(" %d" % session)[0])}
     return words | client_words()
@@ -248,65 +255,10 @@ def alone(**settings: typing.Any) -> Cluster:
     return Cluster(1, members=MEMBERS, slowlog_log_slower_than=0, **settings)
 
 
-def pack(version: str, name: str, directory: str) -> None:
-    with tarfile.open(os.path.join(HERE, version, name + ".tar.xz"), "w:xz", preset=9) as archive:
-        for file in sorted(os.listdir(directory)):
-            archive.add(os.path.join(directory, file), file)
-
-
-def load(node: Node, acknowledged: typing.List[int]) -> None:
-    """Count until the node is killed."""
-    try:
-        with node.wire() as w:
-            while True:
-                acknowledged[0] = w.call("INCR", "load")
-    except (Lost, ReplyError, OSError):
-        return
-
-
-def record(node: Node, level: int) -> None:
-    write_levels(node, level)
-    with open(os.path.join(node.dir, DIGESTS), "w", encoding="ascii") as f:
-        json.dump(digests(node, level), f)
-    write_rows(node)
-
-
-def make(version: str) -> None:
-    os.makedirs(os.path.join(HERE, version), exist_ok=True)
+def public_names(level: int) -> typing.Set[str]:
+    """A line for each command, option, setting, field, metric and function that this build shows with the data of a level."""
     port, = free_ports(1)
     with alone(metrics_listen="127.0.0.1:%d" % port) as c:
-        write_levels(c.nodes[0], LEVELS[version])
+        write_levels(c.nodes[0], level)
         write_rows(c.nodes[0])
-        with open(os.path.join(HERE, version, "words.txt"), "w", encoding="utf-8") as f:
-            f.write("\n".join(sorted(words_of(c.nodes[0], port))) + "\n")
-    with alone() as c:
-        node = c.nodes[0]
-        record(node, LEVELS[version])
-        node.kill(signal.SIGTERM)
-        pack(version, "stopped", node.dir)
-        copy = os.path.join(c.dir, "copy")
-        os.mkdir(copy)
-        copy_of(node, os.path.join(copy, "state.db"))
-        shutil.copy(os.path.join(node.dir, DIGESTS), copy)
-        pack(version, "copy", copy)
-        shutil.rmtree(node.dir)
-        node.start()
-        c.wait_ready()
-        record(node, LEVELS[version])
-        acknowledged = [0]
-        thread = threading.Thread(target=load, args=(node, acknowledged))
-        thread.start()
-        wait_for(lambda: acknowledged[0] > 1000, 30, "a thousand counted")
-        node.kill()
-        thread.join()
-        with open(os.path.join(node.dir, "acknowledged"), "w", encoding="ascii") as f:
-            f.write("%d\n" % acknowledged[0])
-        pack(version, "killed", node.dir)
-
-
-if __name__ == "__main__":
-    if len(sys.argv) != 3 or sys.argv[1] != "make":
-        sys.exit(__doc__)
-    began = time.monotonic()
-    make(sys.argv[2])
-    print("made in %.1f s" % (time.monotonic() - began))
+        return words_of(c.nodes[0], port)

@@ -1,4 +1,5 @@
 """Fills, copies, corrupts and verifies a node's state file."""
+import glob
 import os
 import signal
 import sqlite3
@@ -9,6 +10,8 @@ from replies import fields
 
 ROWS = 2000
 VALUE = b"v" * 500
+LARGE_ROWS = 400
+LARGE_VALUE_BYTES = 4000  # All these rows together exceed checkpoint_bytes, so 0.2 writes state.db-index.
 # Small, so that the log no longer has what is in the state.
 SETTINGS = dict(flush_interval_ms=20, segment_bytes="64k", checkpoint_bytes="1m", log_keep_entries=20,
                 log_keep_bytes="64k")
@@ -35,6 +38,10 @@ def fill(c: Cluster) -> None:
     wait_for(lambda: not any(os.path.exists(n.dir + "/log-%016x" % 1) for n in c.up()), 30,
              "the first segments to be deleted")
     c.wait_same_state()
+
+
+def write_large_rows(node: Node, tag: bytes) -> None:
+    node.call("MSET", *(word for i in range(LARGE_ROWS) for word in (i, tag.ljust(LARGE_VALUE_BYTES))), timeout=60)
 
 
 def stop(node: Node) -> None:
@@ -66,6 +73,29 @@ def damage_row(node: Node) -> None:
             f.write(b"v")
             at = text.find(b"v" * 400, at + 500)
     expect(False, "state.db holds none of the rows")
+
+
+def flip_first_byte(path: str) -> None:
+    with open(path, "r+b") as f:
+        first = f.read(1)[0]
+        f.seek(0)
+        f.write(bytes([first ^ 1]))
+
+
+def quarantined(node: Node) -> list[str]:
+    return [p for p in glob.glob(state_of(node) + ".damaged-*") if not p.endswith(("-wal", "-shm"))]
+
+
+def quarantine_every_state(c: Cluster) -> None:
+    """Each node reads a wrong byte once, so that no node has a state. The nodes are down afterward."""
+    for n in c.nodes:
+        stop(n)
+    for n in c.nodes:
+        flip_first_byte(state_of(n))
+        n.start()
+        wait_for(lambda n=n: n.info()["healing"] == "1", 10, "%s to quarantine its state" % n)
+        n.kill()
+        flip_first_byte(quarantined(n)[0])
 
 
 def healed(node: Node, before: int = 0) -> Any:

@@ -1,12 +1,11 @@
 """Nodes that start without their volumes do not create a second cluster."""
 import os
-import shutil
 
 from cli import holdfast
 from cluster import Cluster, expect, wait_for
 from hosts.machines import Machines
+from recordings import unpack
 from recovery import kill_all
-from releases import release_build
 
 EXIT_DATA_DIR = 2
 REFUSED, INPUT = 5, 8
@@ -26,16 +25,12 @@ def test_a_setup_node_bootstraps_once() -> None:
         m.on("n1", MOUNT + "; holdfast setup start; holdfast get k", says="kept")
 
 
-def test_a_node_that_0_3_installed_is_protected_slow() -> None:
-    release = release_build("0.3")
+def test_a_node_that_0_3_installed_is_protected_from_a_recording() -> None:
     with Machines("n1") as m:
-        for program in ("holdfast", "holdfastd"):
-            shutil.copy(os.path.join(release, program), m.shared)
-        m.run("./holdfast setup create cluster n1")
-        m.on("n1", "./holdfast setup install cluster/n1.bundle --into /tmp/node")
-        m.on("n1", "holdfast setup restart --into /tmp/node")
-        m.on("n1", "holdfast setup stop --into /tmp/node; rm -r /tmp/node/data")
-        m.on("n1", "holdfast setup start --into /tmp/node", INPUT, "volume mounted")
+        unpack("0.3", "setup", m.shared)
+        m.on("n1", "holdfast setup start --into $PWD/node")
+        m.on("n1", "holdfast setup stop --into $PWD/node; rm -r node/data")
+        m.on("n1", "holdfast setup start --into $PWD/node", INPUT, "volume mounted")
 
 
 def test_auto_join_does_not_bootstrap_without_allow_bootstrap() -> None:

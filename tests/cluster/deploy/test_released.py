@@ -1,37 +1,51 @@
-"""What a released version knows and stores, later ones know and open: released.py has kept it."""
+"""The data directories of every release open with all their data, and the names of the last release still exist."""
 import glob
 import json
 import os
 import signal
-import tarfile
+from functools import partial
+from pathlib import Path
 
+from cli import holdfast
 from clocks import Clock
-from cluster import expect, free_ports, wait_for
+from cluster import expect, wait_for
+from excuses import check_names, read_excuses
 from levels import NEWEST_LEVEL, wait_level
-from released import (DIGESTS, HERE, YEAR_MS, alone, check_rows, continue_levels, expect_digests, words_of, write_levels,
-                      write_rows)
-from releases import LEVELS
+from recordings import DIRECTORY, recorded_cluster, releases_from, unpack
+from released import DIGESTS, POLICY, YEAR_MS, alone, check_rows, continue_levels, expect_digests, public_names
+from releases import LAST, LEVELS
 from replies import fields
 from sessions import open_session
 from stock import stock_trees, trees_of
 
-WITH_JOBS = [version for version, level in LEVELS.items() if level >= 3]
+WITH_JOBS = releases_from(3)
 
 
 def opened(version, name):
     """A cluster of one node that goes on from an archive."""
     c = alone()
-    node = c.nodes[0]
-    os.mkdir(node.dir)
-    with tarfile.open(os.path.join(HERE, version, name + ".tar.xz")) as archive:
-        archive.extractall(node.dir)
+    unpack(version, name, c.nodes[0].dir)
     return c
+
+
+def expect_recorded_digests(node, version, directory):
+    expect_digests(node, LEVELS[version], json.loads(Path(directory, DIGESTS).read_text("ascii")))
+
+
+def expect_acknowledged(node, directory):
+    """The increment that was in flight at the kill may have been applied."""
+    acknowledged, found = int(Path(directory, "acknowledged").read_text("ascii")), int(node.call("GET", "load"))
+    expect(0 <= found - acknowledged <= 1, "%s has %d increments, but %d were acknowledged", node, found, acknowledged)
 
 
 def check_data(node, version):
     if LEVELS[version] >= 3:
-        with open(os.path.join(node.dir, DIGESTS), encoding="ascii") as f:
-            expect_digests(node, LEVELS[version], json.load(f))
+        expect_recorded_digests(node, version, node.dir)
+    continue_work(node, version)
+
+
+def continue_work(node, version):
+    if LEVELS[version] >= 3:
         job = fields(node.call("QUEUE", "TAKE", "mail", open_session(node)))
         expect(job["id"] == b"urgent", "the next job is %s", job["id"])
     continue_levels(node, LEVELS[version])
@@ -61,11 +75,8 @@ def test_data_after_a_stop():
 def test_data_after_a_kill():
     for version in LEVELS:
         with opened(version, "killed") as c:
-            node = c.nodes[0]
-            with open(os.path.join(node.dir, "acknowledged"), encoding="ascii") as f:
-                acknowledged = int(f.read())
-            expect(0 <= int(node.call("GET", "load")) - acknowledged <= 1, "%s of %d that were counted", node.call("GET", "load"), acknowledged)
-            check_data(node, version)
+            expect_acknowledged(c.nodes[0], c.nodes[0].dir)
+            check_data(c.nodes[0], version)
 
 
 def test_a_copy_of_the_state():
@@ -94,14 +105,49 @@ def test_the_data_opens_ten_years_later_slow():
             check_data(c.nodes[0], version)
 
 
-def test_words():
-    port, = free_ports(1)
-    then = set()
-    for version in LEVELS:
-        with open(os.path.join(HERE, version, "words.txt"), encoding="utf-8") as f:
-            then |= set(f.read().splitlines())
-    with alone(metrics_listen="127.0.0.1:%d" % port) as c:
-        write_levels(c.nodes[0], max(LEVELS.values()))
-        write_rows(c.nodes[0])
-        gone = sorted(then - words_of(c.nodes[0], port))
-    expect(len(then) > 500 and not gone, "not known any more: %s", gone)
+def start_cluster(version, how):
+    """The cluster serves no request below the last release's level, and no node needs another's state."""
+    with recorded_cluster(version, "cluster-" + how) as c:
+        c.start()
+        levels = [int(node.info()["feature_level"]) for node in c.nodes]
+        expect(min(levels) >= LEVELS[LAST], "the nodes serve at the levels %s", levels)
+        wait_level(c)
+        c.wait_same_state()
+        for node in c.nodes:
+            expect_recorded_digests(node, version, c.dir)
+            if how == "killed":
+                expect_acknowledged(node, c.dir)
+        continue_work(c.followers()[0], version)
+        c.wait_same_state()
+        expect(all(node.info()["healings"] == "0" for node in c.nodes), "a state has differed")
+
+
+for release in LEVELS:
+    for end in ("stopped", "killed"):
+        globals()["test_a_%s_cluster_of_%s" % (end, release.replace(".", "_"))] = partial(start_cluster, release, end)
+
+
+def expect_inherited_policy(c):
+    info = c.start().nodes[0].info()
+    found = {name: info["policy_" + name] for name in POLICY}
+    expect(found == {name: "%s,inherited" % value for name, value in POLICY.items()}, "the policy is %s", found)
+
+
+def test_an_inherited_policy_still_applies():
+    for version in releases_from(6):
+        with recorded_cluster(version, "policy", 1) as c:
+            expect_inherited_policy(c)
+
+
+def test_a_recovery_inherits_the_policy_of_a_release():
+    for version in releases_from(6):
+        with recorded_cluster(version, "policy", 1) as c:
+            c.nodes[0].dir = c.dir + "/recovered"
+            holdfast(c, "recover", "apply", "own", "--into", "recovered", "--members", c.members())
+            expect_inherited_policy(c)
+
+
+def test_the_names_in_the_manual_of_the_last_release_still_exist():
+    names = set((DIRECTORY / LAST / "names.txt").read_text("utf-8").splitlines())
+    expect(len(names) > 500, "only %d names are listed", len(names))
+    check_names(names, public_names(LEVELS[LAST]), read_excuses().names)

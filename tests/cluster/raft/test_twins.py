@@ -3,11 +3,12 @@ import os
 import shutil
 import signal
 import subprocess
+from pathlib import Path
 
 from cli import answer, begin, holdfast
 from cluster import BUILD, TOP, Cluster, Node, expect, free_ports, wait_for
 from levels import NEWEST_LEVEL
-from releases import on_release
+from recordings import recorded_cluster
 from replies import error_of
 
 EXIT_DATA_DIR = 2
@@ -113,26 +114,18 @@ def test_a_twin_that_dials_a_new_node_does_not_disturb_its_bootstrap():
             twin.kill()
 
 
-def test_twins_without_an_identity_do_not_evict_each_other():
-    with Cluster(feature_level_max=2) as c:
-        make_twins(c)
-        expect(c.nodes[0].info()["cluster_identity"] == "", "an identity at level 2")
+def test_a_twin_without_an_identity_evicts_nobody_from_a_recording():
+    """The twin has not run since 0.2, whose clusters have no identity."""
+    with recorded_cluster("0.2", "twins") as c:
+        identity_of(c.start())
         intrude(c, c.nodes[2])
+        expect(c.nodes[2].info()["cluster_identity"] == "", "the twin has an identity")
         wait_for(lambda: c.nodes[0].call("SET", "owner", "second") == "OK", 10, "a write")
-        expect("may belong to different clusters" in c.nodes[0].log_text(), "the log does not suggest a twin")
         expect_both_clusters_intact(c)
 
 
-def test_nodes_that_0_2_turned_away_start_again_slow():
-    with on_release("0.2", Cluster()) as c:
-        make_twins(c)
-        twin = c.nodes[2]
-        twin.kill()
-        twin.start(data_dir=twin.dir + ".first")
-        wait_for(lambda: not all(n.alive() for n in c.nodes), 10, "a node of 0.2 to exit")
-        for n in c.nodes:
-            n.kill(signal.SIGTERM)
-            n.prefix = []
+def test_nodes_that_0_2_turned_away_start_again_from_a_recording():
+    with recorded_cluster("0.2", "twins") as c:
         marks = [n.dir + suffix + "/turned-away" for n in c.nodes for suffix in ("", ".first")]
         expect(any(map(os.path.exists, marks)), "0.2 has marked no directory")
         c.start()
@@ -193,17 +186,13 @@ def test_the_state_file_of_a_twin_is_rejected():
         expect(node.wait_exit() == EXIT_DATA_DIR and "belongs to another cluster" in node.log_text(), "%s", node.log_text()[-300:])
 
 
-def check_backups_survive(c):
-    """The cluster that replaces the lost one has more log entries, a later term and a higher revision, but no keys."""
+def check_backups_survive(c, clock_ms):
+    """The node has one key, a dump.db and the backup only.db, from before `clock_ms`. The cluster that replaces it has more
+    log entries, a later term and a higher revision, but no keys."""
     node = c.nodes[0]
     folder = os.path.join(c.dir, "backups")
     os.mkdir(folder)
-    node.call("SET", "precious", "v")
-    holdfast(c, "backup", "only.db")
     shutil.copy(os.path.join(c.dir, "only.db"), folder + "/holdfast-20260101-000000.db")
-    node.call("SAVE")
-    clock_ms = int(node.info()["clock_ms"])
-    node.prefix = []
     bootstrap_twin(c)
     shutil.copy(node.dir + ".first/dump.db", node.dir)
     wait_for(lambda: node.call("SET", "k", "v") and node.call("DEL", "k") and int(node.info()["applied_index"]) > 20
@@ -228,7 +217,10 @@ def test_a_replacement_keeps_the_lost_clusters_backups():
     with Cluster(1) as c:
         node = c.nodes[0]
         lost = identity_of(c)
-        check_backups_survive(c)
+        node.call("SET", "precious", "v")
+        holdfast(c, "backup", "only.db")
+        node.call("SAVE")
+        check_backups_survive(c, int(node.info()["clock_ms"]))
         expect_plan_refused(c, "only.db", node.dir)
         os.remove(node.dir + "/state.db")
         expect_plan_refused(c, node.dir, "only.db")
@@ -238,10 +230,10 @@ def test_a_replacement_keeps_the_lost_clusters_backups():
         expect(identity_of(c) != lost and node.call("GET", "precious") == b"v", "a recovered cluster is a new one")
 
 
-def test_a_replacement_keeps_backups_made_by_0_2_slow():
-    with on_release("0.2", Cluster(1)) as c:
+def test_a_replacement_keeps_backups_made_by_0_2_from_a_recording():
+    with recorded_cluster("0.2", "with-backups", 1) as c:
         node = c.nodes[0]
-        check_backups_survive(c)
+        check_backups_survive(c, int(Path(c.dir, "clock_ms").read_text("ascii")))
         expect_plan_refused(c, "only.db", node.dir)
         node.start(data_dir=node.dir + ".first")  # After its upgrade, the first cluster still owns that backup.
         identity_of(c)
@@ -249,9 +241,8 @@ def test_a_replacement_keeps_backups_made_by_0_2_slow():
         holdfast(c, "recover", "plan", "only.db", node.dir + ".first", says="Best:")
 
 
-def test_a_replacement_without_an_identity_keeps_the_backups():
-    with Cluster(1, feature_level_max=2) as c:
-        check_backups_survive(c)
+def test_recover_tells_twins_without_an_identity_apart_from_a_recording():
+    with recorded_cluster("0.2", "twins") as c:
         expect_plan_refused(c, c.nodes[0].dir + ".first", c.nodes[0].dir)
 
 

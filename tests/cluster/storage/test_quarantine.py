@@ -1,60 +1,39 @@
 """A quarantined state file that is intact is used again, unless it differed from the majority's state."""
-import glob
 import json
 import os
 import shutil
 
 from cli import tool
-from cluster import Cluster, expect, wait_for
+from cluster import Cluster, expect
 from faults.disks import DiskCluster
-from releases import release_prefix
-from state_file import ROWS, SETTINGS, expect_all, fill, healed, state_of, stop
+from recordings import recorded_cluster
+from state_file import ROWS, SETTINGS, expect_all, fill, healed, quarantine_every_state, quarantined, state_of, stop
 
 EXIT_DATA_DIR, EXIT_INPUT = 2, 8
 
 
-def flip_first_byte(path):
-    with open(path, "r+b") as f:
-        first = f.read(1)[0]
-        f.seek(0)
-        f.write(bytes([first ^ 1]))
-
-
-def quarantined(node):
-    return [p for p in glob.glob(state_of(node) + ".damaged-*") if not p.endswith(("-wal", "-shm"))]
-
-
-def test_a_cluster_that_quarantined_every_state_comes_back(prefix=()):
-    """Each node read a wrong byte once, so no node has a state."""
-    c = Cluster(**SETTINGS)
+def expect_comeback(c):
+    code, out, err = tool(c, "-o", "json", "recover", "apply", c.nodes[0].dir, "--into", os.path.join(c.dir, "new"))
+    expect(code == 0 and json.loads(out)["made"]["keys"] == ROWS, "recover does not use the file: %s %s", out, err)
+    c.start()
     for n in c.nodes:
-        n.prefix = list(prefix)
-    with c:
+        healed(n)
+        expect_all(c, n)
+        expect(not quarantined(n), "%s left %s", n, quarantined(n))
+    out = tool(c, "status")[1]
+    expect(out.count("and is using it again") == len(c.nodes) and "resynced" not in out, "the reuse is not reported: %s", out)
+
+
+def test_a_cluster_that_quarantined_every_state_comes_back():
+    with Cluster(**SETTINGS) as c:
         fill(c)
-        for n in c.nodes:
-            stop(n)
-        for n in c.nodes:
-            flip_first_byte(state_of(n))
-            n.start()
-            wait_for(lambda n=n: n.info()["healing"] == "1", 10, "%s to quarantine its state" % n)
-            n.kill()
-            flip_first_byte(quarantined(n)[0])
-        code, out, err = tool(c, "-o", "json", "recover", "apply", c.nodes[0].dir, "--into", os.path.join(c.dir, "new"))
-        expect(code == 0 and json.loads(out)["made"]["keys"] == ROWS, "recover does not use the file: %s %s", out, err)
-        for n in c.nodes:
-            n.prefix = []
-            n.start()
-        c.wait_ready()
-        for n in c.nodes:
-            healed(n)
-            expect_all(c, n)
-            expect(not quarantined(n), "%s left %s", n, quarantined(n))
-        out = tool(c, "status")[1]
-        expect(out.count("and is using it again") == len(c.nodes) and "resynced" not in out, "the reuse is not reported: %s", out)
+        quarantine_every_state(c)
+        expect_comeback(c)
 
 
-def test_a_cluster_that_0_2_quarantined_comes_back_slow():
-    test_a_cluster_that_quarantined_every_state_comes_back(release_prefix("0.2"))
+def test_a_cluster_that_0_2_quarantined_comes_back_from_a_recording():
+    with recorded_cluster("0.2", "quarantined", **SETTINGS) as c:
+        expect_comeback(c)
 
 
 def test_diverged_file_of_0_2_is_not_used():

@@ -1,4 +1,4 @@
-"""The state file as operators and version 0.2 see it: its age, its use as a backup, and merges that 0.2 left unfinished."""
+"""The state file as operators see it: its age and its use as a backup. Also the merges that 0.2 left unfinished."""
 import contextlib
 import itertools
 import os
@@ -7,13 +7,11 @@ import sqlite3
 
 from cli import holdfast
 from cluster import Cluster, expect, wait_for
-from faults.disks import DiskCluster
-from releases import release_prefix
-from state_file import scrubbed, size_of, state_of, stop
+from recordings import unpack
+from released import alone
+from state_file import LARGE_ROWS, scrubbed, size_of, state_of, stop, write_large_rows
 
 EXIT_INPUT = 8
-ROWS = 400
-VALUE_BYTES = 4000  # All rows together exceed checkpoint_bytes, so 0.2 writes state.db-index.
 
 
 def keys_in_file(node):
@@ -75,46 +73,33 @@ def test_copy_that_is_no_backup_gets_a_warning():
 
 def expect_rows(c, node, tag):
     c.wait_ready()
-    values = node.call("MGET", *range(ROWS), timeout=30)
+    values = node.call("MGET", *range(LARGE_ROWS), timeout=30)
     expect(all(v is not None and v.startswith(tag) for v in values), "rows are missing or old")
     expect(scrubbed(node)["state"] == b"sound" and node.info()["healings"] == "0", "the state file is not intact")
 
 
-def write_rows(node, tag):
-    with node.wire(60) as w:
-        w.call("MSET", *itertools.chain.from_iterable((i, tag.ljust(VALUE_BYTES)) for i in range(ROWS)))
-
-
-def interrupt_0_2(slow_file, delay_ms, has_reached_stage):
-    """Kills 0.2 at one stage of a merge, opens the directory with this version, and rolls back to 0.2."""
-    c = DiskCluster(1, feature_level_max=2, flush_interval_ms=None, segment_bytes="16m")
+def finish_merge_of_0_2(recording):
+    """Version 0.2 was killed at one stage of a merge."""
+    c = alone()
     node = c.nodes[0]
-    node.prefix = release_prefix("0.2")
+    unpack("0.2", recording, node.dir)
     with c:
-        c.disk(node).slow(delay_ms, "write", slow_file)
-        write_rows(node, b"first")
-        wait_for(lambda: has_reached_stage(node), 30, "the stage of the merge")
-        node.kill()
-        c.disk(node).heal()
-        node.prefix = []
-        node.start()
         expect_rows(c, node, b"first")
-        expect(size_of(node, "state.db-index") == 0, "0.2 would find a stale state.db-index")
-        write_rows(node, b"second")
+        expect(size_of(node, "state.db-index") == 0, "a stale state.db-index remains")
+        write_large_rows(node, b"second")
         node.kill()
-        node.prefix = release_prefix("0.2")
         node.start()
         expect_rows(c, node, b"second")
 
 
-def test_uncommitted_merge_of_0_2_slow():
-    interrupt_0_2("state.db-wal", 10, lambda node: size_of(node, "state.db-wal") > 200000)
+def test_uncommitted_merge_of_0_2_from_a_recording():
+    finish_merge_of_0_2("merge-uncommitted")
 
 
-def test_committed_merge_of_0_2_slow():
-    interrupt_0_2("state.db$", 50, lambda node: size_of(node, "state.db-index") > 0)
+def test_committed_merge_of_0_2_from_a_recording():
+    finish_merge_of_0_2("merge-committed")
 
 
-def test_unfinished_checkpoint_of_0_2_slow():
+def test_unfinished_checkpoint_of_0_2_from_a_recording():
     """The WAL is committed, state.db-index exists, and some pages have been copied."""
-    interrupt_0_2("state.db$", 10, lambda node: size_of(node, "state.db-index") > 0 and size_of(node, "state.db") > 200000)
+    finish_merge_of_0_2("merge-half-copied")
