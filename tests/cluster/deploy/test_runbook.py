@@ -375,15 +375,15 @@ def mixed(site):
     new_addresses(site)
 
 
-def go_back(kind, version, times=1):
+def go_back(kind, times=1):
     class Old(kind):
-        first_version = release_build(version) + "/holdfastd"
+        first_version = release_build(LAST) + "/holdfastd"
 
     with Old() as site:
         for _ in range(times):
             bad_upgrade(site)
         nodes = json.loads(site.holdfast("-o json status"))["nodes"]
-        expect({n["version"] for n in nodes} == {version + ".0"}, "the nodes did not go back: %s", nodes)
+        expect({n["version"] for n in nodes} == {LAST + ".0"}, "the nodes did not go back: %s", nodes)
         site.machines[1].run("mv /srv/before-upgrade.db /srv/backup.db")
         site.lose(*NUMBERS)
         site.follow("All nodes are lost")
@@ -418,8 +418,7 @@ test_setup_lost_nodes = partial(play, Setup, operating_pages, most_nodes)
 test_setup_failed_entry_slow = partial(play, Setup, failed_entry)
 test_secured_failed_entry_slow = partial(play, Secured, failed_entry)
 test_setup_corrupt_files_slow = partial(play, Setup, corrupt_files)
-test_plain_upgrade = partial(go_back, Plain, LAST)
-test_plain_upgrade_from_0_1_slow = partial(go_back, Plain, "0.1")
+test_plain_upgrade = partial(go_back, Plain)
 test_plain_twice_slow = partial(everything_twice, Plain)
 test_secured_twice_slow = partial(everything_twice, Secured)
 test_setup_twice_slow = partial(everything_twice, Setup)
@@ -427,7 +426,7 @@ test_plain_mixed_slow = partial(everything_mixed, Plain)
 test_secured_mixed_slow = partial(everything_mixed, Secured)
 test_wildcard_mixed_slow = partial(everything_mixed, Wildcard)
 test_setup_mixed_slow = partial(everything_mixed, Setup)
-test_secured_upgrade_slow = partial(go_back, Secured, "0.2", times=2)
+test_secured_upgrade_slow = partial(go_back, Secured, times=2)
 
 
 def test_other_operating_pages_on_a_secured_cluster_slow():
@@ -456,25 +455,3 @@ def test_other_operating_pages_on_a_secured_cluster_slow():
         site.variables = before  # Nobody can log in.
         site.lose(2, 3)
         site.follow("Most nodes are lost", words={"--into": "--forget-users --into"})
-
-
-def test_the_recipes_of_version_0_2_slow():
-    join = """printf 'HOLDFAST_%%s\\n' JOIN=n1:7401 JOIN_TOKEN=$(holdfast --nodes n1:7401 --timeout 1m member token) %s \\
-        >/etc/holdfast/holdfast.env; systemctl start holdfast; echo %s >/etc/holdfast/holdfast.env"""
-    with Plain() as site:
-        site.lose(3)
-        site.machines[3].run(join % ("NODE_ID=0 PEER_LISTEN=n3:7501 REPLACE=3", OWN_VARIABLE))
-        site.check()
-        site.reload()
-        site.machines[3].run("sed -i s/3=n3/4=n3/ " + CONF)  # The operator corrects members, but not node_id.
-        site.restart()
-        site.reload()
-        site.machines[3].run("sed -i s/4=n3/3=n3/ " + CONF)
-        site.lose(2, 3)
-        site.machines[1].run("""systemctl stop holdfast; mkdir {0}.old && mv {0}/* {0}.old/
-            holdfast recover apply {0}.old --into {0} --members 1=n1:7501,2=n2:7501,3=n3:7501
-            systemctl start holdfast""".format(DATA))
-        for i in (2, 3):
-            site.machines[i].run(join % ("", OWN_VARIABLE))
-        site.check()
-        expect(site.ids() == {1: 1, 2: 2, 3: 3}, "the members are %s", site.ids())

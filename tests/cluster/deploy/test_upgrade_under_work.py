@@ -1,5 +1,5 @@
-"""A cluster of a release is upgraded one node at a time, while locks, waiters, jobs, suspended runs and scripts are
-in flight. The workers are those of the release, and they are never restarted."""
+"""A cluster of the last release is upgraded one node at a time, while locks, waiters, jobs, suspended runs and scripts
+are in flight. The workers are those of the release, and they are never restarted."""
 import contextlib
 import signal
 import subprocess
@@ -13,7 +13,7 @@ from faults.far_nodes import FarCluster
 from levels import wait_level
 from load import Load, counter
 from members import lead
-from releases import LEVELS, on_release, release_build, release_prefix
+from releases import LAST, LEVELS, on_release, release_build, release_prefix
 from replies import fields
 
 N_HELD = 10  # Runs that are suspended from before the upgrade until after it.
@@ -49,7 +49,7 @@ end
 print(n)
 """
 
-# From version 0.4: defined workflows with the same steps, in both clients.
+# Defined workflows with the same steps, in both clients.
 DEFINED = ("in-lua", "in-python")
 
 LUA_WORKER = """
@@ -111,7 +111,7 @@ with client.lock(name, wait=600) as lock:
     print(lock.token)
 """
 
-# From version 0.5, this waits without a connection.
+# This waits without a connection.
 HOLDER["thread"] = """
 import concurrent.futures
 concurrent.futures.ThreadPoolExecutor().submit(exec, %r, globals()).result()
@@ -175,8 +175,8 @@ def killed_at_exit(stack, process):
     return process
 
 
-def start_program(c, stack, version, language, program, **variables):
-    build = release_build(version)
+def start_program(c, stack, language, program, **variables):
+    build = release_build(LAST)
     if language == "lua":
         return killed_at_exit(stack, lua_programs.start(c, program, build=build, **variables))
     if language == "shell":
@@ -189,9 +189,9 @@ def start_program(c, stack, version, language, program, **variables):
     return killed_at_exit(stack, python_programs.start(c, program, PYTHONPATH=package, **variables))
 
 
-def start_workers(start, level):
+def start_workers(start):
     workers = [start("lua", WORKER) for _ in range(3)] + [start("lua", JOB_WORKER) for _ in range(2)]
-    return workers + ([start("lua", LUA_WORKER), start("python", PYTHON_WORKER)] if level >= 4 else [])
+    return workers + [start("lua", LUA_WORKER), start("python", PYTHON_WORKER)]
 
 
 def tokens_of(c, name):
@@ -224,14 +224,14 @@ def pass_locks_on(c, locks, tokens_before):
         expect(tokens == sorted(set(tokens)), "the lock %s was not granted in arrival order: %s", name, tokens)
 
 
-def start_held_runs(c, defined):
+def start_held_runs(c):
     """Returns the names of the runs."""
     ids = ["held%d" % i for i in range(N_HELD)]
     for held in ids:
         call(c, "QUEUE", "PUT", "deploys", "held", "ID", held, "ATTEMPTS", 100)
-        for workflow in defined:
+        for workflow in DEFINED:
             call(c, "WORKFLOW", "CREATE", workflow, "ID", held, "INPUT", "held", "TYPE", "str")
-    names = ["%s:%s" % (workflow, held) for workflow in ("deploy", *defined) for held in ids]
+    names = ["%s:%s" % (workflow, held) for workflow in ("deploy", *DEFINED) for held in ids]
     wait_for(lambda: number(c, "built") == len(names), 60, "the runs to start")
     return names
 
@@ -246,29 +246,28 @@ def restart_all(c, load, prefix, leader_first, **settings):
         c.wait_ready()
 
 
-def upgrade(version, leader_first, rolls_back_first=False, round_trip_ms=0):
+def upgrade(leader_first, rolls_back_first=False, round_trip_ms=0):
     """With a round trip between the nodes, the locks also outlast a rolling restart at the new level."""
-    level = LEVELS[version]
-    defined, languages = (DEFINED, ("lua", "python")) if level >= 4 else ((), ("lua",))
-    holders = (*languages, "thread", "shell") if round_trip_ms else languages
+    holders = ("lua", "python", "thread", "shell") if round_trip_ms else ("lua", "python")
     cluster = FarCluster(round_trip_ms) if round_trip_ms else Cluster()
-    with on_release(version, cluster) as c, contextlib.ExitStack() as stack:
-        wait_level(c, level)
-        start = partial(start_program, c, stack, version)
-        workers = start_workers(start, level)
+    with on_release(LAST, cluster) as c, contextlib.ExitStack() as stack:
+        wait_level(c, LEVELS[LAST])
+        start = partial(start_program, c, stack)
+        workers = start_workers(start)
         locks = start_held_locks(c, start, holders)
         tokens = {name: tokens_of(c, name) for name in locks}
-        contenders = [start(language, CONTENDER[language]) for language in ("lua", *languages)]
-        held = start_held_runs(c, defined)
-        producer = start("lua", PRODUCER, DEFINED=" ".join(defined))
+        contenders = [start(language, CONTENDER[language]) for language in ("lua", "lua", "python")]
+        held = start_held_runs(c)
+        producer = start("lua", PRODUCER, DEFINED=" ".join(DEFINED))
         job_producer = start("lua", JOB_PRODUCER)
         load, sha = Load(c.nodes), call(c, "SCRIPT", "LOAD", SCRIPT)
         for client in load.workers:
             client.command = ("EVALSHA", sha, 0)
         with load:
             if rolls_back_first:
-                restart_all(c, load, [], not leader_first, feature_level_max=level)
-                restart_all(c, load, release_prefix(version), leader_first, feature_level_max=None)
+                restart_all(c, load, [], not leader_first, feature_level_max=1)  # As the release's manual shows.
+                wait_for_work(c, load)
+                restart_all(c, load, release_prefix(LAST), leader_first)
             restart_all(c, load, [], leader_first)
             wait_level(c)
             if round_trip_ms:
@@ -296,13 +295,7 @@ def upgrade(version, leader_first, rolls_back_first=False, round_trip_ms=0):
         return "%d jobs, %d runs, %d scripts acknowledged, %d unknown" % (n_jobs, n_runs, *load.check(counter(c)))
 
 
-test_followers_first_from_0_3_slow = partial(upgrade, "0.3", leader_first=False)
-test_leader_first_from_0_3_slow = partial(upgrade, "0.3", leader_first=True)
-test_from_0_4_and_back_and_again_slow = partial(upgrade, "0.4", leader_first=True, rolls_back_first=True)
-test_leader_first_from_0_5 = partial(upgrade, "0.5", leader_first=True)
-test_from_0_5_and_back_and_again_slow = partial(upgrade, "0.5", leader_first=True, rolls_back_first=True)
-
-# Lua and the CLI of 0.5 give each renewal 1 s, including a new connection. At 200 ms, that leaves a busy machine no
-# margin, and their locks are sometimes lost.
-test_leader_first_from_0_5_at_100_ms_slow = partial(upgrade, "0.5", leader_first=True, round_trip_ms=100)
-test_followers_first_from_0_5_at_100_ms_slow = partial(upgrade, "0.5", leader_first=False, round_trip_ms=100)
+test_leader_first = partial(upgrade, leader_first=True)
+test_and_back_and_again_slow = partial(upgrade, leader_first=True, rolls_back_first=True)
+test_leader_first_at_200_ms_slow = partial(upgrade, leader_first=True, round_trip_ms=200)
+test_followers_first_at_200_ms_slow = partial(upgrade, leader_first=False, round_trip_ms=200)

@@ -2,7 +2,7 @@
 
 Each node has its own network namespace. The test itself reaches the nodes without delay or TLS. Needs root.
 
-HOLDFAST_CLIENT selects the clients: a release such as 0.5, or a build directory (default: HOLDFAST_BUILD)."""
+HOLDFAST_CLIENT selects the clients: the last release, such as 0.6, or a build directory (default: HOLDFAST_BUILD)."""
 import contextlib
 import os
 import re
@@ -20,14 +20,14 @@ from levels import wait_level
 from logins import PASSWORD
 from lua_programs import prepare_process
 from lua_runtimes import Runtime
-from releases import LEVELS, release_build
+from releases import LAST, release_build
 
 Process = subprocess.Popen[str]
 
 
 def client_build() -> str:
     name = os.environ.get("HOLDFAST_CLIENT", BUILD)
-    return release_build(name) if name in LEVELS else os.path.abspath(name)
+    return release_build(name) if name == LAST else os.path.abspath(name)
 
 
 def python_package() -> str:
