@@ -9,7 +9,9 @@ dpkg-deb -x /old/holdfast_*.deb /old/files
 install /old/files/usr/bin/* /usr/local/bin/
 install -D -m 644 /old/files/etc/holdfast/holdfast.conf /etc/holdfast/holdfast.conf
 echo 'segment_bytes = 1m' >>/etc/holdfast/holdfast.conf
-cp /old/holdfast.service /etc/systemd/system/
+printf '%s\n' '[Service]' 'DynamicUser=yes' 'StateDirectory=holdfast' 'StateDirectoryMode=0700' \
+    'ExecStart=/usr/local/bin/holdfastd --config /etc/holdfast/holdfast.conf --data-dir ${STATE_DIRECTORY}' \
+    '[Install]' 'WantedBy=multi-user.target' >/etc/systemd/system/holdfast.service
 systemctl enable --now holdfast
 eventually ask set k kept
 steps=$(sed -n '/^## Switch from a manual installation/,/^## /p' /installing.md | sed -n '/^```sh/,/^```$/{/^```/!p}')

@@ -19,7 +19,6 @@ done
 [ "$(count)" = 1 ]
 
 old_diversions=$(dpkg-divert --list holdfast | sort)
-! says '^holdfast 0\.1\.' holdfast --version || old_diversions='' # They come from today's scripts; see released.sh.
 echo 'max_clients = 77' >>/etc/holdfast/holdfast.conf
 dpkg --force-confold -i /new/{,lua-}holdfast_*.deb
 grep 'max_clients = 77' /etc/holdfast/holdfast.conf
@@ -40,7 +39,7 @@ for lua in "${LUAS[@]}"; do
 done
 for n in 1 2 3; do stop $n; done
 
-# After a downgrade, the diversions are those of the old version. Versions before 0.4 have none.
+# After a downgrade, the diversions are those of the old version.
 dpkg --force-confold -i /old/holdfast_*.deb
 holdfast --version
 [ "$(dpkg-divert --list holdfast | sort)" = "$old_diversions" ]
@@ -49,6 +48,6 @@ dpkg --force-confold -i /new/holdfast_*.deb
 dpkg --remove holdfast lua-holdfast
 [ ! -e /usr/bin/holdfastd ]
 [ -e /etc/holdfast/holdfast.conf ]
-dpkg --purge holdfast holdfast-client lua-holdfast # From 0.4, the old packages include the client.
+dpkg --purge holdfast holdfast-client lua-holdfast
 fails says . find /etc /usr -name '*holdfast*' -o -path '*/lua/5.?/state*'
 [ -s /var/lib/holdfast-1/state.db ]

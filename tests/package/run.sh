@@ -2,32 +2,32 @@
 # run.sh DEBIAN [PART...] - try what deploy/package has made for Debian 12 or 13, in clean trees of it. Needs root. The parts:
 #
 #   symbols   the C modules export only their entry point
-#   life      the version before is installed, upgraded under a cluster of three, removed and purged
+#   life      the last release is installed, upgraded under a cluster of three, removed and purged
 #   setup     three network namespaces follow docs/operating/setup.md with the installed packages
 #   systemd   the tree boots in an emulated amd64 machine without a network, and runs the units
 #   image     the Dockerfile's stages, from source and from the package (Debian 13)
-#
-# RELEASED is the commit of the version before. The part systemd needs that of 0.1.
 set -euo pipefail
 umask 022
 # shellcheck source=tests/package/machine.sh
 . "$(dirname "${BASH_SOURCE[0]}")/machine.sh"
+# shellcheck source=tests/harness/last_release.sh
+. "$top/tests/harness/last_release.sh"
 debian=$1
 builder=$work/builder-$debian
-released=$builder/released-$RELEASED
+released=/released-$last_release_commit # In the builder's tree.
 tree=$work/trial-$debian
 
 package_released() {
-    [ ! -d "$released/out" ] || return 0
-    mkdir -p "$released/source"
-    git -C "$top" archive "$RELEASED" | tar -x -C "$released/source"
-    in_tree "$builder" /src/tests/package/released.sh "/released-$RELEASED"
+    [ ! -d "$builder$released/out" ] || return 0
+    mkdir -p "$builder$released/source"
+    git -C "$top" archive "$last_release_commit" | tar -x -C "$builder$released/source"
+    in_tree "$builder" "$released/source/deploy/debian/build" "$released/build" "$released/out"
 }
 
 fresh_tree() {
     package_released
     copy_clean_tree "$debian" "$tree"
-    cp -r "$released/out" "$tree/old"
+    cp -r "$builder$released/out" "$tree/old"
     cp -r "$work/debian$debian" "$tree/new"
     in_tree "$tree" /src/tests/package/install.sh "$mirror"
 }
@@ -52,7 +52,6 @@ setup() {
 
 systemd() {
     fresh_tree
-    cp "$released/source/deploy/holdfast.service" "$tree/old/"
     in_tree "$tree" sh -ec 'dpkg --purge holdfast; userdel holdfast; apt-get clean; rm -r /var/lib/apt/lists'
     boot "$builder" "$tree" "$top/tests/package/booted.sh"
 }

@@ -5,8 +5,8 @@ ip link set lo up
 archive='/my tools/holdfast'
 as_user() { setpriv --reuid 1000 --regid 1000 --clear-groups env HOME=/tmp PATH=/links:/usr/bin "$@"; }
 
-echo '--- The archive has the manual, the wheel, and a license for each library'
-diff <(cd /src/docs && find . | sort) <(cd "$archive/share/doc/holdfast" && find . | sort)
+echo '--- The archive has the manual, the changelog, the wheel, and a license for each library'
+diff <(cd /src/docs && { find . && echo ./CHANGELOG.md; } | sort) <(cd "$archive/share/doc/holdfast" && find . | sort)
 pip install --no-index --no-deps --target /tmp/python "$archive"/python/holdfast-*.whl
 [ "holdfast $(PYTHONPATH=/tmp/python python3 -c 'import holdfast; print(holdfast.__version__)')" = "$(/links/holdfast --version)" ]
 packages=$(sed -n 's/^\(lib[^=]*\)=.* [^ ]*=.*/\1/p' "$archive/licenses/packages.txt")
