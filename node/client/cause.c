@@ -6,8 +6,8 @@
 
 #include <string.h>
 
-/* These errors have no code of their own, so their phrases must stay on the wire. Nodes since 0.2 reject plaintext with
- * the generic NOAUTH, and the 0.2 CLI looks for the same phrase. The other two texts are also Redis's. */
+/* These errors have no code of their own, so their phrases must stay on the wire. A node rejects plaintext with
+ * the generic NOAUTH. The other two texts are also Redis's. */
 #define PHRASE_TLS_REQUIRED "TLS only"
 #define PREFIX_NO_PASSWORD_SET "ERR AUTH"
 #define PREFIX_UNKNOWN_COMMAND "ERR unknown command"

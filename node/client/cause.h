@@ -21,7 +21,7 @@ enum cause {
     CAUSE_WRONG_PASSWORD,  /* WRONGPASS. */
     CAUSE_NO_PASSWORD_SET, /* A password was sent to a node that has none. */
     CAUSE_LOADING,         /* LOADING. */
-    CAUSE_UNKNOWN_COMMAND, /* The server is an older node, or is not a Holdfast node. */
+    CAUSE_UNKNOWN_COMMAND, /* The server is not a Holdfast node, or the command does not exist. */
     CAUSE_WRONG_SERVER,    /* The server does not speak RESP, or belongs to another cluster. */
     CAUSE_MAX_CLIENTS,     /* The node has max_clients connections. */
 };

@@ -6,64 +6,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#define CLUSTER_ID_LEN 32
-#define INFO_LINE_MAX 700
-
 static bool is_text(const struct resp_value *v)
 {
     return v->type == RESP_BULK || v->type == RESP_VERBATIM;
-}
-
-/* ---- Older nodes ---- */
-
-bool discovery_needs_next_method(enum discovery_method method, const struct resp_value *reply)
-{
-    return method != DISCOVERY_BY_LIST && (leader_conn_reply_is(reply, "NOPERM") ||
-                                           (method == DISCOVERY_BY_DISCOVER && leader_conn_reply_is(reply, "ERR")));
-}
-
-static const struct resp_value *map_field(const struct resp_value *map, const char *name)
-{
-    static const struct resp_value none = {.type = RESP_INT};
-    const struct resp_value *v = resp_value_field(map, name);
-    return v != NULL ? v : &none;
-}
-
-static void put_listed_member(struct buf *text, const struct resp_value *map)
-{
-    const struct resp_value *peer = map_field(map, "peer_address"), *client = map_field(map, "client_address");
-    long long id = map_field(map, "id")->n;
-    char line[INFO_LINE_MAX];
-    if (!is_text(peer) || !is_text(client))
-        return;
-    snprintf(line, sizeof line, "member_%lld:address=%.300s,client=%.300s,linked=%d\r\n", id, peer->bytes,
-             client->bytes, map_field(map, "linked")->n != 0);
-    buf_append(text, line, strlen(line));
-    snprintf(line, sizeof line, "leader_id:%lld\r\n", id);
-    if (map_field(map, "leader")->n != 0)
-        buf_append(text, line, strlen(line));
-}
-
-void discovery_convert_list(struct resp_value **list, const char *sentinel_id)
-{
-    struct buf text = {0}, wire = {0};
-    struct resp_scan scan = {0};
-    struct resp_value *info;
-    char line[INFO_LINE_MAX];
-    if ((*list)->type != RESP_ARRAY || sentinel_id[0] == '\0')
-        return;
-    snprintf(line, sizeof line, "cluster_id:%.*s\r\n", CLUSTER_ID_LEN, sentinel_id);
-    buf_append(&text, line, strlen(line));
-    for (int64_t i = 0; i < (*list)->n; i++)
-        put_listed_member(&text, &(*list)->parts[i]);
-    resp_bulk(&wire, text.text, text.len);
-    if (!text.failed && !wire.failed && resp_value_scan(&scan, wire.text, wire.len) == RESP_VALUE_DONE &&
-        resp_value_build(&scan, wire.text, &info) == RESP_VALUE_DONE) {
-        resp_value_free(*list);
-        *list = info;
-    }
-    buf_release(&text);
-    buf_release(&wire);
 }
 
 /* ---- The cluster and the leader ---- */

@@ -130,17 +130,17 @@ static bool take_message(struct lock_watcher *w, struct resp_value *v)
     return true;
 }
 
-/* Is this an error that another node, or another login, may not give? An older node does not know LOCK WATCH. */
+/* Is this an error that another node, or another login, may not give? */
 static bool needs_new_connection(const struct resp_value *reply)
 {
-    return leader_conn_reply_is(reply, "ERR unknown") || leader_conn_reply_is(reply, "NOAUTH") ||
+    return leader_conn_reply_is(reply, "NOAUTH") ||
            (call_judge(reply, &(struct call){0}) == ATTEMPT_LATER && !leader_conn_reply_is(reply, "OVERLOADED"));
 }
 
 /* Any other error is the result of its watch. Takes ownership of the reply. */
 static bool take_reply(struct lock_watcher *w, struct resp_value *reply)
 {
-    if (w->awaits_grace_reply) { /* An older node rejects CLIENT LOCKGRACE. */
+    if (w->awaits_grace_reply) { /* The watches work even if the node rejects CLIENT LOCKGRACE. */
         w->awaits_grace_reply = false;
         resp_value_free(reply);
         return true;

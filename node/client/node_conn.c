@@ -89,14 +89,7 @@ static void put_login(struct node_conn *c, const struct leader_conn *s, struct b
 static void put_question(struct node_conn *c, struct buf *out)
 {
     c->asked_ms = channel_now_ms();
-    if (c->method == DISCOVERY_BY_DISCOVER) {
-        put(c, out, REPLY_IDENTITY, (const char *const[]){"MEMBER", "DISCOVER", c->is_poll ? "POLL" : NULL, NULL});
-    } else if (c->method == DISCOVERY_BY_INFO) {
-        put(c, out, REPLY_IDENTITY, (const char *const[]){"INFO", "holdfast", NULL});
-    } else {
-        put(c, out, REPLY_CLUSTER_ID, (const char *const[]){"SENTINEL", "MYID", NULL});
-        put(c, out, REPLY_IDENTITY, (const char *const[]){"MEMBER", "LIST", NULL});
-    }
+    put(c, out, REPLY_IDENTITY, (const char *const[]){"MEMBER", "DISCOVER", c->is_poll ? "POLL" : NULL, NULL});
 }
 
 static void put_timeout(struct node_conn *c, const struct node_request *request, struct buf *out)
@@ -122,7 +115,7 @@ static void put_lock_grace(struct node_conn *c, const struct node_request *reque
 }
 
 /* A script can write and then return any error, such as TRYAGAIN. CLIENT CAPA asks the node to mark those errors, so
- * that they are not taken for its own (codes.h). Versions up to 0.4 ignore or reject it. */
+ * that they are not taken for its own (codes.h). */
 static void begin_request(struct node_conn *c, const struct node_request *request, struct buf *out)
 {
     if (request->has_script && !c->has_declared_capa)
@@ -198,21 +191,12 @@ static bool ends_handshake(enum reply_kind kind, const struct resp_value *reply)
 }
 
 /* Takes ownership of the reply. */
-static int note_identity(struct node_conn *c, struct leader_conn *s, struct resp_value *reply)
+static void note_identity(struct node_conn *c, struct resp_value *reply)
 {
     resp_value_free(c->identity);
     c->identity = reply;
-    if (discovery_needs_next_method(c->method, reply)) {
-        struct buf out = {0};
-        c->method++;
-        put_question(c, &out);
-        return send_with(c, s, &out, NULL);
-    }
-    if (c->method == DISCOVERY_BY_LIST)
-        discovery_convert_list(&c->identity, c->cluster);
     discovery_read_cluster(c->identity, c->cluster);
     enter(c, NODE_CONN_IDENTIFIED);
-    return 0;
 }
 
 /* Takes ownership of the reply. */
@@ -222,14 +206,14 @@ static int note_reply(struct node_conn *c, struct leader_conn *s, struct resp_va
     if (--c->expected[0].n == 0)
         memmove(c->expected, c->expected + 1, --c->n_expected * sizeof *c->expected);
     int rc = ends_handshake(kind, reply) ? fail_with_reply(c, s, reply) : 0;
-    if (rc == 0 && kind == REPLY_IDENTITY)
-        return note_identity(c, s, reply);
+    if (rc == 0 && kind == REPLY_IDENTITY) {
+        note_identity(c, reply);
+        return 0;
+    }
     if (kind == REPLY_REQUEST && buf_append(&c->replies, &reply, sizeof(struct resp_value *)))
         return 0;
     if (kind == REPLY_REQUEST)
         rc = from_channel(c, s, channel_fail(&c->channel, CHANNEL_ENOMEM, CAUSE_OTHER, "out of memory"));
-    if (kind == REPLY_CLUSTER_ID)
-        snprintf(c->cluster, sizeof c->cluster, "%s", reply->type == RESP_BULK ? reply->bytes : "");
     resp_value_free(reply);
     return rc;
 }

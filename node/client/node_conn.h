@@ -18,7 +18,7 @@ enum node_conn_state {
     NODE_CONN_READY,
 };
 
-enum reply_kind { REPLY_LOGIN, REPLY_NAME, REPLY_CLUSTER_ID, REPLY_IDENTITY, REPLY_IGNORED, REPLY_REQUEST };
+enum reply_kind { REPLY_LOGIN, REPLY_NAME, REPLY_IDENTITY, REPLY_IGNORED, REPLY_REQUEST };
 
 struct node_request {
     struct bytes bytes;
@@ -47,7 +47,6 @@ struct node_conn {
     } expected[NODE_CONN_EXPECTED_MAX]; /* The replies that the node owes, in their order. */
     size_t n_expected;
 
-    enum discovery_method method;
     int64_t asked_ms;            /* When the node was last asked for its identity. */
     struct resp_value *identity; /* From NODE_CONN_IDENTIFIED on: text in the format of INFO, or an error reply. */
     char cluster[CLUSTER_TEXT_MAX];

@@ -14,7 +14,7 @@ from certs import Authority, TlsCluster
 from cluster import HOLDFAST, Cluster, Node, die_with_parent, expect, free_ports, wait_for
 from faults.network import SplitCluster
 from members import insist, lead, wait_voters
-from releases import LEVELS, on_release
+from releases import LAST, on_release
 
 BRIDGE = dict(HOLDFAST_TRANSPORT="bridge", HOLDFAST_PROGRAM=HOLDFAST)
 LIMITED = dict(HOLDFAST_USER="limited", HOLDFAST_PASSWORD="secret")
@@ -134,19 +134,16 @@ def test_polls_yield_to_clients_and_are_not_monitored() -> None:
             lua.finish(client.process)
 
 
-def test_clients_learn_from_released_nodes_slow() -> None:
-    for version in LEVELS:
-        with on_release(version, Cluster()) as c:
-            first = c.followers()[0]
-            clients = [Client(c, HOLDFAST_NODES=first.address())]
-            if version != "0.1":
-                rules = "on >secret ~* +@all -@dangerous".split()
-                wait_for(partial(first.call, "ACL", "SETUSER", "limited", *rules), 15, "a user")
-                clients.append(Client(c, HOLDFAST_NODES=first.address(), **LIMITED))
-            first.kill()
-            for client in clients:
-                client.reads()
-                lua.finish(client.process)
+def test_clients_learn_from_nodes_of_the_last_release_slow() -> None:
+    with on_release(LAST, Cluster()) as c:
+        first = c.followers()[0]
+        rules = "on >secret ~* +@all -@dangerous".split()
+        wait_for(partial(first.call, "ACL", "SETUSER", "limited", *rules), 15, "a user")
+        clients = [Client(c, HOLDFAST_NODES=first.address(), **login) for login in ({}, LIMITED)]
+        first.kill()
+        for client in clients:
+            client.reads()
+            lua.finish(client.process)
 
 
 def test_a_client_behind_nat_ignores_advertised_addresses() -> None:

@@ -39,8 +39,8 @@ end
 class ScriptedNode(Fake):
     """Counts its connections and watches. It reports at once on the lock "free", and never on another."""
 
-    def __init__(self, is_old: bool = False) -> None:
-        self.is_old, self.n_watches, self.n_connections = is_old, 0, 0
+    def __init__(self, is_loading: bool = False) -> None:
+        self.is_loading, self.n_watches, self.n_connections = is_loading, 0, 0
         super().__init__([], 2, leader_id=0)
 
     def verify_request(self, request: Any, client_address: Any) -> bool:
@@ -52,15 +52,15 @@ class ScriptedNode(Fake):
         if args[0] != "LOCK":
             return super().answer(args)
         self.n_watches += 1
-        if self.is_old:
-            return b"-ERR unknown subcommand 'WATCH'. Try LOCK HELP.\r\n"
+        if self.is_loading:
+            return b"-LOADING the node is loading its state\r\n"
         message = encode_reply([b"lock", b"free", int(args[3]), b"held", 1])
         return message * (args[2] == "free") + b"+OK\r\n"
 
 
 @contextlib.contextmanager
-def scripted(is_old: bool = False) -> Iterator[ScriptedNode]:
-    with ScriptedNode(is_old) as fake:
+def scripted(is_loading: bool = False) -> Iterator[ScriptedNode]:
+    with ScriptedNode(is_loading) as fake:
         yield fake
         fake.shutdown()
 
@@ -75,11 +75,11 @@ def n_threads(process: "subprocess.Popen[str]") -> int:
     return len(os.listdir(f"/proc/{process.pid}/task"))
 
 
-def test_an_older_node_is_skipped(node: Cluster) -> None:
-    with scripted(is_old=True) as old, scripted() as new:
+def test_a_node_that_cannot_serve_is_skipped(node: Cluster) -> None:
+    with scripted(is_loading=True) as loading, scripted() as ready:
         output = lua.run(node, PRELUDE + 'print(outcome(watch("free", 7)))',
-                         HOLDFAST_NODES=f"{old.address()},{new.address()}")
-        expect((output, old.n_watches) == ("held\n", 1), "%r after %d watches", output, old.n_watches)
+                         HOLDFAST_NODES=f"{loading.address()},{ready.address()}")
+        expect((output, loading.n_watches) == ("held\n", 1), "%r after %d watches", output, loading.n_watches)
 
 
 def test_canceled_watches_do_not_pile_up(node: Cluster) -> None:
