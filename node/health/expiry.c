@@ -30,7 +30,7 @@ static const struct kind *kind_of(const struct report_node *node)
     for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++)
         if (strcmp(word, kinds[i].word) == 0)
             return &kinds[i];
-    return kinds; /* Version 0.2 lacks the field. */
+    return kinds;
 }
 
 static bool is_near_or_past(time_t end)

@@ -489,7 +489,6 @@ static void judge_healing(struct report *r, const struct report_node *node)
         report_advise(r, "wait until %s has resynced (holdfast status --watch), then test its disk", node->name);
 }
 
-/* Versions up to 0.4 do not restore files, and keep running without their state file. */
 static void judge_lost_file(struct report *r, const struct report_node *node)
 {
     char restored[80] = "";
@@ -642,16 +641,30 @@ static void judge_versions(struct report *r)
     }
 }
 
+/* A leader of the previous version does not know the next level, so a newer member then reports what holds it back. */
+static const struct report_node *find_level_reporter(const struct report *r)
+{
+    const struct report_node *leader = &r->nodes[r->leader], *newest = leader;
+    struct report_member seen;
+    for (const struct report_node *node = r->nodes; node < r->nodes + r->n_nodes; node++)
+        if (node->up && report_seen(leader, node->id, &seen) &&
+            report_number(node, "feature_level_known") > report_number(newest, "feature_level_known"))
+            newest = node;
+    return newest;
+}
+
 static void judge_level(struct report *r)
 {
-    const struct report_node *leader = r->leader >= 0 ? &r->nodes[r->leader] : NULL;
-    int64_t holder = leader != NULL ? report_number(leader, "feature_level_held_by") : 0;
+    if (r->leader < 0)
+        return;
+    const struct report_node *reporter = find_level_reporter(r);
+    int64_t holder = report_number(reporter, "feature_level_held_by");
     if (holder != 0)
         report_find(r, FINDING_NOTE,
                     "the feature level stays at %" PRId64 " of %" PRId64
                     " while %s runs an older version, is down, or is limited by feature_level_max",
-                    report_number(leader, "feature_level"), report_number(leader, "feature_level_known"),
-                    report_name(r, holder).text);
+                    report_number(&r->nodes[r->leader], "feature_level"),
+                    report_number(reporter, "feature_level_known"), report_name(r, holder).text);
 }
 
 static void judge_priorities(struct report *r)

@@ -1,6 +1,5 @@
-/* policies.c - compares the policy_NAME fields of the members. A node of version 0.5 or earlier has none, and is left
- * out. A difference is a note: it may be deliberate, and scripts must be able to wait for a healthy cluster while they
- * change a setting on one node after the other. */
+/* policies.c - compares the policy_NAME fields of the members. A difference is a note: it may be deliberate, and
+ * scripts must be able to wait for a healthy cluster while they change a setting on one node after the other. */
 #include "node/health/policies.h"
 #include "node/client/fields.h"
 #include <stdio.h>

@@ -1,18 +1,9 @@
-/* readiness.c - a node's own verdict comes first. The other checks cover versions that report none, and a full disk,
- * with which a node still serves clients through the leader. */
+/* readiness.c - a node's own verdict comes first. The other checks cover a node that drains or lacks a setting, which
+ * have their own findings, and a full disk, with which a node still serves clients through the leader. */
 #include "node/health/readiness.h"
 #include "node/client/fields.h"
 #include <stdio.h>
 #include <string.h>
-
-/* Versions up to 0.3 lack log_waits_for_space. */
-static bool cannot_store(const char *info)
-{
-    int64_t durable;
-    return fields_int(info, "log_waits_for_space") != 0 ||
-           (fields_int(info, "disk_reserve") == 0 && fields_number(info, "durable_index", &durable) &&
-            durable < fields_int(info, "commit_index"));
-}
 
 bool readiness_of(const char *info, char why[READINESS_WHY_MAX])
 {
@@ -29,7 +20,7 @@ bool readiness_of(const char *info, char why[READINESS_WHY_MAX])
         reason = "rejected by another node";
     else if (fields_int(info, "leader_id") == 0)
         reason = "no leader is known";
-    else if (cannot_store(info))
+    else if (fields_int(info, "log_waits_for_space") != 0)
         reason = "its disk is too full to store new log entries";
     snprintf(why, READINESS_WHY_MAX, "%s", reason != NULL ? reason : "");
     return reason == NULL;

@@ -7,6 +7,9 @@ from cluster import Cluster, expect, wait_for
 from fakes import fakes, flat_map
 from job_shell import Shell
 from job_states import end_job, start_workflow
+from levels import NEWEST_LEVEL, wait_level
+from members import lead
+from releases import LAST, on_release
 from sessions import open_session
 
 
@@ -112,3 +115,37 @@ def test_a_run_with_a_bug_needs_corrected_code(node):
     text = notes(node)
     expect("stopped because of a bug; see 'holdfast workflow show typo', and correct the code" in text, "%s", text)
     expect("needs a person" not in text, "%s", text)
+
+
+def level_note(holder) -> str:
+    return "the feature level stays at %d of %d while %s runs" % (NEWEST_LEVEL - 1, NEWEST_LEVEL, cli.name(holder))
+
+
+def wait_reported(c, status: int, *words: str) -> None:
+    def run(*command: str) -> tuple[int, str]:
+        process = cli.begin(c, *command)
+        said = process.communicate()[0]
+        return process.returncode, " ".join(said.split())
+
+    cli.wait_says(lambda: run("status"), status, *words)
+    cli.wait_says(lambda: run("check"), status, "ok states identical on %d nodes" % len(c.nodes), *words)
+
+
+def test_a_member_that_holds_the_feature_level_back_is_a_note():
+    with Cluster(feature_level_max=NEWEST_LEVEL - 1) as c:
+        wait_level(c, NEWEST_LEVEL - 1)
+        for node in c.nodes[:2]:
+            node.call("CONFIG", "SET", "feature_level_max", 0)
+        wait_reported(c, 0, level_note(c.nodes[2]))
+        c.nodes[2].call("CONFIG", "SET", "feature_level_max", 0)
+        wait_level(c)
+        expect("feature level" not in notes(c), "%s", notes(c))
+
+
+def test_a_mixed_cluster_is_reported_whichever_version_leads_slow():
+    with on_release(LAST, Cluster(), 2) as c:
+        wait_level(c, NEWEST_LEVEL - 1)
+        old = c.nodes[2]
+        for leader in (old, c.nodes[0]):
+            lead(c, leader)
+            wait_reported(c, 1, "the nodes run different versions", "runs " + LAST, level_note(old))
