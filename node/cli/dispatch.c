@@ -43,7 +43,7 @@ static void suggest_correction(const struct ctl_command *command, const struct c
     const struct ctl_verb *verb = find_verb(command, o->argv[1]);
     const char *option = find_foreign_option(command, o->n_before < 0 || command->usage == NULL ? verb : NULL, o);
     if (option != NULL)
-        suggest_option(command, verb, option);
+        suggest_option(o, command, verb, option);
     else if (command->verbs != NULL && verb == NULL && o->argc > 1 && (command->usage == NULL || o->n_before < 0))
         suggest_command(command->name, o->argv[1]);
 }
@@ -127,6 +127,9 @@ static enum ctl_exit reject_option(const struct command_line *line, char *const 
     char name[64];
     const char *word = line->unknown_option;
     const struct ctl_command *command = find_command(words[0]);
+    const struct ctl_verb *verb = command != NULL ? find_verb(command, words[1]) : NULL;
+    if (line->invalid_option != NULL && command != NULL && !ctl_accepts(command, verb, line->invalid_option))
+        suggest_option(line, command, verb, line->invalid_option); /* Such as --for, given for --force. */
     if (word == NULL)
         return CTL_USAGE;
     if (words[0] != NULL && command == NULL && resembles_command(words[0], words[1]))
@@ -136,8 +139,8 @@ static enum ctl_exit reject_option(const struct command_line *line, char *const 
     if (line->unknown_letter != 0)
         ctl_say(CTL_USAGE, "unknown option -%c; try --help", line->unknown_letter);
     else
-        ctl_say(CTL_USAGE, "unknown or ambiguous option --%s; try --help", name);
-    suggest_option(command, command != NULL ? find_verb(command, words[1]) : NULL, name);
+        ctl_say(CTL_USAGE, "unknown option --%s; try --help", name);
+    suggest_option(line, command, verb, name);
     return CTL_USAGE;
 }
 

@@ -15,4 +15,5 @@ bool resembles_command(const char *first, const char *second);
 void suggest_command(const char *first, const char *second);
 /* Prints a replacement for an option that the command does not accept, or the commands that accept the option.
  * `command` and `verb` may be NULL. `typed` has no dashes and no value. */
-void suggest_option(const struct ctl_command *command, const struct ctl_verb *verb, const char *typed);
+void suggest_option(const struct command_line *line, const struct ctl_command *command, const struct ctl_verb *verb,
+                    const char *typed);

@@ -1,4 +1,5 @@
-/* unknown_option.c - finds what to use instead of an option: a variable, a similar option, or another command. */
+/* unknown_option.c - finds what to use instead of an option: its full name, a variable, a similar option, or another
+ * command. */
 #include "node/cli/commands.h"
 #include "node/cli/suggest.h"
 #include <string.h>
@@ -42,7 +43,7 @@ static void search_table(struct closest *c, const struct option_row *table)
     for (const struct option_row *row = table; row != NULL && row->name != NULL; row++) {
         unsigned distance = word_distance(c->typed, row->name);
         if (distance == WORD_UNRELATED && c->typed[0] != '\0' && strncmp(c->typed, row->name, strlen(c->typed)) == 0)
-            distance--; /* An ambiguous abbreviation. */
+            distance--; /* A letter, which may be the initial of the option. */
         if (distance < c->distance) {
             c->distance = distance;
             c->n = 0;
@@ -98,11 +99,31 @@ static const char *find_variable(const char *typed)
     return NULL;
 }
 
-void suggest_option(const struct ctl_command *command, const struct ctl_verb *verb, const char *typed)
+/* Returns false if `typed` abbreviates no option of the command. */
+static bool print_full_names(const struct command_line *line, const struct ctl_command *command,
+                             const struct ctl_verb *verb, const char *typed)
+{
+    size_t len = strlen(typed), n = 0;
+    for (const struct option_slot *slot = line->slots; len > 0 && slot < line->slots + line->n_slots; slot++) {
+        bool is_longer = strncmp(slot->name, typed, len) == 0 && slot->name[len] != '\0';
+        if (is_longer && (command == NULL || ctl_accepts(command, verb, slot->name)))
+            fprintf(stderr, "%s--%s", n++ == 0 ? "Options cannot be abbreviated. Did you mean " : " or ", slot->name);
+    }
+    if (n > 0)
+        fputs("?\n", stderr);
+    return n > 0;
+}
+
+void suggest_option(const struct command_line *line, const struct ctl_command *command, const struct ctl_verb *verb,
+                    const char *typed)
 {
     struct closest c = {typed, WORD_UNRELATED};
-    if (find_variable(typed) != NULL) {
-        fprintf(stderr, "%s\n", find_variable(typed));
+    const char *variable = find_variable(typed);
+    bool may_be_abbreviated = line->unknown_letter == 0 && (command != NULL || variable == NULL);
+    if (may_be_abbreviated && print_full_names(line, command, verb, typed))
+        return;
+    if (variable != NULL) {
+        fprintf(stderr, "%s\n", variable);
         return;
     }
     if (command != NULL && command->has_json && strcmp(typed, "json") == 0) {

@@ -32,26 +32,7 @@ const struct option_row output_options[] = {
      .help = "Print 'table' for people or 'json' for programs (default: table)."},
     {NULL},
 };
-
-/* The options that can be abbreviated, with the release 0.N that added them. They have the first slots. This list is
- * frozen: a newer option must be written in full, so it cannot make the abbreviation in a script ambiguous. */
-static const struct {
-    const char *name;
-    int release;
-} abbreviable[] = {
-    {"nodes", 1}, {"user", 1}, {"ttl", 1}, {"type", 2}, {"json", 2}, {"nx", 1}, {"xx", 1}, {"raw", 1}, {"wait", 1},
-    {"shared", 1}, {"permits", 1}, {"reason", 1}, {"rate", 1}, {"per", 1}, {"from", 1}, {"initial", 3}, {"watch", 1},
-    {"quick", 1}, {"prefix", 2}, {"match", 2}, {"yes", 2}, {"into", 2}, {"members", 2}, {"until", 2}, {"keep", 2},
-    {"replace", 2}, {"forget-users", 2}, {"skip", 2}, {"empty-values", 3}, {"shard", 3}, {"backup", 2}, {"days", 2},
-    {"lines", 3}, {"id", 3}, {"delay", 3}, {"priority", 3}, {"group", 3}, {"batch", 3}, {"attempts", 3},
-    {"job-timeout", 3}, {"state", 3}, {"dead", 3}, {"recent", 3}, {"from-step", 3}, {"zone", 3}, {"missed", 3},
-    {"no-overlap", 3}, {"early", 3}, {"until-empty", 3}, {"stop-after", 3}, {"parallel", 3}, {"grace", 3},
-    {"restart", 3}, {"dry-run", 1}, {"force", 1}, {"database", 2}, {"output", 1}, {"timeout", 1}, {"help", 1},
-    {"version", 1},
-};
 // clang-format on
-#define N_ABBREVIABLE (sizeof abbreviable / sizeof *abbreviable)
-#define ABBREVIABLE_RELEASE_MAX 3
 
 /* ---- Values ---- */
 
@@ -126,23 +107,6 @@ static struct option_slot *find_letter(const struct command_line *line, char let
     return NULL;
 }
 
-/* An abbreviation has the meaning of the first release in which it was unique. */
-static struct option_slot *find_abbreviation(const struct command_line *line, const char *prefix, size_t len)
-{
-    for (int release = 1; release <= ABBREVIABLE_RELEASE_MAX; release++) {
-        size_t n = 0, last = 0;
-        for (size_t i = 0; i < N_ABBREVIABLE; i++) {
-            if (abbreviable[i].release <= release && strncmp(abbreviable[i].name, prefix, len) == 0) {
-                last = i;
-                n++;
-            }
-        }
-        if (n == 1)
-            return &line->slots[last];
-    }
-    return NULL;
-}
-
 static struct option_slot *declared(const struct command_line *line, const char *name)
 {
     struct option_slot *slot = find_name(line, name, strlen(name));
@@ -195,16 +159,10 @@ static struct option_slot *add_slot(struct command_line *line, const char *name)
 /* Every run declares all tables, so a row that conflicts with another fails at once, whatever the command is. */
 bool options_declare(struct command_line *line, const struct option_row *table)
 {
-    while (line->n_slots < N_ABBREVIABLE)
-        if (add_slot(line, abbreviable[line->n_slots].name) == NULL)
-            return false;
     for (const struct option_row *row = table; row != NULL && row->name != NULL; row++) {
         struct option_slot *slot = find_name(line, row->name, strlen(row->name));
-        if (slot == NULL) {
-            assert(row->reuses_abbreviation || find_abbreviation(line, row->name, strlen(row->name)) == NULL);
-            if ((slot = add_slot(line, row->name)) == NULL)
-                return false;
-        }
+        if (slot == NULL && (slot = add_slot(line, row->name)) == NULL)
+            return false;
         if (slot->row != NULL) {
             assert(row->letter == slot->row->letter);
             assert(needs_value(row) == needs_value(slot->row));
@@ -212,7 +170,6 @@ bool options_declare(struct command_line *line, const struct option_row *table)
             assert(find_letter(line, row->letter) == NULL);
         }
         slot->row = row;
-        slot->is_own = line->has_peeked;
     }
     return true;
 }
@@ -275,12 +232,13 @@ static enum ctl_exit note_unknown(struct parser *p, char letter)
 static enum ctl_exit parse_name(struct parser *p, const char *name)
 {
     size_t len = strcspn(name, "=");
-    struct option_slot *slot = find_name(p->line, name, len), *abbreviated = find_abbreviation(p->line, name, len);
-    if (slot == NULL || (slot->row->reuses_abbreviation && (!slot->is_own || abbreviated->is_own)))
-        slot = abbreviated;
+    struct option_slot *slot = find_name(p->line, name, len);
     if (slot == NULL)
         return note_unknown(p, 0);
-    return parse_value(p, slot, name[len] == '=' ? name + len + 1 : NULL);
+    enum ctl_exit status = parse_value(p, slot, name[len] == '=' ? name + len + 1 : NULL);
+    if (status != CTL_OK)
+        p->line->invalid_option = slot->name;
+    return status;
 }
 
 static enum ctl_exit parse_letters(struct parser *p, const char *letters)
@@ -330,9 +288,9 @@ bool options_peek(struct command_line *line, char **argv, char *ret[2])
     struct command_line copy = {.slots = line->slots, .n_slots = line->n_slots, .argv = ret};
     ret[0] = ret[1] = NULL;
     bool ok = parse(&(struct parser){&copy, argv, .is_peeking = true}, NULL);
-    line->has_peeked = true;
     line->unknown_option = copy.unknown_option;
     line->unknown_letter = copy.unknown_letter;
+    line->invalid_option = copy.invalid_option;
     return ok;
 }
 

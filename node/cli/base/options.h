@@ -1,7 +1,8 @@
 /* options.h - splits a command line into options and arguments, as the commands' option tables describe them.
  *
  * Options may appear anywhere, even before the command's name. Options with the same name must therefore agree on their
- * letter and on whether they take a value. A number such as -5 is an argument, and so is everything after "--". */
+ * letter and on whether they take a value. A number such as -5 is an argument, and so is everything after "--".
+ * Names cannot be abbreviated, so a new option never changes the meaning of a script. */
 #pragma once
 #include "store/base/duration.h"
 
@@ -26,7 +27,6 @@ struct option_row {
     const char *value_of;               /* --NAME is short for --VALUE_OF NAME. */
     const char *only_one;               /* Of the options that have this text, one may be given, and only once. */
     bool writes_once;                   /* The option has the effect of `writes_once` in struct ctl_command. */
-    bool reuses_abbreviation;           /* The name abbreviates an old option, and still does where that is accepted. */
 };
 
 // clang-format off
@@ -55,7 +55,6 @@ extern const struct option_row global_options[], output_options[];
 struct option_slot {
     const char *name;
     const struct option_row *row;
-    bool is_own; /* It was declared after options_peek(), so it belongs to the command. */
     bool is_given;
     const char *text;
     int64_t number;
@@ -66,7 +65,6 @@ struct option_slot {
 struct command_line {
     struct option_slot *slots;
     size_t n_slots, slots_cap;
-    bool has_peeked;
     int argc;     /* The command's name and its arguments. */
     char **argv;  /* Ends with NULL. */
     int n_before; /* The number of arguments before the first "--", or -1 if there is none. */
@@ -78,6 +76,7 @@ struct command_line {
 
     const char *unknown_option; /* The word that made parsing fail, with its dashes and value; or NULL. */
     char unknown_letter;        /* The letter in that word, or 0 if the option is a long one. */
+    const char *invalid_option; /* The name of the long option whose value made parsing fail, or NULL. */
 };
 
 /* ---- For commands. Some table must declare `name`. ---- */

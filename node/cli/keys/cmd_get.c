@@ -226,7 +226,7 @@ const struct ctl_command get_command = {
     .name = "get", .usage = "KEY\n--prefix TEXT", .group = GROUP_KEYS, .run = cmd_get, .args_max = 1, .has_json = true,
     .options = OPTIONS(
         {"prefix", "TEXT", .help = "Print all keys that start with TEXT, with their values."},
-        {"at", "MOMENT", .reuses_abbreviation = true,
+        {"at", "MOMENT",
          .help = "Print the value that KEY had then, if its versions are kept. " MOMENT_HELP},
         {"with-version", .help = "Print the key's version and a tab before the value. Without --prefix, the value "
                                  "must be a string."},

@@ -197,7 +197,7 @@ static const struct ctl_verb keep_verb = {
     .options = OPTIONS(
         {"last", "N", OPTION_INTEGER, 0, VERSION_LAST_MAX,
          .help = "Keep at most N versions of each key (default: 100). 0 excludes PREFIX from a shorter rule."},
-        {"for", "TIME", OPTION_DURATION, .is_valid = is_retention, .reuses_abbreviation = true,
+        {"for", "TIME", OPTION_DURATION, .is_valid = is_retention,
          .expected = "a duration of up to 3650d, such as 12h or 90d",
          .help = "Keep a version for TIME after it was replaced (default: 90d)."},
         OPTION_YES, OPTION_DATABASE, OPTION_NAMESPACE),
@@ -258,7 +258,7 @@ const struct ctl_command versions_command = {
         .summary = "Keep and show the history of keys: who changed what, and when",
         .details = "A version is the state of a key after one change. The cluster records versions only under the "
                    "prefixes of its rules, which an administrator sets. 'holdfast get --at' reads an earlier value, "
-                   "and 'holdfast revert' restores it. These commands need feature level 5.",
+                   "and 'holdfast revert' restores it.",
         .exits = "0\tSuccess, even if a list is empty.\n"
                  "1\tThere was no rule to stop or no version to erase, or you declined the confirmation.\n"
                  "5\tThe cluster rejected the request, for example because no rule covers the key."}};

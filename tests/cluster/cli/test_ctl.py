@@ -71,41 +71,10 @@ def test_bad_arguments_are_usage(node):
                  ["lock", "list", "--ttl", "5s"], ["lock", "info", "a", "--shared"], ["member", "token", "--dry-run"], ["member", "list", "--force"]):
         gives(node, USAGE, *args)
     expect("lock NAME [OPTION...] -- COMMAND" in tool(node, "lock", "n", "true")[2], "a forgotten -- is not named")
-    for arg, words in (("--password=secret", "option --password;"), ("-asecret", "option -a;"), ("--t=secret", "ambiguous option --t;"),
+    for arg, words in (("--password=secret", "option --password;"), ("-asecret", "option -a;"), ("--t=secret", "unknown option --t;"),
                        ("--nx=secret", "--nx takes no value"), ("--ttl", "--ttl needs a value"), ("-d", "--database needs a value")):
         code, _, said = tool(node, "set", "k", "v", arg)
         expect(code == USAGE and words in said and "secret" not in said, "%s: %s", arg, said)
-
-
-def released_abbreviations():
-    """Maps each abbreviation to its option."""
-    of_0_1 = ("nodes timeout user output ttl nx xx raw dry-run force wait shared permits reason rate per from watch quick "
-              "help version").split()
-    of_0_2 = of_0_1 + "database type json prefix match yes into members until keep replace forget-users skip backup days".split()
-    meanings = {"no-": "no-overlap", "from-": "from-step", "ini": "initial"}
-    for names in (of_0_1, of_0_2):
-        for name in set(names) - {"watch"}:  # Its value is optional, so no error names it.
-            for prefix in (name[:n] for n in range(1, len(name) + 1)):
-                if prefix == name or sum(other.startswith(prefix) for other in names) == 1:
-                    meanings[prefix] = name
-    return meanings
-
-
-def check_abbreviations(meanings):
-    flags = "nx xx raw dry-run force shared quick help version json yes replace forget-users skip no-overlap initial".split()
-    for prefix, name in meanings.items():  # A missing or surplus value ends the program before it connects.
-        arg = "--" + prefix + ("=x" if name in flags else "")
-        said = subprocess.run([HOLDFAST, arg], capture_output=True, text=True, check=False).stderr
-        expect(said.startswith("holdfast: --%s " % name), "%s: %s", arg, said)
-
-
-def test_the_shortest_abbreviations_of_released_options_keep_their_meaning():
-    meanings = released_abbreviations()
-    check_abbreviations({prefix: name for prefix, name in meanings.items() if meanings.get(prefix[:-1]) != name})
-
-
-def test_all_abbreviations_of_released_options_keep_their_meaning_slow():
-    check_abbreviations(released_abbreviations())
 
 
 def test_tables_align_by_characters_and_escape_controls():
@@ -203,18 +172,17 @@ def test_limit(node):
     expect(node.call("LIMIT", "k", "ALGO", "window", "RATE", 2, "PER", 3600000)[0] == 0, "as Lua asks for it")
 
 
-def test_limit_waits_with_and_without_reservations():
-    for level in (5, 6):
-        with Cluster(1, feature_level_max=level) as c:
-            started = time.monotonic()
-            for _ in range(3):
-                reply = read_json(c, "limit", "k", "--rate", "1", "--per", "200ms", "--wait", "1m")
-                expect(reply["allowed"] and reply["retry_ms"] == 0 and reply["reset_ms"] < 210, "level %d: %s", level, reply)
-            expect(time.monotonic() - started >= 0.39, "two windows have not passed at level %d", level)
-            for status in (0, NO):
-                gives(c, status, "limit", "daily", "--rate", "1", "--per", "1d", "--wait", "1h")
-            c.nodes[0].call("LIMIT", "other", "ALGO", "gcra", "RATE", 1, "PER", 3600000)
-            gives(c, REFUSED, "limit", "other", "--rate", "1", "--wait", "1h")
+def test_limit_waits_for_its_slot():
+    with Cluster(1) as c:
+        started = time.monotonic()
+        for wait in ("1m", "1m", "99999d"):  # The last is longer than a node accepts.
+            reply = read_json(c, "limit", "k", "--rate", "1", "--per", "200ms", "--wait", wait)
+            expect(reply["allowed"] and reply["retry_ms"] == 0 and reply["reset_ms"] < 210, "--wait %s: %s", wait, reply)
+        expect(time.monotonic() - started >= 0.39, "two windows have not passed")
+        for status in (0, NO):
+            gives(c, status, "limit", "daily", "--rate", "1", "--per", "1d", "--wait", "1h")
+        c.nodes[0].call("LIMIT", "other", "ALGO", "gcra", "RATE", 1, "PER", 3600000)
+        gives(c, REFUSED, "limit", "other", "--rate", "1", "--wait", "1h")
 
 
 def test_a_busy_node_is_no_missing_one():

@@ -26,15 +26,15 @@ def run(line: str) -> tuple[int, str, list[str]]:
 def test_accepted_spellings() -> None:
     for line, request in (
         ("--ttl 2 --nx set k v", "SET k v PX 2000 NX"),
-        ("set k --ttl=1m v --tt 1.5", "SET k v PX 1500"),
+        ("set k --ttl=1m v --ttl 1.5", "SET k v PX 1500"),
         ("--type get set k v", "VSET k v TYPE get"),
         ("set k 1 --type int --json", "VSET k 1 TYPE json"),
         ("set k 1 --json --type int", "VSET k 1 TYPE int"),
         ("incr k -5", "INCRBY k -5"),
         ("-- set --nx --", "SET --nx --"),
         ("del -yd3 k", "SELECT 3"),
-        ("lock --rea -- break a", "LOCK BREAK a REASON --"),
-        ("--sta idle workflow --rec list", "WORKFLOW LIST STATE idle RECENT COUNT 1000"),
+        ("lock --reason -- break a", "LOCK BREAK a REASON --"),
+        ("--state idle workflow --recent list", "WORKFLOW LIST STATE idle RECENT COUNT 1000"),
     ):
         _, errors, requests = run(line)
         expect(request in requests, "%s: sent %s: %s", line, requests, errors)
@@ -54,3 +54,24 @@ def test_rejected_spellings() -> None:
     ):
         status, errors, requests = run(line)
         expect(status == USAGE and message in errors and not requests, "%s: status %d: %s", line, status, errors)
+
+
+def test_an_abbreviation_is_rejected_with_the_full_name() -> None:
+    for line, names in (
+        ("set k v --tt 1", "--ttl"),
+        ("set k v --tt=1", "--ttl"),
+        ("--vers", "--version"),
+        ("--reas x lock break a", "--reason"),
+        ("status --wa", "--wait or --watch"),
+        ("queue put q x --a 3", "--attempts"),
+        # These are the full names of other commands' options.
+        ("queue put q x --at 3", "--attempts"),
+        ("workflow retry w --from 2", "--from-step"),
+        ("drain --for", "--force"),
+        ("drain 1 --for", "--force"),
+        ("drain --for n1", "--force"),
+        ("member remove --for 3", "--force"),
+    ):
+        status, errors, requests = run(line)
+        advice = f"Options cannot be abbreviated. Did you mean {names}?"
+        expect(status == USAGE and advice in errors and not requests, "%s: status %d: %s", line, status, errors)

@@ -210,7 +210,7 @@ def test_a_query_can_only_read(node: SharedNode) -> None:
     check(node, "SELECT 1; -- a comment", (1,))
     for comment in ("-- a = b", "--comment", "--", "--====="):
         check(node, comment + '\nSELECT "key" FROM keys WHERE size = 4', ("k",))
-    holdfast(node, "sql", "--bakup=a\nb", status=2, says="unknown or ambiguous option")
+    holdfast(node, "sql", "--bakup=a\nb", status=2, says="unknown option")
     holdfast(node, "sql", status=2, says="Usage")
     holdfast(node, "get", "k", "-o", "csv", status=2, says="table or json")
 

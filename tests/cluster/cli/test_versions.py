@@ -3,14 +3,13 @@ import getpass
 import os
 import pty
 import socket
-import subprocess
 from collections.abc import Callable
 from typing import Any
 
 from cli import begin, holdfast
-from cluster import HOLDFAST, Cluster, expect
+from cluster import Cluster, expect
 from fakes import fakes
-from job_shell import ESCAPED, HOSTILE, NO, PROTOCOL, REFUSED, USAGE, Shell, losing_reply, same
+from job_shell import ESCAPED, HOSTILE, NO, REFUSED, USAGE, Shell, losing_reply, same
 from levels import wait_level
 from logins import PASSWORD, LockedCluster
 from recovery import kill_all
@@ -309,21 +308,3 @@ def test_the_assumed_zone_is_named() -> None:
             process = sh.start("get", "k", "--at", text)
             said = process.communicate()[1]
             expect(process.returncode == REFUSED and b"was read as" not in said, "%s in %s: %s", text, zone, said)
-
-
-def test_at_and_for_still_abbreviate_older_options() -> None:
-    for words, error in ((["queue", "put", "q", "x", "--at", "x"], "for --attempts"),
-                         (["drain", "1", "--for=x"], "--force")):
-        said = subprocess.run([HOLDFAST, *words], capture_output=True, text=True, check=False).stderr
-        expect(error in said, "%s: %s", words, said)
-
-
-def test_an_older_cluster_is_explained() -> None:
-    with Cluster(1, feature_level_max=4) as c, fakes(None) as (fake,):
-        wait_level(c, 4)
-        usual = fake.answer
-        fake.answer = lambda args: b"-ERR unknown command 'VERSIONS'\r\n" if args[0] == "VERSIONS" else usual(args)
-        for words in ("versions keep a", "versions list a", "get a --at 1"):
-            Shell(fake.address())(*words.split(), status=PROTOCOL, error="feature level 5")
-        for words in ("versions keep a", "revert a"):
-            holdfast(c, *words.split(), status=REFUSED, says="feature level 5")
