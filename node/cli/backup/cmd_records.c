@@ -210,7 +210,8 @@ static bool restore(struct carry *c, struct loader *l)
     const struct command_line *o = e->ctl.options;
     bool is_partial = option_given(o, "prefix") || option_given(o, "match") || option_given(o, "database") ||
                       c->sink.wants_only_users;
-    /* The cluster that made the backup has lost none of its numbers, unless it is below feature level 4. */
+    /* The cluster that made the backup has lost none of its numbers, unless it was still at an old level, at which
+     * a reclaimed queue forgot its job IDs. */
     bool has_all_numbers = l->identity == e->info.identity.value && e->info.level >= LEVEL_FOURTH;
     int64_t made_ms = copy_made_ms(path, &e->info);
     if (!is_partial)

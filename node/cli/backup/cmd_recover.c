@@ -18,7 +18,7 @@ static enum ctl_exit run_apply(struct ctl *ctl)
     {"until", "WHEN", \
      .help = "Recover the state at exactly WHEN, or fail (default: use the entire log). WHEN is a log index, " \
              MOMENT_TIME_FORMS ". A time keeps the writes that were acknowledged before it, and none that began " \
-             "after it, by the leader's clock. It needs a log of feature level 5."}
+             "after it, by the leader's clock."}
 
 static const struct ctl_verb plan_verb = {
     .name = "plan", .usage = "COPY...", .args_min = 1, .args_max = INT_MAX, .run = run_plan,

@@ -28,7 +28,7 @@ struct handle {
     struct buf undo_bytes;
     int64_t cleanup_until_ms;
     uint64_t n_lost_at_rest; /* Sessions that handle_rest() found expired. */
-    bool has_asked_for_jobs, is_task;
+    bool is_task;
     struct unreleased unreleased; /* Counts only in a task. */
 };
 
@@ -207,15 +207,6 @@ static void send_undo(struct handle *h)
     resp_value_free(reply);
 }
 
-static bool asks_for_job(struct request command)
-{
-    static const char *const verbs[] = {"TAKE", "START"}; /* Of QUEUE and WORKFLOW, as the Lua client spells them. */
-    for (size_t i = 0; command.n > 2 && i < sizeof verbs / sizeof *verbs; i++)
-        if (bytes_equal(command.args[1], bytes_of_text(verbs[i])))
-            return true;
-    return false;
-}
-
 void handle_call(struct handle *h, bool is_write, unsigned wait_ms, struct request command, struct buf *body)
 {
     struct command c;
@@ -225,7 +216,6 @@ void handle_call(struct handle *h, bool is_write, unsigned wait_ms, struct reque
         reply_no_memory(body, false);
         return;
     }
-    h->has_asked_for_jobs |= asks_for_job(command);
     interrupt.is_awaited = true;
     interrupt.finish_ms = wait_ms > 0 ? 0 : FINISH_MS;
     interrupt_begin(&interrupt);
@@ -307,13 +297,15 @@ static struct resp_value *session_info(struct handle *h)
     return client_call(h->client, false, 3, argv, NULL, &info) == 0 ? info : NULL;
 }
 
-/* Servers before 0.3 have no session keys, and no field "keys". The field "jobs" needs feature level 4. */
-static bool owns_nothing(const struct handle *h, const struct resp_value *info)
+static bool has_none(const struct resp_value *info, const char *field)
 {
-    const struct resp_value *locks = resp_value_field(info, "locks"), *keys = resp_value_field(info, "keys"),
-                            *jobs = resp_value_field(info, "jobs");
-    bool may_have_jobs = jobs != NULL ? jobs->n != 0 : h->has_asked_for_jobs;
-    return locks != NULL && locks->n == 0 && (keys == NULL || keys->n == 0) && !may_have_jobs;
+    const struct resp_value *owned = resp_value_field(info, field);
+    return owned != NULL && owned->n == 0;
+}
+
+static bool owns_nothing(const struct resp_value *info)
+{
+    return has_none(info, "locks") && has_none(info, "keys") && has_none(info, "jobs");
 }
 
 static void end_unused_session(struct handle *h)
@@ -321,7 +313,7 @@ static void end_unused_session(struct handle *h)
     struct resp_value *info = session_info(h);
     bool has_expired = info != NULL && leader_conn_reply_is(info, "SESSIONEXPIRED");
     h->n_lost_at_rest += has_expired;
-    if (has_expired || owns_nothing(h, info))
+    if (has_expired || owns_nothing(info))
         client_end_session(h->client);
     resp_value_free(info);
 }

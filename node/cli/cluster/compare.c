@@ -1,7 +1,7 @@
 /* compare.c - nodes are never at the same index in the same moment while the cluster writes. So each tells its hash at
  * the index where it is and at the round indexes where it was (INFO marks), again and again, and what they told is kept
  * until all have told of one index. An entry of the log at which all would note their hash was rejected: it would need
- * a new kind of entry that nodes of an older version do not know, and a cluster that can write. */
+ * a cluster that can write. */
 #include "node/cli/cluster/compare.h"
 #include "node/client/channel.h"
 #include "node/client/fields.h"

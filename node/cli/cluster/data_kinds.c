@@ -8,7 +8,6 @@
 #include "store/codec/usage.h"
 #include <inttypes.h>
 
-#define LEVEL_NEEDED 6
 #define POLL_MS 20
 #define USERS_NAMED_MAX 5
 #define TEXT_BYTES 256
@@ -81,7 +80,7 @@ static bool note_user(struct report *r, const struct resp_value *map)
 
 void data_kinds_add_notes(const struct ctl *ctl, struct report *r)
 {
-    if (r->leader < 0 || report_number(&r->nodes[r->leader], "feature_level") < LEVEL_NEEDED)
+    if (r->leader < 0)
         return;
     struct ask ask = {.address = r->nodes[r->leader].address};
     ask_all(ctl, &ask, 1, 2, (const char *const[]){"ACL", "QUOTA"});

@@ -174,7 +174,7 @@ void members_locate(const struct members *list, const char *message)
             ctl_say(CTL_OK, "node %" PRId64 " is at %s", m->id, member_address(m->client_address, m->peer_address));
 }
 
-/* The rolling-restart script of 0.2 reads "leader" and "not linked" from the table. */
+/* Scripts may read "leader" and "not linked" from the table. */
 static void describe(const struct member *m, char words[48])
 {
     if (m->leader == 0 && m->snapshot_percent >= 0)

@@ -4,7 +4,7 @@
 
 enum scrub_state {
     SCRUB_NOT_ASKED,
-    SCRUB_UNABLE, /* It does not know the command. */
+    SCRUB_UNABLE, /* It has rejected the command. */
     SCRUB_RUNNING,
     SCRUB_SOUND,
     SCRUB_DAMAGED,

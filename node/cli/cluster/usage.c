@@ -3,7 +3,6 @@
 #include "node/cli/base/json.h"
 #include "node/cli/base/view.h"
 #include "node/client/channel.h"
-#include "node/client/leader_conn.h"
 #include "node/health/near_limits.h"
 #include "store/base/escape.h"
 #include "store/codec/user.h"
@@ -124,8 +123,8 @@ json_t *usage_of_user(const struct ctl *ctl, const char *user)
 int64_t usage_count_sessions(const struct ctl *ctl, const char *user)
 {
     struct resp_value *reply = NULL;
-    int rc = client_call(ctl->client, false, 3, (const char *const[]){"ACL", "USAGE", user}, NULL, &reply);
-    int64_t n = rc == 0 && leader_conn_reply_is(reply, "ERR") ? USAGE_UNSUPPORTED : USAGE_UNKNOWN;
+    client_call(ctl->client, false, 3, (const char *const[]){"ACL", "USAGE", user}, NULL, &reply);
+    int64_t n = -1;
     for (int64_t l = 0; l < count_limits(reply); l++)
         if (is_limit(&reply->parts[l], "sessions"))
             n = view_int(largest_holder(&reply->parts[l]), "held");

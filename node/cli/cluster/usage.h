@@ -5,11 +5,10 @@
 /* Adds a note about the user behind each limit that is nearly reached, and returns the same facts as a JSON array. */
 json_t *usage_add_notes(const struct ctl *ctl, struct report *r);
 /* Returns an object with the amount that the user holds of each limit. Its connections are summed over the nodes that
- * respond. NULL: no node has reported any usage, as below feature level 5. */
+ * respond. NULL: no node has reported any usage. */
 json_t *usage_of_user(const struct ctl *ctl, const char *user);
 
-enum { USAGE_UNSUPPORTED = -1, USAGE_UNKNOWN = -2 };
-/* Returns the number of the user's sessions, USAGE_UNSUPPORTED below feature level 5, or USAGE_UNKNOWN. */
+/* Returns the number of the user's sessions, or -1 if the request fails. */
 int64_t usage_count_sessions(const struct ctl *ctl, const char *user);
 /* The cluster ends many sessions incrementally. Waits until the user has none, or their number stops falling. A failure
  * has been reported on standard error. */

@@ -8,7 +8,7 @@
 enum ctl_exit loaded_check_certificate(const struct service *s, const struct machine *m);
 /* True if the node rejects the installed password for the user `default`. */
 bool loaded_rejects_password(const struct layout *l, const struct machine *m);
-/* False also if the node cannot say, as below feature level 4. */
+/* False also if the node does not reply. */
 bool loaded_default_is_disabled(const struct machine *m);
 /* True if any of the bundle's machines says so. */
 bool loaded_cluster_has_disabled_default(const struct bundle *b);

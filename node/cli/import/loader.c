@@ -72,10 +72,10 @@ static const char write_script[] =
     "end\n"
     "return result";
 
-/* Deletes the large value that an interrupted loader was building. Below feature level 2 there is only database 0.
+/* Deletes the large value that an interrupted loader was building.
  * The value also expires, so an error reply, such as for a missing permission, is ignored. */
 static const char tidy_script[] = "for database = 0, 15 do\n"
-                                  "  if redis.pcall('SELECT', database).err then break end\n"
+                                  "  redis.call('SELECT', database)\n"
                                   "  redis.call('DEL', KEYS[1])\n"
                                   "end";
 
@@ -226,31 +226,12 @@ static bool is_too_large(const struct loader *l, const struct record *r, char wh
            is_past(r->database, DATABASES - 1, "is in database", "the highest database number", why);
 }
 
-bool loader_probe_level(struct loader *l)
-{
-    if (l->tree_support != TREES_UNKNOWN)
-        return true;
-    ADD(l, "SCARD", LOADER_NAME);
-    if (!loader_ask(l, false, 0) && (l->reply == NULL || leader_conn_reply_is(l->reply, "NOPERM")))
-        return false;
-    l->job->fault = JOB_FINE;
-    l->tree_support = leader_conn_reply_is(l->reply, "ERR") ? TREES_MISSING : TREES_SUPPORTED;
-    return true;
-}
-
 static bool take_record(void *ctx, const struct record *r)
 {
     struct loader *l = ctx;
     char why[WHY_BYTES];
     if (is_too_large(l, r, why))
         return sink_skip(l->sink, OMIT_LIMIT, record_key(r), why);
-    if (value_has_trees(r->type) && !loader_probe_level(l))
-        return false;
-    if (value_has_trees(r->type) && l->tree_support == TREES_MISSING) {
-        snprintf(why, sizeof why, "is a %s, which requires feature level %d: finish the upgrade",
-                 record_type_name(r->type), LEVEL_THIRD);
-        return sink_skip(l->sink, OMIT_LEVEL, record_key(r), why);
-    }
     const int64_t head[] = {r->database, r->type, r->ttl_ms < TTL_MS_MAX ? r->ttl_ms : TTL_MS_MAX,
                             (int64_t)r->pieces.len, r->since_ms};
     l->n++;
@@ -295,7 +276,6 @@ static bool read_info(struct loader *l)
         return true;
     fields_copy(l->reply->bytes, "cluster_identity", identity, sizeof identity);
     l->identity = strtoull(identity, NULL, 16);
-    fields_number(l->reply->bytes, "feature_level", &l->level);
     return true;
 }
 
@@ -502,19 +482,6 @@ static bool take_lock(struct loader *l)
     return loader_ask(l, true, 0) || loader_ignore_refusal(l);
 }
 
-/* Any command of that level tells, and waits where the level is about to come. */
-static bool has_databases(struct loader *l)
-{
-    ADD(l, "GETBIT", STAGED_KEY, "0");
-    if (loader_ask(l, false, 0) || l->reply == NULL)
-        return l->reply != NULL;
-    l->job->fault = JOB_FINE;
-    return job_fail(l->job, JOB_REFUSED,
-                    "full restores and databases other than 0 require feature level %d: finish the upgrade, or load "
-                    "only database 0 with --database 0",
-                    LEVEL_DATABASES);
-}
-
 static bool reset(struct loader *l, uint64_t revision)
 {
     l->request.len = 0;
@@ -524,8 +491,8 @@ static bool reset(struct loader *l, uint64_t revision)
     return loader_ask(l, true, 0);
 }
 
-/* STAGED RESET also deletes staged keys, which a merge may not do. A merge must still work where the command does not:
- * at feature level 1, and for a user without the permission. */
+/* STAGED RESET also deletes staged keys, which a merge may not do. A merge must still work for a user who may
+ * not run that command. */
 static bool raise_revision(struct loader *l)
 {
     if (l->revision == 0 || l->n + l->jobs.n + l->versions.n_keys + l->versions.rules.len == 0)
@@ -545,14 +512,9 @@ static bool raise_revision(struct loader *l)
 
 bool loader_merge(struct loader *l)
 {
-    bool uses_others = false;
-    for (unsigned i = 0; i < DATABASES; i++) {
+    for (unsigned i = 0; i < DATABASES; i++)
         l->places[i] = i;
-        uses_others |= i > 0 && l->uses[i];
-    }
-    if (!loader_jobs_end(l) || (uses_others && !has_databases(l)))
-        return false;
-    if (!(l->is_dry || take_lock(l)) || !loader_versions_plan(l))
+    if (!loader_jobs_end(l) || !(l->is_dry || take_lock(l)) || !loader_versions_plan(l))
         return false;
     bool ok =
         l->is_dry || (raise_revision(l) && write_all(l) && loader_jobs_write(l, false) && loader_versions_write(l));
@@ -658,7 +620,7 @@ static bool write_without_staging(struct loader *l, struct loader_position start
 
 bool loader_fill(struct loader *l)
 {
-    if (!has_databases(l) || !choose_places(l) || !(l->is_dry || take_lock(l)) || !is_empty(l))
+    if (!choose_places(l) || !(l->is_dry || take_lock(l)) || !is_empty(l))
         return false;
     if (!loader_jobs_end(l) || (!l->replaces && !(has_staged_at_most(l, 0) && loader_jobs_check_empty(l))))
         return false;

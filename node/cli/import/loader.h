@@ -58,7 +58,6 @@ struct loader_versions {
     struct key_versions current; /* They are in `held`, from the offset `oldest` on. */
     struct buf key, held;        /* Pieces. */
     size_t oldest;
-    bool is_supported;
     enum omission refusal; /* The reason for the last rejected request. */
 };
 
@@ -87,7 +86,6 @@ struct loader {
     void *ctx;
     uint64_t revision;         /* The cluster continues from it, if it is higher. Set it before the source is read. */
     uint64_t identity;         /* Of the cluster, after loader_open(); 0: unknown. */
-    int64_t level;             /* Its feature level, likewise. */
     uint64_t n, n_written;     /* Records. */
     uint64_t n_expired;        /* Records whose TTL ran out before they were written. */
     bool is_staging;           /* For a full restore. */
@@ -105,7 +103,6 @@ struct loader {
     bool uses[DATABASES];
     unsigned places[DATABASES]; /* Where the keys of each database are written. */
     int64_t key_max, value_max, args_max, bytes_max;
-    enum { TREES_UNKNOWN, TREES_MISSING, TREES_SUPPORTED } tree_support; /* And of jobs: feature level 3. */
     char token[24];
     struct client *plain_clients[DATABASES];
     struct buf request; /* Pieces: */

@@ -36,8 +36,6 @@ bool loader_ask(struct loader *l, bool is_write, unsigned wait_ms);
 bool loader_ignore_refusal(struct loader *l);
 /* Returns the client without a session for that database, or NULL. */
 struct client *loader_client_of(struct loader *l, unsigned database);
-/* Sets l->tree_support by sending a command of feature level 3. */
-bool loader_probe_level(struct loader *l);
 
 /* ---- loader_plain.c ---- */
 

@@ -3,7 +3,6 @@
  * a struct spooled and the arguments as pieces. A head is spooled after its parts. */
 #include "node/cli/import/loader_internal.h"
 #include "node/cli/transfer/cleanup.h"
-#include "store/codec/level.h"
 #include <inttypes.h>
 
 #define FRAME_BYTES 256 /* ONCE, GUARD, IMPORTJOBS and the counts of a record. */
@@ -86,33 +85,9 @@ static bool end_head(struct loader *l)
     return ok;
 }
 
-static bool skip_below_level(struct loader *l, const struct job_item *item)
-{
-    char why[160];
-    snprintf(why, sizeof why, "is a %s record, which requires feature level %d: finish the upgrade",
-             job_item_kind_name(item->kind), LEVEL_THIRD);
-    return item->kind >= ITEM_HEADS || sink_skip(l->sink, OMIT_LEVEL, item->text[FIELD_NAME], why);
-}
-
-/* --skip does not apply, as for check_size(). l->level is 0 if the user may not read it. */
-static bool check_level(struct loader *l, const struct job_item *item)
-{
-    unsigned needed = item->kind >= ITEM_KINDS_AT_LEVEL_3 ? LEVEL_FOURTH : LEVEL_THIRD;
-    for (const struct field_row *row = job_item_fields(item->kind); row->name != NULL; row++)
-        needed = item->has[row->field] && row->level > needed ? row->level : needed;
-    return l->level < LEVEL_THIRD || l->level >= needed ||
-           job_fail(l->job, JOB_REFUSED, "a %s record of '%.*s' requires feature level %u: finish the upgrade",
-                    job_item_kind_name(item->kind), RECORD_SHOWN(item->text[FIELD_NAME]), needed);
-}
-
-/* At feature level 3, job IDs come from the queue's count of jobs and not from the revision (job_ids.h). */
 static struct job_item adjust_head(const struct loader *l, const struct job_item *item)
 {
     struct job_item head = *item;
-    if (head.kind == ITEM_QUEUE && l->level == LEVEL_THIRD && head.number[FIELD_TOTAL_PUT] < (int64_t)l->revision) {
-        head.has[FIELD_TOTAL_PUT] = true;
-        head.number[FIELD_TOTAL_PUT] = (int64_t)l->revision;
-    }
     if (l->pauses && (head.kind == ITEM_QUEUE || head.kind == ITEM_SCHEDULE)) {
         if (head.number[FIELD_PAUSED] != 0)
             l->was_paused(l->ctx, head.kind == ITEM_SCHEDULE, head.text[FIELD_NAME]);
@@ -126,12 +101,6 @@ bool loader_jobs_take(void *ctx, const struct job_item *item)
 {
     struct loader *l = ctx;
     struct loader_jobs *j = &l->jobs;
-    if (!loader_probe_level(l))
-        return false;
-    if (l->tree_support == TREES_MISSING)
-        return skip_below_level(l, item);
-    if (!check_level(l, item))
-        return false;
     if (item->kind < ITEM_HEADS) {
         if (!end_head(l))
             return false;

@@ -10,7 +10,6 @@
  * The last two are usually empty. */
 #include "node/cli/import/loader_internal.h"
 #include "node/cli/transfer/cleanup.h"
-#include "store/codec/level.h"
 #include <inttypes.h>
 
 /* ---- Selecting ---- */
@@ -61,7 +60,7 @@ static void add_pending(struct loader *l, const struct dump_user *user)
     int64_t left_ms = user->rotation_left_ms - l->users.backup_age_ms;
     char grace[LOADER_NUMBER_BYTES];
     pieces_add(pending, user->name);
-    if (old.len > 0 && left_ms > 0 && l->level >= LEVEL_FOURTH) {
+    if (old.len > 0 && left_ms > 0) {
         snprintf(grace, sizeof grace, " %" PRId64 " ", left_ms);
         add_joined(pending, old, rights, none);
         add_joined(pending, bytes_at(after.base, 1 + USER_HASH_CHARS), bytes_of_text(grace), user->awaited_hosts);
@@ -90,11 +89,6 @@ static bool take_user(void *ctx, const struct dump_user *user)
         return leave_out(l, OMIT_USER_EXISTS, user->name);
     if (!exists && (uint64_t)l->users.existing->n + ++u->n_new > USERS_MAX)
         return job_fail(l->job, JOB_REFUSED, "the cluster would have too many users (limit: %d)", USERS_MAX);
-    if (l->level != 0 && l->level < LEVEL_FOURTH && user_hides_names(user_parse(user->text).rights))
-        return job_fail(l->job, JOB_REFUSED,
-                        "the user '%.*s' has the rule " USER_HIDE_NAMES
-                        ", which requires feature level %d: finish the upgrade",
-                        RECORD_SHOWN(user->name), LEVEL_FOURTH);
     if (user->has_recorded_hosts && !exists)
         leave_out(l, OMIT_USER_HOSTS, user->name);
     add_pending(l, user);

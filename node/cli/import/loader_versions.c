@@ -164,7 +164,7 @@ static void note_rejection(struct loader *l, const char *why)
 static bool ask(struct loader *l, unsigned database)
 {
     struct loader_versions *v = &l->versions;
-    bool is_futile = v->refusal == OMIT_VERSIONS_LEVEL || v->refusal == OMIT_VERSIONS_DENIED;
+    bool is_futile = v->refusal == OMIT_VERSIONS_DENIED;
     struct client *own = l->client;
     l->client = is_futile || l->job->fault != JOB_FINE ? NULL : loader_client_of(l, database);
     bool ok = l->client != NULL && loader_ask(l, false, 0);
@@ -174,10 +174,10 @@ static bool ask(struct loader *l, unsigned database)
     if (l->job->fault != JOB_REFUSED)
         return ok;
     l->job->fault = JOB_FINE;
-    if (l->reply != NULL && v->is_supported)
+    if (l->reply != NULL)
         note_rejection(l, l->job->why);
     else
-        v->refusal = l->reply == NULL ? OMIT_VERSIONS_DENIED : OMIT_VERSIONS_LEVEL;
+        v->refusal = OMIT_VERSIONS_DENIED;
     return false;
 }
 
@@ -211,10 +211,10 @@ bool loader_versions_plan(struct loader *l)
     if (v->n_keys == 0 && v->rules.len == 0)
         return true;
     ADD(l, "VERSIONS", "RULES");
-    v->is_supported = ask(l, 0);
+    bool is_allowed = ask(l, 0);
     for (size_t i = 0; rule_at(l, i) != NULL; i++)
         plan_rule(l, rule_at(l, i));
-    if (l->is_dry && !v->is_supported)
+    if (l->is_dry && !is_allowed)
         omissions_add_count(&l->sink->omissions, v->refusal, l->sink->read.n[CONTENT_VERSIONS]);
     return l->job->fault == JOB_FINE;
 }

@@ -26,19 +26,12 @@ static void tell(const struct taken_job *job, const char *what)
     NEW_WRITE((w)->ctl, "QUEUE " subcommand " %s %.*s %s", (job)->queue, (int)(job)->id->len, (job)->id->bytes,        \
               (job)->token)
 
-/* Sends the call that ends the attempt. If the cluster rejects it with ERR, it is sent again without its last
- * n_optional arguments. */
-static enum ctl_exit finish(struct job_worker *w, const struct taken_job *job, const struct ctl_request *call,
-                            int n_optional)
+/* Sends the call that ends the attempt. */
+static enum ctl_exit finish(struct job_worker *w, const struct taken_job *job, const struct ctl_request *call)
 {
     struct client_request request = {call->argc, call->argv, call->lens};
     struct resp_value *reply;
     int rc = job_worker_write(w, &request, &reply);
-    if (rc == 0 && n_optional > 0 && leader_conn_reply_is(reply, "ERR")) {
-        resp_value_free(reply);
-        request.argc -= n_optional;
-        rc = job_worker_write(w, &request, &reply);
-    }
     if (rc != 0)
         return ctl_failed(w->ctl, rc);
     if (leader_conn_reply_is(reply, "STALETOKEN"))
@@ -54,7 +47,7 @@ static enum ctl_exit release_with_delay(struct job_worker *w, const struct taken
     struct ctl_request *call = NEW_ENDING(w, job, "RELEASE");
     if (delay_ms > 0)
         ctl_request_add(call, "DELAY %" PRId64, delay_ms);
-    return finish(w, job, call, 0);
+    return finish(w, job, call);
 }
 
 enum ctl_exit attempt_release(struct job_worker *w, const struct taken_job *job)
@@ -69,7 +62,7 @@ static enum ctl_exit complete(struct job_worker *w, const struct taken_job *job,
     struct ctl_request *call = NEW_ENDING(w, job, "COMPLETE");
     if (output->len > 0)
         ctl_request_add(call, "RESULT %.*s", (int)output->len, output->bytes);
-    return finish(w, job, call, 0);
+    return finish(w, job, call);
 }
 
 /* `how` is NULL if the command ended by itself. Its stderr has been printed already. */
@@ -80,10 +73,9 @@ static enum ctl_exit fail(struct job_worker *w, const struct taken_job *job, con
     snprintf(summary, sizeof summary, "%.*s", (int)strcspn(reason, ":"), reason);
     tell(job, summary);
     struct ctl_request *call = ctl_request_add(NEW_ENDING(w, job, "FAIL"), "%.*s", (int)len, reason);
-    if (trace_len == 0)
-        return finish(w, job, call, 0);
-    ctl_request_add(call, "TRACE %.*s", (int)trace_len, trace);
-    return finish(w, job, call, 2); /* TRACE needs feature level 4. */
+    if (trace_len > 0)
+        ctl_request_add(call, "TRACE %.*s", (int)trace_len, trace);
+    return finish(w, job, call);
 }
 
 /* The end of the session fails the attempt, and makes the job available without a backoff. */

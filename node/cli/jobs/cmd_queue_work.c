@@ -203,8 +203,7 @@ const struct ctl_verb queue_work_verb = {
     .help = {
         .summary = "Run a command for each job",
         .details = "Takes jobs from QUEUE, and runs COMMAND for each, without a shell. Up to 64 queues are served in "
-                   "rotation; more than one needs feature level 4. COMMAND receives the payload "
-                   "on standard input, and these variables:\n"
+                   "rotation. COMMAND receives the payload on standard input, and these variables:\n"
                    "HOLDFAST_JOB_QUEUE\tThe name of the job's queue, with its namespace.\n"
                    "HOLDFAST_JOB_ID\tThe job's ID.\n"
                    "HOLDFAST_JOB_TOKEN\tThe fencing token of this attempt.\n"

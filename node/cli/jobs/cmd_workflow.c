@@ -62,7 +62,7 @@ static void print_waits_for(FILE *to, const struct resp_value *run)
     else if (is_idle && resumer == RESUMER_LOST_JOB)
         fputs("a new job", to);
     else if (workflow_needs_code(run))
-        fputs(workflow_needs_upgrade(run) ? "an upgrade" : "matching code", to);
+        fputs("matching code", to);
     else if (!print_obstacle(to, run))
         fputs(!is_idle ? "-" : resumer == RESUMER_PROGRAM ? "its program" : "a worker", to);
 }
@@ -157,8 +157,7 @@ static void note_signal(const struct ctl *ctl, const struct resp_value *run)
     else
         workflow_note_resumer(ctl, run);
     if (workflow_needs_code(run))
-        ctl_say(CTL_OK, "workflow '%s' waits for %s; see 'holdfast workflow show'", name,
-                workflow_needs_upgrade(run) ? "an upgrade of the cluster" : "a worker with matching code");
+        ctl_say(CTL_OK, "workflow '%s' waits for a worker with matching code; see 'holdfast workflow show'", name);
 }
 
 static enum ctl_exit print_signaled(const struct ctl *ctl, struct resp_value *reply)
@@ -266,7 +265,7 @@ static const struct ctl_verb signal_verb = {
                      .write = "WORKFLOW SIGNAL $1 $2 [KEEP $ttl] [ID $id] [PAYLOAD $VALUE] [TYPE $type]"),
     .options = OPTIONS(
         OPTION_TTL("If the run does not exist, discard its signals unless it starts within TIME (default: 1d)."),
-        {"id", "ID", .help = "Send nothing if the run has received a signal with this ID. Needs feature level 4."},
+        {"id", "ID", .help = "Send nothing if the run has received a signal with this ID."},
         OPTION_TYPE_AND_JSON("the payload"),
         OPTION_NAMESPACE),
     .help = {
@@ -292,8 +291,7 @@ static const struct ctl_verb list_verb = {
     .options = OPTIONS(
         {"state", "STATE", .only_one = "--state or --dead",
          .help = "Select the runs that are pending, running, idle, stopped, done, failed or canceled."},
-        {"recent", .help = "List up to 1000 runs that changed most recently, newest first. With --namespace, this "
-                           "needs feature level 4."},
+        {"recent", .help = "List up to 1000 runs that changed most recently, newest first."},
         OPTION_NAMESPACE),
     .help = {
         .summary = "List the runs, and what each waits for",
@@ -318,8 +316,7 @@ static const struct ctl_verb cancel_verb = {
     .name = "cancel", .usage = "NAME [--force]", .args_min = 1, .args_max = 1, .run = action_run,
     .action = ACTION(.prepare = prepare_cancel, .write = "WORKFLOW CANCEL $1 [FORCE $force]", .print = print_canceled),
     .options = OPTIONS(
-        {"force", .help = "Omit the undo steps of the run and its child runs, and do not wait for work in progress. "
-                          "Needs feature level 4."},
+        {"force", .help = "Omit the undo steps of the run and its child runs, and do not wait for work in progress."},
         OPTION_NAMESPACE),
     .help = {
         .summary = "Cancel a run",
@@ -339,8 +336,7 @@ static const struct ctl_verb skip_verb = {
                      .write = "WORKFLOW SKIP $1 [POSITION $step] [RESULT $VALUE] [TYPE $type]"),
     .options = OPTIONS(
         {"step", "N", OPTION_INTEGER, 1, WORKFLOW_STEPS_MAX,
-         .help = "Skip the step only if it has the position N. A strict run that has not stopped needs this option. "
-                 "Needs feature level 6."},
+         .help = "Skip the step only if it has the position N. A strict run that has not stopped needs this option."},
         OPTION_TYPE_AND_JSON("RESULT"), OPTION_NAMESPACE),
     .help = {
         .summary = "Skip the current step of a run, and let the run continue",

@@ -29,15 +29,10 @@ const char *job_call_prefix(const char *prefix)
 enum ctl_exit job_call_check(struct resp_value **reply)
 {
     const struct resp_value *error = *reply;
-    enum ctl_exit status;
     if (error->type != RESP_ERROR)
         return CTL_OK;
-    if (cause_from_reply(error) == CAUSE_UNKNOWN_COMMAND)
-        status = ctl_say(CTL_PROTOCOL, "the node does not support queues, workflows and schedules, which need feature "
-                                       "level 3; upgrade all nodes of the cluster");
-    else
-        status =
-            ctl_say(leader_conn_reply_is(error, "NOTFOUND") ? CTL_NO : ctl_error_status(error), "%s", error->bytes);
+    enum ctl_exit status = leader_conn_reply_is(error, "NOTFOUND") ? CTL_NO : ctl_error_status(error);
+    ctl_say(status, "%s", error->bytes);
     resp_value_free(*reply);
     *reply = NULL;
     return status;
@@ -54,7 +49,7 @@ enum ctl_exit job_call_try(const struct ctl_request *r, struct resp_value **ret)
     enum ctl_exit status = ctl_request_call(r, ret);
     if (status != CTL_OK)
         return status;
-    if (!leader_conn_reply_is(*ret, "ERR") && !leader_conn_reply_is(*ret, "NOPERM"))
+    if (!leader_conn_reply_is(*ret, "NOPERM"))
         return job_call_check(ret);
     resp_value_free(*ret);
     *ret = NULL;

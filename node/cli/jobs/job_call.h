@@ -17,8 +17,7 @@ const char *job_call_prefix(const char *prefix);
 /* If *reply is an error, prints and frees it, and returns its exit status. NOTFOUND becomes CTL_NO. */
 enum ctl_exit job_call_check(struct resp_value **reply);
 enum ctl_exit job_call_send(const struct ctl_request *r, struct resp_value **ret);
-/* For a valid request that needs feature level 4, and has an older alternative. Returns CTL_OK with NULL in *ret if the
- * cluster is older, or if the user lacks the permission. */
+/* For a request that has an alternative. Returns CTL_OK with NULL in *ret if the user lacks the permission. */
 enum ctl_exit job_call_try(const struct ctl_request *r, struct resp_value **ret);
 /* Sends a write whose reply is an integer, or OK, which counts as 1. */
 enum ctl_exit job_call_write(const struct ctl_request *r, int64_t *ret);

@@ -61,7 +61,7 @@ int job_worker_write(struct job_worker *w, const struct client_request *r, struc
     return write_until(w, is_stopping, 0, r, ret);
 }
 
-/* A single queue uses QUEUE TAKE, which needs only feature level 3. */
+/* A single queue uses QUEUE TAKE, because a user may be limited to that subcommand. */
 static int write_take(struct job_worker *w, bool (*gives_up)(void), unsigned wait_ms, struct resp_value **ret)
 {
     char wait[24];

@@ -162,7 +162,7 @@ const struct ctl_verb queue_errors_verb = {
         .summary = "Count the errors of failed jobs by their cause",
         .details = "A cause is the first line of a job's last error, with '*' in place of IDs, addresses and quoted "
                    "texts. It is quoted for bash and zsh, and works as the value of --error in 'holdfast queue jobs' "
-                   "and 'holdfast queue retry'. The command needs feature level 4.",
+                   "and 'holdfast queue retry'.",
         .examples = "holdfast queue errors mail\n"
                     "holdfast queue errors mail --state delayed"}};
 // clang-format on

@@ -241,7 +241,7 @@ static enum ctl_exit change_jobs(const struct ctl *ctl, const struct change *cha
     return tally_end(ctl, &tally, apply(ctl, &tally));
 }
 
-/* Only the first page may find that the cluster is too old, and then returns NULL in *ret. */
+/* The first page returns NULL in *ret if the user may not run RETRYMANY. */
 static enum ctl_exit retry_page(const struct ctl *ctl, const struct tally *t, const char *cursor,
                                 struct resp_value **ret)
 {
@@ -278,6 +278,8 @@ static enum ctl_exit queue_retry(struct ctl *ctl)
     static const char *const states[] = {"delayed", "dead", "canceled", NULL};
     const char *state = option_text(ctl->options, "state");
     bool is_bulk = state != NULL && strcmp(state, "dead") == 0 && !option_given(ctl->options, "batch");
+    const char *pattern = option_text(ctl->options, "error");
+    is_bulk &= pattern == NULL || strlen(pattern) <= JOB_NAME_BYTES_MAX; /* The limit of RETRYMANY. */
     if (ctl->argc > 2 && (option_given(ctl->options, "error") || option_given(ctl->options, "limit")))
         return ctl_say(CTL_USAGE, "--error and --limit cannot be used with job IDs");
     return change_jobs(ctl, &(struct change){"RETRY", "retried", states, "it is waiting, active or done", true},

@@ -130,8 +130,8 @@ static enum ctl_exit put_lines(const struct ctl *ctl, const struct buf *input)
     const struct ctl_request *head =
         NEW_WRITE(ctl, "QUEUE PUTMANY $1 " WORDS_OF_JOB " [STARTTIMEOUT $start-timeout] JOBS");
     if (option_given(ctl->options, "batch") && !next_line(&(struct text_lines){buf_bytes(input)}, &(struct bytes){0})) {
-        struct resp_value *none = NULL; /* From feature level 5, this creates an empty batch. */
-        status = job_call_try(head, &none);
+        struct resp_value *none = NULL; /* This creates an empty batch. */
+        status = job_call_send(head, &none);
         resp_value_free(none);
     }
     for (size_t n_put = 0; status == CTL_OK && fill_chunk(chunk, head, type, &lines) > 0; n_put = lines.number) {
@@ -184,14 +184,13 @@ const struct ctl_verb queue_put_verb = {
         {"id", "ID",
          .help = "Set the job's ID. Nothing is added while the queue has a job with this ID (default: auto-N)."},
         {"unique", "KEY",
-         .help = "Add nothing while a job with this key is waiting or delayed. KEY is also the default of --group. "
-                 "Needs feature level 4."},
+         .help = "Add nothing while a job with this key is waiting or delayed. KEY is also the default of --group."},
         {"replace", .help = "With --unique, give that job this payload and this delay."},
         {"max-delay", "TIME", OPTION_DURATION_OR_ZERO,
-         .help = "With --replace, end the delay at most TIME after the first put. Needs feature level 5."},
+         .help = "With --replace, end the delay at most TIME after the first put."},
         {"start-timeout", "TIME", OPTION_DURATION_OR_ZERO,
-         .help = "Make the job dead if no worker takes it within TIME after its delay; 0 is no limit. Needs feature "
-                 "level 5 (default: the queue's setting)."},
+         .help = "Make the job dead if no worker takes it within TIME after its delay; 0 is no limit "
+                 "(default: the queue's setting)."},
         OPTIONS_OF_JOB("Add the job to a batch, for which 'holdfast queue wait' can wait."),
         OPTION_NAMESPACE),
     .help = {

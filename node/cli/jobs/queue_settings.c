@@ -172,8 +172,7 @@ const struct ctl_verb queue_config_verb = {
                    "ordered=yes|no\tKeep the order of each group through retries (default: no).\n"
                    "jitter=PERCENT\tShorten each backoff by a random part up to PERCENT (default: 0).\n"
                    "start-timeout=TIME\tTime that a job may wait for a worker before it is dead. It applies only to "
-                   "jobs that are put or retried later (default: 0, no limit).\n"
-                   "The settings from rate to jitter need feature level 4, and start-timeout needs level 5.",
+                   "jobs that are put or retried later (default: 0, no limit).",
         .examples = "holdfast queue config mail attempts=5 timeout=10m\n"
                     "holdfast queue config mail rate=100 rate-period=1m fair=yes jitter=50\n"
                     "holdfast queue config mail"}};

@@ -8,19 +8,15 @@ static enum ctl_exit show_job(const struct ctl *ctl)
                                          "progress",   "attempt",     "attempts", "priority", "group",  "batch",
                                          "unique",     "timeout",     "worker",   "token",    "due-in", "created-at",
                                          "started-at", "finished-at", NULL};
-    struct resp_value *job = NULL, *with_history = NULL;
-    enum ctl_exit status = job_call_get(NEW_READ(ctl, "QUEUE GET $1 $2"), "job", ctl->argv[2], &job);
+    struct resp_value *job = NULL;
+    enum ctl_exit status = job_call_get(NEW_READ(ctl, "QUEUE GET $1 $2 HISTORY"), "job", ctl->argv[2], &job);
     if (status == CTL_OK)
-        status = job_call_try(NEW_READ(ctl, "QUEUE GET $1 $2 HISTORY"), &with_history);
-    const struct resp_value *shown = with_history != NULL && with_history->type != RESP_NIL ? with_history : job;
-    if (status == CTL_OK)
-        status = view_map(ctl, shown, fields);
-    if (status == CTL_OK && !ctl->options->json && history_exists(shown)) {
+        status = view_map(ctl, job, fields);
+    if (status == CTL_OK && !ctl->options->json && history_exists(job)) {
         putchar('\n');
-        status = history_print(ctl, shown);
+        status = history_print(ctl, job);
     }
     resp_value_free(job);
-    resp_value_free(with_history);
     return status;
 }
 

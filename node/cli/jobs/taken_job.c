@@ -66,7 +66,7 @@ static bool has_text(const struct resp_value *map, const char *name, const char 
 static bool shows_crash(const struct resp_value *job)
 {
     const struct resp_value *history = resp_value_typed_field(job, "history", RESP_ARRAY);
-    if (history == NULL || history->n == 0) /* Feature level 3 has no history, but its texts are fixed. */
+    if (history == NULL || history->n == 0) /* Version 0.3 stored no history, but its texts are fixed. */
         return has_text(job, "error", "the worker's session ended");
     return !has_text(&history->parts[history->n - 1], "outcome", "failed");
 }
@@ -78,12 +78,7 @@ bool taken_job_ask_crashed(const struct taken_job *job)
     struct resp_value *reply;
     if (job->attempt == 1)
         return false;
-    int rc = client_call(job->client, false, 6, argv, lens, &reply);
-    if (rc == 0 && leader_conn_reply_is(reply, "ERR")) {
-        resp_value_free(reply);
-        rc = client_call(job->client, false, 5, argv, lens, &reply);
-    }
-    if (rc != 0)
+    if (client_call(job->client, false, 6, argv, lens, &reply) != 0)
         return true;
     bool has_crashed = shows_crash(reply);
     resp_value_free(reply);

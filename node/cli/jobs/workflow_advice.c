@@ -352,10 +352,7 @@ void workflow_advise(const struct ctl *ctl, const struct resp_value *run)
         warn_of_lost_locks(ctl, run);
     if (is_live && view_field(run, "awaited-lock") != NULL)
         advise_on_awaited_lock(ctl, run);
-    if (workflow_needs_upgrade(run))
-        puts("\nThe code needs feature level 5. Finish upgrading all nodes of the cluster.\n"
-             "The run then continues with its recorded steps when a worker receives it.");
-    else if (workflow_needs_code(run))
+    if (workflow_needs_code(run))
         advise_on_code(ctl, name, run);
     if (is_live && workflow_in_state(step, "mapping") && view_field(step, "map") != NULL)
         advise_on_map(ctl, name, view_field(step, "map"));

@@ -28,7 +28,7 @@ static void make_plan(const struct ctl *ctl, const struct resp_value *run, struc
     workflow_describe_steps(ctl, view_text(run, "name"), ret->from_step, view_int(run, "step-count"), ret->repeated);
 }
 
-/* Below feature level 6, the cluster does not know the other holders. */
+/* The run has the field taken-locks if it has lost a lock that it can acquire again. */
 static void note_locks(const struct resp_value *before, const struct plan *plan)
 {
     const char *name = view_text(before, "name");

@@ -46,21 +46,10 @@ bool workflow_is_final(const struct resp_value *run)
     return workflow_is_strict(run) && workflow_has_finished(run) && !workflow_in_state(run, "done");
 }
 
-bool workflow_has_level_4(const struct resp_value *run)
-{
-    return view_field(run, "defined") != NULL;
-}
-
 bool workflow_needs_code(const struct resp_value *run)
 {
     static const char code[] = "STEPMISMATCH ";
     return workflow_in_state(run, "idle") && strncmp(view_text(run, "error"), code, sizeof code - 1) == 0;
-}
-
-/* A cluster below level 5 has no code for this, so it records the client's message as a mismatch. */
-bool workflow_needs_upgrade(const struct resp_value *run)
-{
-    return workflow_needs_code(run) && strstr(view_text(run, "error"), " feature level 5") != NULL;
 }
 
 bool workflow_has_bug(const struct resp_value *run)
@@ -109,25 +98,12 @@ enum workflow_resumer workflow_known_resumer(const struct resp_value *run)
 {
     if (view_field(run, "job") == NULL)
         return view_int(run, "defined") != 0 ? RESUMER_WORKER : RESUMER_PROGRAM;
-    return workflow_has_level_4(run) ? resumer_of_job(view_text(run, "job-state")) : RESUMER_WORKER;
-}
-
-static enum workflow_resumer read_job(const struct ctl *ctl, const struct resp_value *run)
-{
-    const char *const argv[] = {"QUEUE", "GET", view_text(run, "queue"), view_text(run, "job"), "BRIEF"};
-    struct resp_value *job = NULL;
-    bool is_known =
-        client_call(ctl->client, false, sizeof argv / sizeof *argv, argv, NULL, &job) == 0 && job->type != RESP_ERROR;
-    enum workflow_resumer resumer = is_known ? resumer_of_job(view_text(job, "state")) : RESUMER_WORKER;
-    resp_value_free(job);
-    return resumer;
+    return resumer_of_job(view_text(run, "job-state"));
 }
 
 enum workflow_resumer workflow_find_resumer(const struct ctl *ctl, const struct resp_value *run)
 {
     enum workflow_resumer resumer = workflow_known_resumer(run);
-    if (resumer == RESUMER_WORKER && !workflow_has_level_4(run))
-        resumer = read_job(ctl, run);
     if (resumer != RESUMER_WORKER || view_field(run, "queue") == NULL)
         return resumer;
     struct resp_value *queue = workflow_read(NEW_READ(ctl, "QUEUE INFO %s", view_text(run, "queue")));
@@ -250,7 +226,7 @@ static int64_t survey_page(const struct ctl *ctl, const char *name, int64_t from
 struct workflow_survey workflow_survey_from(const struct ctl *ctl, const struct resp_value *run, int64_t from_step)
 {
     struct workflow_survey s = {.from_step = from_step};
-    if (run == NULL || !workflow_has_level_4(run))
+    if (run == NULL)
         return s;
     for (int64_t n_seen = 0, n = 1; n > 0 && n_seen < view_int(run, "step-count"); n_seen += n)
         n = survey_page(ctl, view_text(run, "name"), n_seen + 1, &s);

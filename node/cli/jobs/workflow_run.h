@@ -17,10 +17,8 @@ bool workflow_has_finished(const struct resp_value *run);
 bool workflow_is_strict(const struct resp_value *run);
 /* Is it a strict run that has failed or was canceled? */
 bool workflow_is_final(const struct resp_value *run);
-bool workflow_has_level_4(const struct resp_value *run);
 /* Has its last worker given up the run because the code does not match the recorded steps? */
 bool workflow_needs_code(const struct resp_value *run);
-bool workflow_needs_upgrade(const struct resp_value *run);
 /* Has a bug in its code stopped the run? */
 bool workflow_has_bug(const struct resp_value *run);
 /* LOCK INFO for the lock that the run waits for, or NULL. */
@@ -43,14 +41,14 @@ enum workflow_resumer {
     RESUMER_DEAD_JOB, /* Nothing: its job is dead or canceled. */
     RESUMER_LOST_JOB, /* Nothing: its job is done or does not exist. */
 };
-/* Sends no request, so it misses a paused queue, and below feature level 4 the state of the job. */
+/* Sends no request, so it misses a paused queue. */
 enum workflow_resumer workflow_known_resumer(const struct resp_value *run);
 enum workflow_resumer workflow_find_resumer(const struct ctl *ctl, const struct resp_value *run);
 /* Prints a note if the run is idle and no worker will receive it. */
 void workflow_note_resumer(const struct ctl *ctl, const struct resp_value *run);
 
 #define REPEATED_NAMED_MAX 20
-/* What the steps of a run say about undoing and rewinding it. All 0 below feature level 4. */
+/* What the steps of a run say about undoing and rewinding it. */
 struct workflow_survey {
     int64_t n_undo_left;    /* Undo steps that have not succeeded. */
     int64_t last_succeeded; /* The position of the last step that is done or skipped. */

@@ -60,10 +60,9 @@ static void print_details(FILE *to, const struct resp_value *step)
         fputc('-', to);
 }
 
-static enum ctl_exit fetch(const struct ctl *ctl, int64_t from_step, bool has_history, struct resp_value **ret)
+static enum ctl_exit fetch(const struct ctl *ctl, int64_t from_step, struct resp_value **ret)
 {
-    const struct ctl_request *get =
-        NEW_READ(ctl, "WORKFLOW GET $1 FROMSTEP %" PRId64 " [%s]", from_step, has_history ? "HISTORY" : NULL);
+    const struct ctl_request *get = NEW_READ(ctl, "WORKFLOW GET $1 FROMSTEP %" PRId64 " HISTORY", from_step);
     return job_call_get(get, "workflow", ctl->argv[1], ret);
 }
 
@@ -82,7 +81,7 @@ static enum ctl_exit visit_steps(const struct ctl *ctl, const struct resp_value 
             break;
         resp_value_free(later);
         later = NULL;
-        status = fetch(ctl, n_seen + 1, workflow_has_level_4(run), &later);
+        status = fetch(ctl, n_seen + 1, &later);
     }
     resp_value_free(later);
     return status;
@@ -228,7 +227,7 @@ static enum ctl_exit print_for_people(const struct ctl *ctl, const struct resp_v
         status = print_timeline(ctl, run);
     if (status == CTL_OK)
         status = print_events(ctl, run);
-    if (status == CTL_OK && workflow_has_level_4(run))
+    if (status == CTL_OK)
         status = visit_steps(ctl, run, print_failures, NULL);
     if (status == CTL_OK && history_exists(run)) {
         puts("\nFailures outside the steps:");
@@ -281,12 +280,7 @@ static enum ctl_exit print_json(const struct ctl *ctl, const struct resp_value *
 static enum ctl_exit workflow_show(struct ctl *ctl)
 {
     struct resp_value *run = NULL;
-    enum ctl_exit status = fetch(ctl, 1, false, &run);
-    if (status == CTL_OK && workflow_has_level_4(run)) { /* An older cluster rejects HISTORY. */
-        resp_value_free(run);
-        run = NULL;
-        status = fetch(ctl, 1, true, &run);
-    }
+    enum ctl_exit status = fetch(ctl, 1, &run);
     if (status == CTL_OK)
         status = ctl->options->json ? print_json(ctl, run) : print_for_people(ctl, run);
     resp_value_free(run);

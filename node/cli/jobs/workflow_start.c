@@ -70,7 +70,7 @@ const struct ctl_verb workflow_start_verb = {
          .help = "Keep the run from workers for TIME (default: 0)."},
         {"deadline", "TIME", OPTION_DURATION,
          .help = "Fail and undo the run unless it has finished TIME after its delay (default: that of the workflow, "
-                 "if any). Needs feature level 5."},
+                 "if any)."},
         {"priority", "N", OPTION_INTEGER, -JOB_PRIORITY_MAX, JOB_PRIORITY_MAX,
          .help = "Set the priority, from -1000000 to 1000000. Higher goes first (default: 0)."},
         {"group", "GROUP", .help = "Put the run's job into a group of the queue WORKFLOW."},
@@ -83,7 +83,7 @@ const struct ctl_verb workflow_start_verb = {
         .summary = "Start a run of a defined workflow, and print its name",
         .details = "The run is named WORKFLOW:ID, and a worker of the queue WORKFLOW executes it. If ID is omitted or "
                    "empty, the cluster generates one. The command is idempotent by ID: if the run exists, nothing "
-                   "changes, even if the run has failed or INPUT differs. Needs feature level 4.\n"
+                   "changes, even if the run has failed or INPUT differs.\n"
                    "INPUT may have 512 KiB. If INPUT is '-', it is read from standard input. With --json, a Lua "
                    "worker receives it as a table.",
         .examples = "holdfast workflow start deploy v2 '{\"version\": \"v2\"}' --json\n"

@@ -42,52 +42,45 @@ static bool has_nine_digits_at_most(const char *text)
     return strlen(text) <= 9;
 }
 
-/* Sends LIMIT, and repeats it during an outage. The reply may be an error. */
-static enum ctl_exit ask(const struct ctl *ctl, struct outage *outage, bool reserves, struct resp_value **ret)
+/* Sends LIMIT, and repeats it during an outage until --wait has passed. The reply may be an error. */
+static enum ctl_exit ask(const struct ctl *ctl, struct resp_value **ret)
 {
+    struct outage outage = {.deadline_ms = channel_now_ms() + option_number(ctl->options, "wait", 0)};
     char rate[24], per[24], reserve[24];
     const char *const argv[] = {"LIMIT", ctl->argv[0], "ALGO", "window", "RATE", rate, "PER", per, "RESERVE", reserve};
     int rc;
     snprintf(rate, sizeof rate, "%" PRId64, option_number(ctl->options, "rate", 0));
     snprintf(per, sizeof per, "%" PRId64, option_number(ctl->options, "per", PER_MS_DEFAULT));
     do {
-        int64_t left_ms = outage->deadline_ms - channel_now_ms();
+        int64_t left_ms = outage.deadline_ms - channel_now_ms();
         if (left_ms <= 0)
             return ctl_call(ctl, true, 8, argv, NULL, ret);
         snprintf(reserve, sizeof reserve, "%" PRId64, left_ms);
-        rc = client_call(ctl->client, true, reserves ? 10 : 8, argv, NULL, ret);
-    } while (outage_should_retry(outage, ctl->client, rc));
+        rc = client_call(ctl->client, true, 10, argv, NULL, ret);
+    } while (outage_should_retry(&outage, ctl->client, rc));
     return rc == 0 ? CTL_OK : ctl_failed(ctl, rc);
 }
 
-/* Sleeps until the reserved slot, or until a retry that is not too late. Returns whether the reply is final. */
-static bool await_slot(const struct resp_value *reply, int64_t deadline_ms)
+/* Sleeps until the reserved slot. */
+static void await_slot(const struct resp_value *reply)
 {
     int64_t ms = reply->parts[RETRY_MS].n;
-    bool is_allowed = reply->parts[ALLOWED].n != 0, retries = !is_allowed && ms <= deadline_ms - channel_now_ms();
     struct timespec left = {.tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000};
-    while ((is_allowed || retries) && nanosleep(&left, &left) != 0 && errno == EINTR)
+    while (nanosleep(&left, &left) != 0 && errno == EINTR)
         continue;
-    return !retries;
 }
 
-/* Below feature level 6, RESERVE is an ERR and the command polls. Any other ERR recurs without RESERVE. */
 static enum ctl_exit cmd_limit(struct ctl *ctl)
 {
-    struct outage outage = {.deadline_ms = channel_now_ms() + option_number(ctl->options, "wait", 0)};
     struct resp_value *reply;
-    enum ctl_exit status;
     if (!option_given(ctl->options, "rate"))
         return ctl_usage(ctl->command, NULL);
     ctl->argv[0] = namespace_key(ctl->argv[0]);
-    for (bool reserves = option_given(ctl->options, "wait");; reserves = false) {
-        if ((status = ask(ctl, &outage, reserves, &reply)) != CTL_OK)
-            return status;
-        bool is_err = reply->type == RESP_ERROR && strncmp(reply->bytes, "ERR ", 4) == 0;
-        if (is_answer(reply) ? await_slot(reply, outage.deadline_ms) : !(is_err && reserves))
-            break;
-        resp_value_free(reply);
-    }
+    enum ctl_exit status = ask(ctl, &reply);
+    if (status != CTL_OK)
+        return status;
+    if (is_answer(reply) && reply->parts[ALLOWED].n != 0)
+        await_slot(reply);
     if ((status = ctl_reply(&reply)) == CTL_OK)
         status = is_answer(reply) ? tell(ctl, reply) : ctl_surprised();
     resp_value_free(reply);

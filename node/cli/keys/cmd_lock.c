@@ -145,14 +145,6 @@ static enum ctl_exit lock_break(struct ctl *ctl)
     return prefix != NULL ? break_prefix(ctl, prefix) : action_run(ctl);
 }
 
-static enum ctl_exit send_request(const struct ctl_request *r, struct resp_value **ret)
-{
-    if (!option_given(r->ctl->options, "owner"))
-        return ctl_request_ask(r, ret);
-    enum ctl_exit status = ctl_request_call(r, ret);
-    return status == CTL_OK && (*ret)->type == RESP_ERROR ? lock_report_reply(r->ctl, *ret) : status;
-}
-
 extern const struct ctl_command lock_command;
 
 static bool is_verb(const char *word)
@@ -307,7 +299,6 @@ static const struct ctl_verb break_verb = {
 const struct ctl_command lock_command = {
     .name = "lock", .usage = "NAME [OPTION...] -- COMMAND [ARGUMENT...]", .group = GROUP_COORDINATION, .run = cmd_lock,
     .args_min = 1, .args_max = INT_MAX, .is_local = true, .has_json = true, .ends_options = has_command_begun,
-    .send = send_request,
     .verbs = VERBS(&acquire_verb, &extend_verb, &release_verb, &list_verb, &info_verb, &break_verb),
     .options = OPTIONS(
         OPTION_TTL("Set the session's TTL, from 100ms to 1d (default: 10 s). With --owner, set the lease (required)."),

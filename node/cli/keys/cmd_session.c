@@ -6,13 +6,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-static enum ctl_exit demand_level(const struct ctl *ctl)
-{
-    if (usage_count_sessions(ctl, ctl->argv[1]) != USAGE_UNSUPPORTED)
-        return CTL_OK;
-    return ctl_say(CTL_REFUSED, "'session %s USER' needs feature level 5; upgrade all nodes first", ctl->argv[0]);
-}
-
 /* A missing user is no failure, because a removed user can have sessions. A caller who may not ask gets no note. */
 static void add_notes(const struct ctl *ctl, const char *user, bool notes_locks)
 {
@@ -27,12 +20,9 @@ static void add_notes(const struct ctl *ctl, const char *user, bool notes_locks)
 
 static enum ctl_exit check_user(const struct ctl *ctl)
 {
-    if (ctl->argc == 1)
-        return CTL_OK;
-    enum ctl_exit status = demand_level(ctl);
-    if (status == CTL_OK)
+    if (ctl->argc > 1)
         add_notes(ctl, ctl->argv[1], false);
-    return status;
+    return CTL_OK;
 }
 
 static enum ctl_exit audit_close(const struct ctl *ctl)
@@ -56,9 +46,7 @@ static enum ctl_exit session_kill(struct ctl *ctl)
     const char *user = ctl->argv[1];
     struct resp_value *reply;
     operator_sign(ctl->client);
-    enum ctl_exit status = demand_level(ctl);
-    if (status == CTL_OK)
-        status = ctl_request_ask(NEW_WRITE(ctl, "SESSION KILL $1"), &reply);
+    enum ctl_exit status = ctl_request_ask(NEW_WRITE(ctl, "SESSION KILL $1"), &reply);
     if (status != CTL_OK)
         return status;
     int64_t n = reply->n;
@@ -83,7 +71,7 @@ static const struct ctl_verb list_verb = {
     .help = {
         .summary = "List all sessions, or those of one user",
         .details = "The columns 'ttl', 'left' (the time until the session expires) and 'age' are in milliseconds. "
-                   "USER and the column 'user' need feature level 5. The option --user only selects your login.",
+                   "The option --user only selects your login.",
         .examples = "holdfast session list\n"
                     "holdfast session list default"}};
 
@@ -106,7 +94,7 @@ static const struct ctl_verb kill_verb = {
     .name = "kill", .usage = "USER", .args_min = 1, .args_max = 1, .run = session_kill,
     .help = {
         .summary = "End all sessions of a user, and wait until they are gone",
-        .details = "This frees their locks, jobs and ephemeral keys, and needs feature level 5. Stop the user's programs "
+        .details = "This frees their locks, jobs and ephemeral keys. Stop the user's programs "
                    "or disable the user first, or they open new sessions. " USAGE_LOCKS_WARNING,
         .examples = "holdfast session kill default",
         .exits = "0\tThe user has no sessions now. If there is no such user, the command prints a warning.\n"

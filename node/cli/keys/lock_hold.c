@@ -21,11 +21,9 @@
 enum { STATE, TOKEN, REQUESTED_MS, GRANTED_MS, N_FIELDS };
 
 struct grant {
-    const char *owner;      /* NULL: the lock belongs to the session. */
-    bool uses_acquire;      /* The cluster has rejected LOCK REQUEST. */
-    bool lacks_first_lease; /* The cluster has rejected FIRSTLEASE. */
-    bool needs_extension;   /* The grant has only the first lease. */
-    int64_t sent_ms;        /* Of the last request. */
+    const char *owner;    /* NULL: the lock belongs to the session. */
+    bool needs_extension; /* The grant has only the first lease. */
+    int64_t sent_ms;      /* Of the last request. */
     int64_t token;
     char entry[24]; /* The ID of this process in an owner's hold. */
     _Atomic int64_t lease_end_ms;
@@ -128,7 +126,7 @@ static int request_lock(const struct ctl *ctl, const struct hold *h, int64_t wai
     const struct command_line *o = ctl->options;
     const struct grant *g = h->ctx;
     char wait[24], ttl[24], permits[16], of[16], first_lease[16];
-    const char *argv[20] = {"LOCK", g->uses_acquire ? "ACQUIRE" : "REQUEST", h->name, "-"};
+    const char *argv[20] = {"LOCK", "REQUEST", h->name, "-"};
     int argc = 4;
     unsigned n = 0, n_all = 0;
     bool has_permits = option_given(o, "permits") && read_permits(option_text(o, "permits"), &n, &n_all);
@@ -145,8 +143,8 @@ static int request_lock(const struct ctl *ctl, const struct hold *h, int64_t wai
                    {option_given(o, "shared"), {"SHARED"}},
                    {g->owner != NULL, {"TTL", ttl, "OWNER", g->owner, "ENTRY", g->entry}},
                    {option_given(o, "held"), {"HELD"}},
-                   {!g->uses_acquire, {"BLOCK"}},
-                   {g->owner != NULL && !g->lacks_first_lease, {"FIRSTLEASE", first_lease}}};
+                   {true, {"BLOCK"}},
+                   {g->owner != NULL, {"FIRSTLEASE", first_lease}}};
     for (size_t i = 0; i < sizeof clauses / sizeof *clauses; i++)
         for (const char *const *word = clauses[i].words; clauses[i].is_sent && *word != NULL; word++)
             argv[argc++] = *word;
@@ -190,17 +188,8 @@ static int ask_for_lock(const struct ctl *ctl, const struct hold *h, struct resp
     return rc;
 }
 
-enum ctl_exit lock_report_reply(const struct ctl *ctl, const struct resp_value *reply)
-{
-    if (reply->type != RESP_ERROR)
-        return ctl_surprised();
-    if (leader_conn_reply_is(reply, "ERR") && option_given(ctl->options, "owner"))
-        return ctl_say(CTL_REFUSED, "%s (note that --owner needs feature level 5)", reply->bytes);
-    return ctl_say(ctl_error_status(reply), "%s", reply->bytes);
-}
-
 /* Returns CTL_NO if the request is to be repeated. */
-static enum ctl_exit read_grant(const struct ctl *ctl, struct hold *h, const struct resp_value *reply)
+static enum ctl_exit read_grant(struct hold *h, const struct resp_value *reply)
 {
     struct grant *g = h->ctx;
     if (leader_conn_reply_is(reply, "LOCKCANCELED"))
@@ -211,17 +200,14 @@ static enum ctl_exit read_grant(const struct ctl *ctl, struct hold *h, const str
                        h->name);
     if (leader_conn_reply_is(reply, "NOTHELD"))
         return ctl_say(CTL_LOCK_LOST, "lock '%s' is not held by owner '%s'", h->name, g->owner);
-    if (reply->type == RESP_ARRAY && reply->n == N_FIELDS && reply->parts[TOKEN].type == RESP_INT) {
-        int64_t waited_ms = reply->parts[GRANTED_MS].n - reply->parts[REQUESTED_MS].n;
-        g->token = reply->parts[TOKEN].n;
-        g->needs_extension = g->owner != NULL && !g->lacks_first_lease && waited_ms != 0 && h->ttl_ms > FIRST_LEASE_MS;
-        g->lease_end_ms =
-            g->sent_ms + (waited_ms > 0 ? waited_ms : 0) + (g->needs_extension ? FIRST_LEASE_MS : h->ttl_ms);
-    } else if (reply->type == RESP_INT && g->uses_acquire) {
-        g->token = reply->n;
-    } else {
-        return lock_report_reply(ctl, reply);
-    }
+    if (reply->type == RESP_ERROR)
+        return ctl_say(ctl_error_status(reply), "%s", reply->bytes);
+    if (reply->type != RESP_ARRAY || reply->n != N_FIELDS || reply->parts[TOKEN].type != RESP_INT)
+        return ctl_surprised();
+    int64_t waited_ms = reply->parts[GRANTED_MS].n - reply->parts[REQUESTED_MS].n;
+    g->token = reply->parts[TOKEN].n;
+    g->needs_extension = g->owner != NULL && waited_ms != 0 && h->ttl_ms > FIRST_LEASE_MS;
+    g->lease_end_ms = g->sent_ms + (waited_ms > 0 ? waited_ms : 0) + (g->needs_extension ? FIRST_LEASE_MS : h->ttl_ms);
     h->session = client_session(h->client);
     snprintf(g->token_variable, sizeof g->token_variable, "HOLDFAST_TOKEN=%" PRId64, g->token);
     return CTL_OK;
@@ -253,18 +239,12 @@ static enum ctl_exit confirm(const struct hold *h)
     return state == HOLD_GONE ? CTL_NO : CTL_OK;
 }
 
-/* A cluster below feature level 5 does not know LOCK REQUEST, and one below level 6 does not know FIRSTLEASE. */
 static enum ctl_exit try_to_acquire(const struct ctl *ctl, struct hold *h)
 {
     struct grant *g = h->ctx;
     struct resp_value *reply = NULL;
     int rc = ask_for_lock(ctl, h, &reply);
-    enum ctl_exit status = CTL_NO;
-    bool *falls_back = g->owner == NULL ? &g->uses_acquire : &g->lacks_first_lease;
-    if (rc == 0 && leader_conn_reply_is(reply, "ERR") && !*falls_back)
-        *falls_back = true;
-    else
-        status = rc == 0 ? read_grant(ctl, h, reply) : hold_failed(ctl, rc);
+    enum ctl_exit status = rc == 0 ? read_grant(h, reply) : hold_failed(ctl, rc);
     if (rc == CLIENT_EUNKNOWN && g->owner != NULL)
         withdraw(h);
     resp_value_free(reply);

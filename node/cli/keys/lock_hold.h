@@ -6,5 +6,3 @@
 bool lock_are_permits(const char *text);
 /* hold_run() for the lock with this full name. Also uses the options --owner, --held, --shared and --permits. */
 enum ctl_exit lock_hold(struct ctl *ctl, const char *name, char **command, int64_t *ret_token);
-/* Reports an error or an unexpected reply to a LOCK command, and returns the exit status. */
-enum ctl_exit lock_report_reply(const struct ctl *ctl, const struct resp_value *reply);

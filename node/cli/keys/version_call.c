@@ -66,8 +66,6 @@ enum ctl_exit version_call_send(const struct ctl_request *r, struct resp_value *
         return status;
     bool is_unknown = leader_conn_reply_is(*ret, "NOVERSION");
     status = ctl_reply(ret);
-    if (status == CTL_PROTOCOL)
-        ctl_say(status, "the versions of keys need feature level 5; upgrade all nodes of the cluster");
     if (is_unknown)
         advise(r->ctl, name);
     return status;

@@ -15,17 +15,13 @@ static bool start_backup(struct dialog *d, bool may_be_stale)
         return false;
     if (leader_conn_reply_is(d->reply, "INPROGRESS"))
         return job_fail(d->job, JOB_BUSY, "%s is busy with another backup", d->name);
-    if (cause_from_reply(d->reply) == CAUSE_UNKNOWN_COMMAND)
-        return job_fail(d->job, JOB_REFUSED, "%s runs a version that does not support backups: upgrade one node first",
-                        d->name);
     return dialog_is(d, RESP_INT);
 }
 
-/* The node chooses, because a denied BACKUP would be recorded in the ACL log. Older nodes reply with an error. */
+/* The node chooses, because a denied BACKUP would be recorded in the ACL log. */
 static bool start(struct dialog *d, struct fetch *f)
 {
     char refusal[400] = "";
-    bool is_too_old = false;
     if (f->into->is_temporary) {
         dialog_add(d, "EXPORT START IFLIMITED IFREADABLE ?", bytes_of_text(f->pattern));
         if (!dialog_next(d))
@@ -33,18 +29,13 @@ static bool start(struct dialog *d, struct fetch *f)
         f->is_export = d->reply->type == RESP_INT || leader_conn_reply_is(d->reply, "INPROGRESS");
         if (f->is_export)
             return dialog_is(d, RESP_INT);
-        is_too_old = leader_conn_reply_is(d->reply, "ERR"); /* The command is unknown, or needs a higher level. */
         if (d->reply->type == RESP_ERROR)
             snprintf(refusal, sizeof refusal, "%s", d->reply->bytes);
     }
     if (start_backup(d, f->may_be_stale))
         return true;
     bool is_denied = d->reply != NULL && leader_conn_reply_is(d->reply, "NOPERM");
-    if (is_denied && is_too_old)
-        snprintf(d->job->why, sizeof d->job->why,
-                 "%s: a user who may not run BACKUP needs feature level 5: upgrade all nodes, or use an administrator",
-                 d->name);
-    else if (is_denied && refusal[0] != '\0') /* BACKUP was only the fallback. */
+    if (is_denied && refusal[0] != '\0') /* BACKUP was only the fallback. */
         snprintf(d->job->why, sizeof d->job->why, "%s: %s", d->name, refusal);
     return false;
 }

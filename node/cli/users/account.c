@@ -3,11 +3,8 @@
 #include "node/cli/users/account.h"
 #include "node/cli/setup/user_record.h"
 #include "node/cli/users/role.h"
-#include "node/client/fields.h"
-#include "node/client/leader_conn.h"
 #include "node/settings/secret_forms.h"
 #include "store/codec/user.h"
-#include <inttypes.h>
 #include <stdlib.h>
 
 enum ctl_exit account_list(const struct ctl *ctl, struct resp_value **ret)
@@ -97,12 +94,7 @@ bool account_has_password(const struct account *a, const char *password)
 
 enum ctl_exit account_hosts(const struct ctl *ctl, const char *name, struct resp_value **ret)
 {
-    enum ctl_exit status = ctl_call(ctl, false, 3, (const char *const[]){"ACL", "HOSTS", name}, NULL, ret);
-    if (status != CTL_OK || !leader_conn_reply_is(*ret, "ERR"))
-        return status == CTL_OK ? ctl_reply(ret) : status;
-    resp_value_free(*ret);
-    *ret = NULL;
-    return CTL_OK;
+    return ctl_ask(ctl, false, 3, (const char *const[]){"ACL", "HOSTS", name}, NULL, ret);
 }
 
 enum ctl_exit account_change(const struct ctl *ctl, const char *const *head, const struct buf *words,
@@ -128,20 +120,4 @@ enum ctl_exit account_change(const struct ctl *ctl, const char *const *head, con
     if (status == CTL_UNKNOWN)
         fputs("Repeat the command to complete it.\n", stderr);
     return status;
-}
-
-enum ctl_exit account_demand_level(const struct ctl *ctl, enum feature_level needed, const char *feature)
-{
-    struct resp_value *info = NULL;
-    int64_t level = 1;
-    enum ctl_exit status = ctl_ask(ctl, false, 2, (const char *const[]){"INFO", "holdfast"}, NULL, &info);
-    if (status == CTL_OK && (info->type == RESP_BULK || info->type == RESP_VERBATIM))
-        fields_number(info->bytes, "feature_level", &level);
-    resp_value_free(info);
-    if (status != CTL_OK || level >= (int)needed)
-        return status;
-    return ctl_say(CTL_REFUSED,
-                   "%s needs feature level %d, but the cluster is at level %" PRId64 "; nothing was "
-                   "changed; upgrade all nodes first",
-                   feature, (int)needed, level);
 }

@@ -2,7 +2,6 @@
 #pragma once
 #include "node/cli/base/ctl.h"
 #include "store/base/buf.h"
-#include "store/codec/level.h"
 
 #define ACCOUNT_HASH_BYTES 66 /* "#", a SHA-256 in hexadecimal, and a terminator. */
 
@@ -28,10 +27,8 @@ void account_hash(const char *password, char ret[ACCOUNT_HASH_BYTES]);
 /* Compares as a login does. Returns the position among the user's passwords, from the oldest, or -1. */
 int64_t account_find_password(const struct account *a, const char *password);
 bool account_has_password(const struct account *a, const char *password);
-/* Sets *ret to the reply of ACL HOSTS, or to NULL if the cluster is below feature level 4. */
+/* Sets *ret to the reply of ACL HOSTS, for the caller to free. */
 enum ctl_exit account_hosts(const struct ctl *ctl, const char *name, struct resp_value **ret);
 /* Sends a write that consists of `head` and of the blank-separated words of `words`. */
 enum ctl_exit account_change(const struct ctl *ctl, const char *const *head, const struct buf *words,
                              struct resp_value **ret);
-/* Fails below that feature level. */
-enum ctl_exit account_demand_level(const struct ctl *ctl, enum feature_level needed, const char *feature);

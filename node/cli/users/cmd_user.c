@@ -130,7 +130,7 @@ static enum ctl_exit read_permissions(const struct ctl *ctl, enum role role, con
         role_rules(role, prefixes, ret);
     if (custom != NULL)
         add_rules(ret, custom);
-    return given != NULL ? account_demand_level(ctl, LEVEL_FOURTH, "a user with a prefix") : CTL_OK;
+    return CTL_OK;
 }
 
 static bool is_size(const char *text)
@@ -139,13 +139,11 @@ static bool is_size(const char *text)
     return config_bytes_from_text(text, &bytes) && bytes <= USER_QUOTA_MAX;
 }
 
-static enum ctl_exit read_quota(const struct ctl *ctl, struct buf *ret)
+static void read_quota(const struct command_line *o, struct buf *ret)
 {
     uint64_t bytes;
-    if (!option_given(ctl->options, "quota") || !config_bytes_from_text(option_text(ctl->options, "quota"), &bytes))
-        return CTL_OK;
-    add_rules(ret, path_format(USER_QUOTA "%" PRIu64, bytes).text);
-    return account_demand_level(ctl, LEVEL_SIXTH, "a quota");
+    if (option_given(o, "quota") && config_bytes_from_text(option_text(o, "quota"), &bytes))
+        add_rules(ret, path_format(USER_QUOTA "%" PRIu64, bytes).text);
 }
 
 static bool has_permissions(const struct command_line *o)
@@ -191,8 +189,7 @@ static enum ctl_exit change_user(struct user_call *call, const struct account *a
 {
     struct buf rules = {0};
     enum ctl_exit status = keeps_permissions ? CTL_OK : change_permissions(call, a, &rules);
-    if (status == CTL_OK)
-        status = read_quota(call->ctl, &rules);
+    read_quota(call->ctl->options, &rules);
     if (status == CTL_OK)
         status = set_user(call, &rules);
     buf_release(&rules);
@@ -254,8 +251,7 @@ static enum ctl_exit add(struct user_call *call)
         return change(call);
     add_rules(&rules, "reset on");
     enum ctl_exit status = read_permissions(call->ctl, ROLE_WORKER, NULL, &rules);
-    if (status == CTL_OK)
-        status = read_quota(call->ctl, &rules);
+    read_quota(call->ctl->options, &rules);
     if (status == CTL_OK)
         status = user_files_open(&call->files, call->ctl, call->name, true);
     if (status == CTL_OK)
@@ -335,9 +331,8 @@ static enum ctl_exit remove_user(struct user_call *call)
     resp_value_free(reply);
     if (status != CTL_OK)
         return status;
-    printf("Removed the user %s%s. Its keys and jobs remain%s.\n", call->name,
-           user_files_delete(&call->files, call->name) ? " and its bundle" : "",
-           n == USAGE_UNSUPPORTED ? ", and its sessions will expire" : "");
+    printf("Removed the user %s%s. Its keys and jobs remain.\n", call->name,
+           user_files_delete(&call->files, call->name) ? " and its bundle" : "");
     status = user_files_hand_over(&call->files, call->name, caller.text);
     if (status == CTL_OK && n > 0 && (status = usage_await_no_sessions(call->ctl, call->name)) == CTL_OK)
         printf("Ended its %" PRId64 " session%s.\n" USAGE_LOCKS_WARNING "\n", n, n == 1 ? "" : "s");
@@ -415,8 +410,8 @@ static const struct ctl_verb show_verb = {
     .help = {
         .summary = "Show a user, its usage, its password file and its hosts",
         .details = "It marks files that have an outdated password. During a rotation, it shows which hosts still have "
-                   "the old password. From feature level 5, 'holds' is the user's part of the shared limits, with its "
-                   "connections to all nodes that respond. From level 6, 'data' is the size of the names under its "
+                   "the old password. The line 'holds' is the user's part of the shared limits, with its "
+                   "connections to all nodes that respond. The line 'data' is the size of the names under its "
                    "prefixes, by kind. For a user without prefixes, it covers the names outside all other users' prefixes.",
         .examples = "holdfast user show billing"}};
 
@@ -468,7 +463,7 @@ static const struct ctl_verb remove_verb = {
     .name = "remove", .usage = "NAME", .args_min = 1, .args_max = 1, .run = run, .options = OPTIONS(OPTION_DIR),
     .help = {
         .summary = "Remove a user, and its files in the cluster's directory",
-        .details = "The user's keys and jobs remain. From feature level 5, its sessions end, which frees their locks. "
+        .details = "The user's keys and jobs remain. Its sessions end, which frees their locks. "
                    "Locks with an owner remain; see 'holdfast help lock break'. " USAGE_LOCKS_WARNING,
         .omits_output = true,
         .examples = "holdfast user remove ann"}};

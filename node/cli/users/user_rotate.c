@@ -258,14 +258,12 @@ enum ctl_exit user_rotate(struct user_call *call)
     struct account a;
     struct resp_value *recorded = NULL;
     enum ctl_exit status = account_demand(call->users, call->name, &a);
-    if (status == CTL_OK)
-        status = account_demand_level(call->ctl, LEVEL_FOURTH, "rotating a password");
     if (status == CTL_OK && option_given(call->ctl->options, "finish"))
         return finish(call, &a);
     if (status == CTL_OK)
         status = user_files_open(&call->files, call->ctl, a.name, false);
     if (status == CTL_OK)
-        status = ctl_ask(call->ctl, false, 3, (const char *const[]){"ACL", "HOSTS", a.name}, NULL, &recorded);
+        status = account_hosts(call->ctl, a.name, &recorded);
     if (status == CTL_OK)
         status = rotate(call, &a, recorded);
     resp_value_free(recorded);

@@ -12,7 +12,6 @@ from level_4_stock import write_level_4
 from levels import wait_level
 from logins import PASSWORD, LockedCluster, new_user, says, set_user
 from recovery import restart
-from releases import node_of_level_4
 from replies import fields
 from stock import stock
 from wire import Wire
@@ -210,13 +209,3 @@ def test_a_backup_interrupts_a_slow_export_and_the_cli_retries() -> None:
             expect(node.call("SAVE", timeout=60) == "OK", "the export has made a backup fail")
             said = export.communicate(timeout=120)[0]
         expect(export.returncode == 0 and "a:k" in said, "the export has ended with: %s", said)
-
-
-def test_below_feature_level_5() -> None:
-    with node_of_level_4() as c:
-        wait_level(c, 4).call("SET", "a:k", 1)
-        set_user(c, "u", "on >hush-u ~a:* +@read " + CLIENT)
-        holdfast(c, "export", env=login("u"), status=REFUSED, says="feature level 5")
-        said = holdfast(c, "sql", "SELECT 1", env=login("u"), status=REFUSED, says="or use an administrator")
-        expect("NOPERM" not in said and "unknown command" not in said, "%s", said)
-        holdfast(c, "export", says="a:k")

@@ -11,7 +11,6 @@ from cluster import HOLDFAST, expect, wait_for
 from levels import wait_level
 from logins import PASSWORD, LockedCluster, says, stranger
 from recovery import restart
-from releases import on_release, release_build
 from wire import ReplyError, Wire
 
 ADMIN = {"HOLDFAST_PASSWORD": PASSWORD}
@@ -225,19 +224,6 @@ def test_a_rotation_ends_at_its_deadline_after_a_restart() -> None:
         holdfast(c, "user", "rotate", "default", "--into", "users", "--now", env=ADMIN)
         expect(not any(accepts(c, "default", PASSWORD)), "the nodes' requirepass is still accepted")
         holdfast(c, "user", "list", env={"HOLDFAST_PASSWORD_FILE": c.dir + "/users/default.password"})
-
-
-def test_release_0_3_misreads_nothing_slow() -> None:
-    with on_release("0.3", LockedCluster(1)) as c:
-        wait_level(c, 3)
-        for words in "add team --prefix a: --into users", "rotate default --into users":
-            holdfast(c, "user", *words.split(), env=ADMIN, status=REFUSED, says="needs feature level 4")
-        add(c, "viewer", "--role", "reader", "--all-keys")
-        holdfast(c, "user", "show", "viewer", env=ADMIN, says="reader")
-        expect("warning" not in holdfast(c, "setup", "install", "users/viewer.bundle", "--into", "new"), "a warning")
-        old = subprocess.run([release_build("0.3") + "/holdfast", "setup", "install", "users/viewer.bundle", "--into",
-                              "old"], cwd=c.dir, capture_output=True, text=True, check=False)
-        expect(old.returncode != 0 and not Path(c.dir, "old/password").exists(), "0.3 installed it: %s", old.stdout)
 
 
 def test_a_change_keeps_what_is_not_given() -> None:

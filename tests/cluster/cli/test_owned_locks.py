@@ -1,4 +1,4 @@
-"""`holdfast lock` with --owner, and what it sends to nodes with and without LOCK REQUEST."""
+"""`holdfast lock` with --owner, and the requests that it sends."""
 import contextlib
 import json
 import os
@@ -12,7 +12,6 @@ from cluster import HOLDFAST, PATIENCE, Cluster, expect, wait_for
 from job_shell import losing_reply
 from logins import LockedCluster, set_user
 from lua_hosts import hold
-from releases import node_of_level_4
 
 NO, USAGE, REFUSED, TAKEN, LOST, FAILED = 1, 2, 5, 121, 122, 123
 OWNER = "--owner", "run", "--ttl", "1h"
@@ -165,22 +164,14 @@ def test_command_lines(node: Cluster) -> None:
 
 
 def test_a_lock_that_had_to_wait_is_acquired_once() -> None:
-    for is_old in (False, True):
-        with node_of_level_4() if is_old else Cluster(1) as c:
-            session = hold(c, "l")
-            with running(c, "lock", "l", "--", "sh", "-c", "echo; exec cat") as waiter:
-                wait_for(lambda: any(w["waiting"] > 100 for w in lock_info(c)["waiters"]), 30, "a long wait")
-                c.nodes[0].call("SESSION", "CLOSE", session)
-                waiter.stdout.readline()
-                expect(depths(c) == [1], "the entries are %s", depths(c))
-                expect_exit(waiter, 0)
-
-
-def test_owners_need_feature_level_5() -> None:
-    with node_of_level_4() as c:
-        for words in (("acquire", "l", *OWNER), ("extend", "l", *OWNER), ("release", "l", "--owner", "run")):
-            cli.holdfast(c, "lock", *words, status=REFUSED, says="feature level 5")
-        cli.holdfast(c, "lock", "l", *OWNER, "--", "true", status=FAILED, says="feature level 5")
+    with Cluster(1) as c:
+        session = hold(c, "l")
+        with running(c, "lock", "l", "--", "sh", "-c", "echo; exec cat") as waiter:
+            wait_for(lambda: any(w["waiting"] > 100 for w in lock_info(c)["waiters"]), 30, "a long wait")
+            c.nodes[0].call("SESSION", "CLOSE", session)
+            waiter.stdout.readline()
+            expect(depths(c) == [1], "the entries are %s", depths(c))
+            expect_exit(waiter, 0)
 
 
 def test_a_user_may_be_limited_to_the_older_subcommands() -> None:

@@ -8,7 +8,7 @@ import subprocess
 import tty
 
 from cluster import HOLDFAST, HOLDFASTD, Cluster, expect, wait_for
-from releases import release_build
+from releases import LAST, release_build
 
 # A window title, a color, C1's CSI, a right-to-left override and mark, CR and DEL; and text that must stay readable.
 TEXT = "a\033]0;t\a\033[31m\u009b\u202e\u200f\r\x7f'é日"
@@ -111,21 +111,17 @@ def test_jobs_are_escaped() -> None:
         everywhere(c, "import", "all.json", shows="")
 
 
-def test_a_pipe_gets_the_data_as_from_0_3_slow(node) -> None:
-    old = os.path.join(release_build("0.3"), "holdfast")
+def test_a_pipe_gets_the_data_as_from_the_last_release_slow(node) -> None:
+    old = os.path.join(release_build(LAST), "holdfast")
     for words in (("SET", NAME, TEXT), ("SET", TEXT, TEXT), ("HSET", "hash", NAME, NAME), ("RPUSH", "list", NAME)):
         node.call(*map(raw, words))
     piped(node, "queue", "put", NAME, "日" * 40, "--id", VALUE)
     piped(node, "schedule", "set", NAME, "0 0 1 1 *", NAME, VALUE)
     piped(node, "workflow", "start", "w", VALUE)
     for words in (("keys",), ("keys", "-o", "json"), ("get", "hash"), ("get", "list"), ("get", TEXT, "-o", "json"),
-                  ("queue", "jobs", NAME)):
+                  ("queue", "jobs", NAME), ("schedule", "list"), ("workflow", "list")):
         now, then = piped(node, *words), piped(node, *words, program=old)
-        expect(now == then, "%a: %a, but 0.3 printed %a", words, now, then)
-    for words in (("schedule", "list"), ("workflow", "list")):
-        now, then = piped(node, *words), piped(node, *words, program=old)
-        expect(all(new.startswith(row) for new, row in zip(now.splitlines(), then.splitlines(), strict=True)),
-               "%a: %a, but 0.3 printed %a", words, now, then)
+        expect(now == then, "%a: %a, but %s printed %a", words, now, LAST, then)
     names = [piped(node, "lock", NAME, "--", program, "lock", "list").splitlines()[-1].split()[0]
              for program in (HOLDFAST, old)]
     expect(names[0] == names[1], "lock list: %a", names)

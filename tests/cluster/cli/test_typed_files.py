@@ -7,7 +7,6 @@ from certs import TlsCluster
 from cluster import HOLDFAST, HOLDFASTD, Cluster, expect, wait_for
 from logins import PASSWORD, says, stranger
 from python_programs import holdfast, raises
-from releases import on_release, release_prefix
 
 ENCODINGS = (("utf-8", "\r"), ("utf-8-sig", "\r\n"), ("utf-16", "\r\n"), ("utf-16-be", "\n"), ("utf-32", "\r\n"))
 
@@ -175,28 +174,15 @@ def test_a_line_break_after_a_secret_does_not_count() -> None:
         wait_for(lambda: joiner.call("GET", "k") == b"v", 30, "a node that has the same secrets in files")
 
 
-def test_secrets_with_stray_characters_survive_an_upgrade_from_0_3_slow() -> None:
+def test_nodes_link_with_differently_saved_peer_secrets() -> None:
     c = Cluster(2, environment={"HOLDFAST_REQUIREPASS": PASSWORD + "\n"})
     c.login = (PASSWORD + "\n",)
     secret = "a peer secret, long enough\n"
     c.settings["peer-secret-file"] = save(c.dir + "/secret", secret, "utf-8-sig", "\r\n")
-    with on_release("0.3", c, 1):
+    with c:
         with stranger(c.nodes[0]) as w:
             says(w, ("AUTH", PASSWORD), "OK")
             says(w, "SET k v", "OK")
         c.nodes[1].kill()
-        c.nodes[1].prefix = []
         c.nodes[1].start(peer_secret_file=save(c.dir + "/wide", secret, "utf-16", "\r\n"))
         wait_for(lambda: c.nodes[1].call("GET", "k") == b"v", 30, "a link between nodes with differently saved secrets")
-
-
-def test_peer_secrets_that_are_not_plain_text_survive_an_upgrade_from_0_3_slow() -> None:
-    old = release_prefix("0.3")
-    for secret in ("\xff\xfe" + "binary" * 5, "binary" * 3 + "\rx", "\xef\xbb\xbf# the peer secret\n" + "text" * 8):
-        c = Cluster(3)
-        c.settings["peer-secret-file"] = save(c.dir + "/secret", secret, "latin-1")
-        c.nodes[1].prefix = old  # It has a new peer with a lower ID, and one with a higher ID.
-        with c:
-            wait_for(lambda: c.nodes[1].call("SET", "k", "v") == "OK", 30, "a write through version 0.3")
-            wait_for(lambda: all("linked=0" not in str(node.info()) for node in c.nodes), 30, "all links")
-            expect("accepted as a peer secret" in c.nodes[0].log_text(), "no warning for %a", secret)

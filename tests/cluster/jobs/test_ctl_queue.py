@@ -3,8 +3,7 @@ import os
 import pty
 
 from cluster import Cluster, expect, wait_for
-from fakes import fakes
-from job_shell import ESCAPED, HOSTILE, INPUT, NO, PROTOCOL, REFUSED, TIMED_OUT, USAGE, Shell, losing_reply, same
+from job_shell import ESCAPED, HOSTILE, INPUT, NO, REFUSED, TIMED_OUT, USAGE, Shell, losing_reply, same
 from job_states import end_job
 from levels import wait_level
 
@@ -188,12 +187,3 @@ def test_wait_continues_after_a_failover() -> None:
         old.kill()
         end_job(c.wait_leader(not_node=old), "q", "COMPLETE", "RESULT", "ready")
         same(sh.finish(waiter), "ready\n")
-
-
-def test_an_older_cluster_is_explained() -> None:
-    with Cluster(1, feature_level_max=2) as c:
-        for words in (("put", "q", "x"), ("list",), ("wait", "q", "j")):
-            Shell(c.addresses())("queue", *words, status=REFUSED, error="needs feature level 3")
-    with fakes(None) as (node,):
-        node.answer = lambda args: b"-ERR unknown command 'QUEUE'\r\n" if args[0] == "QUEUE" else b"$0\r\n\r\n"
-        Shell(node.address())("queue", "list", status=PROTOCOL, error="need feature level 3")

@@ -3,8 +3,8 @@ import os
 import re
 import subprocess
 
-from cluster import HOLDFAST, Cluster, expect, wait_for
-from job_shell import ESCAPED, HOSTILE, NO, REFUSED, TIMED_OUT, USAGE, Shell, losing_reply, pairs, same
+from cluster import HOLDFAST, expect
+from job_shell import ESCAPED, HOSTILE, NO, REFUSED, TIMED_OUT, USAGE, losing_reply, pairs, same
 
 
 class Worker:
@@ -211,25 +211,6 @@ def test_a_run_without_its_job(node, sh) -> None:
     expect("Put a job that starts the run" in sh("workflow", "show", "w"), "the missing job is not shown")
     sh("queue", "put", "q", "x")
     Worker(node, "w", queue="q")("FINISH", 1)
-
-
-def test_a_cluster_at_level_3() -> None:
-    with Cluster(1, feature_level_max=3) as c:
-        sh = Shell(c.addresses())
-        wait_for(lambda: c.nodes[0].call("WORKFLOW", "COUNTS"), 30, "feature level 3")
-        test_a_run_without_its_job(c.nodes[0], sh)
-        for words in (["start", "d"], ["signal", "x", "s", "--id", "a"], ["cancel", "w", "--force"]):
-            sh("workflow", *words, status=REFUSED, error="feature level 4")
-        Worker(c.nodes[0], "x")("SLEEP", 1, "nap", 7200000)
-        expect(waits_for(sh, "x").endswith(" of sleep"), "the sleep is not listed")
-        sh("workflow", "cancel", "x")
-        same(show(sh, "x")["state"], "canceled")
-
-
-def test_a_deadline_needs_level_5() -> None:
-    with Cluster(1, feature_level_max=4) as c:
-        wait_for(lambda: c.nodes[0].call("WORKFLOW", "COUNTS", "PREFIX", "d"), 30, "feature level 4")
-        Shell(c.addresses())("workflow", "start", "d", "--deadline", "1h", status=REFUSED, error="feature level 5")
 
 
 def test_a_defined_run_gets_a_new_job(node, sh) -> None:

@@ -1,11 +1,11 @@
-"""Flow control and the diagnosis of failures: `holdfast queue`, older clusters, and copies of the state."""
+"""Flow control and the diagnosis of failures: `holdfast queue` and copies of the state."""
 import json
 import os
 import subprocess
 
 from cli import holdfast
 from cluster import Cluster, expect
-from job_shell import ESCAPED, HOSTILE, NO, REFUSED, USAGE, Shell, losing_reply, same
+from job_shell import ESCAPED, HOSTILE, NO, REFUSED, USAGE, losing_reply, same
 from job_states import end_job
 from levels import wait_level
 from lua_programs import run as lua
@@ -84,34 +84,30 @@ def test_every_printed_cause_selects_its_jobs(node, sh) -> None:
     same(sh.json("queue", "errors", "q", "--state", "waiting")[0]["count"], 1500)
 
 
-def check_filtered_retries(node, sh):
+def test_retry_filters_and_limits(node, sh) -> None:
     kill_jobs(node, ["HTTP 503", "HTTP 404"] * 1100)
     kill_jobs(node, ["HTTP 503", "HTTP 404"] * 2, "BATCH", "b")
     same(sh("queue", "retry", "q", "--dead", "--error", "*503*", "--limit", 1050), "1050\n")
     same(sh("queue", "retry", "q", "--batch", "b", "--error", "*404*", "--limit", 1), "1\n")
     same(sh.json("queue", "retry", "q", "--dead", "--error", "*503*"), [{"retried": 52}])
     same([job["error"] for job in sh.json("queue", "jobs", "q", "--dead")], ["HTTP 404"] * 1101)
-
-
-def test_retry_filters_and_limits(node, sh) -> None:
-    check_filtered_retries(node, sh)
     with losing_reply(node, b"RETRYMANY") as lossy:
         same(lossy("queue", "retry", "q", "--dead", "--limit", 7), "7\n")
     sh("queue", "config", "q", "max-jobs=1120")
     sh("queue", "retry", "q", "--dead", status=REFUSED, error="jobs retried before the error: 10")
 
 
-def test_a_cluster_at_level_3_can_do_what_it_could() -> None:
-    with Cluster(1, feature_level_max=3) as c:
-        node, sh = wait_level(c, 3), Shell(c.addresses())
-        check_filtered_retries(node, sh)
-        same(sh.fields("queue", "show", "q", "auto-2")["error"], "HTTP 404")
-        expect("rate" not in sh.fields("queue", "config", "q", "attempts=2"), "a setting of level 4 is shown")
-        same(lua(c, "local job = state.queue('q').get('auto-2') print(job.error, #job.history)"), "HTTP 404\t0\n")
-        for words in (("errors", "q"), ("put", "q", "x", "--unique", "k"), ("config", "q", "fair=yes")):
-            sh("queue", *words, status=REFUSED, error="needs feature level 4")
-        for call in ("('q').errors()", "('q').retry_many()", "('q', { fair = true }).put(1)"):
-            expect("needs feature level 4" in lua(c, "print(state.queue%s)" % call), "%s", call)
+def test_a_user_without_retrymany_retries_each_job(node) -> None:
+    node.call("ACL", "SETUSER", "u", "on", ">secret", "~*", "+@all", "-queue|retrymany")
+    kill_jobs(node, ["HTTP 503", "HTTP 404"] * 3)
+    login = dict(HOLDFAST_USER="u", HOLDFAST_PASSWORD="secret")
+    same(holdfast(node, "queue", "retry", "q", "--dead", "--error", "*503*", "--limit", 2, env=login), "2\n")
+    same(fields(node.call("QUEUE", "INFO", "q"))["dead"], 4)
+
+
+def test_a_retry_accepts_a_longer_pattern_than_retrymany(node, sh) -> None:
+    kill_jobs(node, ["x" * 1500, "y"])
+    same(sh("queue", "retry", "q", "--dead", "--error", "x" * 1500), "1\n")
 
 
 def test_a_retry_does_not_overlap_the_job_of_a_schedule(node, sh) -> None:
@@ -239,17 +235,3 @@ def test_export_keeps_the_state_of_level_5(node) -> None:
         job = fields(new.call("QUEUE", "TAKE", "d", new.call("SESSION", "OPEN")))
         same((job["id"], job["defined"]), (b"auto-1", 1))
         holdfast(target, "check")
-    with Cluster(1, feature_level_max=4) as target:
-        wait_level(target, 4)
-        Shell(target.addresses())("import", export, status=REFUSED, error="requires feature level 5")
-
-
-def test_an_import_into_level_3_names_the_missing_level(node) -> None:
-    export = os.path.join(node.dir, "export")
-    stock(node)
-    node.call("SET", "k", "v")
-    holdfast(node, "export", export)
-    with Cluster(1, feature_level_max=3) as target:
-        old = wait_level(target, 3)
-        Shell(target.addresses())("import", export, status=REFUSED, error="of 'q' requires feature level 4")
-        same((old.call("QUEUE", "INFO", "q"), old.call("DBSIZE")), (None, 0))

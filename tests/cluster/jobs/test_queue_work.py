@@ -110,16 +110,12 @@ def test_a_command_gets_its_job_and_decides_the_outcome(node):
     expect(not is_running(int(job(node, "littering")["result"])), "a background process outlived its job")
 
 
-def test_a_failure_stores_the_end_of_stderr_as_its_trace_where_the_cluster_can():
+def test_a_failure_stores_the_end_of_stderr_as_its_trace(node):
     lines = b"\n".join(b"%d" % n for n in range(1, 5001))
-    with Cluster(1, feature_level_max=3) as c:
-        for level in (3, 4):
-            c.wait_leader().call("CONFIG", "SET", "feature_level_max", level)
-            wait_level(c, level)
-            only = put(c, "", "ATTEMPTS", 1)
-            cli.holdfast(c, "queue", "work", "q", "--until-empty", "--", "sh", "-c", "seq 5000 >&2; exit 3")
-            expect_job(c, only, state=b"dead", error=b"the command exited with status 3: ..." + lines[-2047:])
-        same([attempt[b"trace"] for attempt in history(c, only)], [b"..." + lines[-4092:]])
+    only = put(node, "", "ATTEMPTS", 1)
+    cli.holdfast(node, "queue", "work", "q", "--until-empty", "--", "sh", "-c", "seq 5000 >&2; exit 3")
+    expect_job(node, only, state=b"dead", error=b"the command exited with status 3: ..." + lines[-2047:])
+    same([attempt[b"trace"] for attempt in history(node, only)], [b"..." + lines[-4092:]])
 
 
 def test_a_job_id_cannot_control_the_terminal(node):
@@ -167,9 +163,6 @@ def test_several_queues_are_served_in_rotation(node):
     cli.holdfast(node, "queue", "work", *range(65), "--", "true", status=2, says="limit: 64")
     cli.holdfast(node, "queue", "work", "a", "b", "--", status=2, says="'--' and the command")
     cli.holdfast(node, "queue", "work", "--", "a", "true", status=2, says="expected QUEUE")
-    with Cluster(1, feature_level_max=3) as c:
-        wait_level(c, 3)
-        cli.holdfast(c, "queue", "work", "a", "b", "--", "true", status=5, says="level 4")
 
 
 def test_a_signal_releases_the_job_even_if_the_command_exits_with_0(node):
@@ -293,19 +286,17 @@ def test_a_job_that_kills_the_whole_worker_dies_alone():
         if [ $HOLDFAST_JOB_ID != poison ]; then [ $HOLDFAST_JOB_ATTEMPT = 1 ] && exec sleep 600; sleep 0.1; exit; fi
         until [ "$(ls | grep -c ^started-)" = 4 ]; do sleep 0.02; done
         kill -9 -$(cut -d' ' -f5 /proc/$PPID/stat); sleep 600"""
-    for level in (3, 4):
-        with Cluster(1, feature_level_max=level) as c:
-            wait_level(c, level)
-            for name in ("a", "poison", "b", "c"):
-                put(c, "", "ID", name, "ATTEMPTS", 2)
-            for status in (-signal.SIGKILL, -signal.SIGKILL, 0):
-                with worker(c, script, "--parallel", 4, "--until-empty", "--ttl", "1h") as w:
-                    same(w.wait(WAIT_S), status)
-                for session in c.nodes[0].call("SESSION", "LIST"):
-                    c.nodes[0].call("SESSION", "CLOSE", pairs(session)[b"id"])
-            expect_job(c, "poison", state=b"dead", attempt=2)
-            for name in "abc":
-                expect_job(c, name, state=b"done", attempt=2)
+    with Cluster(1) as c:
+        for name in ("a", "poison", "b", "c"):
+            put(c, "", "ID", name, "ATTEMPTS", 2)
+        for status in (-signal.SIGKILL, -signal.SIGKILL, 0):
+            with worker(c, script, "--parallel", 4, "--until-empty", "--ttl", "1h") as w:
+                same(w.wait(WAIT_S), status)
+            for session in c.nodes[0].call("SESSION", "LIST"):
+                c.nodes[0].call("SESSION", "CLOSE", pairs(session)[b"id"])
+        expect_job(c, "poison", state=b"dead", attempt=2)
+        for name in "abc":
+            expect_job(c, name, state=b"done", attempt=2)
 
 
 def test_a_job_waits_to_run_alone_without_being_held(node):

@@ -8,6 +8,7 @@ from contextlib import closing
 
 from cli import answer, begin, holdfast
 from cluster import Cluster, expect, wait_for
+from levels import NEWEST_LEVEL, wait_level
 from load import Load
 from recovery import restart
 from stock import holdings, read, small_disk, stock, write
@@ -187,8 +188,9 @@ def test_a_restore_is_whole_or_nothing():
 
 
 def test_the_backup_from_before_an_upgrade_stays():
-    with Cluster(1, feature_level_max=1) as c:
-        holdfast(c, "backup", "b.db", says="feature level 1")
+    with Cluster(1, feature_level_max=NEWEST_LEVEL - 1) as c:
+        wait_level(c, NEWEST_LEVEL - 1)
+        holdfast(c, "backup", "b.db", says="feature level %d" % (NEWEST_LEVEL - 1))
         c.nodes[0].call("CONFIG", "SET", "feature_level_max", 0)
-        c.nodes[0].call("SELECT", 1)
+        wait_level(c)
         holdfast(c, "backup", "b.db", status=7, says="at this feature level")

@@ -207,16 +207,12 @@ def test_the_rules_and_keys_of_the_target_stay() -> None:
 
 def test_keys_are_loaded_where_versions_cannot_be() -> None:
     lines = [dict(key="cfg:a", value="2"), RULE, version("cfg:a", 1, "1"), version("cfg:a", 2, "2")]
-    with Cluster(1, feature_level_max=4) as c:
-        node, path = wait_level(c, 4), write_lines(c, *lines)
-        for options in (["--dry-run"], []):
-            expect(reasons(answer(c, "import", path, *options)) == dict(versions_feature_level=3), "%s", options)
-        expect(node.call("GET", "cfg:a") == b"2", "the key")
     with Cluster(1) as c:
         node, path = wait_level(c), write_lines(c, *lines)
         node.call("ACL", "SETUSER", "app", "on", ">pw", "~*", "&*", "+@all", "-@dangerous", "+config|get")
-        holdfast(c, "import", path, env=dict(HOLDFAST_USER="app", HOLDFAST_PASSWORD="pw"),
-                 says="which need an administrator: 3")
+        for options in (["--dry-run"], []):
+            holdfast(c, "import", path, *options, env=dict(HOLDFAST_USER="app", HOLDFAST_PASSWORD="pw"),
+                     says="which need an administrator: 3")
         expect(node.call("GET", "cfg:a") == b"2" and rules(node) == {}, "the key")
         holdfast(c, "import", path, says="versions read: 2, written: 2")
 
