@@ -13,8 +13,8 @@ from clocks import LIBRARIES
 from cluster import HOLDFAST, TOP, expect
 from hosts.machines import Machines
 from hosts.packaged_site import PackagedSite
-from matrix import sample
-from releases import release_build
+from recordings import releases_from, unpack
+from releases import LAST, release_build
 
 USAGE, REFUSED, INPUT = 2, 5, 8
 SETTINGS, VARIABLES = "/etc/holdfast/holdfast.conf", "/etc/holdfast/holdfast.env"
@@ -127,15 +127,22 @@ def test_edits_in_the_directory_are_kept_or_reported():
 
 
 def test_a_directory_of_a_release():
-    for version in sample(("0.5", "0.4", "0.3")):
+    for version in releases_from(3):
         with Directory() as d:
-            old = release_build(version) + "/holdfast"
-            run(old, "setup", "create", d.path, "n1", "10.0.0.2")
-            shutil.copy(d.path / "node-2.crt", d.name + "/installed.crt")
-            expect("warning" not in d.setup("renew"), "an unchanged directory got a warning")
+            unpack(version, "setup", d.name)
+            shutil.copy(d.path / "node-1.crt", d.name + "/installed.crt")
+            expect("warning" not in d.setup("renew"), "an unchanged directory of %s got a warning", version)
             run("openssl", "verify", "-CAfile", d.path / "browser.crt", d.name + "/installed.crt")
-            expect(d.targets() == ["n1:7601", "10.0.0.2:7601"], "the targets are %s", d.targets())
-            run(old, "setup", "add", d.path, "n3")
+            expect(d.targets() == ["n1:7601"], "the targets of %s are %s", version, d.targets())
+
+
+def test_the_last_release_can_use_a_renewed_directory():
+    old = release_build(LAST) + "/holdfast"
+    with Directory() as d:
+        run(old, "setup", "create", d.path, "n1", "10.0.0.2")
+        expect("warning" not in d.setup("renew"), "an unchanged directory got a warning")
+        expect(d.targets() == ["n1:7601", "10.0.0.2:7601"], "the targets are %s", d.targets())
+        run(old, "setup", "add", d.path, "n3")
 
 
 # ---- A machine ----

@@ -9,7 +9,10 @@ import time
 from cli import answer, holdfast
 from clocks import Clock
 from cluster import Cluster, Node, expect, wait_for
+from levels import wait_level
+from recordings import unpack
 from recovery import kill_all, restart
+from released import MEMBERS
 from stock import read, write
 
 EXIT_USAGE, EXIT_INPUT = 2, 8
@@ -33,7 +36,7 @@ def mark(margin_ms: int = 1) -> int:
 
 def ready(c: Cluster) -> Node:
     node = c.wait_ready()
-    wait_for(lambda: int(node.info()["feature_level"]) >= 5, 20, "feature level 5")
+    wait_level(c)
     return node
 
 
@@ -110,14 +113,14 @@ def test_a_compacted_log_needs_a_backup() -> None:
 
 
 def test_entries_of_an_older_level_have_no_time() -> None:
-    with Cluster(1, feature_level_max=4) as c:
+    with Cluster(1, members=MEMBERS) as c:
         node = c.wait_ready()
-        node.call("SET", "flag", "old")
-        before = mark()
-        node.call("SET", "flag", "later")
         node.kill()
+        shutil.rmtree(node.dir)
+        unpack("0.4", "killed", node.dir)
+        before = mark()
         expect_rejected(c, before, node.dir, says="feature level 5")
-        node.start(feature_level_max=None)
+        node.start()
         ready(c).call("SET", "flag", "new")
         after = mark()
         node.kill()

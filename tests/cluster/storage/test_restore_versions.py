@@ -210,9 +210,10 @@ def test_keys_are_loaded_where_versions_cannot_be() -> None:
     with Cluster(1) as c:
         node, path = wait_level(c), write_lines(c, *lines)
         node.call("ACL", "SETUSER", "app", "on", ">pw", "~*", "&*", "+@all", "-@dangerous", "+config|get")
-        for options in (["--dry-run"], []):
-            holdfast(c, "import", path, *options, env=dict(HOLDFAST_USER="app", HOLDFAST_PASSWORD="pw"),
-                     says="which need an administrator: 3")
+        login, denied = dict(HOLDFAST_USER="app", HOLDFAST_PASSWORD="pw"), "which need an administrator: 3"
+        holdfast(c, "import", path, env=login, says=denied)
+        node.call("ACL", "SETUSER", "app", "-versions")
+        holdfast(c, "import", path, "--dry-run", env=login, says=denied)
         expect(node.call("GET", "cfg:a") == b"2" and rules(node) == {}, "the key")
         holdfast(c, "import", path, says="versions read: 2, written: 2")
 

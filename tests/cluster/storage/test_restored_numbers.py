@@ -6,6 +6,7 @@ from typing import Any, Iterator
 from cli import holdfast
 from cluster import BUILD, Cluster, Node, expect
 from levels import NEWEST_LEVEL, wait_level
+from recordings import unpack
 
 WAYS = (("restore", "b.db"), ("restore", "b.db", "--prefix", ""), ("import", "b.jsonl"), ("recover", "b.db"))
 SMALL = dict(segment_bytes="64k")
@@ -52,15 +53,14 @@ def copies(source: Cluster, ways: tuple[tuple[str, ...], ...], *options: str,
 
 
 def test_every_way_continues_after_the_one_before() -> None:
-    for level, queues in ((NEWEST_LEVEL, ("old", "created later")), (3, ("old",))):
+    for level in (NEWEST_LEVEL, NEWEST_LEVEL - 1):
         with Cluster(1, feature_level_max=level, **SMALL) as c:
             numbers(wait_level(c, level), "old")
             save(c)
-            last = numbers(c.nodes[0], *queues)
+            last = numbers(c.nodes[0], "old", "created later")
             for node, _ in copies(c, WAYS, level=level):
-                last = expect_higher(numbers(node, *queues), last)
-                expect(level == 3 or fields(node, "QUEUE", "INFO", "old")["total-put"] == 2,
-                       "the count of jobs has jumped")
+                last = expect_higher(numbers(node, "old", "created later"), last)
+                expect(fields(node, "QUEUE", "INFO", "old")["total-put"] == 2, "the count of jobs has jumped")
 
 
 def test_the_backup_of_a_restored_cluster_is_used_twice() -> None:
@@ -85,13 +85,17 @@ def test_a_recovery_after_keys_were_restored_from_a_clone() -> None:
             expect_higher(numbers(node, "q"), last)
 
 
-def test_a_backup_from_before_jobs_existed() -> None:
-    with Cluster(1, feature_level_max=1, **SMALL) as c:
-        c.nodes[0].call("SET", "k", "v")
-        save(c)
-        last = [1000] * 5
-        for node, _ in copies(c, WAYS):
-            last = expect_higher(numbers(node, "q"), last)
+def test_the_backups_of_old_releases_continue_at_each_served_level() -> None:
+    """Version 0.2 had no jobs, and 0.3 took their IDs only from the queue's count."""
+    for version, level in (("0.2", NEWEST_LEVEL), ("0.2", NEWEST_LEVEL - 1), ("0.3", NEWEST_LEVEL - 1)):
+        with Cluster(1, **SMALL) as c:
+            unpack(version, "backup-and-export", c.dir)
+            os.rename(c.dir + "/backup", c.dir + "/b.db")
+            os.rename(c.dir + "/export", c.dir + "/b.jsonl")
+            last = [1000] * 5
+            for node, _ in copies(c, WAYS, level=level):
+                expect(node.call("GET", "count") == b"9007199254740993", "%s: a key is missing", version)
+                last = expect_higher(numbers(node, "q"), last)
 
 
 def test_a_replaced_queue_repeats_no_id() -> None:
