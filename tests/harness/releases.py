@@ -1,8 +1,7 @@
-"""The programs of released versions, for tests that run them beside today's. build_releases.sh builds them."""
+"""The programs of the last release, for tests that run them alongside today's. build_releases.sh builds them."""
 import os
 
 from cluster import BUILD, Cluster, Unavailable
-from matrix import FULL
 
 RELEASES = os.environ.get("HOLDFAST_RELEASED", os.path.join(BUILD, "released"))
 LEVELS = {"0.1": 1, "0.2": 2, "0.3": 3, "0.4": 4, "0.5": 5, "0.6": 6}  # The highest feature level of each release.
@@ -35,8 +34,3 @@ def on_release(version: str, c: Cluster, n_current: int = 0) -> Cluster:
         c.close(error)
         raise
     return c
-
-
-def node_of_level_4() -> Cluster:
-    """A node of 0.4 in a full run. The usual steps build no releases, so there it is today's node, held at that feature level."""
-    return on_release("0.4", Cluster(1)) if FULL else Cluster(1, feature_level_max=4)
