@@ -39,7 +39,7 @@ with_libraft 0.22.1-99
 for later in 0.22.1+git20251204-1 0.22.2-1 0.23.0-1; do fails with_libraft $later; done
 # The package has the entire manual, with subdirectories, images and the changelog, and the unit refers to a page that exists.
 diff -r --exclude=copyright --exclude=CHANGELOG.md /src/docs /usr/share/doc/holdfast
-cmp /src/CHANGELOG.md /usr/share/doc/holdfast/CHANGELOG.md
+cmp {/src,/usr/share/doc/holdfast}/CHANGELOG.md
 page=$(grep -o '/usr/share/doc/.*\.md' /lib/systemd/system/holdfast.service)
 [ -f "$page" ]
 # The server's program replaces the client's for as long as both packages are installed.

@@ -26,7 +26,7 @@ CHANGELOG = f"""# Changelog
 ### Breaking changes
 #### Earlier
 """
-PLANTED = "docs/guides/planted.md"
+PLANTED = os.path.join("docs", "guides", "planted.md")
 # The first two examples are broken in the same way. The third needs both.
 PAGE = """# Planted
 
