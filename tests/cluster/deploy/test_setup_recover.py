@@ -28,7 +28,7 @@ def start_cluster(m: Machines, *hosts: str) -> None:
     m.run("holdfast setup create cluster --offline " + " ".join(hosts))
     for host in hosts:
         install(m, host)
-    wait_for(lambda: "Created" in m.run("holdfast user add shop --prefix shop: || true"), 20, "the cluster to add a user")
+    wait_for(lambda: "Created" in m.run("holdfast user add shop --prefix shop: || true"), 20, "a new user")
     m.run(ADMIN + "set shop:greeting hello")
 
 

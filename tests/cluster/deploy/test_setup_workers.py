@@ -56,7 +56,7 @@ def test_workers_outlive_all_machines_in_their_profile_slow() -> None:
 def test_the_printed_steps_rotate_the_ca_under_running_workers() -> None:
     with Machines("n1", "w1", "w2") as m:
         m.run("holdfast setup create cluster n1; ssh n1 holdfast setup install - <cluster/n1.bundle")
-        wait_for(lambda: "Created" in m.run("holdfast user add shop --all-keys || true"), 20, "the cluster to add a user")
+        wait_for(lambda: "Created" in m.run("holdfast user add shop --all-keys || true"), 20, "a new user")
         hosts = {"cluster/users/shop.bundle": "w1", "cluster/client.bundle": "w2"}
         for bundle, host in hosts.items():
             m.on(host, f"holdfast setup install {bundle}; holdfast queue work {host} -- touch done-{host} &>log &")
