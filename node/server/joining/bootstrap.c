@@ -1,5 +1,5 @@
 /* bootstrap.c - a node of `holdfast setup` is recognized by the receipt of its installation (node/cli/setup/layout.c).
- * A setting would miss the nodes that version 0.3 installed, and would keep that version from starting after a rollback. */
+ * A setting would miss the nodes that version 0.3 installed. */
 #include "node/server/joining/bootstrap.h"
 #include "store/base/file.h"
 #include <limits.h>

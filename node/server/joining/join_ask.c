@@ -4,7 +4,6 @@
 #include "node/client/channel.h"
 #include "node/server/logging/log.h"
 #include "node/server/joining/join.h"
-#include "node/server/joining/protection.h"
 #include "node/server/joining/roll_call.h"
 #include "node/resp/resp.h"
 #include "node/resp/value.h"
@@ -120,66 +119,6 @@ static enum asking judge_awaited(const struct config *c, int64_t id, const char 
     return ASK_LATER;
 }
 
-/* Returns the reply, or NULL if there is none or it is an error. */
-static struct resp_value *query(struct channel *ch, const char *const *words)
-{
-    struct buf out = {0};
-    struct resp_value *v = NULL;
-    size_t n = 0;
-    int64_t deadline_ms = channel_now_ms() + JOIN_REPLY_MS;
-    while (words[n] != NULL)
-        n++;
-    resp_array(&out, n);
-    for (size_t i = 0; i < n; i++)
-        resp_text(&out, words[i]);
-    if (!out.failed && channel_send(ch, out.text, out.len, deadline_ms) == 0)
-        channel_receive(ch, deadline_ms, &v);
-    buf_release(&out);
-    if (v != NULL && v->type != RESP_ERROR)
-        return v;
-    resp_value_free(v);
-    return NULL;
-}
-
-static bool succeeds(struct channel *ch, const char *const *words)
-{
-    struct resp_value *v = query(ch, words);
-    bool has_reply = v != NULL;
-    resp_value_free(v);
-    return has_reply;
-}
-
-/* Returns `flag` if the member has this setting switched on, else 0. */
-static unsigned ask_switch(struct channel *ch, const char *setting, unsigned flag)
-{
-    struct resp_value *v = query(ch, (const char *const[]){"CONFIG", "GET", setting, NULL});
-    bool is_known = v != NULL && v->type == RESP_ARRAY && v->n == 2 && v->parts[1].type == RESP_BULK;
-    bool is_on = is_known && strcmp(v->parts[1].bytes, "yes") == 0;
-    resp_value_free(v);
-    if (!is_known)
-        log_warning("cannot read the setting %s from the member; if the cluster runs version 0.2 and uses that "
-                    "setting, set it on this node too",
-                    setting);
-    return is_on ? flag : 0;
-}
-
-/* A cluster of version 0.2 does not report its protection, so the node checks what the member requires of clients. The
- * result is stored before the node counts as joined. Reports from later versions correct it. */
-static enum asking note_protection(const struct config *c, struct channel *ch, char why[256])
-{
-    unsigned required = succeeds(ch, (const char *const[]){"HELLO", NULL}) ? 0 : PROTECT_PASSWORD;
-    if (ch->tls != NULL && c->inherit_protection && !(c->tls_only && c->tls_client_certs)) {
-        if (required != 0 && c->requirepass[0] != '\0')
-            succeeds(ch, (const char *const[]){"AUTH", c->requirepass, NULL}); /* ask_switch() reports a failure. */
-        required |= c->tls_only ? 0 : ask_switch(ch, "tls_only", PROTECT_TLS_ONLY);
-        required |= c->tls_client_certs ? 0 : ask_switch(ch, "tls_client_certs", PROTECT_CLIENT_CERTS);
-    }
-    if (required == 0 || protection_store(c->data_dir, &(struct protection_level){.required = required}) == 0)
-        return ASK_TAKEN;
-    snprintf(why, 256, "cannot write the file " PROTECTION_FILE " in %.150s: %s", c->data_dir, strerror(errno));
-    return ASK_REFUSED;
-}
-
 static enum asking ask_one(const struct config *c, const char *address, struct join *ret, char why[256])
 {
     struct buf out = {0};
@@ -195,8 +134,6 @@ static enum asking ask_one(const struct config *c, const char *address, struct j
     enum asking asking = is_awaited ? judge_awaited(c, v->n, address, why) : judge(v, address, ret, why);
     if (v == NULL && ch.tls != NULL) /* That our certificate is refused comes in place of the answer. */
         snprintf(why, 256, "%.80s: %.170s", address, ch.why);
-    if (asking == ASK_TAKEN)
-        asking = note_protection(c, &ch, why);
     resp_value_free(v);
     buf_release(&out);
     channel_close(&ch);

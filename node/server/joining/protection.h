@@ -26,7 +26,7 @@ enum protection_flag {
     PROTECT_METRICS_TLS = 1 << 3,  /* metrics_tls */
     PROTECT_PEER_PROOF = 1 << 4,   /* peer_tls or peer_secret_use is "require" */
     PROTECT_ALL = (1 << 5) - 1,
-    PROTECT_HEIR = 1 << 5, /* Only in `required`. Version 0.5 ignores it. */
+    PROTECT_HEIR = 1 << 5, /* Only in `required`. */
 };
 
 struct protection_level {

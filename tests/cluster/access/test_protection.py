@@ -5,7 +5,6 @@ from certs import TlsCluster, TlsJoiner, TlsWire
 from cli import holdfast
 from cluster import Cluster, expect, free_ports, wait_for
 from logins import PASSWORD, LockedCluster, says, set_user, stranger
-from releases import on_release, release_prefix
 from web import get
 from wire import Lost, ReplyError, Wire
 
@@ -46,18 +45,8 @@ def test_a_node_that_has_met_no_member_serves_nobody():
         set_user(c, "default", "-@admin +member")
         joiner = c.newcomer(2).join(c.nodes[0])
         expect(getattr(first_reply(joiner), "code", None) == "LOADING", "it is open")
-
-
-def test_joining_a_locked_cluster_of_0_2_slow():
-    with on_release("0.2", LockedCluster(1)) as c:
-        port = free_ports(1)[0]
-        joiner = c.newcomer(2).join(c.nodes[0], requirepass=None, metrics_listen="127.0.0.1:%d" % port)
-        wait_for(lambda: "voter=1" in c.nodes[0].info().get("member_2", ""), 20, "it to catch up")
-        expect(not is_open(joiner) and get(port, "/readyz")[0] == 503, "it is open, or ready")
-        says(stranger(joiner), "GET k", "LOADING this node lacks the cluster's password")
-        holdfast(c, "status", status=None, says="set requirepass or requirepass_file on", env={"HOLDFAST_PASSWORD": PASSWORD})
         restart(joiner, join=c.nodes[0].address())
-        c.wait_ready()
+        expect(getattr(first_reply(joiner), "code", None) == "LOADING", "it is open after a restart")
 
 
 def test_a_node_that_joins_without_the_tls_requirements():
@@ -82,16 +71,3 @@ def test_a_node_that_joins_without_the_tls_requirements():
         is_protected()
         Wire(joiner.peer_port).send("PING")
         wait_for(lambda: "did not authenticate" in joiner.log_text(), 10, "it to refuse a peer without a proof")
-
-
-def test_joining_a_tls_only_cluster_of_0_2_slow():
-    c = TlsCluster(1, tls_only="yes", requirepass=PASSWORD)
-    c.login = (PASSWORD,)
-    c.nodes[0].prefix = release_prefix("0.2")
-    with c:
-        joiner = TlsJoiner(c, 2)
-        c.nodes.append(joiner)
-        joiner.join(c.nodes[0], tls_only=None)
-        c.wait_ready()
-        refusal = says(stranger(joiner), ("AUTH", PASSWORD), "NOAUTH this cluster accepts TLS only")
-        expect("tls_cert_file" not in str(refusal), "the node has a certificate: %s", refusal)

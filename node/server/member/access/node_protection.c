@@ -161,7 +161,6 @@ void node_keep_protection(struct node *n)
     const struct protection_level *self = &a->protection.self;
     struct replica_status s;
     replica_status(n->cluster.replica, &s);
-    a->awaits_cluster &= s.leader == 0; /* A leader of version 0.2 or earlier sends no report. */
     relax(n, &s);
     store_if_changed(n);
     if (self->own == a->applied.own && same_requirements(self, &a->applied)) {
