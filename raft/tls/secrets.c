@@ -61,17 +61,9 @@ static size_t find(const struct tls_secrets *all, const char *name)
     return i;
 }
 
-bool tls_secrets_add_raw(struct tls_secrets *all, const struct tls_secrets *raw)
+bool tls_secrets_have(const struct tls_secrets *all, const struct tls_secret *secret)
 {
-    size_t n_of_text = all->n;
-    for (const struct tls_secret *s = raw->list; s < raw->list + raw->n; s++)
-        if (find(all, s->name) == all->n)
-            all->list[all->n++] = *s;
-    if (find(raw, all->list[0].name) == raw->n) {
-        all->list[find(all, raw->list[0].name)] = all->list[0];
-        all->list[0] = raw->list[0];
-    }
-    return all->n == n_of_text;
+    return find(all, secret->name) < all->n;
 }
 
 static const struct tls_secrets *secrets_of(const SSL *ssl)

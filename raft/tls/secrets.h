@@ -14,13 +14,12 @@ struct tls_secret {
 
 /* The first is used for dialling; all are accepted. */
 struct tls_secrets {
-    struct tls_secret list[3 * TLS_SECRETS_MAX];
+    struct tls_secret list[2 * TLS_SECRETS_MAX];
     size_t n;
 };
 
 /* Takes one secret from each line of `text`, without the blanks around it, and overwrites the text's line ends. With
- * `adds_marked`, each is followed by its form with a UTF-8 byte order mark. Returns 0, or -1 with a sentence. */
+ * `adds_marked`, each is followed by its form with a UTF-8 byte order mark, which a node of 0.6 offers if its file
+ * begins with one. Returns 0, or -1 with a sentence. */
 int tls_secrets_parse(char *text, bool adds_marked, const char *path, char why[TLS_WHY_MAX], struct tls_secrets *ret);
-/* Adds the secrets of a file that was read byte for byte, as version 0.3 reads it, to those of its text, which may be
- * none. Afterward the first secret is one that both versions accept. Returns false if the text lacks one of them. */
-bool tls_secrets_add_raw(struct tls_secrets *all, const struct tls_secrets *raw);
+bool tls_secrets_have(const struct tls_secrets *all, const struct tls_secret *secret);

@@ -88,11 +88,21 @@ static int parse_as_text(struct bytes file, const char *path, char why[TLS_WHY_M
     return rc;
 }
 
-/* Version 0.3 reads the file byte for byte. Both readings are accepted, so that nodes can upgrade one at a time. */
+/* A node of 0.6 also reads the file byte for byte, and offers its first line unless the two readings share the first
+ * secret. This node would reject that key during an upgrade. Overwrites the file's line ends. */
+static bool is_read_alike(char *file, const char *path, const struct tls_secrets *secrets)
+{
+    char ignored[TLS_WHY_MAX];
+    struct tls_secrets raw;
+    bool is_alike = tls_secrets_parse(file, false, path, ignored, &raw) != 0 ||
+                    tls_secrets_have(&raw, &secrets->list[0]) || tls_secrets_have(secrets, &raw.list[0]);
+    explicit_bzero(&raw, sizeof raw);
+    return is_alike;
+}
+
 static int load_secrets(const char *path, char why[TLS_WHY_MAX], struct tls_secrets *ret)
 {
-    char file[SECRETS_BYTES_MAX + 2], ignored[TLS_WHY_MAX];
-    struct tls_secrets raw;
+    char file[SECRETS_BYTES_MAX + 2];
     ssize_t len = file_read_text(path, file, sizeof file);
     int rc = -1;
     if (len < 0)
@@ -101,19 +111,14 @@ static int load_secrets(const char *path, char why[TLS_WHY_MAX], struct tls_secr
         snprintf(why, TLS_WHY_MAX, "%.150s is too large (limit: %d bytes)", path, SECRETS_BYTES_MAX);
     else
         rc = parse_as_text(bytes_at(file, (size_t)len), path, why, ret);
-    if (len <= SECRETS_BYTES_MAX && (ssize_t)strlen(file) == len &&
-        tls_secrets_parse(file, false, path, ignored, &raw) == 0) {
-        ret->n = rc == 0 ? ret->n : 0;
-        rc = 0;
-        if (!tls_secrets_add_raw(ret, &raw))
-            snprintf(
-                trust.warnings[FILE_SECRET], WARNING_MAX,
-                "%.300s has binary data or a comment after a byte order mark, and those bytes are accepted as a peer "
-                "secret, as in version 0.3; after all nodes are upgraded, keep only lines from 'openssl rand -hex 32'",
-                path);
+    if (rc == 0 && (ssize_t)strlen(file) == len && !is_read_alike(file, path, ret)) {
+        snprintf(why, TLS_WHY_MAX,
+                 "%.100s has binary data or unusual line ends; change the peer secret on all nodes to a line from "
+                 "'openssl rand -hex 32'",
+                 path);
+        rc = -1;
     }
     explicit_bzero(file, sizeof file);
-    explicit_bzero(&raw, sizeof raw);
     return rc;
 }
 
