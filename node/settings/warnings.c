@@ -7,14 +7,13 @@
 
 #define THEY_COUNT "those characters count, so remove them unless they are intended"
 
-static const char *secret_advice(const char *secret)
+/* Only the characters that a node does not ignore deserve a warning. */
+static const char *counted_oddity(const char *secret)
 {
     struct bytes trimmed = secret_trim(bytes_of_text(secret));
     char rest[sizeof(struct config){0}.requirepass];
     snprintf(rest, sizeof rest, "%.*s", (int)trimmed.len, (const char *)trimmed.base);
-    return secret_oddity(rest) != NULL
-               ? THEY_COUNT
-               : "this node ignores it, but nodes of version 0.3 count it; remove it after all nodes are upgraded";
+    return secret_oddity(rest);
 }
 
 bool config_warning(const struct config *config, const struct config_setting *setting, char ret[CONFIG_ERROR_MAX])
@@ -23,10 +22,10 @@ bool config_warning(const struct config *config, const struct config_setting *se
         return false;
     const char *value = (const char *)config + setting->offset;
     uint32_t code;
-    const char *oddity = setting->type == SETTING_SECRET ? secret_oddity(value) : NULL;
+    const char *oddity = setting->type == SETTING_SECRET ? counted_oddity(value) : NULL;
     const char *lookalike = settings_edge_lookalike(value, &code);
     if (oddity != NULL)
-        snprintf(ret, CONFIG_ERROR_MAX, "%s %s: %s", setting->name, oddity, secret_advice(value));
+        snprintf(ret, CONFIG_ERROR_MAX, "%s %s: " THEY_COUNT, setting->name, oddity);
     else if (lookalike != NULL)
         snprintf(ret, CONFIG_ERROR_MAX, "%s begins or ends with %s (U+%04X): " THEY_COUNT, setting->name, lookalike,
                  code);

@@ -153,9 +153,7 @@ def test_a_line_break_after_a_secret_does_not_count() -> None:
     variables = {"HOLDFAST_REQUIREPASS": PASSWORD + "\n", "HOLDFAST_JOIN_TOKEN": "standing\r\n"}
     with Locked(1, environment=variables) as c:
         node = c.nodes[0]
-        warning = "requirepass ends with a line break"
-        expect(warning in node.log_text() and PASSWORD not in node.log_text(), "the log: %s", node.log_text())
-        run(*node.arguments(), "--check", warns=warning, **variables)
+        expect("requirepass" not in node.log_text() and PASSWORD not in node.log_text(), "the log: %s", node.log_text())
         run(*node.arguments(), "--check", warns="includes the quotes", HOLDFAST_REQUIREPASS='"quoted"')
         for sent in (PASSWORD, PASSWORD + "\n", "\ufeff" + PASSWORD + "\r"):
             with stranger(node) as w:
