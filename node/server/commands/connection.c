@@ -401,7 +401,7 @@ const struct command_row connection_commands[] = {
      "Inspect and manage client connections"},
     {"client|caching", 3, CONN, NO_KEYS, LOCAL(run_client_caching), "connection", "6.0.0", "O(1)",
      "Choose whether the next command is tracked", "(YES | NO)"},
-    {"client|capa", -3, CONN, NO_KEYS, LOCAL(run_client_capa), "connection", "7.2.0", "O(1)",
+    {"client|capa", -3, CONN | ROW_ANY_USER, NO_KEYS, LOCAL(run_client_capa), "connection", "7.2.0", "O(1)",
      "Declare the capabilities of the client", "capability..."},
     {"client|deadline", -3, CONN, NO_KEYS, LOCAL(run_client_deadline), "connection", "7.2.0", "O(1)",
      "Set the request timeout of this connection", "milliseconds:int [GT]"},
