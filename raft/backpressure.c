@@ -1,6 +1,6 @@
 /* backpressure.c - bounds the entries that must stay in memory because they are not yet fsynced or not yet applied.
  *
- * The leader's window (send.c) takes no account of a follower's state machine, and older leaders have none. A
+ * The leader's window (send.c) takes no account of a follower's state machine. A
  * follower at the limit therefore drops new entries, as a network may. A rejection would make the leader resend them at
  * once, so the follower only reports that it is alive. The first message that it processes afterwards is rejected, and
  * the leader resumes from the follower's last entry. */

@@ -91,15 +91,6 @@ void replica_introduce(const struct replica *r, struct frame_greeting *g)
         memcpy(g->peer, r->address, sizeof g->peer);
 }
 
-/* Versions up to 0.2 stop for good at the first FRAME_REFUSED_LOST. One whose log has entries of its own may be a
- * healthy node of another cluster, so it gets a code that does not stop it. */
-static unsigned other_directory_code(const struct frame_greeting *g)
-{
-    if (g->version_max >= FRAME_VERSION_LEVEL_THIRD)
-        return FRAME_REFUSED_DIRECTORY;
-    return g->last > 1 ? FRAME_REFUSED_CLUSTER : FRAME_REFUSED_LOST;
-}
-
 /* The sender expects another directory here, so either this node has lost its disk or the sender is a twin. A new node
  * must not record a twin's directory: it would then reject its own cluster's node. If it dials the sender's address
  * anyway, the node at that address will settle the question. Otherwise it has to accept the sender and dial back. */
@@ -142,11 +133,9 @@ unsigned replica_judge(struct replica *r, const struct frame_greeting *g, char *
             r->identity = g->identity;
         return 0;
     case PEER_DIRS_EOTHER:
-        /* Keep the first words. A 0.2 node stores this text in its file turned-away, and after an upgrade
-         * rejections.c recognizes that file by them (OLD_OTHER_DIRECTORY). */
         snprintf(why, FRAME_GREETING_TEXT_MAX, "its data directory is not the one that node %llu used before%s", id,
                  g->last > 1 ? "; the two nodes may belong to different clusters with the same members" : "");
-        return other_directory_code(g);
+        return FRAME_REFUSED_DIRECTORY;
     case PEER_DIRS_EOLDER:
         snprintf(why, FRAME_GREETING_TEXT_MAX,
                  "its data directory is an older copy of the one that node %llu used before", id);

@@ -530,11 +530,6 @@ static size_t link_backlog(struct io *io, uint64_t peer)
     return io_uv_of(io)->links != NULL ? links_backlog(io_uv_of(io)->links, peer) : SIZE_MAX;
 }
 
-static unsigned link_version(struct io *io, uint64_t peer)
-{
-    return io_uv_of(io)->links != NULL ? links_version(io_uv_of(io)->links, peer) : 0;
-}
-
 static const struct io_ops io_uv_ops = {
     .open = file_open,
     .close = file_close,
@@ -559,7 +554,6 @@ static const struct io_ops io_uv_ops = {
     .send = link_send,
     .peer = link_peer,
     .backlog = link_backlog,
-    .version = link_version,
 };
 
 /* ---- Opening and closing ---- */

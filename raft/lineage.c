@@ -174,7 +174,7 @@ bool lineage_takes_frame(struct replica *r, uint64_t from, uint8_t kind, const u
     return kind == FRAME_LINEAGE || has_conflict(r, from);
 }
 
-/* The checks of entries and snapshots also cover leaders of earlier versions, which send no landmarks. */
+/* The checks of entries and snapshots also cover a leader whose landmarks have not arrived. */
 bool lineage_rejects_entries(struct replica *r, uint64_t from, const struct raft_append_entries *m,
                              const struct frame_entry *entries)
 {

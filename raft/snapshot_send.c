@@ -15,7 +15,6 @@
 #include <string.h>
 
 #define SEND_CHUNKS_PER_WINDOW 4
-#define SEND_LONE_CHUNK_BYTES_MIN (256u << 10) /* For a peer that accepts only one chunk at a time. */
 #define SEND_PACE_SLACK_US 10000
 #define SEND_SILENCE_MS 4000 /* To write a chunk; */
 #define SEND_CHECK_MS 30000  /* to check the file and put it in place, or to say that it is still at it. */
@@ -405,8 +404,6 @@ static size_t next_chunk_bytes(struct replica *r)
         window = FRAME_SNAPSHOT_WINDOW_BYTES;
     if (out->sent == out->head.file_bytes)
         return 0;
-    if (r->io->ops->version(r->io, out->to) < FRAME_VERSION_PIPELINE)
-        return in_flight > 0 ? 0 : window > SEND_LONE_CHUNK_BYTES_MIN ? window : SEND_LONE_CHUNK_BYTES_MIN;
     size_t bytes = window / SEND_CHUNKS_PER_WINDOW;
     return in_flight + bytes <= window ? bytes : 0;
 }

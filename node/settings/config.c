@@ -26,7 +26,8 @@ static const struct config_setting settings[] = {
      "this node alone"},
     {"feature_level_max", GROUP_NODE, SETTING_COUNT, true, FIELD(feature_level_max), 0, 255, "0",
      "The highest feature level that this node lets the cluster reach. Set it on any one member before an upgrade, so "
-     "that you can still roll back. With 0, the level rises as soon as all members support the next level."},
+     "that you can still roll back. A new cluster begins at the level of the previous release, or higher. With 0, the "
+     "level rises as soon as all members support the next level."},
     {"leader_priority", GROUP_NODE, SETTING_COUNT, true, FIELD(leader_priority), 0, 100, "0",
      "A voter with a higher priority than the leader takes over after it has been healthy for 16 election timeouts. "
      "That time doubles whenever the node loses leadership again soon."},
@@ -233,8 +234,7 @@ static const struct config_setting settings[] = {
      "limit doubles with each retry. 0 disables the timeout."},
     {"script_timeout_ms", GROUP_STORAGE, SETTING_MS, false, FIELD(script_timeout_ms), 10, 10000, "1s",
      "Stop a script, and roll it back, when it has used this much CPU time. A script that does real work, such as "
-     "running "
-     "commands, gets up to five times as long. Other writes wait meanwhile. It applies from feature level 4."},
+     "running commands, gets up to five times as long. Other writes wait meanwhile."},
     {"scrub_interval_s", GROUP_STORAGE, SETTING_SECONDS, false, FIELD(scrub_interval_s), 0, 31536000, "86400s",
      "The interval between scrubs. A scrub scans the whole state file for corruption, at a low rate. The first scrub "
      "starts shortly after startup. With 0, only SCRUB START starts a scrub."},

@@ -79,8 +79,6 @@ struct io_ops {
     void (*peer)(struct io *io, uint64_t peer, const char *address);
     /* Bytes waiting to be sent to a peer; SIZE_MAX when the link is down. */
     size_t (*backlog)(struct io *io, uint64_t peer);
-    /* The wire version of the link to a peer; 0 when the link is down. */
-    unsigned (*version)(struct io *io, uint64_t peer);
 };
 
 struct io_slice {

@@ -97,7 +97,7 @@ size_t frame_greeting_encode(const struct frame_greeting *g, uint8_t buf[FRAME_G
     memcpy(buf + FRAME_GREETING_HEAD_BYTES, g->text, text_len);
     memcpy(buf + FRAME_GREETING_HEAD_BYTES + text_len, g->peer, peer_len);
     le32_put(buf + 60, greeting_crc(buf, text_len + peer_len));
-    if (g->version_min < FRAME_VERSION_LEVEL_THIRD)
+    if (g->version_min < FRAME_VERSION_TAIL)
         return len;
     uint8_t *tail = buf + len;
     le64_put(tail, g->identity);
@@ -129,7 +129,7 @@ long frame_greeting_decode(const uint8_t *buf, size_t len, struct frame_greeting
         return 0;
     if (le32_get(buf + 60) != greeting_crc(buf, text_len + peer_len))
         return FRAME_EMALFORMED;
-    const uint8_t *tail = get16(buf + 10) >= FRAME_VERSION_LEVEL_THIRD ? buf + whole : NULL;
+    const uint8_t *tail = get16(buf + 10) >= FRAME_VERSION_TAIL ? buf + whole : NULL;
     whole += tail != NULL ? FRAME_GREETING_TAIL_BYTES : 0;
     if (len < whole)
         return 0;

@@ -66,15 +66,11 @@ int frame_header_decode(const uint8_t buf[FRAME_HEADER_BYTES], struct frame_head
 bool frame_kind_known(uint8_t kind);
 
 /* ---- The greeting: one each way before any frame ----
- * Its layout is the same in every version. If version_min is FRAME_VERSION_LEVEL_THIRD or higher, a tail with
- * `identity` and `expected` follows it. An older peer rejects such a version before it reads further. */
-#define FRAME_VERSION_MIN 1
+ * Its layout is the same in every version. If version_min is FRAME_VERSION_TAIL or higher, a tail with `identity` and
+ * `expected` follows it. A node of 0.6 offers lower versions, without a tail, until it knows its cluster identity. */
+#define FRAME_VERSION_MIN 7 /* That of the last release. */
 #define FRAME_VERSION_MAX 8
-#define FRAME_VERSION_LINEAGE 6     /* From this version on a peer knows FRAME_LINEAGE. */
-#define FRAME_VERSION_LEVELS 3      /* From this one on a peer knows of feature levels. */
-#define FRAME_VERSION_LEVEL_THIRD 4 /* From this version on a peer knows feature level 3. */
-#define FRAME_VERSION_LISTENER 6    /* From this version on a peer knows FRAME_LISTENER. */
-#define FRAME_VERSION_PIPELINE 7    /* From this version on a peer accepts snapshot chunks while it writes others. */
+#define FRAME_VERSION_TAIL 4
 #define FRAME_GREETING_HEAD_BYTES 88
 #define FRAME_GREETING_TEXT_MAX 255
 #define FRAME_GREETING_TAIL_BYTES 24
@@ -85,16 +81,15 @@ enum frame_greeting_kind { FRAME_HELLO = 1, FRAME_WELCOME = 2, FRAME_REFUSED = 3
 
 /* Why a HELLO was refused. */
 enum frame_refusal {
-    FRAME_REFUSED_VERSION = 1, /* No wire version in common. */
-    FRAME_REFUSED_CLUSTER = 2, /* Of another cluster. */
-    FRAME_REFUSED_TO = 3,      /* Meant for another node than the one that answered. */
-    FRAME_REFUSED_SELF = 4,    /* Comes from a node with the id of the one that answered. */
-    FRAME_REFUSED_MEMBER = 5,  /* Not (or no longer) a member. */
-    FRAME_REFUSED_LIMIT = 6,   /* Too many peers already. */
-    FRAME_REFUSED_LOST = 7,    /* It comes from another data directory, or an older one, than that id had before. */
-    FRAME_REFUSED_AWAITED = 8, /* It is founding another cluster, and was to join this one. */
-    /* From wire version 4 on: it comes from another data directory. FRAME_REFUSED_LOST then means an older copy. */
-    FRAME_REFUSED_DIRECTORY = 9,
+    FRAME_REFUSED_VERSION = 1,   /* No wire version in common. */
+    FRAME_REFUSED_CLUSTER = 2,   /* Of another cluster. */
+    FRAME_REFUSED_TO = 3,        /* Meant for another node than the one that answered. */
+    FRAME_REFUSED_SELF = 4,      /* Comes from a node with the id of the one that answered. */
+    FRAME_REFUSED_MEMBER = 5,    /* Not (or no longer) a member. */
+    FRAME_REFUSED_LIMIT = 6,     /* Too many peers already. */
+    FRAME_REFUSED_LOST = 7,      /* It comes from an older copy of the data directory that this id had before. */
+    FRAME_REFUSED_AWAITED = 8,   /* It is founding another cluster, and was to join this one. */
+    FRAME_REFUSED_DIRECTORY = 9, /* It comes from another data directory than this id had before. */
 };
 
 struct frame_greeting {
@@ -104,7 +99,7 @@ struct frame_greeting {
     uint8_t cluster_id[FRAME_CLUSTER_ID_BYTES];
     uint64_t from, to;                      /* Node ids. */
     uint64_t start;                         /* Start number of the sender's process. */
-    uint16_t lot;                           /* Drawn by it; 0 from a version that drew none, and in REFUSED. */
+    uint16_t lot;                           /* Drawn by it; 0 in REFUSED. */
     uint64_t incarnation;                   /* Of the sender's data directory. */
     uint64_t last;                          /* Index of the last entry in the sender's log. */
     uint64_t configuration;                 /* Index of the last committed list of members that the sender has. */

@@ -24,13 +24,6 @@ static uint64_t own_identity(const struct links *l)
     return own.identity;
 }
 
-/* The oldest version whose greeting can hold what this node has to send. A cluster with an identity is at a feature
- * level that older peers cannot follow anyway. */
-static uint16_t own_version_min(const struct links *l)
-{
-    return own_identity(l) != 0 ? FRAME_VERSION_LEVEL_THIRD : FRAME_VERSION_MIN;
-}
-
 static void conn_greet(struct link_conn *c, struct frame_greeting *g)
 {
     memcpy(g->cluster_id, c->l->o.cluster_id, sizeof g->cluster_id);
@@ -52,7 +45,7 @@ static void conn_greet(struct link_conn *c, struct frame_greeting *g)
 void link_greet_hello(struct link_conn *c)
 {
     struct frame_greeting g = {
-        .kind = FRAME_HELLO, .version_min = own_version_min(c->l), .version_max = FRAME_VERSION_MAX, .to = c->id};
+        .kind = FRAME_HELLO, .version_min = FRAME_VERSION_MIN, .version_max = FRAME_VERSION_MAX, .to = c->id};
     memcpy(g.text, c->l->client_address, sizeof g.text);
     conn_greet(c, &g);
 }
@@ -68,9 +61,8 @@ static void conn_welcome(struct link_conn *c, uint16_t version)
 static void conn_refuse(struct link_conn *c, const struct frame_greeting *hello, enum frame_refusal code,
                         const char *why)
 {
-    bool reads_identity = hello->version_max >= FRAME_VERSION_LEVEL_THIRD;
     struct frame_greeting g = {.kind = FRAME_REFUSED,
-                               .version_min = reads_identity ? own_version_min(c->l) : FRAME_VERSION_MIN,
+                               .version_min = FRAME_VERSION_MIN,
                                .version_max = FRAME_VERSION_MAX,
                                .code = (uint16_t)code,
                                .to = hello->from};
@@ -269,7 +261,6 @@ static void answer_received(struct link_conn *c, const struct frame_greeting *g)
     p->more_addresses = false;
     p->said[0] = '\0';
     c->start = g->start;
-    c->version = g->version_max;
     peer_heard(p, g);
     bool lost = p->accepted != NULL && p->accepted->start != g->start;
     if (lost)

@@ -116,8 +116,6 @@ void links_send(struct links *l, uint64_t peer, uint8_t kind, const void *head, 
     struct link_conn *c = p != NULL ? p->dialled : NULL;
     if (c == NULL || c->state != LINK_UP || !frame_fits(c, kind, head_len, slices, n))
         return;
-    if (kind == FRAME_LINEAGE && c->version < FRAME_VERSION_LINEAGE)
-        return; /* The peer would only log a warning. */
     size_t waiting = link_conn_backlog(c);
     if (waiting > l->o.queue_bytes_max) {
         link_conn_close(c, "the send queue is full: %zu bytes are queued (limit: %zu)", waiting, l->o.queue_bytes_max);
@@ -370,11 +368,6 @@ void links_close(struct links *l, void (*on_closed)(void *ctx), void *ctx)
 }
 
 /* ---- Looking ---- */
-
-unsigned links_version(const struct links *l, uint64_t peer)
-{
-    return links_linked(l, peer) ? link_peer_find(l, peer)->dialled->version : 0;
-}
 
 bool links_linked(const struct links *l, uint64_t peer)
 {

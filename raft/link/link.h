@@ -100,8 +100,6 @@ void links_flush(struct links *l);
 /* Bytes waiting to leave; SIZE_MAX when the link to the peer is down. */
 size_t links_backlog(const struct links *l, uint64_t peer);
 
-/* The wire version that both speak; 0: they are not linked. */
-unsigned links_version(const struct links *l, uint64_t peer);
 /* Are both directions up? */
 bool links_linked(const struct links *l, uint64_t peer);
 /* Is exactly one direction up? The peer is then running, but cannot take part in a quorum with this node. */

@@ -32,7 +32,6 @@ struct link_conn {
     struct link_peer *peer; /* NULL: a stranger, or CLOSING. */
     uint64_t id;            /* Of the peer, once known. */
     uint64_t start;         /* Start number of the peer's process, once UP. */
-    uint16_t version;       /* Dialled, once UP: what both speak. */
     enum link_state state;
     bool dialled;
     bool was_up;                    /* on_up was called, on_down not yet. */

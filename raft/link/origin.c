@@ -18,8 +18,7 @@ static void announce_listener(struct link_conn *c)
     struct sockaddr_storage own;
     int len = sizeof own;
     char name[LINK_NAME_MAX];
-    if (c->version < FRAME_VERSION_LISTENER || !has_host_name(c->peer->address) ||
-        uv_tcp_getsockname(&c->l->listener, (struct sockaddr *)&own, &len) != 0)
+    if (!has_host_name(c->peer->address) || uv_tcp_getsockname(&c->l->listener, (struct sockaddr *)&own, &len) != 0)
         return;
     link_address_name(&own, name);
     links_send(c->l, c->id, FRAME_LISTENER, name, strlen(name), NULL, 0);

@@ -23,4 +23,6 @@ enum feature_level {
     LEVEL_SEVENTH = 7, /* Version 0.7. */
     /* Level N belongs to version 0.N. New replicated behavior goes into the newest level, until that is released. */
     LEVEL_NEWEST = LEVEL_SEVENTH,
+    /* The level of the last release. The state machine replays every level, but a node serves only from this one. */
+    LEVEL_SERVED = LEVEL_SIXTH,
 };

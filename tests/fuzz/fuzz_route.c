@@ -304,7 +304,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
     struct fuzz_input in = {bytes, len};
     static struct store *stores[LEVEL_NEWEST + 1]; /* Only read. */
-    unsigned level = fuzz_level(len);
+    unsigned level = LEVEL_SERVED + (unsigned)(len % (LEVEL_NEWEST - LEVEL_SERVED + 1));
     if (stores[level] == NULL) {
         stores[level] = fuzz_store_open_twin(NULL);
         fuzz_store_raise(stores[level], level);

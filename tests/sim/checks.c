@@ -52,7 +52,6 @@ static struct {
     uint64_t highest, touched;                    /* Index and term used, so that a run clears only those. */
     uint64_t commit, commit_term, commit_seen_in; /* The highest known, its entry's term, and its reporter's. */
     uint64_t applied_before;
-    bool has_newest_level;
     bool is_suspended;
 } all;
 
@@ -369,21 +368,20 @@ int __wrap_store_apply(struct store *s, uint64_t index, uint64_t term, const uin
     int i = node_of(s), rc = __real_store_apply(s, index, term, batch, len, ret_outcomes, ret);
     work_versions_end_entry(index, rc == 0 ? ret_outcomes : NULL);
     const struct listeners *l = &nodes[i].cluster->listeners;
-    all.has_newest_level |= store_level(s) == LEVEL_NEWEST;
-    if (store_level(s) >= LEVEL_FIFTH)
-        work_script_check_entry(index, bytes_at(batch, len));
+    if (store_level(s) < LEVEL_SERVED)
+        fail("n%d applies entry %llu at feature level %u", i + 1, (unsigned long long)index, store_level(s));
+    work_script_check_entry(index, bytes_at(batch, len));
     if (rc != 0 || index >= CHECKS_INDEX_MAX || nodes[i].may_heal)
         return rc;
-    if (store_level(s) >= LEVEL_FOURTH && s->script_cache.lookups != lookups &&
-        !(store_has_omitted_replies(s) && s->original.len > 0))
+    if (s->script_cache.lookups != lookups && !(store_has_omitted_replies(s) && s->original.len > 0))
         fail("n%d runs a script while it applies entry %llu", i + 1, (unsigned long long)index);
     if (store_script_mismatches(s) != 0)
         fail("n%d finds that the effects in entry %llu do not fit its state", i + 1, (unsigned long long)index);
     if (!has_published && !store_has_omitted_replies(s))
         compare(&all.digests[index].answers, XXH3_64bits_withSeed(ret_outcomes->base, ret_outcomes->len, *ret) | 1, i,
                 "answers", index);
-    if (store_level(s) >= LEVEL_THIRD) /* Work decides where a batch is cut, so any difference may change a result. */
-        compare(&all.digests[index].work, last_work + 1, i, "counts the work of", index);
+    /* Work decides where a batch is cut, so any difference may change a result. */
+    compare(&all.digests[index].work, last_work + 1, i, "counts the work of", index);
     if (history_on(&l->history))
         compare(&all.digests[index].changes, digest_of(&l->feed), i, "tells of", index);
     all.answered = index > all.answered ? index : all.answered;
@@ -516,14 +514,9 @@ bool checks_are_suspended(void)
     return all.is_suspended;
 }
 
-bool checks_saw_newest_level(void)
-{
-    return all.has_newest_level;
-}
-
 void checks_begin(void)
 {
-    all.is_suspended = all.has_newest_level = false;
+    all.is_suspended = false;
     read_checks_begin();
     structures_begin();
     if (all.points == NULL) {

@@ -105,7 +105,7 @@ int __wrap_cluster_open(struct cluster *c, const struct cluster_options *o, char
 void __wrap_levels_limit(struct levels *l, unsigned most)
 {
     if (process_current() != NULL)
-        own_node()->level_max = most != 0 ? most : LEVEL_NEWEST;
+        own_node()->level_max = most == 0 ? LEVEL_NEWEST : most > LEVEL_SERVED ? most : LEVEL_SERVED;
     __real_levels_limit(l, most);
 }
 

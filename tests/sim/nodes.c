@@ -8,7 +8,6 @@
 #include "tests/sim/greet.h"
 #include "tests/sim/members.h"
 #include "tests/sim/net.h"
-#include "tests/sim/oldfile.h"
 #include "tests/sim/peek.h"
 #include "tests/sim/priorities.h"
 #include "tests/sim/profile.h"
@@ -476,26 +475,12 @@ static void fill_members(struct replica_member members[NODES_MAX])
     }
 }
 
-/* The workloads of profile.jobs begin when the level has risen. */
-static bool is_upgraded_for_jobs(void)
-{
-    return profile.jobs && world.seed % 5 == 1;
-}
-
-/* Of three clusters one is new, one is upgraded as its nodes start again, and one never is. The workloads
- * of profile.types need the newest level. */
+/* Of three clusters one is new, one is upgraded as its nodes start again, and one stays at the level of the last release. */
 static unsigned level_max_of(const struct sim_node *n)
 {
     bool is_first_start = n->level_max == 0 && n->join == NULL;
-    /* Some runs begin at the level of a recent release, where the others begin at the newest level. */
-    static const unsigned first_levels[4] = {LEVEL_NEWEST, LEVEL_THIRD, LEVEL_FIFTH, LEVEL_FOURTH};
-    unsigned recent = is_first_start ? first_levels[world.seed / 3 % 4] : LEVEL_NEWEST;
-    if (profile.workload == &work_versions || profile.directed)
-        return LEVEL_NEWEST;
-    if (profile.jobs)
-        return is_upgraded_for_jobs() && is_first_start ? LEVEL_FIRST : recent;
-    bool is_old = world.seed % 3 == 2 || (world.seed % 3 == 1 && is_first_start);
-    return is_old && !profile.types ? LEVEL_FIRST : recent;
+    bool is_held = world.seed % 3 == 2 || (world.seed % 3 == 1 && is_first_start);
+    return is_held && !profile.directed ? LEVEL_SERVED : LEVEL_NEWEST;
 }
 
 /* Many commands then exceed the limit on changes. The other workloads expect their commands to succeed. */
@@ -594,7 +579,7 @@ static void new_clock(struct sim_node *n)
 /* The process that could not start ends. */
 static void give_back(struct sim_node *n)
 {
-    bool lost_power = !fakedisk_powered(n->disk) && !n->killed_soon;
+    bool lost_power = !fakedisk_powered(n->disk);
     n->stopping = true;
     fakedisk_power_off(n->disk);
     cluster_close(n->cluster);
@@ -626,25 +611,10 @@ static bool lacks_state(struct sim_node *n, char error[256])
     return true;
 }
 
-/* Until now it has run an earlier version of the program; some lose power or are killed while they are upgraded. */
-static void upgrade(struct sim_node *n)
-{
-    int version = (int)between(CHANCE_FILES, 1, 2);
-    if (!profile.upgrades || n->full || n->failing || !percent(CHANCE_FILES, 50) || !oldfile_make(n->dir, version))
-        return;
-    struct io *io = fakedisk_io(n->disk);
-    io->ops->sync_dir(io); /* SQLite has removed its journal: that was long ago. */
-    say("n%d finds a state file of version %d", n->index + 1, version);
-    n->killed_soon = percent(CHANCE_FILES, 50);
-    if (percent(CHANCE_FILES, 40))
-        fakedisk_fail_at(n->disk, fakedisk_calls(n->disk) + below(CHANCE_FILES, 60), FAKEDISK_POWER);
-}
-
 void node_start(int i)
 {
     struct sim_node *n = &nodes[i];
     char error[256] = "";
-    upgrade(n);
     n->life++;
     n->dying = n->turn_due = n->expelled = false;
     n->timer_ms = 0;
@@ -671,7 +641,6 @@ void node_start(int i)
         return;
     }
     n->up = true;
-    n->killed_soon = false;
     say("n%d starts: applied %llu", i + 1, (unsigned long long)store_applied(n->cluster->store));
     world_in(1000, i, keep_house);
     net_node_started(i);
@@ -926,7 +895,7 @@ void nodes_begin(void)
     nodes_create();
     for (int i = 0; i < n_nodes; i++) {
         node_start(i);
-        if (profile.upgrades || is_upgraded_for_jobs())
+        if (profile.upgrades)
             world_in(1000000 + below(CHANCE_FILES, ROLL_US), -1, roll)->a = (uint64_t)i;
     }
 }

@@ -63,7 +63,6 @@ struct sim_node {
     uint64_t vote_kills_term;     /* that. */
     bool has_stale_names;         /* Its name server returns the address of another node for each peer. */
     bool stays_down;              /* It is not started again by itself. */
-    bool killed_soon;             /* What looks like a power failure while it starts is the end of the process. */
     bool disk_hangs;              /* Background fsyncs of a whole node wait for process_wake(&disk_hangs). */
     bool only_flushes_hang;       /* Limits that to the fsyncs of new runs. */
     bool full, failing;           /* Its disk is full; one of its next calls fails. */

@@ -33,7 +33,7 @@ struct profile {
     size_t backlog_bytes; /* Of unmerged rows, at which a node stops applying. 0: its memory has no limits. */
     bool flushes_last;    /* Entries are applied while rows are flushed. */
     unsigned database;    /* That the clients' keys are in. */
-    bool upgrades;        /* Nodes start with state files of earlier versions. */
+    bool upgrades;        /* Each node restarts once early in the run. */
     bool operators;       /* The members change: operators.h. */
     bool disks_lost;      /* Disks are lost then, or come back as they were. */
     unsigned changes_troubled_percent; /* Acts that are rather trouble for those that follow. */

@@ -22,7 +22,7 @@ static void check_identity(int i)
     uint64_t in_state = store_identity(c->store), known = replica_identity(c->replica);
     if (c->damaged)
         return;
-    if ((store_level(c->store) >= LEVEL_THIRD) != (in_state != 0))
+    if ((store_level(c->store) >= LEVEL_SERVED) != (in_state != 0))
         fail("n%d has the identity %llx at feature level %u", i + 1, (unsigned long long)in_state,
              store_level(c->store));
     identity = identity != 0 ? identity : known;
@@ -47,7 +47,7 @@ static void meet_twin(int i, uint64_t member, uint64_t random)
                                .version_max = FRAME_VERSION_MAX,
                                .code = (uint16_t)any_rejection(random),
                                .from = member,
-                               .identity = random % 4 == 0 ? 0 : TWIN_IDENTITY, /* 0: it is held at a lower level. */
+                               .identity = random % 4 == 0 ? 0 : TWIN_IDENTITY, /* 0: it has not had a leader yet. */
                                .incarnation = TWIN_INCARNATION,
                                .start = 1,
                                .last = FAR_AHEAD,

@@ -576,12 +576,6 @@ static size_t no_backlog(struct io *io, uint64_t peer)
     return 0; /* What is sent is gone. */
 }
 
-static unsigned newest_version(struct io *io, uint64_t peer)
-{
-    (void)io, (void)peer;
-    return FRAME_VERSION_MAX;
-}
-
 static const struct io_ops fakedisk_ops = {
     .open = disk_open,
     .close = disk_close,
@@ -602,7 +596,6 @@ static const struct io_ops fakedisk_ops = {
     .send = no_send,
     .peer = no_peer,
     .backlog = no_backlog,
-    .version = newest_version,
 };
 
 /* ---- For the test ---- */

@@ -182,6 +182,18 @@ static void fail_quietly(void *ctx, int rc)
 
 /* ---- Steps of a test ---- */
 
+static void raise_level(struct store *store)
+{
+    struct buf batch = {0};
+    struct outcome_buf out = {0};
+    enum store_applied applied;
+    batch_begin(&batch, 0, 0, 0);
+    batch_set_level(batch.base, LEVEL_NEWEST);
+    assert_int_equal(store_apply(store, 1, 1, batch.base, batch.len, &out, &applied), 0);
+    buf_release(&batch);
+    outcome_buf_release(&out);
+}
+
 static struct store *open_store(void)
 {
     static const uint8_t cluster_id[STORE_CLUSTER_ID_BYTES] = "requests";
@@ -192,6 +204,7 @@ static struct store *open_store(void)
     struct store_options options = {
         .dir = dir, .cluster_id = cluster_id, .cache_bytes = 1 << 20, .checkpoint_bytes = 1 << 20};
     assert_int_equal(store_open(&options, error, &store), 0);
+    raise_level(store);
     return store;
 }
 
@@ -229,6 +242,7 @@ int setup(void **state)
                                     .store_failed = fail_quietly};
     listeners_init(&listeners, owner.store, NULL);
     q = requests_open(&owner);
+    q->reads.lagging_until_ms = UINT64_MAX; /* A follower forwards its reads, unless a test resets this. */
     a = (struct conn){{q, &calls}, 'a'};
     b = (struct conn){{q, &calls}, 'b'};
     c = (struct conn){{q, &calls}, 'c'};

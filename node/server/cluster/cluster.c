@@ -109,8 +109,7 @@ static void stamp(void *ctx, uint8_t *payload, size_t len)
 {
     struct cluster *c = ctx;
     timekeeping_stamp(c, payload, len);
-    if (store_level(c->store) >= LEVEL_FOURTH)
-        batch_set_change_max(payload, c->levels.change_bytes);
+    batch_set_change_max(payload, c->levels.change_bytes);
 }
 
 /* A batch of requests already has its stamp, which the dry run of its scripts has seen. */
@@ -363,12 +362,12 @@ void cluster_flush(struct cluster *c)
     c->for_requests.is_diverged = compare_is_in_doubt(&c->compare);
     if (c->for_requests.is_held || c->for_requests.awaits_clocks)
         unix_time_tick(c);
-    proposals_raise_level(c);
+    level_rise_poll(c);
     if (c->trial_index != 0) /* The proof that a trial entry gives is soon outdated. */
         disk_room_give_way(c);
     member_changes_flush(&c->member_changes);
     audience_tell(&c->listeners.audience, &c->listeners.pubsub, send_listens_to_all, c);
-    replica_use_lease(c->replica, c->reads_by_lease && store_level(c->store) >= LEVEL_DATABASES);
+    replica_use_lease(c->replica, c->reads_by_lease);
     requests_flush(c->requests); /* After audience_tell(): a barrier also confirms that the leader has the counts. */
     replica_reads_flush(c->replica);
 }

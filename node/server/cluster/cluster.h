@@ -75,7 +75,6 @@ struct unix_time {
 struct snapshot_failure {
     uint64_t peer, ms; /* The peer that needed the snapshot (0: there is no failure), and the time. */
     char why[256];
-    bool has_guessed; /* Leadership was transferred because of it. */
 };
 
 struct cluster {

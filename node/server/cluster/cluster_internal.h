@@ -19,7 +19,7 @@ void unix_time_begin_term(struct cluster *c);
 void unix_time_tick(struct cluster *c);
 /* The wall clock for TIME in scripts. 0: this node leads, and has not read a majority of the clocks yet. */
 uint64_t unix_time_for_scripts_us(struct cluster *c);
-/* From feature level 5, appends the Unix time to entries that are about to be proposed (store/codec/batch_time.h). */
+/* Appends the Unix time to entries that are about to be proposed (store/codec/batch_time.h). */
 void unix_time_add_to_entries(void *ctx, struct blob *const *entries, size_t n);
 void unix_time_message(struct cluster *c, uint64_t from, uint8_t kind, const uint8_t *payload, size_t len);
 
@@ -28,8 +28,11 @@ void apply_event(void *ctx, const struct store_event *e);
 void apply_committed_entry(void *ctx, uint64_t index, uint64_t term, enum log_type type, const uint8_t *payload,
                            size_t len);
 
+/* level_rise.c */
+void level_rise_poll(struct cluster *c);
+
 /* proposals.c */
-void proposals_raise_level(struct cluster *c);
+void proposals_set_level(struct cluster *c, unsigned level);
 void proposals_tick(struct cluster *c); /* Proposes an entry that only advances the clock. */
 /* Does this node serve as the leader, and has it applied the entries that it proposed by itself? */
 bool proposals_may_add(const struct cluster *c);

@@ -9,12 +9,9 @@
 
 #define COMPARE_EVERY_MS 3000
 #define COMPARE_WAIT_MS 2000 /* For answers: who lags further is asked again in the next round. */
-/* A leader before 0.4 sends no verdict to nodes that agree, so this many rounds without a verdict also end a split. */
-#define COMPARE_SPLIT_ROUNDS 4
 #define COMPARE_SAY_MS 60000
 
 enum verdict { VERDICT_MAJORITY = 1, VERDICT_SPLIT = 2 };
-/* Old versions always report SPACE_NONE, and those below feature level 5 at most SPACE_FOR_WRITES. */
 enum disk_space { SPACE_NONE, SPACE_FOR_WRITES, SPACE_FOR_SNAPSHOT };
 
 void compare_init(struct compare *x)
@@ -80,7 +77,6 @@ void compare_forget(struct compare *x)
 
 static void asked(struct compare *x, uint64_t from, uint64_t index, uint64_t print)
 {
-    x->split_rounds -= x->split_rounds > 0;
     x->asked_by = from;
     x->asked = (struct compare_print){index, print};
     answer_if_applied(x);
@@ -89,7 +85,7 @@ static void asked(struct compare *x, uint64_t from, uint64_t index, uint64_t pri
 static void end_doubt(struct compare *x)
 {
     x->differs = false;
-    x->split_rounds = 0;
+    x->is_split = false;
 }
 
 /* ---- A round ---- */
@@ -154,7 +150,6 @@ static size_t count_voters(const struct compare *x)
 static void be_odd(struct compare *x, uint64_t index, uint64_t ours, uint64_t theirs)
 {
     char why[200];
-    /* After a downgrade to 0.2 and a second upgrade, damage.c finds the cause by "most nodes had another state". */
     snprintf(why, sizeof why,
              "the state diverged: at index %" PRIu64 " most nodes had another state hash (%016" PRIx64
              ") than this node (%016" PRIx64 ")",
@@ -174,7 +169,7 @@ static void be_split(struct compare *x, uint64_t index)
 {
     char text[240];
     uint64_t now = x->now_ms(x->ctx);
-    x->split_rounds = COMPARE_SPLIT_ROUNDS;
+    x->is_split = true;
     if (x->said_ms != 0 && now < x->said_ms + COMPARE_SAY_MS)
         return;
     x->said_ms = now;
@@ -294,7 +289,7 @@ void compare_message(struct compare *x, uint64_t from, uint8_t kind, const uint8
 
 bool compare_is_split(const struct compare *x)
 {
-    return x->split_rounds > 0;
+    return x->is_split;
 }
 
 bool compare_is_in_doubt(const struct compare *x)

@@ -42,7 +42,7 @@ struct compare {
     uint64_t snapshot_sender; /* The same, with room for a snapshot. */
     bool can_send_snapshot;   /* This node has that room, and the leader's version understands such a reply. */
     bool lacks_space;         /* This node led without its reserve at the last tick. */
-    unsigned split_rounds;    /* Not 0: the voters differ, and no majority has agreed since. */
+    bool is_split;            /* The voters differ, and no majority has agreed since. */
     uint64_t said_ms;
 };
 

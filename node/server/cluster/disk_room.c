@@ -44,10 +44,7 @@ static bool strands_follower(const struct cluster *c)
 /* Returns a voter that has room for the snapshot that this leader cannot create, or 0. */
 static uint64_t snapshot_sender(const struct cluster *c)
 {
-    const struct compare *x = &c->compare;
-    bool voters_report = store_level(c->store) >= LEVEL_FIFTH;
-    /* Without their reports, a node guesses only once, so that leadership does not keep moving. */
-    uint64_t to = voters_report ? x->snapshot_sender : c->snapshot_failure.has_guessed ? 0 : x->roomy;
+    uint64_t to = c->compare.snapshot_sender;
     return strands_follower(c) && !needs_snapshot(c, to) ? to : 0; /* Its report may be older than its absence. */
 }
 
@@ -70,7 +67,6 @@ void disk_room_give_way(struct cluster *c)
         c->trial_index = 0;
     if (to == 0 || !passes_trial(c, to))
         return;
-    c->snapshot_failure.has_guessed |= !is_full;
     c->compare.roomy = c->compare.snapshot_sender = 0; /* It must report again before it is asked again. */
     c->owner.log(c->owner.ctx, 1,
                  is_full ? "low on disk space: transferring leadership to a voter that has free space"
@@ -80,7 +76,7 @@ void disk_room_give_way(struct cluster *c)
 
 void disk_room_tick(struct cluster *c)
 {
-    c->compare.can_send_snapshot = store_level(c->store) >= LEVEL_FIFTH && cluster_snapshot_failure(c) == NULL &&
-                                   replica_has_room_for(c->replica, store_file_bytes(c->store));
+    c->compare.can_send_snapshot =
+        cluster_snapshot_failure(c) == NULL && replica_has_room_for(c->replica, store_file_bytes(c->store));
     disk_room_give_way(c);
 }

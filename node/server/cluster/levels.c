@@ -93,7 +93,7 @@ void levels_hear(struct levels *l, uint64_t from, const uint8_t *payload, size_t
 static uint64_t allowed_by(const struct levels *l, uint64_t peer, uint64_t now_ms)
 {
     const struct level_heard *h = &l->heard[place_of(l, peer)];
-    return h->peer == peer && h->is_current && now_ms < h->until_ms ? h->level : LEVEL_FIRST;
+    return h->peer == peer && h->is_current && now_ms < h->until_ms ? h->level : LEVEL_SERVED;
 }
 
 unsigned levels_agreed(const struct levels *l, uint64_t now_ms)
@@ -106,7 +106,19 @@ unsigned levels_agreed(const struct levels *l, uint64_t now_ms)
         if (id != s.id && s.members[i].was_met && allowed < agreed)
             agreed = (unsigned)allowed;
     }
-    return agreed;
+    return agreed > LEVEL_SERVED ? agreed : LEVEL_SERVED;
+}
+
+uint64_t levels_holder_below_served(const struct levels *l, uint64_t now_ms)
+{
+    struct replica_status s;
+    replica_status(l->replica, &s);
+    if (l->own < LEVEL_SERVED)
+        return s.id;
+    for (size_t i = 0; i < s.n_members; i++)
+        if (allowed_by(l, s.members[i].member.id, now_ms) < LEVEL_SERVED)
+            return s.members[i].member.id;
+    return 0;
 }
 
 uint64_t levels_holder(const struct levels *l, unsigned level, uint64_t now_ms)

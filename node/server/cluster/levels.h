@@ -1,14 +1,14 @@
 /* levels.h - what each member can apply: the highest feature level (store/codec/level.h) and the largest change
  * (store/context/footprint.h). The members report both to each other every second. Loop thread.
  *
- * A silent member is down or runs the first version, and keeps the level from rising. A member that has never connected
- * does not: it has nothing to lose, and must be new enough when it connects. */
+ * A silent member may return with the last release, so it keeps the level at LEVEL_SERVED. A member that has never
+ * connected does not: it has nothing to lose, and must be new enough when it connects. */
 #pragma once
 #include "raft/replica.h"
 
 struct levels {
     struct replica *replica;
-    unsigned own;
+    unsigned own; /* Reported as it was set, even below LEVEL_SERVED, so that no peer overrules the hold. */
     uint64_t own_change_bytes;
     uint64_t change_bytes; /* The least of this node and of the members that have reported since it started. */
     uint64_t tell_ms;      /* When to tell the others next. */
@@ -27,8 +27,10 @@ void levels_tick(struct levels *l, uint64_t now_ms);
 /* The link to a peer came up, or went down: it may come back as another version. */
 void levels_link(struct levels *l, uint64_t peer, bool up);
 void levels_hear(struct levels *l, uint64_t from, const uint8_t *payload, size_t len, uint64_t now_ms);
-/* The highest level that all members allow now. */
+/* The highest level that all members allow now, but at least LEVEL_SERVED. */
 unsigned levels_agreed(const struct levels *l, uint64_t now_ms);
+/* Returns a member whose limit is known to be below LEVEL_SERVED, or 0. */
+uint64_t levels_holder_below_served(const struct levels *l, uint64_t now_ms);
 /* Returns a member that keeps the cluster at `level`, or 0. Clients get a permanent error if there is such a member, so
  * a member that has just connected, and whose first report is still on its way, is not returned. */
 uint64_t levels_holder(const struct levels *l, unsigned level, uint64_t now_ms);

@@ -27,8 +27,7 @@ static void propose_own(struct cluster *c, struct buf *buf, uint32_t n)
 
 static bool is_serving(const struct cluster *c)
 {
-    bool lacks_time = c->for_requests.awaits_clocks && store_level(c->store) >= LEVEL_FIFTH;
-    return replica_ready(c->replica) && requests_may_serve(c->requests) && !lacks_time;
+    return replica_ready(c->replica) && requests_may_serve(c->requests) && !c->for_requests.awaits_clocks;
 }
 
 bool proposals_may_add(const struct cluster *c)
@@ -115,19 +114,13 @@ bool proposals_add(struct cluster *c, struct buf *batch, uint32_t n)
 
 /* ---- The feature level ---- */
 
-void proposals_raise_level(struct cluster *c)
+void proposals_set_level(struct cluster *c, unsigned level)
 {
-    if (store_level(c->store) >= c->levels.own || !proposals_may_add(c))
-        return;
-    unsigned level = levels_agreed(&c->levels, cluster_now_ms(c));
-    if (level <= store_level(c->store))
-        return;
     struct buf buf = {0};
     batch_begin(&buf, 0, 0, 0);
     if (!buf.failed) {
         batch_set_level(buf.base, level);
-        if (level >= LEVEL_THIRD)
-            batch_set_identity(buf.base, c->io->ops->random(c->io) | 1);
+        batch_set_identity(buf.base, c->io->ops->random(c->io) | 1);
         propose_own(c, &buf, 0);
     }
     buf_release(&buf);

@@ -1,4 +1,4 @@
-/* script_guard.h - protects the cluster from the scripts that this node runs, from feature level 4. Loop thread.
+/* script_guard.h - protects the cluster from the scripts that this node runs. Loop thread.
  *
  * The guard measures how long a script has used the CPU, and how long it has waited. It also keeps a script that has
  * taken one node down, through a bug in Lua for example, from taking down the next. A node announces a script to its

@@ -5,9 +5,8 @@
  * a term begins. A new leader therefore holds requests and timers back until the time is known to be right, or until
  * HOLD_MS have passed.
  *
- * From feature level 4, the leader reads the clocks without job records too. TIME in scripts can never go back, so one
- * wrong clock must not move it ahead. A new leader holds only the scripts back, until a majority has replied.
- * From level 5, it holds all entries back for that round trip, because each entry records the time. */
+ * The leader reads the clocks without job records too, because each entry records the time. TIME in scripts can never go
+ * back, so one wrong clock must not move it ahead. A new leader holds all entries back until a majority has replied. */
 #include "node/server/cluster/cluster_internal.h"
 #include "store/base/little.h"
 #include "store/codec/batch_time.h"
@@ -135,7 +134,7 @@ static uint64_t agreed_ms(struct cluster *c)
 void unix_time_add_to_entries(void *ctx, struct blob *const *entries, size_t n)
 {
     struct cluster *c = ctx;
-    uint64_t now_ms = store_level(c->store) >= LEVEL_FIFTH ? agreed_ms(c) : 0;
+    uint64_t now_ms = agreed_ms(c);
     for (size_t i = 0; i < n && now_ms != 0; i++) {
         struct blob *e = entries[i];
         bool fits = e->bytes[0] == BATCH_VERSION && e->len + BATCH_TIME_BYTES <= LOG_ENTRY_BYTES_MAX;
@@ -159,9 +158,11 @@ void unix_time_tick(struct cluster *c)
     struct replica_status s;
     struct unix_time *t = &c->unix_time;
     bool *is_held = &c->for_requests.is_held, *awaits_clocks = &c->for_requests.awaits_clocks;
+    if (store_level(c->store) < LEVEL_SERVED)
+        return;
     bool leads = !c->damaged && replica_ready(c->replica), has_jobs = leads && store_has_jobs(c->store);
     *is_held = *is_held && has_jobs;
-    if (!leads || (!has_jobs && store_level(c->store) < LEVEL_FOURTH))
+    if (!leads)
         return;
     if (has_jobs != t->has_jobs) /* The first job records get fresh readings. */
         *t = (struct unix_time){.is_inherited = t->is_inherited, .has_jobs = has_jobs};

@@ -102,8 +102,8 @@ void zone_watch_tick(struct cluster *c)
 {
     struct zone_watch *w = &c->zone_watch;
     struct step step = {.cluster = c};
-    if (c->damaged || !replica_ready(c->replica) || store_level(c->store) < LEVEL_FOURTH || !store_has_jobs(c->store) ||
-        cluster_now_ms(c) < w->next_ms || store_applied(c->store) < w->proposed_index)
+    if (c->damaged || !replica_ready(c->replica) || !store_has_jobs(c->store) || cluster_now_ms(c) < w->next_ms ||
+        store_applied(c->store) < w->proposed_index)
         return;
     batch_begin(&step.batch, 0, 0, 0);
     int rc = store_inspect(c->store, cluster_clock_ms(c), advance, &step);

@@ -254,15 +254,12 @@ static bool clients_fit(const struct config *now, const struct config *changed, 
 static void set_password(struct call *call, struct bytes password)
 {
     char rule[USER_HASH_CHARS + 2] = "#";
-    struct encoding e = {.row = call->row, .level = node_level(call->node)};
+    struct encoding e = {.row = call->row, .level = node_request_level(call->node)};
     if (password.len == 0 && login_is_needless(call->server)) {
         resp_ok(call->out);
     } else if (password.len == 0 && *server_password_hash(call->server) != '\0') {
         resp_error(call->out, "ERR cannot remove the password while this node's settings have one: remove requirepass "
                               "from all nodes first");
-    } else if (!encoding_has_level(&e, LEVEL_DATABASES)) {
-        call_admit(call->node, PREPARED_REFUSED, &e, 0);
-        resp_error(call->out, e.error);
     } else {
         bool is_hashed = password_hash(password, rule + 1);
         const struct bytes rules[] = {bytes_of_text("resetpass"), bytes_of_text(password.len > 0 ? rule : "nopass")};

@@ -202,27 +202,14 @@ static void run_pubsub_numsub(struct call *call)
     put_subscriber_counts(call, TOPIC_CHANNEL);
 }
 
-/* Redisson switches to SPUBLISH if PUBSUB SHARDNUMSUB succeeds, so these subcommands wait for the same level. */
-static bool has_shard_channels(struct call *call)
-{
-    struct encoding e = {.row = call->row, .level = node_level(call->node)};
-    if (encoding_has_level(&e, call->row->level))
-        return true;
-    call_admit(call->node, PREPARED_REFUSED, &e, 0);
-    resp_error(call->out, e.error);
-    return false;
-}
-
 static void run_pubsub_shardchannels(struct call *call)
 {
-    if (has_shard_channels(call))
-        put_channels(call, TOPIC_SHARD);
+    put_channels(call, TOPIC_SHARD);
 }
 
 static void run_pubsub_shardnumsub(struct call *call)
 {
-    if (has_shard_channels(call))
-        put_subscriber_counts(call, TOPIC_SHARD);
+    put_subscriber_counts(call, TOPIC_SHARD);
 }
 
 static void run_pubsub_numpat(struct call *call)

@@ -14,17 +14,9 @@
 
 /* ---- EVAL ---- */
 
-/* This node would exit at the log entry of such a script. */
-static bool lacks_hash_seed(const struct encoding *e)
-{
-    return e->level < LEVEL_FOURTH && !script_can_seed_lua();
-}
-
 static int encode_script(struct encoding *e, enum command_op op, uint32_t flags)
 {
     int64_t n_keys;
-    if (lacks_hash_seed(e))
-        return encode_refuse(e, SCRIPT_ERROR_NO_SEED);
     if (!arg_int(&e->argv[2], &n_keys))
         return encode_refuse(e, REPLY_NOT_INTEGER);
     if (n_keys > (int64_t)e->argc - 3)
@@ -65,7 +57,7 @@ static int encode_evalsha_ro(struct encoding *e)
 
 static int encode_script_load(struct encoding *e)
 {
-    return lacks_hash_seed(e) ? encode_refuse(e, SCRIPT_ERROR_NO_SEED) : encode_args(e, OP_SCRIPT_LOAD, 2, 1);
+    return encode_args(e, OP_SCRIPT_LOAD, 2, 1);
 }
 
 static int encode_script_exists(struct encoding *e)

@@ -23,11 +23,7 @@ static bool databases_are_open(struct node *node, char error[ENCODING_ERROR_MAX]
 {
     if (node_config(node)->cluster_facade)
         snprintf(error, ENCODING_ERROR_MAX, REPLY_DB_CLUSTER);
-    else if (node_level(node) < LEVEL_DATABASES)
-        explain_level(node, NULL, LEVEL_DATABASES, error);
-    else
-        return true;
-    return false;
+    return !node_config(node)->cluster_facade;
 }
 
 enum prepared call_admit(struct node *node, enum prepared prepared, struct encoding *e, unsigned database)

@@ -151,7 +151,6 @@ static bool lacks_setting(struct conn *c, const char *name)
 }
 
 /* The listener enforces the node's own TLS settings. Inherited ones can begin at any time, so they are checked here. */
-/* The 0.2 command line recognizes the first error by the words "TLS only". */
 static bool has_required_tls(struct conn *c, char error[ENCODING_ERROR_MAX])
 {
     unsigned inherited = node_inherited(c->node);
@@ -212,8 +211,6 @@ bool login_stamp(struct conn *c, struct buf *buf, size_t at, bool names_client)
     const struct login *l = &c->login;
     uint8_t stamp[USER_STAMP_HEAD + USER_NAME_BYTES_MAX + 2 * (1 + AUTHOR_TEXT_BYTES_MAX)];
     if (l->version == 0 && l->hash[0] == '\0' && !l->changed_itself && !names_client)
-        return true;
-    if (node_level(c->node) < LEVEL_DATABASES)
         return true;
     struct bytes name = bytes_of_text(l->user);
     size_t len = USER_STAMP_HEAD + name.len;

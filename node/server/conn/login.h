@@ -37,7 +37,7 @@ bool login_is_needless(struct server *s);
  * paused in `progress`, the result means nothing yet. */
 bool login_admits(struct conn *c, const struct command_row *row, const struct bytes *args, size_t n,
                   struct rights_progress *progress, char error[ENCODING_ERROR_MAX]);
-/* The command that was admitted last, as command_stamp() does. names_client needs feature level 5. */
+/* The command that was admitted last, as command_stamp() does. */
 bool login_stamp(struct conn *c, struct buf *buf, size_t at, bool names_client);
 /* Fill in the fields of an encoding that describe the node's password. */
 void login_describe_password(struct conn *c, struct encoding *e);

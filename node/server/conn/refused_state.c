@@ -2,7 +2,6 @@
 #include "node/server/conn/refused_state.h"
 #include "node/server/conn/conn_internal.h"
 #include "node/server/member/node.h"
-#include "node/server/member/status/status.h"
 #include <stdio.h>
 
 #define REFUSED_STATE_CLOSE_MS 5000
@@ -53,14 +52,6 @@ void refused_state_selected(struct conn *c)
     c->refused.select = false;
 }
 
-/* Version 0.1 refused SELECT, and its programs went on in database 0. They still can while the cluster stays at its
- * feature level. */
-static bool has_one_database(const struct conn *c)
-{
-    return node_config(c->node)->cluster_facade ||
-           (node_level(c->node) < LEVEL_DATABASES && node_level_holder(c->node) != 0);
-}
-
 static bool uses_database(const struct command_row *row)
 {
     return row->encode != NULL || row->first_key > 0 || row->reach == REACH_PREFIX;
@@ -86,7 +77,7 @@ bool refused_state_admits(struct conn *c, const struct command_row *row, const s
         r->close_ms = 0;
         return true;
     }
-    r->select &= !is(row, "reset") && !has_one_database(c);
+    r->select &= !is(row, "reset") && !node_config(c->node)->cluster_facade;
     r->login &= !is(row, "reset") && !logs_in(row, args, n);
     r->multi &= !is(row, "reset") && !is(row, "multi") && !is(row, "exec") && !is(row, "discard");
     const char *missing = missing_command(c, row);

@@ -46,7 +46,7 @@ static void prepare(struct conn *c, struct parsed *r)
     e->proto = c->facts.proto;
     e->session = 0;
     e->database = c->facts.database;
-    e->level = node_level(c->node);
+    e->level = node_request_level(c->node);
     e->lacks_level = 0;
     login_describe_password(c, e);
     r->row = NULL;
@@ -77,16 +77,10 @@ static bool awaits_users(const struct conn *c)
     return conn_now_ms(c) < c->server->started_ms + STARTUP_MS && !node_knows_users(c->node);
 }
 
-/* A new cluster raises its level with its first leader, and a new node learns the level as it catches up. Many clients
- * ignore an error of SELECT, and would go on in database 0. */
+/* A new cluster raises its level with its first leader, and a new node learns the level as it catches up. */
 static bool awaits_level(struct conn *c, const struct parsed *r)
 {
-    const struct bytes *args = c->parser.args;
-    bool is_early = r->encoding.level < LEVEL_DATABASES && r->row != NULL;
-    bool selects = is_early && (r->row->flags & ROW_SELECTS) != 0 && c->parser.n_args > 1 && !arg_is(&args[1], "0");
-    bool sets_password =
-        is_early && strcmp(r->row->name, "config|set") == 0 && c->parser.n_args > 2 && arg_is(&args[2], "requirepass");
-    if ((r->encoding.lacks_level == 0 && !selects && !sets_password) || node_level_holder(c->node) != 0)
+    if (r->encoding.lacks_level == 0 || node_level_holder(c->node) != 0)
         return false;
     if (c->input.level_until_ms == 0)
         c->input.level_until_ms = conn_now_ms(c) + conn_timeout_ms(c);

@@ -17,7 +17,6 @@
 #define HANDSHAKES_MAX 1024
 #define HANDSHAKE_READS_MAX 8 /* In one turn of the loop. */
 #define WARN_MS 1000
-/* The 0.2 command line recognizes this error by the words "TLS only". */
 #define REPLY_TLS_ONLY "NOAUTH this port accepts TLS only"
 
 /* Setting WIRE_HANDSHAKE again moves the connection to the end of the list. */

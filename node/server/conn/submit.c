@@ -39,7 +39,7 @@ static bool may_load_much(const struct conn *c, const struct encoding *e)
 /* In the log, a read cannot block, and a listing can neither run in slices nor use the key index. */
 static enum request_path path_of(const struct conn *c, const struct encoding *e, bool may_be_stale)
 {
-    if (c->facts.readonly && may_be_stale && !op_is_write(e->op))
+    if (c->facts.readonly && may_be_stale && !op_is_write(e->op) && node_level(c->node) >= LEVEL_SERVED)
         return PATH_STALE_READ;
     if (needs_log(c, e))
         return PATH_LOG;
@@ -52,7 +52,7 @@ static bool records_author(const struct conn *c, const struct encoding *e, const
 {
     enum command_op op = op_is(e->op, TRAIT_FRAME) ? op_inside(encoded->base, encoded->len) : e->op;
     if (op_is(op, TRAIT_AUTHOR))
-        return node_level(c->node) >= LEVEL_FIFTH;
+        return true;
     if (!op_is_write(op) || op == OP_SESSION_KEEPALIVE)
         return false;
     const struct command_row *row = op == e->op && op != OP_MOVE && e->n_args > 0 ? e->row : NULL;

@@ -129,7 +129,7 @@ static void versions_answered(struct call *call, const uint8_t *outcome, size_t 
         return;
     }
     watch_failed(call->tx);
-    reply_outcome(call->out, call->proto, outcome, len); /* A refusal of an older node. */
+    reply_outcome(call->out, call->proto, outcome, len);
 }
 
 /* ---- EXEC ---- */
@@ -153,7 +153,7 @@ static enum prepared prepare(struct call *call, const struct tx_command *c, stru
     *e = (struct encoding){.who = call->facts->address,
                            .proto = call->facts->proto,
                            .database = database,
-                           .level = node_level(call->node)};
+                           .level = node_request_level(call->node)};
     enum prepared prepared = commands_prepare(server_config(call->server), c->args, c->n, e, &row);
     return call_admit(call->node, prepared, e, database);
 }

@@ -3,15 +3,15 @@
  * For a lock, lock_absence.h has the rule. Every node starts a timer when it applies the mark, so a slow commit does not
  * use up the grace period. Only the leader evicts.
  *
- * Other waits, and all waits below feature level 6, have an older rule. The node that had the request's only connection
- * starts the timer, and OP_ONCE_LEAVE removes the request unless its session has changed since.
+ * For a list or a queue, the node that had the request's only connection starts the timer. OP_ONCE_LEAVE then removes
+ * the request, unless its session has changed since.
  *
  * Without memory for its timer, a request stays until its session ends. */
 #include "node/server/events/absences.h"
 #include <stdlib.h>
 #include <string.h>
 
-#define SESSION_TTL_PARTS 5 /* Under the older rule, the grace period is at most this part of the session's TTL. */
+#define SESSION_TTL_PARTS 5 /* Except for locks, the grace period is at most this part of the session's TTL. */
 
 struct absence {
     struct min_heap_link by_deadline;
@@ -41,13 +41,13 @@ void absences_report(struct absences *a, struct bytes name, uint64_t token, unsi
     if (session != 0 && store_session_version(a->store, session, &version, &ttl_ms) != 0)
         return;
     uint64_t part_ms = ttl_ms / SESSION_TTL_PARTS;
-    const struct absence older = {.grace_ms = part_ms < ABSENCE_GRACE_MS_DEFAULT ? part_ms : ABSENCE_GRACE_MS_DEFAULT,
+    const struct absence leave = {.grace_ms = part_ms < ABSENCE_GRACE_MS_DEFAULT ? part_ms : ABSENCE_GRACE_MS_DEFAULT,
                                   .op = OP_ONCE_LEAVE,
                                   .nums = {(int64_t)session, (int64_t)token, (int64_t)version}};
-    if (name.len > 0 && store_level(a->store) >= LEVEL_SIXTH)
+    if (name.len > 0)
         a->post(a->ctx, OP_LOCK_ABSENT, (int64_t[]){(int64_t)token, grace_ms, (int64_t)version}, 3, name);
-    else if (version != 0 && store_level(a->store) >= LEVEL_DATABASES)
-        add(a, &older, name);
+    else if (version != 0)
+        add(a, &leave, name);
 }
 
 void absences_attend(struct absences *a, struct bytes name, uint64_t token)

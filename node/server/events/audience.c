@@ -11,7 +11,7 @@
 #define TOPIC_BYTES 8
 #define FRAME_BYTES ((size_t)256 << 10) /* Of one, unless a name alone is longer. */
 #define PATTERN_BIT 0x80000000u
-#define SHARD_BIT 0x40000000u /* Only from feature level 3, at which no member runs an older version. */
+#define SHARD_BIT 0x40000000u
 #define COUNT_MAX (SHARD_BIT - 1)
 
 struct topic {

@@ -72,6 +72,11 @@ unsigned node_level(const struct node *n)
     return store_level(n->cluster.store);
 }
 
+unsigned node_request_level(const struct node *n)
+{
+    return node_level(n) > LEVEL_SERVED ? node_level(n) : LEVEL_SERVED;
+}
+
 void node_set_isolated(struct node *n, bool is_isolated)
 {
     n->is_isolated = is_isolated;

@@ -42,6 +42,8 @@ struct slice node_long_slice(struct node *n);
 
 /* The feature level (store/codec/level.h), as far as this node has applied the log. */
 unsigned node_level(const struct node *n);
+/* The level at which to encode a request. It is at least LEVEL_SERVED, because no request is sent below that level. */
+unsigned node_request_level(const struct node *n);
 /* store_keeps_versions(), as far as this node has applied the log. */
 bool node_keeps_versions(const struct node *n, unsigned database, const struct bytes *key);
 /* Applies feature_level_max, leader_priority, max_value_bytes and data_quota_bytes. */

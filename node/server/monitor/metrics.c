@@ -553,6 +553,10 @@ bool metrics_ready(const struct node_status *s, char why[METRICS_WHY_MAX])
         snprintf(why, METRICS_WHY_MAX, "not ready: %s",
                  s->raft.has_reserve ? "it has stopped applying log entries; check its disk and its network"
                                      : "its disk is too full to apply new log entries");
+    else if (!s->caught_up && s->feature_level < LEVEL_SERVED && s->behind == 0 && !s->raft.installing)
+        snprintf(why, METRICS_WHY_MAX,
+                 "not ready: the feature level is %u, and this version needs %d; start and upgrade all members",
+                 s->feature_level, LEVEL_SERVED);
     else if (!s->caught_up)
         snprintf(why, METRICS_WHY_MAX, "not ready: catching up after startup, %" PRIu64 " entries behind%s", s->behind,
                  s->raft.installing ? ", installing a snapshot" : "");

@@ -48,8 +48,6 @@ enum request_failure admission_judge(struct requests *q, struct request *r)
         q->admission.shortage = shortage;
         return REQUEST_NO_SPACE;
     }
-    if (r->path == PATH_LOG && !quota_admits(q, r))
-        return REQUEST_NO_SPACE;
     if (q->is_stopping)
         return REQUEST_STOPPING;
     if (r->command_len > COMMAND_BYTES_MAX)
@@ -79,7 +77,7 @@ bool admission_is_short(const struct requests *q, struct shortage *ret)
     else if (replica_has_reserve(q->replica))
         return false;
     /* While the state file cannot be written, the log cannot be compacted. Its last space is kept for sessions. */
-    ret->admits_scripts = store_level(q->store) >= LEVEL_FOURTH && !is_stuck(q);
+    ret->admits_scripts = !is_stuck(q);
     return true;
 }
 

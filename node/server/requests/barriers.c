@@ -1,6 +1,6 @@
 /* barriers.c - a barrier passes when this node has applied a read index that it requested after the barrier began
  * (Ongaro's thesis, 6.4). It also passes with any batch that left this node after it began, because that batch follows
- * every write that was acknowledged by then. Followers below feature level 3 have only the second way. */
+ * every write that was acknowledged by then. */
 #include "node/server/requests/requests_internal.h"
 
 #define SILENCE_MS 2000 /* An unanswered request for a read index is repeated after this time. */
@@ -98,7 +98,7 @@ bool barriers_on_leader(const struct requests *q)
 
 bool barriers_ask_leader(const struct requests *q)
 {
-    return q->route.kind == ROUTE_PEER && store_level(q->store) >= LEVEL_THIRD;
+    return q->route.kind == ROUTE_PEER;
 }
 
 static void request_index(struct requests *q)
@@ -144,7 +144,7 @@ void barriers_receive_index(struct requests *q, struct bytes frame)
         take_index(q, number_at(frame, 1));
 }
 
-/* A no-op ensures that a batch leaves. After writes were stuck, it also finds out whether they still are. */
+/* After writes were stuck, a no-op finds out whether they still are. */
 void barriers_poll(struct requests *q)
 {
     pass_reached(q);
@@ -152,8 +152,8 @@ void barriers_poll(struct requests *q)
     const struct barrier *last = TAILQ_LAST(&q->barriers.waiting, barrier_list);
     if (last == NULL)
         return;
-    bool needs_batch = requests_stuck(q) || (q->route.kind == ROUTE_PEER && !barriers_ask_leader(q));
-    if (needs_batch && q->route.kind != ROUTE_NONE && !requests_has_own_work(q) && last->seq >= q->writes.next_seq)
+    if (requests_stuck(q) && q->route.kind != ROUTE_NONE && !requests_has_own_work(q) &&
+        last->seq >= q->writes.next_seq)
         requests_post(q, OP_NOP, NULL, 0, bytes_of_text(""));
     if (last->index == UINT64_MAX)
         request_index(q);

@@ -37,10 +37,10 @@ enum peer_kind {
     PEER_PRIORITY = 64,       /* u64 leader_priority, u64 ms of health, u64 term of a manual transfer (priority.h). */
 };
 
-/* From feature level 4, PEER_NO_SPACE is followed by u64 admits_scripts, data_bytes and quota_bytes (admission.h). */
+/* PEER_NO_SPACE is followed by u64 admits_scripts, data_bytes and quota_bytes (admission.h). */
 enum peer_refusal { PEER_NOT_LEADER = 1, PEER_NO_SPACE = 2 };
 #define REFUSAL_FRAME_BYTES 24
 #define SHORTAGE_FRAME_BYTES 48
 
-/* A kind in PEER_EVENTS that has the replicated clock of the later events in place of a token. 0.4 ignores it. */
+/* A kind in PEER_EVENTS that has the replicated clock of the later events in place of a token. */
 #define EVENTS_CLOCK 256

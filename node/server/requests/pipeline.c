@@ -27,7 +27,7 @@ void pipeline_submit(struct pipeline *p, struct request *r)
         r->leaderless_us = trace_leaderless_us(q, r->begun_us);
         deadlines_set(q, r, p == &q->own ? UINT64_MAX : now_ms(q) + p->timeout_ms);
         r->growth_bytes = quota_estimate_growth(q, r);
-        trials_mark(q, r);
+        trials_mark(r);
         p->is_deferred = (p->is_deferred || p->first_queued == NULL) && deferral_add(q, r);
         p->is_slow = p->is_slow && q->scheduler.is_careful;
     }

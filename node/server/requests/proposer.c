@@ -55,8 +55,7 @@ void proposer_reject(struct requests *q, const struct batch_header *h, const str
         numbers[4] = shortage->quota.data_bytes;
         numbers[5] = shortage->quota.quota_bytes;
     }
-    route_send(q, h->node, PEER_REFUSED, numbers, shortage != NULL && store_level(q->store) >= LEVEL_FOURTH ? 6 : 3,
-               NULL);
+    route_send(q, h->node, PEER_REFUSED, numbers, shortage != NULL ? 6 : 3, NULL);
 }
 
 void proposer_reject_all(struct requests *q)
@@ -93,14 +92,13 @@ static bool may_dry_run(const struct requests *q)
         if (!replica_payload(q->replica, i, &payload, &len) || (bytes += len) > q->owner->budgets.replay_bytes ||
             !store_may_replay(q->store, bytes_at(payload, len)))
             return false;
-    return !q->owner->awaits_clocks;
+    return true;
 }
 
-/* From level 5, every entry needs the Unix time. */
+/* Every entry needs the Unix time. */
 static bool is_ready(const struct requests *q)
 {
-    bool lacks_time = q->owner->awaits_clocks && store_level(q->store) >= LEVEL_FIFTH;
-    return q->proposer.n > 0 && !lacks_time && (!needs_dry_run(q, 0) || may_dry_run(q));
+    return q->proposer.n > 0 && !q->owner->awaits_clocks && (!needs_dry_run(q, 0) || may_dry_run(q));
 }
 
 uint64_t proposer_collects_until_us(const struct requests *q)

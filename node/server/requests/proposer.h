@@ -1,6 +1,6 @@
 /* proposer.h - the leader's queue of batches on their way into the log, its own and forwarded ones. Loop thread.
  *
- * From feature level 4, a batch with scripts is replaced by the result of a dry run (store/dry_run.h). The dry run first
+ * A batch with scripts is replaced by the result of a dry run (store/dry_run.h). The dry run first
  * replays the entries that are in the log but not yet applied, so scripts need not wait for a commit. If that replay
  * would cost too much, the batch and those behind it wait until more entries are applied. */
 #pragma once

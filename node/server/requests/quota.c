@@ -31,14 +31,9 @@ static struct bytes user_of(const uint8_t *command)
     return user_stamp_author(command_stamp_at(command)).user;
 }
 
-static bool has_user_quotas(const struct requests *q)
-{
-    return store_has_user_quota(q->store) && store_level(q->store) >= LEVEL_SIXTH;
-}
-
 static bool has_shares(const struct requests *q)
 {
-    return q->owner->quota_bytes != 0 && store_level(q->store) >= LEVEL_FIFTH && store_has_several_users(q->store);
+    return q->owner->quota_bytes != 0 && store_has_several_users(q->store);
 }
 
 /* ---- Who is beyond a limit ---- */
@@ -65,13 +60,13 @@ static void read_standing(struct requests *q, struct bytes user, struct standing
     const struct store_usage *u = &ret->usage;
     ret->requests = q;
     store_usage(q->store, user, &ret->usage);
-    if (u->quota != 0 && u->quota_used >= u->quota && has_user_quotas(q))
+    if (u->quota != 0 && u->quota_used >= u->quota)
         ret->excess = EXCESS_OF_QUOTA;
     else
         ret->excess = exceeds_share(q, u) ? EXCESS_OF_SHARE : EXCESS_NONE;
 }
 
-/* Version 0.5 grants locks beyond a share. They are therefore rejected only if they alone exceed the share. */
+/* A user beyond its share still gets locks and queues, until they alone exceed the share. */
 static bool exceeds_allowance(const struct standing *s, enum usage_kind kind)
 {
     uint64_t bytes = s->usage.bytes[kind];
@@ -136,7 +131,7 @@ static struct bytes describe(const struct standing *s, char text[ERROR_BYTES])
 
 size_t quota_estimate_growth(struct requests *q, const struct request *r)
 {
-    if ((!has_user_quotas(q) && !has_shares(q)) ||
+    if ((!store_has_user_quota(q->store) && !has_shares(q)) ||
         (op_is(r->op, TRAIT_READS | TRAIT_FREES_SPACE | TRAIT_NO_USER) && !may_leak(r->op)))
         return 0;
     size_t bytes = GROWTH_FACTOR * r->command_len;
@@ -170,18 +165,6 @@ bool pipeline_is_near_quota(struct pipeline *p)
         p->headroom_index = store_applied(q->store);
     }
     return q->quota.growth_bytes[p->user_slot] >= p->headroom_bytes;
-}
-
-bool quota_admits(struct requests *q, struct request *r)
-{
-    struct standing s;
-    if (!has_shares(q) || store_level(q->store) >= LEVEL_SIXTH || !is_nearly_full(q))
-        return true;
-    read_standing(q, user_of(r->bytes.base), &s);
-    if (s.excess == EXCESS_NONE || allows(&s, r->bytes.base, r->command_len))
-        return true;
-    q->admission.shortage.quota = cluster_quota(q);
-    return false;
 }
 
 bool quota_reject_script(struct requests *q, struct request *r, const struct request_result *result)
@@ -226,7 +209,7 @@ struct blob *quota_enforce(struct requests *q, struct blob *batch)
     struct buf copy = {0};
     size_t copied = 0;
     char text[ERROR_BYTES];
-    if (store_level(q->store) < LEVEL_SIXTH || (!has_user_quotas(q) && !is_nearly_full(q)))
+    if (!store_has_user_quota(q->store) && !is_nearly_full(q))
         return blob_ref(batch);
     for (size_t at = BATCH_HEADER_BYTES, len; at < batch->len; at += len) {
         uint8_t *command = batch->bytes + at;

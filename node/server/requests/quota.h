@@ -1,8 +1,7 @@
 /* quota.h - rejects the writes of a user who has reached its quota, or its share of data_quota_bytes (share.h).
  *
  * The leader decides, because a follower may reply to writes before it has applied and counted them. It puts an error in
- * the place of each rejected command, so the other commands of the batch are not affected. Below feature level 6 no user
- * has a quota, and the client's node decides about the share.
+ * the place of each rejected command, so the other commands of the batch are not affected.
  *
  * Only applied writes count. To keep the excess small, the client's node shortens a user's pipelines as the user
  * approaches its limit, down to one write per connection. Loop thread. */
@@ -18,8 +17,6 @@ struct quota {
 
 /* A generous estimate of what a new request may add to the data. 0 if no quota applies. */
 size_t quota_estimate_growth(struct requests *q, const struct request *r);
-/* Below feature level 6. May restrict the request's script to deletes. */
-bool quota_admits(struct requests *q, struct request *r);
 /* Ends a request whose script was undone for its user's quota. False: the user has not reached a quota. */
 bool quota_reject_script(struct requests *q, struct request *r, const struct request_result *result);
 

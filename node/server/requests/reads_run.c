@@ -1,6 +1,5 @@
 /* reads_run.c - runs confirmed reads on this node's state, for its own clients and, on the leader, for other nodes. */
 #include "node/server/requests/requests_internal.h"
-#include "store/base/work.h"
 #include "store/read_timer.h"
 #include <stdlib.h>
 
@@ -18,9 +17,9 @@ static void leave_to_origin(struct requests *q, size_t at)
 }
 
 /* Runs the first read, and more until the outcomes or the time of this loop iteration reach their limit. Returns how
- * many; 0: they cannot be run. If may_leave is true, a read that exceeds the rest of the budget or its time is left to
- * its origin. That moves all reads of a greedy connection behind those of the others. */
-static uint32_t run_piece(struct requests *q, struct bytes commands, bool may_leave, size_t outcome_max, uint64_t clock)
+ * many; 0: they cannot be run. A read that exceeds the rest of the budget or its time is left to its origin.
+ * That moves all reads of a greedy connection behind those of the others. */
+static uint32_t run_piece(struct requests *q, struct bytes commands, size_t outcome_max, uint64_t clock)
 {
     const struct requests_budgets *budgets = &q->owner->budgets;
     struct outcome_buf *out = &q->reads.outcomes;
@@ -35,11 +34,11 @@ static uint32_t run_piece(struct requests *q, struct bytes commands, bool may_le
             (n + 1) % READS_PER_CLOCK_CHECK == 0 || result.work > budgets->free_read || timer.has_used_disk;
         is_last = checks_time && now_us(q) >= q->reads.run_until_us;
         bool has_budget = !is_last && work + budgets->free_read < budgets->reads;
-        uint64_t limit = !may_leave ? WORK_COMMAND_MAX : has_budget ? budgets->reads - work : budgets->free_read;
+        uint64_t limit = has_budget ? budgets->reads - work : budgets->free_read;
         size_t at = out->len;
         if (n % STORE_PREFETCH == 0)
             store_prefetch(q->store, commands.base, commands.len);
-        timer = (struct read_timer){requests_slice(q), may_leave ? READ_SHORT : READ_WHOLE};
+        timer = (struct read_timer){requests_slice(q), READ_SHORT};
         timer.slice.length_us = is_last ? 0 : timer.slice.length_us;
         store_use_timer(q->store, &timer);
         int rc = store_read_within(q->store, commands.base, commands.len, clock, limit, out, &result);
@@ -48,9 +47,8 @@ static uint32_t run_piece(struct requests *q, struct bytes commands, bool may_le
             q->owner->store_failed(q->owner->ctx, rc);
             return 0;
         }
-        if (may_leave && (result.work > limit || timer.has_stopped || out->len - at > outcome_max))
+        if (result.work > limit || timer.has_stopped || out->len - at > outcome_max)
             leave_to_origin(q, at);
-        is_last = is_last || (!may_leave && result.work > budgets->reads);
         work += result.work;
         commands = bytes_after(commands, result.used);
     }
@@ -74,7 +72,7 @@ static void run_own(struct requests *q, struct batch *b)
     r->commands.len = 0;
     r->commands.failed = false;
     batch_encode(b, &r->commands);
-    uint32_t n = r->commands.failed ? 0 : run_piece(q, buf_bytes(&r->commands), true, SIZE_MAX, clock_for(q, b));
+    uint32_t n = r->commands.failed ? 0 : run_piece(q, buf_bytes(&r->commands), SIZE_MAX, clock_for(q, b));
     if (n == 0 && b->state == BATCH_INDEXED) {
         reads_fall_back(q);
         batch_close_all(&r->ready);
@@ -107,8 +105,7 @@ static void run_stale(struct requests *q)
 /* The origin asks again for the reads that this piece leaves out, or after a timeout if memory runs out here. */
 static void send_outcomes(struct requests *q, const struct peer_reads *p, bool ok)
 {
-    bool may_leave = store_level(q->store) >= LEVEL_THIRD;
-    uint32_t n = ok ? run_piece(q, bytes_at(p->commands, p->len), may_leave, SENT_OUTCOME_BYTES_MAX, clock_ms(q)) : 0;
+    uint32_t n = ok ? run_piece(q, bytes_at(p->commands, p->len), SENT_OUTCOME_BYTES_MAX, clock_ms(q)) : 0;
     struct blob *payload = n > 0 ? blob_copy(q->reads.outcomes.base, q->reads.outcomes.len) : NULL;
     if (payload != NULL)
         trace_send_read_times(q, p);

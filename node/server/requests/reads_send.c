@@ -2,15 +2,14 @@
  *
  * A follower asks for a read index, and runs the reads itself. The leader sends the commit index and any missing
  * entries ahead of its reply, so a follower that keeps up has applied the read index when the reply arrives. A follower
- * that lags does not wait: it forwards its reads for the leader to run, as all followers do below feature level 3. */
+ * that lags does not wait: it forwards its reads for the leader to run. */
 #include "node/server/requests/requests_internal.h"
 
 static enum batch_state way_of_reads(const struct requests *q)
 {
     if (q->route.kind == ROUTE_SELF)
         return BATCH_CONFIRMING;
-    bool may_run_here =
-        store_level(q->store) >= LEVEL_THIRD && !store_is_damaged(q->store) && now_ms(q) >= q->reads.lagging_until_ms;
+    bool may_run_here = !store_is_damaged(q->store) && now_ms(q) >= q->reads.lagging_until_ms;
     return may_run_here ? BATCH_AWAITS_INDEX : BATCH_FORWARDED;
 }
 

@@ -214,7 +214,7 @@ bool requests_idle(const struct requests *q)
 
 bool requests_may_serve(const struct requests *q)
 {
-    return !q->owner->is_held && !q->owner->is_diverged;
+    return store_level(q->store) >= LEVEL_SERVED && !q->owner->is_held && !q->owner->is_diverged;
 }
 
 bool requests_is_diverged(const struct requests *q)

@@ -13,17 +13,16 @@ static size_t place_of(uint64_t key)
 bool pipeline_needs_log(const struct pipeline *p, const struct command *c)
 {
     const struct requests *q = p->requests;
-    uint64_t key = store_level(q->store) >= LEVEL_FIFTH && !admission_is_flooded(q) ? trial_key(c) : 0;
+    uint64_t key = admission_is_flooded(q) ? 0 : trial_key(c);
     if (key == 0)
         return op_is_write(c->op);
     const struct trial_writer *w = &q->trials.writers[place_of(key)];
     return (w->key == key && now_ms(q) < w->until_ms) || trial_must_store(q->store, c);
 }
 
-void trials_mark(const struct requests *q, struct request *r)
+void trials_mark(struct request *r)
 {
-    if (r->path == PATH_READ && trial_may_hold_script(command_op_at(r->bytes.base, r->command_len)) &&
-        store_level(q->store) >= LEVEL_FIFTH)
+    if (r->path == PATH_READ && trial_may_hold_script(command_op_at(r->bytes.base, r->command_len)))
         command_set_flag(r->bytes.base, CMD_TRIAL);
 }
 

@@ -14,6 +14,6 @@ struct trials {
 };
 
 /* Makes a new read a trial if it has scripts. */
-void trials_mark(const struct requests *q, struct request *r);
+void trials_mark(struct request *r);
 /* The outcome is REFUSAL_NEEDS_LOG. */
 void trials_move(struct requests *q, struct request *r, struct bytes outcome);

@@ -62,24 +62,22 @@ static struct blob *encode(const struct requests *q, const struct batch *b)
     batch_set_count(copy->bytes, b->n);
     batch_set_value_max(copy->bytes, q->owner->value_bytes_max);
     /* An entry far over its budget starts a pause on the replicated clock, which a manual clock would never end. */
-    if (store_level(q->store) >= LEVEL_THIRD && !q->owner->has_manual_clock)
+    if (!q->owner->has_manual_clock)
         batch_set_work_budget(copy->bytes, q->owner->budgets.entry);
     return copy;
 }
 
-/* Fails the requests that need space, or all if `shortage` is NULL. The rest of the batch must still be sent, because
- * the later batches need its sequence number. Returns whether any request has failed. */
-static bool fail_for_space(struct requests *q, struct batch *b, const struct shortage *shortage,
+/* Fails the requests that need space. The rest of the batch must still be sent, because the later batches need its
+ * sequence number. */
+static void fail_for_space(struct requests *q, struct batch *b, const struct shortage *shortage,
                            enum request_failure why)
 {
-    uint32_t n_before = b->n_left;
+    q->admission.shortage = *shortage;
     for (uint32_t i = 0; i < b->n; i++) {
         struct request *r = b->requests[i];
-        if (r != NULL && r->pipeline != &q->own &&
-            (shortage == NULL || !admission_allows(shortage, request_command(r))))
+        if (r != NULL && r->pipeline != &q->own && !admission_allows(shortage, request_command(r)))
             pipeline_fail(r, why);
     }
-    return b->n_left < n_before;
 }
 
 /* A batch enters the list of those in flight, and uses up its sequence number, only when its first copy leaves. */
@@ -104,10 +102,8 @@ static bool send_copy(struct requests *q, struct batch *b)
     struct shortage shortage;
     bool leads = q->route.kind == ROUTE_SELF, is_short = leads && admission_is_short(q, &shortage);
     q->admission.was_short = is_short;
-    if (is_short && b->state == BATCH_NEW) {
-        q->admission.shortage = shortage;
+    if (is_short && b->state == BATCH_NEW)
         fail_for_space(q, b, &shortage, REQUEST_NO_SPACE);
-    }
     struct blob *copy = encode(q, b);
     if (copy == NULL && b->state == BATCH_NEW)
         batch_fail(b, REQUEST_NO_MEMORY);
@@ -162,14 +158,8 @@ void writes_strand(struct requests *q)
 /* A rejection is about one copy. If there were others, an earlier leader may have appended one of them. */
 static void reject_for_space(struct requests *q, struct batch *b, struct bytes frame)
 {
-    enum request_failure why = b->n_copies > 1 ? REQUEST_UNKNOWN : REQUEST_NO_SPACE;
-    struct shortage shortage = {0};
-    if (frame.len == SHORTAGE_FRAME_BYTES)
-        shortage = (struct shortage){number_at(frame, 3) != 0, {number_at(frame, 4), number_at(frame, 5)}};
-    q->admission.shortage = shortage;
-    /* An older leader allows fewer commands, and would reject the same batch forever. */
-    if (!fail_for_space(q, b, &shortage, why) && b->n_copies > 1 && frame.len == REFUSAL_FRAME_BYTES)
-        fail_for_space(q, b, NULL, why);
+    const struct shortage shortage = {number_at(frame, 3) != 0, {number_at(frame, 4), number_at(frame, 5)}};
+    fail_for_space(q, b, &shortage, b->n_copies > 1 ? REQUEST_UNKNOWN : REQUEST_NO_SPACE);
 }
 
 void writes_receive_rejection(struct requests *q, uint64_t from, struct bytes frame)
@@ -177,8 +167,9 @@ void writes_receive_rejection(struct requests *q, uint64_t from, struct bytes fr
     if ((frame.len != REFUSAL_FRAME_BYTES && frame.len != SHORTAGE_FRAME_BYTES) ||
         number_at(frame, 0) != q->owner->start || from != q->route.leader)
         return;
+    bool lacks_space = frame.len == SHORTAGE_FRAME_BYTES && number_at(frame, 2) == PEER_NO_SPACE;
     for (struct batch *b = batch_first(&q->writes.in_flight); b != NULL; b = TAILQ_NEXT(b, link))
-        if (b->id == number_at(frame, 1) && number_at(frame, 2) == PEER_NO_SPACE)
+        if (lacks_space && b->id == number_at(frame, 1))
             reject_for_space(q, b, frame);
     route_retry_later(q);
 }

@@ -70,12 +70,12 @@ static json_t *account_json(const struct account *a)
                      "blocked_clients", (json_int_t)a->n_blocked);
 }
 
-static json_t *member_json(const struct node_member *m, bool silent, bool untelling, const struct account *account)
+static json_t *member_json(const struct node_member *m, bool silent, const struct account *account)
 {
-    return json_pack("{sI so sb sb sb so so so sb so}", "id", (json_int_t)m->id, "address", words(m->client_address),
+    return json_pack("{sI so sb sb sb so so so so}", "id", (json_int_t)m->id, "address", words(m->client_address),
                      "voter", m->voter, "linked", m->linked, "silent", silent, "trouble", words(m->trouble), "heard_ms",
                      number_unless(m->last_heard_ms, UINT64_MAX), "round_trip_us", number_unless(m->round_trip_us, 0),
-                     "untelling", untelling, "says", account_json(account));
+                     "says", account_json(account));
 }
 
 json_t *panel_members(struct server *s, const struct node_status *status, const struct peers_told *told)
@@ -83,10 +83,9 @@ json_t *panel_members(struct server *s, const struct node_status *status, const 
     json_t *list = json_array();
     for (size_t i = 0; i < status->n_members; i++) {
         const struct node_member *m = &status->members[i];
-        bool untelling = node_peer_is_untelling(server_node(s), m->id);
         bool should_speak = status->leader == status->id || round_trips_reach(server_node(s), m->id);
         bool silent = should_speak && m->last_heard_ms > MEMBER_SILENCE_MS;
-        json_array_append_new(list, member_json(m, silent, untelling, told->accounts[i]));
+        json_array_append_new(list, member_json(m, silent, told->accounts[i]));
     }
     return list;
 }

@@ -102,7 +102,7 @@ static void on_told(struct peers *p, uint64_t id, struct bytes told)
 
 static struct bytes kept_account(struct peers *p, const struct node_member *m)
 {
-    if (!m->linked || node_peer_is_untelling(server_node(p->server), m->id))
+    if (!m->linked)
         return bytes_of_text("");
     struct peer *peer = peer_of(p, m->id);
     peer->missed = now_ms(p) >= peer->kept_until_ms;

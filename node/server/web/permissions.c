@@ -15,9 +15,7 @@ static struct bytes rights_of(struct server *s, struct conn *c)
 void permissions_describe(struct server *s, struct conn *c, struct buf *out)
 {
     size_t n = 0;
-    resp_map(out, 3, 2);
-    resp_text(out, "level");
-    resp_int(out, node_level(server_node(s)));
+    resp_map(out, 3, 1);
     resp_text(out, "patterns");
     struct bytes rights = rights_of(s, c);
     struct user_pattern p;

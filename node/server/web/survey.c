@@ -22,7 +22,7 @@
 
 static_assert(NODE_MEMBERS_MAX <= CLIENT_NODES_MAX, "a report has room for all members");
 
-enum answer_state { ANSWER_UNLINKED, ANSWER_TOO_OLD, ANSWER_SELF_RESYNCS, ANSWER_AWAITED, ANSWER_RECEIVED };
+enum answer_state { ANSWER_UNLINKED, ANSWER_SELF_RESYNCS, ANSWER_AWAITED, ANSWER_RECEIVED };
 
 struct answer {
     uint64_t id;
@@ -48,8 +48,6 @@ struct survey {
     struct report report; /* Points into `judged`. */
 };
 
-static const struct obstacle too_old = {true, "a node runs a version that does not report its health to the web UI",
-                                        "finish the upgrade; until then, use holdfast status"};
 static const struct obstacle self_resyncs = {false, "this node cannot query other nodes while it resyncs",
                                              "open the web UI of another node, or use holdfast status"};
 
@@ -76,10 +74,7 @@ static void round_release(struct round *round)
 static void explain_absence(const struct survey *s, enum answer_state state, struct report_node *node)
 {
     const char *self = s->self_name.text;
-    if (state == ANSWER_TOO_OLD) {
-        snprintf(node->why, sizeof node->why, "runs an older version, which does not report its health to the web UI");
-        node->obstacle = &too_old;
-    } else if (state == ANSWER_SELF_RESYNCS) {
+    if (state == ANSWER_SELF_RESYNCS) {
         snprintf(node->why, sizeof node->why, "was not queried, because %.170s is resyncing", self);
         node->obstacle = &self_resyncs;
     } else if (state == ANSWER_UNLINKED) {
@@ -170,14 +165,9 @@ static void add_peer(struct survey *s, const struct node_member *m, bool resyncs
     *a = (struct answer){.id = m->id};
     snprintf(a->address, sizeof a->address, "%s", m->client_address[0] != '\0' ? m->client_address : m->peer_address);
     little_put_u64(ticket, (uint64_t)s->running.sent_us);
-    if (resyncs)
-        a->state = ANSWER_SELF_RESYNCS;
-    else if (!m->linked)
-        a->state = ANSWER_UNLINKED;
-    else if (node_send_query(server_node(s->server), NODE_QUERY_INFO, m->id, true, bytes_at(ticket, sizeof ticket)))
-        a->state = ANSWER_AWAITED;
-    else
-        a->state = ANSWER_TOO_OLD;
+    a->state = resyncs ? ANSWER_SELF_RESYNCS : m->linked ? ANSWER_AWAITED : ANSWER_UNLINKED;
+    if (a->state == ANSWER_AWAITED)
+        node_send_query(server_node(s->server), NODE_QUERY_INFO, m->id, true, bytes_at(ticket, sizeof ticket));
 }
 
 static void begin_round(struct survey *s)

@@ -25,9 +25,9 @@ def test_no_case_disturbs_other_clients_slow():
         c.wait_same_state()
 
 
-def test_an_entry_that_outlasts_the_election_timeout_slow():
-    """Before feature level 3 no entry is cut short, so only heartbeats from inside the entry keep the leader."""
-    with Cluster(feature_level_max=2, request_timeout_ms=60000) as c:
+def test_a_script_that_outlasts_the_election_timeout_slow():
+    """Only heartbeats from inside the script keep the leader."""
+    with Cluster(script_timeout_ms=1000, election_timeout_ms=700, request_timeout_ms=60000) as c:
         before = heavy.terms(c)
         with c.wait_leader().wire(60) as w:
             replies = w.pipeline([("EVAL", "while true do end", 0)] * 5)

@@ -51,8 +51,3 @@ def check_caches(c: Cluster, rounds: int) -> None:
 def test_caches_stay_current_under_load() -> None:
     with Cluster() as c:
         check_caches(c, 100)
-
-
-def test_caches_stay_current_when_the_leader_runs_the_reads() -> None:
-    with Cluster(feature_level_max=2) as c:
-        check_caches(c, 50)

@@ -6,7 +6,6 @@ from pathlib import Path
 from cli import answer, holdfast
 from cluster import Cluster, Node, expect, wait_for
 from recovery import kill_all, recovered
-from releases import on_release, release_prefix
 
 EXIT_DATA_DIR = 2
 WRITES = 100
@@ -127,26 +126,3 @@ def test_single_node_exits_and_can_be_recovered() -> None:
         expect(node.start().wait_exit() == EXIT_DATA_DIR and "#the-log-is-corrupt" in node.log_text(), "no clear error")
         (successor,), plan = recovered(c, node.dir)
         expect(plan["known_loss"] and 0 < successor.call("DBSIZE") < WRITES, "%s", plan)
-
-
-def test_downgrade_is_no_loss_and_hides_none_slow() -> None:
-    with on_release("0.3", Cluster(segment_bytes="64k"), 1) as c:
-        node = c.nodes[0]
-        for name, prefix in (("old", release_prefix("0.3")), ("new", [])):
-            node.kill()
-            node.prefix = prefix
-            node.start()
-            write(c.wait_ready(), name)
-            c.wait_same_state()
-        expect("corrupt" not in node.log_text(), "an intact log was repaired")
-        kill_all(c)
-        damage(node, zero)
-        wait_incomplete(node.start())
-        node.kill()
-        node.prefix = release_prefix("0.3")
-        expect(node.start().wait_exit() == EXIT_DATA_DIR, "version 0.3 would vote without the entries")
-        node.prefix = []
-        for n in c.nodes:
-            n.start()
-        wait_for(lambda: node.info()["log_incomplete"] == "0", 20, "an old leader to repair the log")
-        expect(c.wait_ready().call("DBSIZE") == 2 * WRITES, "acknowledged writes are lost")

@@ -9,7 +9,6 @@ from certs import TlsCluster
 from cli import answer, holdfast
 from cluster import Cluster, Node, expect, wait_for
 from recovery import kill_all
-from releases import on_release
 
 EXIT_EXPELLED = 6
 NO, USAGE = 1, 2
@@ -150,14 +149,6 @@ def test_new_clients_choose_the_latest_recovery() -> None:
             expect(owner(c, *nodes) == third.name, "a client of %s chose an earlier cluster", nodes)
         holdfast(c, "--nodes", listing(old, third), "status", status=NO,
                  says="%s supersedes that of %s" % (third.address(), old.address()))
-
-
-def test_clients_avoid_an_old_majority_of_version_0_3_slow() -> None:
-    with on_release("0.3", Cluster()) as c:
-        first, *old = c.founders
-        first.kill()
-        new = recover(c, first.dir, at=first)
-        expect(owner(c, *old, new) == new.name, "the client chose the old cluster")
 
 
 def test_a_running_client_moves_on_and_never_goes_back() -> None:

@@ -73,8 +73,7 @@ static bool job_is(const char *state)
 
 static bool take_job(void)
 {
-    if (store_level(nodes[scene.leader].cluster->store) < LEVEL_FOURTH || number_before(NAME, "SESSION LIST") >= 0 ||
-        !commit(WORDS("QUEUE", "DELETE", NAME, "FORCE")) ||
+    if (number_before(NAME, "SESSION LIST") >= 0 || !commit(WORDS("QUEUE", "DELETE", NAME, "FORCE")) ||
         !commit(WORDS("QUEUE", "PUT", NAME, "x", "ID", NAME, "ATTEMPTS", "1", "TIMEOUT", LIMIT_MS)) ||
         !commit(WORDS("SESSION", "OPEN", "TTL", LIMIT_MS, "NAME", NAME)))
         return false;
@@ -131,8 +130,8 @@ static bool has_first_id(void)
 /* The job workloads check the totals of their queues, which a sweep may reset. */
 static bool start_sweep(void)
 {
-    return !profile.jobs && store_level(nodes[scene.leader].cluster->store) >= LEVEL_FOURTH && !has_queue("crowd") &&
-           !has_queue("unused") && commit(WORDS("QUEUE", "PUT", "unused", "x")) && has_first_id() &&
+    return !profile.jobs && !has_queue("crowd") && !has_queue("unused") &&
+           commit(WORDS("QUEUE", "PUT", "unused", "x")) && has_first_id() &&
            commit(WORDS("QUEUE", "CANCEL", "unused", "auto-1")) &&
            commit(WORDS("QUEUE", "REMOVE", "unused", "auto-1")) && commit(WORDS("QUEUE", "PUT", "crowd", "x")) &&
            commit(WORDS("QUEUE", "PAUSE", "on-hold"));

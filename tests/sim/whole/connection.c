@@ -168,8 +168,6 @@ static enum result classify(const struct connection *c)
         return RESULT_DONE;
     if (value_is(c->reply, "UNKNOWN"))
         return RESULT_UNKNOWN;
-    if (strstr(c->reply->bytes, "needs feature level") != NULL) /* The faults began before all nodes had met. */
-        return RESULT_REFUSED;
     if (strstr(c->reply->bytes, "retry AUTH first") != NULL && c->is_revocable) /* Its last login was refused. */
         return RESULT_REFUSED;
     if (has_code_of(c->reply, c->errors))

@@ -543,7 +543,7 @@ static void run(struct connection *c)
 {
     c->errors = EXPECTED_ERRORS;
     while (program_goes_on()) {
-        for (int i = 0; i < 4 && checks_saw_newest_level() && open_session(c); i++) {
+        for (int i = 0; i < 4 && open_session(c); i++) {
             size_t at = below(CHANCE_CLIENTS, 100);
             (at < 3 ? lock_in_session : at < 28 ? operate : at < 60 ? work_on_run : work_on_item)(c);
         }

@@ -204,7 +204,6 @@ static void run(uint64_t seed, const struct run_options *o)
 {
     begin(seed, o);
     run_for(o->fault_ms);
-    profile.minority_stays_down &= checks_saw_newest_level(); /* The level rises only while all members are up. */
     faults_cease();
     phase = PHASE_HEALING;
     run_for(HEAL_MS);

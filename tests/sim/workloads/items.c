@@ -10,7 +10,7 @@
 #define CLOCK_SLACK_US 2000
 #define WORDS_ONCE 3
 
-enum { OP_OPEN, OP_IDLE, OP_REQUEST }; /* The kinds of struct op. */
+enum { OP_OPEN, OP_REQUEST }; /* The kinds of struct op. */
 
 struct item *items;
 size_t n_items;
@@ -143,9 +143,7 @@ void items_choose(struct op *op)
 {
     struct asker *a = &askers[op->client];
     workload = op->work;
-    op->kind = store_level(nodes[op->node].cluster->store) < LEVEL_THIRD ? OP_IDLE
-               : a->uses_once && a->session == 0                         ? OP_OPEN
-                                                                         : OP_REQUEST;
+    op->kind = a->uses_once && a->session == 0 ? OP_OPEN : OP_REQUEST;
     op->is_write = op->kind == OP_OPEN;
     if (op->kind != OP_REQUEST)
         return;
@@ -165,8 +163,6 @@ long items_encode(const struct op *op, struct buf *buf)
 {
     const struct asker *a = &askers[op->client];
     char session[24], serial[24];
-    if (op->kind == OP_IDLE)
-        return words_encode(buf, WORDS("DBSIZE"));
     if (op->kind == OP_OPEN)
         return words_encode(buf, WORDS("SESSION", "OPEN", "TTL", digits(SESSION_TTL_MS)));
     snprintf(session, sizeof session, "%s", digits(a->session));

@@ -29,14 +29,6 @@ bool schedule_probes_find_zone(int node, struct bytes name, struct zone_edition 
     return bytes_is_word(name, ZONE_NAME);
 }
 
-static bool has_level(void)
-{
-    for (int node = 0; node < n_nodes; node++)
-        if (nodes[node].up && store_level(nodes[node].cluster->store) >= LEVEL_FOURTH)
-            return true;
-    return false;
-}
-
 /* Sends a subcommand of QUEUE for the oldest job of a state. */
 static void plan_for_job(struct worker *w, const char *subcommand, const char *state)
 {
@@ -62,7 +54,7 @@ static void plan_change(struct worker *w)
 void schedule_probes_plan(struct worker *w)
 {
     struct call *call = &w->call;
-    if (!has_level() || (probes.is_paused && probes.release == LAST_RELEASE))
+    if (probes.is_paused && probes.release == LAST_RELEASE)
         return;
     if (!probes.has_zoned) {
         call->kind = IMPORT; /* SCHEDULE SET would need this host's zone database. */
@@ -112,6 +104,6 @@ void schedule_probes_judge(const struct call *call, struct response r)
 
 const char *schedule_probes_unfinished(void)
 {
-    bool is_done = !has_level() || (probes.is_paused && probes.release == LAST_RELEASE);
+    bool is_done = probes.is_paused && probes.release == LAST_RELEASE;
     return is_done ? NULL : "a schedule has not followed the last release of its zone";
 }

@@ -1,4 +1,4 @@
-/* schedule_probes.h - the part of the workload `schedule` that needs feature level 4. It has two schedules of its own.
+/* schedule_probes.h - a part of the workload `schedule`, which has two schedules of its own.
  *   - "manual" has NOOVERLAP and no workers. Clients run it by hand, and cancel and retry its jobs. It never has two
  *     unfinished jobs.
  *   - "zoned" is in a zone that changes with each release of the zone database, and the nodes get the releases at

@@ -283,7 +283,7 @@ static void begin(void)
         askers[i].run = (struct hold){"w0", "", 1};
         strcpy(askers[i].chosen, "q0");
     }
-    level = LEVEL_FIRST;
+    level = LEVEL_SERVED;
 }
 
 /* ---- Words ---- */
@@ -358,7 +358,7 @@ static void put_words(struct asker *a, const char *template)
 /* Runs with an even seed have none of these commands. */
 static bool is_about_jobs(void)
 {
-    return world.seed % 2 == 1 && level >= LEVEL_THIRD && percent(CHANCE_ANY, JOBS_PERCENT);
+    return world.seed % 2 == 1 && percent(CHANCE_ANY, JOBS_PERCENT);
 }
 
 static const char *some_write(void)

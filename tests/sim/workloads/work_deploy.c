@@ -1,4 +1,4 @@
-/* work_deploy.c - a defined workflow deploys to mock hosts, at feature level 4. It builds, installs on four hosts
+/* work_deploy.c - a defined workflow deploys to mock hosts. It builds, installs on four hosts
  * with a map of jobs, and on two more with child runs. Most runs register a rollback, and the last child has an undo
  * step of its own. Two operators create, cancel, retry and rewind runs. The hosts are outside the cluster, so nothing
  * fences them: a worker only checks its session's lease before it acts. The checks are on what the hosts have received:
@@ -331,7 +331,7 @@ static void plan(struct worker *w)
     struct client_state *s = &states[w->client];
     if (s->lease != w->lease)
         *s = (struct client_state){.lease = w->lease};
-    if (!workers_have_level_4() || world.now_us < s->busy_until_us)
+    if (world.now_us < s->busy_until_us)
         return;
     if (w->client < OPERATORS)
         plan_operator(w, s);

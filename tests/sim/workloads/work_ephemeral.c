@@ -129,7 +129,7 @@ static void check_session(int client, int session, struct response info)
 {
     struct model *m = &models[client];
     unsigned long long id = m->sessions[session].id;
-    uint64_t n_keys = response_has_field(info, "keys") ? response_field_number(info, "keys") : 0; /* From level 3. */
+    uint64_t n_keys = response_field_number(info, "keys");
     if (info.head.tag == OUTCOME_REFUSAL) {
         end_session(m, session);
         m->sessions[session].id = 0;
@@ -209,8 +209,6 @@ static void answered(struct op *op, struct response r)
         check_all(op->client, response_tuple(r, SESSIONS + KEYS));
     } else if (refusal == REFUSAL_SESSION_EXPIRED || (op->kind == CLOSE && refusal == 0)) {
         end_session(m, m->session);
-    } else if (op->kind == ATTACH && refusal == REFUSAL_UNKNOWN_COMMAND) {
-        return; /* The cluster is below feature level 3. */
     } else if (refusal != 0 && (op->kind != RENAME || refusal != REFUSAL_NO_SUCH_KEY)) {
         fail("client %d, ephemeral: a request of kind %d was refused with %lld", op->client, op->kind,
              (long long)r.head.n);

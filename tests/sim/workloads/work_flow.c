@@ -1,8 +1,8 @@
-/* work_flow.c - flow control and failures of job queues, at feature level 4. Five producers put, cancel and retry jobs,
+/* work_flow.c - flow control and failures of job queues. Five producers put, cancel and retry jobs,
  * and seven workers take them from several queues. Most calls are transactions that list the jobs and then change them,
  * so a reply can be checked without a model of the calls that got none:
  *   - a take returns the first waiting job of a group, and a fair queue serves no group twice while another waits;
- *   - in an ordered queue, a job that waits for its retry counts against the limit of its group, and from level 5
+ *   - in an ordered queue, a job that waits for its retry counts against the limit of its group, and
  *     it is the next of its group when it is waiting again;
  *   - no period has more attempts than the rate allows;
  *   - one job with each unique key is waiting or delayed, and REPLACE gives it the new payload;
@@ -76,7 +76,7 @@ static struct {
 } holds[CLIENTS];
 
 static struct {
-    bool is_drained, has_begun, began_at_level_5;
+    bool is_drained;
     unsigned n_batches;
     uint64_t next_batch_us, n_puts;
 } run;
@@ -238,11 +238,6 @@ static void plan_take(struct worker *w)
 
 static void plan(struct worker *w)
 {
-    if (!workers_have_level_4())
-        return;
-    if (!run.has_begun)
-        run.began_at_level_5 = workers_have_level_5();
-    run.has_begun = true;
     if (holds[w->client].all[0].lease != w->lease)
         holds[w->client].n = 0;
     if (w->client < PRODUCERS)
@@ -432,14 +427,13 @@ static bool is_surely_ready(size_t queue, const struct groups *g, size_t group)
            (group == 0 || g->n_busy[group] < (group == UNIQUE_GROUP ? 1 : settings[queue].per_group));
 }
 
-/* A job that became waiting again below level 5 has lost its place. */
 static bool is_next_of_group(const struct groups *g, size_t group, uint64_t id, uint64_t attempt)
 {
     if (g->begun[group] == 0)
         return id == g->waiting[group][0];
     if (g->begun[group] == g->taken) /* By the first of two takes. */
         return id == g->waiting[group][0] || attempt > 1;
-    return run.began_at_level_5 ? id == g->begun[group] : id == g->waiting[group][0] || attempt > 1;
+    return id == g->begun[group];
 }
 
 static void check_choice(size_t queue, const struct groups *g, struct response job, size_t previous_group)
@@ -553,7 +547,7 @@ static void unanswered(struct worker *w)
 
 static const char *unfinished(void)
 {
-    return workers_have_level_4() && !run.is_drained ? "the queues still have unfinished jobs" : NULL;
+    return run.is_drained ? NULL : "the queues still have unfinished jobs";
 }
 
 static void check_node(int node)

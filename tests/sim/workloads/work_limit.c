@@ -34,12 +34,12 @@ static struct limit_seen {
     uint64_t pending[CLIENTS]; /* Cost of the call under way. */
 } seen[LIMITS];
 
-static bool may_reserve; /* In every other run, once a client has seen feature level 6. */
+static bool may_reserve; /* In every other run. */
 static bool reserves[CLIENTS];
 
 static void begin(void)
 {
-    may_reserve = false;
+    may_reserve = world.seed % 2 == 0;
     memset(seen, 0, sizeof seen);
 }
 
@@ -52,7 +52,6 @@ static void choose(struct op *op)
     op->floor = l->told;
     l->begun += op->value;
     l->pending[op->client] = op->value;
-    may_reserve |= world.seed % 2 == 0 && store_level(nodes[op->node].cluster->store) >= LEVEL_SIXTH;
     reserves[op->client] = may_reserve && percent(CHANCE_CLIENTS, 50);
 }
 

@@ -390,8 +390,6 @@ static void answered(struct op *op, struct response r)
         take_guard(op, o);
     else if (op->kind == EXTEND && o->tag == OUTCOME_INT)
         take_extend(op, o->n == 1);
-    else if (op->kind == EXTEND && o->tag == OUTCOME_REFUSAL && o->n == REFUSAL_UNKNOWN_COMMAND)
-        return; /* The cluster is below feature level 3. */
     else if (op->kind != KINDS)
         fail("client %d, locks: a request of kind %d was answered with '%c' %lld", op->client, op->kind, (int)o->tag,
              (long long)o->n);

@@ -155,7 +155,7 @@ static void answered(struct op *op, struct response r)
         created = true;
     if (op->kind == LIST)
         check_listing(op, r);
-    if (op->kind == PAGE && !response_is_refusal(r, REFUSAL_UNKNOWN_COMMAND)) /* VLIST needs feature level 3. */
+    if (op->kind == PAGE)
         check_page(op, r);
     if (op->kind != MOVE || r.head.tag != OUTCOME_OK)
         return; /* A move fails if the token has moved since it was last seen. */

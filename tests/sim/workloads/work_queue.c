@@ -270,7 +270,7 @@ static void plan_completion(struct worker *w, const struct model_attempt *a, boo
     worker_command(w, "INCR done:%u", queue);
     char next[32] = "";
     if (w->call.kind == COMPLETE_AND_TAKE)
-        sprintf(next, token % 2 == 0 || !workers_have_level_6() ? " NEXT" : " QUEUES empty q%u", queue);
+        sprintf(next, token % 2 == 0 ? " NEXT" : " QUEUES empty q%u", queue);
     worker_command(w, "QUEUE COMPLETE q%u %s %llu RESULT %llu%s", queue, model_job_id(a->job), token, token, next);
     if (fails)
         worker_command(w, "INCR effects:%u", queue);

@@ -25,11 +25,11 @@ static void begin(void)
     next_element = 1;
 }
 
-static int choose_kind(const struct op *op)
+static int choose_kind(void)
 {
     unsigned at = (unsigned)below(CHANCE_CLIENTS, 100);
     bool needs_user = user == 0 || users[user].revoked_before != 0;
-    if (needs_user && at < 15 && n_users + 1 < USERS_N && store_level(nodes[op->node].cluster->store) >= LEVEL_THIRD)
+    if (needs_user && at < 15 && n_users + 1 < USERS_N)
         return CREATE;
     if (at >= 15 && at < 40 && next_element < ELEMENTS_N / 2) /* Fewer than pops, so that clients wait. */
         return PUSH;
@@ -40,7 +40,7 @@ static int choose_kind(const struct op *op)
 
 static void choose(struct op *op)
 {
-    op->kind = choose_kind(op);
+    op->kind = choose_kind();
     op->is_write = true;
     op->key = op->kind == CREATE ? ++n_users : user;
     if (op->kind == POP && percent(CHANCE_CLIENTS, 40))

@@ -35,7 +35,7 @@ static void choose(struct op *op)
     const struct rotator *r = &rotators[op->client];
     bool is_missing = r->next == NEW_ON_TWO && r->generation % 2 == 0;
     op->kind = r->next;
-    if (r->generation >= GENERATIONS_MAX || store_level(nodes[op->node].cluster->store) < LEVEL_FOURTH)
+    if (r->generation >= GENERATIONS_MAX)
         op->kind = IDLE;
     else if (r->next == DONE || is_missing || (r->next > ROTATE && percent(CHANCE_CLIENTS, 50)))
         op->kind = TRY_OLD;

@@ -4,7 +4,7 @@
  *   - Every slot gets a job, unless MISSED or NOOVERLAP forbids it. Then it gets none, and is counted.
  *   - SCHEDULE DUE returns 1 exactly if no call has claimed this period or a later one.
  *   - The cluster's time follows the majority of the wall clocks.
- * schedule_probes.h adds the ops of feature level 4. */
+ * schedule_probes.h adds the remaining ops. */
 #include "tests/sim/wall.h"
 #include "tests/sim/workloads/schedule_probes.h"
 
@@ -292,7 +292,7 @@ static void check_schedule(int node, size_t i)
 
 static void check_node(int node)
 {
-    for (size_t i = 0; i < SCHEDULES && workers_have_begun(); i++)
+    for (size_t i = 0; i < SCHEDULES; i++)
         check_schedule(node, i);
 }
 

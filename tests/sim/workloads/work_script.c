@@ -1,12 +1,12 @@
-/* work_script.c - scripts that call TIME, alone and in transactions, while wall clocks are faulty. From feature level 5:
+/* work_script.c - scripts that call TIME, alone and in transactions, while wall clocks are faulty:
  *   - each reading is later than the one before it, and than all that were answered before its request began;
  *   - the time keeps pace with the replicated clock when wall clocks step back;
  *   - one wrong wall clock does not move the time ahead.
- * Other scripts count and read the count, with large replies. From level 5, some are tried as reads:
+ * Other scripts count and read the count, with large replies. Some are tried as reads:
  *   - the count is linearizable, each script counts once, and its reply is intact, also after a failover;
  *   - a script sees the count of each earlier script of its pipeline;
- *   - from level 5, the log holds none of these replies.
- * From level 4, some scripts count and then exceed the memory budget, or meet a failed allocation. They are rejected,
+ *   - the log holds none of these replies.
+ * Some scripts count and then exceed the memory budget, or meet a failed allocation. They are rejected,
  * they do not count, and no node exits. */
 #include "tests/sim/workloads/work_script.h"
 #include "store/script/heap.h"
@@ -65,10 +65,9 @@ static void begin(void)
 
 static void choose(struct op *op)
 {
-    op->value = store_level(nodes[op->node].cluster->store);
-    bool lacks_memory = op->value >= LEVEL_FOURTH && percent(CHANCE_CLIENTS, 3);
+    bool lacks_memory = percent(CHANCE_CLIENTS, 3);
     op->kind = (int)(lacks_memory ? below(CHANCE_CLIENTS, TIME_READ) : between(CHANCE_CLIENTS, TIME_READ, KINDS - 1));
-    op->is_write = op->kind != TIME_READ_ONLY && (op->value < LEVEL_FIFTH || percent(CHANCE_CLIENTS, 40));
+    op->is_write = op->kind != TIME_READ_ONLY && percent(CHANCE_CLIENTS, 40);
     op->floor = op->kind < COUNT_READ ? latest_us : counter.highest;
     op->key = stamped_ms;
     counter.begun += op->kind >= COUNT;
@@ -188,7 +187,7 @@ static void answered(struct op *op, struct response r)
         *seen = check_count(response_at(r, 1), check_count(response_at(r, 0), floor, false), true);
     else if (op->kind >= COUNT_READ)
         *seen = check_count(r, floor, op->kind == COUNT);
-    else if (op->value >= LEVEL_FIFTH)
+    else
         time_answered(op, r);
 }
 

@@ -2,5 +2,5 @@
 #pragma once
 #include "store/base/bytes.h"
 
-/* For each entry that is applied at feature level 5 or higher. */
+/* For each entry that is applied. */
 void work_script_check_entry(uint64_t index, struct bytes entry);

@@ -51,11 +51,9 @@ static void begin(void)
 
 /* ---- Requests ---- */
 
-/* op->key is the ID, or 0 for a read that passes the time until the feature level has risen. */
+/* op->key is the ID. */
 static void choose(struct op *op)
 {
-    if (store_level(nodes[op->node].cluster->store) < LEVEL_FIFTH)
-        return;
     op->key = n_records++;
     must_reserve(&records, &records_cap, n_records);
     records[op->key] = (struct request_record){version_model_draw(draw_below, (uint32_t)op->key, false)};
@@ -66,8 +64,6 @@ static void choose(struct op *op)
 
 static long encode(const struct op *op, struct buf *buf)
 {
-    if (op->key == 0)
-        return words_encode(buf, WORDS("DBSIZE"));
     return step_encode(&records[op->key].step, (int64_t)wall_of_node_ms(op->node), buf);
 }
 
@@ -78,8 +74,6 @@ static uint64_t digest_of(struct bytes reply)
 
 static void answered(struct op *op, struct response r)
 {
-    if (op->key == 0)
-        return;
     struct request_record *record = &records[op->key];
     bool is_error = r.head.tag == OUTCOME_REFUSAL;
     if (!op->is_write && (!is_error || response_is_error(r, "NOVERSION")))
@@ -102,7 +96,7 @@ static void ended(struct op *op, enum op_end how)
 
 static void check_node(int node)
 {
-    if (checks_caught_up(node) && store_level(nodes[node].cluster->store) >= LEVEL_FIFTH)
+    if (checks_caught_up(node))
         version_model_check_store(nodes[node].cluster->store, profile.backlog_bytes == 0 ? TIMERS_LATE_MS : INT32_MAX);
 }
 

@@ -16,15 +16,14 @@ static const struct workload *running;
 static uint64_t leases[LEASES_MAX]; /* Until when each session certainly lasts. */
 static size_t n_leases;
 static uint64_t draining_us;
-static bool has_begun, has_level_4, has_level_5, has_level_6;
 
 void workers_begin(void)
 {
+    running = NULL;
     for (int k = 0; k < CLIENTS; k++)
         workers[k] = (struct worker){.client = k, .uses_once = k % 2 == 1};
     n_leases = 0;
     draining_us = NEVER;
-    has_begun = has_level_4 = has_level_5 = has_level_6 = false;
 }
 
 /* ---- Time ---- */
@@ -44,31 +43,11 @@ bool workers_are_calm(void)
     return clients_are_calm(world.now_us);
 }
 
-bool workers_have_begun(void)
-{
-    return has_begun;
-}
-
-bool workers_have_level_4(void)
-{
-    return has_level_4;
-}
-
-bool workers_have_level_5(void)
-{
-    return has_level_5;
-}
-
-bool workers_have_level_6(void)
-{
-    return has_level_6;
-}
-
 const char *workers_drain(void)
 {
     if (draining_us == NEVER)
         draining_us = world.now_us;
-    return has_begun ? running->workers->unfinished() : NULL;
+    return running != NULL ? running->workers->unfinished() : NULL;
 }
 
 bool workers_were_draining(uint64_t at_us)
@@ -159,9 +138,8 @@ static int choose_step(struct worker *w, const struct op *op)
 {
     if (w->is_busy)
         return STEP_CALL;
-    if (store_level(nodes[op->node].cluster->store) < LEVEL_THIRD || world.now_us < w->silent_until_us)
+    if (world.now_us < w->silent_until_us)
         return STEP_IDLE;
-    has_begun = true;
     if (w->session == 0 || w->is_closing)
         return w->is_closing ? STEP_CLOSE : STEP_OPEN;
     if (world.now_us > w->renewed_us + w->ttl_ms * 1000 / 2)
@@ -173,9 +151,6 @@ void workers_choose(struct op *op)
 {
     struct worker *w = &workers[op->client];
     running = op->work;
-    has_level_4 |= store_level(nodes[op->node].cluster->store) >= LEVEL_FOURTH;
-    has_level_5 |= store_level(nodes[op->node].cluster->store) >= LEVEL_FIFTH;
-    has_level_6 |= store_level(nodes[op->node].cluster->store) >= LEVEL_SIXTH;
     op->kind = choose_step(w, op);
     op->is_write = op->kind == STEP_CALL ? !w->call.is_read : op->kind != STEP_IDLE;
     if (op->kind == STEP_OPEN)

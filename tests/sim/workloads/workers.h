@@ -74,9 +74,3 @@ bool workers_are_calm(void);
 /* After the calm phase, the run continues until all work has finished. Returns what has yet to finish, or NULL. */
 const char *workers_drain(void);
 bool workers_were_draining(uint64_t at_us);
-/* Has the cluster reached the feature level of these commands? */
-bool workers_have_begun(void);
-/* Has a worker seen a node at feature level 4? */
-bool workers_have_level_4(void);
-bool workers_have_level_5(void);
-bool workers_have_level_6(void);

@@ -210,6 +210,6 @@ void flow_check_end(int node)
 {
     for (size_t number = 0; number < flows.n_runs; number++)
         check_run_at_end(node, number);
-    if (workers_have_begun() && response_field_number(response_of_state(node, "WORKFLOW COUNTS"), "running") != 0)
+    if (response_field_number(response_of_state(node, "WORKFLOW COUNTS"), "running") != 0)
         fail("workflow: all runs have finished, but n%d counts some as running", node + 1);
 }

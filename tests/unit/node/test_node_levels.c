@@ -55,12 +55,12 @@ static void report(struct levels *l, unsigned level)
 TEST(a_member_that_has_just_connected_is_awaited_but_not_named)
 {
     struct levels l = meet_peer(0);
-    assert_int_equal(levels_holder(&l, LEVEL_FIRST, START_MS), 0);
+    assert_int_equal(levels_holder(&l, LEVEL_SERVED, START_MS), 0);
     levels_tick(&l, START_MS);
-    assert_int_equal(levels_holder(&l, LEVEL_FIRST, START_MS), 0);
-    assert_int_equal(levels_agreed(&l, START_MS), LEVEL_FIRST);
+    assert_int_equal(levels_holder(&l, LEVEL_SERVED, START_MS), 0);
+    assert_int_equal(levels_agreed(&l, START_MS), LEVEL_SERVED);
     report(&l, LEVEL_NEWEST);
-    assert_int_equal(levels_holder(&l, LEVEL_FIRST, START_MS), 0);
+    assert_int_equal(levels_holder(&l, LEVEL_SERVED, START_MS), 0);
     assert_int_equal(levels_agreed(&l, START_MS), LEVEL_NEWEST);
 }
 
@@ -69,7 +69,7 @@ TEST(a_member_that_never_reports_is_named)
     struct levels l = meet_peer(0);
     for (uint64_t now_ms = START_MS; now_ms <= START_MS + SILENCE_MS; now_ms += 100)
         levels_tick(&l, now_ms);
-    assert_int_equal(levels_holder(&l, LEVEL_FIRST, START_MS + SILENCE_MS), PEER);
+    assert_int_equal(levels_holder(&l, LEVEL_SERVED, START_MS + SILENCE_MS), PEER);
     assert_int_equal(levels_holder(&l, LEVEL_NEWEST, START_MS + SILENCE_MS), 0);
 }
 
@@ -78,28 +78,40 @@ TEST(a_member_whose_link_breaks_is_named_after_a_silence)
     struct levels l = meet_peer(0);
     report(&l, LEVEL_NEWEST);
     levels_link(&l, PEER, false);
-    assert_int_equal(levels_agreed(&l, START_MS), LEVEL_FIRST);
-    assert_int_equal(levels_holder(&l, LEVEL_FIRST, START_MS), 0);
-    assert_int_equal(levels_holder(&l, LEVEL_FIRST, START_MS + SILENCE_MS), PEER);
+    assert_int_equal(levels_agreed(&l, START_MS), LEVEL_SERVED);
+    assert_int_equal(levels_holder(&l, LEVEL_SERVED, START_MS), 0);
+    assert_int_equal(levels_holder(&l, LEVEL_SERVED, START_MS + SILENCE_MS), PEER);
 }
 
 TEST(an_older_member_is_named_once_its_level_is_reached)
 {
     struct levels l = meet_peer(0);
-    report(&l, LEVEL_THIRD);
+    report(&l, LEVEL_SERVED);
     assert_int_equal(levels_holder(&l, LEVEL_FIRST, START_MS), 0);
-    assert_int_equal(levels_holder(&l, LEVEL_THIRD, START_MS), PEER);
+    assert_int_equal(levels_holder(&l, LEVEL_SERVED, START_MS), PEER);
     levels_link(&l, PEER, false);
-    assert_int_equal(levels_holder(&l, LEVEL_THIRD, START_MS), PEER);
+    assert_int_equal(levels_holder(&l, LEVEL_SERVED, START_MS), PEER);
 }
 
-TEST(this_node_is_named_once_its_limit_is_reached)
+TEST(a_low_limit_holds_the_cluster_at_the_served_level)
 {
-    struct levels l = meet_peer(LEVEL_THIRD);
+    struct levels l = meet_peer(LEVEL_FIRST);
     report(&l, LEVEL_NEWEST);
-    assert_int_equal(levels_agreed(&l, START_MS), LEVEL_THIRD);
-    assert_int_equal(levels_holder(&l, LEVEL_FIRST, START_MS), 0);
-    assert_int_equal(levels_holder(&l, LEVEL_THIRD, START_MS), SELF);
+    assert_int_equal(levels_agreed(&l, START_MS), LEVEL_SERVED);
+    assert_int_equal(levels_holder(&l, LEVEL_SERVED, START_MS), SELF);
+    assert_int_equal(levels_holder_below_served(&l, START_MS), SELF);
+}
+
+TEST(only_a_current_report_shows_a_limit_below_the_served_level)
+{
+    struct levels l = meet_peer(0);
+    assert_int_equal(levels_holder_below_served(&l, START_MS), 0);
+    report(&l, LEVEL_SERVED);
+    assert_int_equal(levels_holder_below_served(&l, START_MS), 0);
+    report(&l, LEVEL_SERVED - 1);
+    assert_int_equal(levels_holder_below_served(&l, START_MS), PEER);
+    levels_link(&l, PEER, false);
+    assert_int_equal(levels_holder_below_served(&l, START_MS), 0);
 }
 
 /* A release freezes its level. The version after it must therefore add a level, and no level can come without one. */

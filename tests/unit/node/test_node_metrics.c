@@ -69,6 +69,10 @@ TEST_WITH(ready_says_why, NULL, NULL)
     s.members[0] = (struct node_member){.id = 1, .voter = true, .linked = true};
     s.members[1] = (struct node_member){.id = 2, .voter = true, .linked = true};
     expect_ready(&s, false, false, "catching up after startup, 1000000 entries behind");
+    struct node_status old = s;
+    old.behind = 0;
+    old.feature_level = 3;
+    expect_ready(&old, false, false, "the feature level is 3");
     s.caught_up = true;
     expect_ready(&s, false, true, "ready, but 1000000 entries behind");
     s.behind = 0;

@@ -55,13 +55,13 @@ TEST(a_long_read_runs_here_once_the_index_is_applied)
 {
     ask_read(&a);
     requests_flush(q);
-    leave_read(1);
+    leave_read(2);
     ask_read(&a);
     time_ms += 10 * DEADLINE_MS;
     requests_flush(q);
     assert_int_equal(replica.n_asked, 1);
     assert_int_equal(a.answers, 0);
-    store_skip(q->store, 1, 1);
+    store_skip(q->store, 2, 1);
     assert_true(requests_wait_ms(q) == 0);
     requests_flush(q);
     assert_int_equal(a.answers, 1);
@@ -72,7 +72,7 @@ TEST(a_long_read_fails_in_time_on_a_node_that_lags)
 {
     ask_read(&a);
     requests_flush(q);
-    leave_read(1);
+    leave_read(2);
     time_ms += 100 * DEADLINE_MS;
     requests_flush(q);
     assert_string_equal(told, "a failed; ");
@@ -82,17 +82,18 @@ TEST(a_long_read_fails_in_time_on_a_node_that_lags)
 
 /* ---- Reads on a follower ---- */
 
-/* Applies one more entry. It raises the feature level and sets the key with a TTL of 1 s, at the time 5 s. */
-static void apply_level_3(void)
+#define KEPT_UP 2 /* The applied index after keep_up(). */
+
+/* The follower stops lagging. It applies an entry that sets the key with a TTL of 1 s, at the time 5 s. */
+static void keep_up(void)
 {
     static const struct bytes args[2] = {{(const uint8_t *)"k", 1}, {(const uint8_t *)"v", 1}};
     const int64_t nums[] = {1000, 1};
     struct buf buf = {0};
     struct outcome_buf out = {0};
     enum store_applied became;
+    q->reads.lagging_until_ms = 0;
     batch_begin(&buf, 0, 0, 0);
-    batch_set_level(buf.base, LEVEL_THIRD);
-    batch_set_identity(buf.base, 1);
     assert_true(command_add(&buf, OP_SET, CMD_EXPIRE, nums, 2, args, 2) >= 0);
     batch_set_count(buf.base, 1);
     batch_stamp(buf.base, 5000);
@@ -108,13 +109,13 @@ static void give_index(uint64_t id, uint64_t index, uint64_t clock_ms)
 
 TEST(a_follower_runs_a_read_once_it_has_an_index)
 {
-    apply_level_3();
+    keep_up();
     ask_read(&a);
     requests_flush(q);
     assert_int_equal(replica.n_index_requests, 1);
-    give_index(batch_first(&q->reads.in_flight)->id - 1, 1, 5000);
+    give_index(batch_first(&q->reads.in_flight)->id - 1, KEPT_UP, 5000);
     assert_int_equal(a.answers, 0);
-    give_index(batch_first(&q->reads.in_flight)->id, 1, 5000);
+    give_index(batch_first(&q->reads.in_flight)->id, KEPT_UP, 5000);
     assert_int_equal(a.answers, 1);
     assert_int_equal(replica.n_asked, 0);
     assert_true(requests_idle(q));
@@ -122,14 +123,14 @@ TEST(a_follower_runs_a_read_once_it_has_an_index)
 
 TEST(more_indexes_are_requested_at_once_over_a_long_link)
 {
-    apply_level_3();
+    keep_up();
     for (int i = 0; i < 10; i++) {
         ask_read(&a);
         requests_flush(q);
     }
     assert_int_equal(q->reads.in_flight.n, POLICY_FEW_IN_FLIGHT);
     time_ms += 10;
-    give_index(batch_first(&q->reads.in_flight)->id, 1, 5000);
+    give_index(batch_first(&q->reads.in_flight)->id, KEPT_UP, 5000);
     for (int i = 0; i < 10; i++) {
         ask_read(&a);
         requests_flush(q);
@@ -142,23 +143,23 @@ TEST(a_follower_measures_a_ttl_by_the_leaders_clock)
     static const struct bytes key = {(const uint8_t *)"k", 1};
     static const int64_t in_ms = 1;
     static const uint64_t clocks_ms[] = {5300, 4000}; /* The second is older than the entry that was applied. */
-    apply_level_3();
+    keep_up();
     for (size_t i = 0; i < 2; i++) {
         struct buf command = {0};
         command_add(&command, OP_TTL, 0, &in_ms, 1, &key, 1);
         submit(&a, PATH_READ, &command, DEADLINE_MS);
         requests_flush(q);
-        give_index(batch_first(&q->reads.in_flight)->id, 1, clocks_ms[i]);
+        give_index(batch_first(&q->reads.in_flight)->id, KEPT_UP, clocks_ms[i]);
     }
     assert_string_equal(told, "a 700; a 1000; ");
 }
 
 TEST(a_follower_that_lags_forwards_its_reads_for_a_while)
 {
-    apply_level_3();
+    keep_up();
     ask_read(&a);
     requests_flush(q);
-    give_index(batch_first(&q->reads.in_flight)->id, 2, 5000);
+    give_index(batch_first(&q->reads.in_flight)->id, KEPT_UP + 1, 5000);
     requests_flush(q);
     assert_int_equal(a.answers, 0);
     assert_int_equal(replica.n_asked, 1);
@@ -177,15 +178,15 @@ TEST(a_follower_that_lags_forwards_its_reads_for_a_while)
 TEST(a_follower_forwards_nothing_while_it_runs_earlier_reads)
 {
     const unsigned n = 3 * READS_PER_CLOCK_CHECK;
-    apply_level_3();
+    keep_up();
     for (unsigned i = 0; i < n; i++)
         ask_read(&a);
     requests_flush(q);
     ask_read(&a);
     requests_flush(q);
     look_us = READS_RUN_US; /* Each turn has time for only some of the reads. */
-    give_index(batch_first(&q->reads.in_flight)->id, 1, 5000);
-    give_index(batch_first(&q->reads.in_flight)->id, 2, 5000);
+    give_index(batch_first(&q->reads.in_flight)->id, KEPT_UP, 5000);
+    give_index(batch_first(&q->reads.in_flight)->id, KEPT_UP + 1, 5000);
     while (replica.n_asked == 0)
         requests_flush(q);
     assert_int_equal(a.answers, n);
@@ -193,11 +194,11 @@ TEST(a_follower_forwards_nothing_while_it_runs_earlier_reads)
 
 TEST(a_follower_with_a_corrupt_state_forwards_its_reads)
 {
-    apply_level_3();
+    keep_up();
     ask_read(&a);
     requests_flush(q);
     store_condemn(q->store, "for the test");
-    give_index(batch_first(&q->reads.in_flight)->id, 1, 5000);
+    give_index(batch_first(&q->reads.in_flight)->id, KEPT_UP, 5000);
     time_ms += READS_LAGGING_MS;
     requests_flush(q);
     assert_string_equal(told, "");

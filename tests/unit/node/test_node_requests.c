@@ -18,7 +18,7 @@ static void send_now(struct conn *conn, enum command_op op)
 
 static void refuse_for(uint64_t seq, enum peer_refusal why)
 {
-    receive(PEER_REFUSED, (uint64_t[]){START, seq, why}, 3, (struct bytes){0});
+    receive(PEER_REFUSED, (uint64_t[]){START, seq, why, 0, 0, 0}, why == PEER_NO_SPACE ? 6 : 3, (struct bytes){0});
 }
 
 static void refuse(uint64_t seq)
@@ -416,7 +416,7 @@ static int64_t apply_foreign(enum command_op op, int64_t num)
     struct outcome o;
     enum store_applied became;
     uint64_t index = store_applied(q->store) + 1;
-    batch_begin(&buf, LEADER, START, index);
+    batch_begin(&buf, LEADER, START, index - 1);
     assert_true(add_command(&buf, op, 0, num, 60000) >= 0);
     batch_set_count(buf.base, 1);
     batch_stamp(buf.base, time_ms);

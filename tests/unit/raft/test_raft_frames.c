@@ -496,7 +496,7 @@ TEST(greeting_carries_the_identity_from_version_4_on)
     size_t old_len = frame_greeting_encode(&in, buf);
     assert_int_equal(frame_greeting_decode(buf, old_len, &out), old_len);
     assert_int_equal(out.identity, 0);
-    in.version_min = in.version_max = FRAME_VERSION_LEVEL_THIRD;
+    in.version_min = in.version_max = FRAME_VERSION_TAIL;
     size_t len = frame_greeting_encode(&in, buf);
     assert_int_equal(len, old_len + FRAME_GREETING_TAIL_BYTES);
     for (size_t cut = 0; cut < len; cut++)

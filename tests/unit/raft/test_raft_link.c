@@ -296,8 +296,12 @@ static void raw_send(int fd, const void *bytes, size_t len)
 
 static struct frame_greeting raw_hello(const struct node *to, uint64_t from, uint64_t start)
 {
-    struct frame_greeting g = {
-        .kind = FRAME_HELLO, .version_min = 1, .version_max = 1, .from = from, .to = to->id, .start = start};
+    struct frame_greeting g = {.kind = FRAME_HELLO,
+                               .version_min = FRAME_VERSION_MIN,
+                               .version_max = FRAME_VERSION_MIN,
+                               .from = from,
+                               .to = to->id,
+                               .start = start};
     memcpy(g.cluster_id, to->options.cluster_id, sizeof g.cluster_id);
     return g;
 }
@@ -818,6 +822,25 @@ TEST(a_newer_wire_is_refused_or_met)
     fd = raw_handshake(a, g, &answer);
     assert_int_equal(answer.kind, FRAME_WELCOME);
     assert_int_equal(answer.version_max, FRAME_VERSION_MAX);
+    close(fd);
+}
+
+/* A node of the last release offers versions from 1 until it knows its cluster identity. */
+TEST(an_older_wire_is_refused_or_met)
+{
+    struct node *a = node_open(node_make(1));
+    struct frame_greeting g = raw_hello(a, 2, 1), answer;
+    g.version_min = 1;
+    g.version_max = FRAME_VERSION_MIN - 1;
+    int fd = raw_handshake(a, g, &answer);
+    assert_int_equal(answer.code, FRAME_REFUSED_VERSION);
+    assert_non_null(strstr(answer.text, "upgrade the older node"));
+    WAIT(raw_ended(fd));
+    close(fd);
+    g.version_max = FRAME_VERSION_MIN;
+    fd = raw_handshake(a, g, &answer);
+    assert_int_equal(answer.kind, FRAME_WELCOME);
+    assert_int_equal(answer.version_max, FRAME_VERSION_MIN);
     close(fd);
 }
 

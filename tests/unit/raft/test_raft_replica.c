@@ -628,21 +628,6 @@ TEST(a_slow_disk_limits_the_snapshot_in_memory)
     assert_in_range(transfer.most_unwritten, 1u << 20, 10u << 20);
 }
 
-static unsigned version_without_pipeline(struct io *io, uint64_t peer)
-{
-    (void)io, (void)peer;
-    return FRAME_VERSION_PIPELINE - 1;
-}
-
-TEST(an_old_peer_gets_one_chunk_at_a_time)
-{
-    begin(SHORT_LOGS);
-    leave_node_2_behind(4000000);
-    node(1)->ops.version = version_without_pipeline;
-    send_snapshot(50, 0);
-    assert_int_equal(transfer.most_unacked, 0);
-}
-
 /* Chunk number `nth` of every four is lost, `times` times. The links to and from its receiver may be reset with it. */
 static struct loss {
     unsigned nth, times, n_seen;

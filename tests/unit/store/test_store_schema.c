@@ -56,7 +56,7 @@ static void make_version_1(const char *path)
 struct fixture {
     char dir[FIXTURE_PATH], path[FIXTURE_PATH];
     struct store_options options;
-    uint64_t hash, keys;
+    uint64_t hash, keys, clock_ms;
 };
 
 static int setup(void **state)
@@ -69,6 +69,8 @@ static int setup(void **state)
     entries_apply(s, 1, ENTRIES);
     f->hash = store_hash(s);
     f->keys = store_keys(s);
+    f->clock_ms = store_clock_ms(s);
+    assert_true(f->clock_ms > 0);
     store_close(s);
     make_version_1(f->path);
     *state = f;
@@ -90,6 +92,7 @@ TEST(a_file_of_version_1_is_upgraded)
     struct store *s = fixture_open(&f->options);
     assert_int_equal(store_applied(s), ENTRIES);
     assert_int_equal(store_keys(s), f->keys);
+    assert_int_equal(store_clock_ms(s), f->clock_ms);
     assert_true(store_hash(s) == f->hash);
     entries_apply(s, 1, 2 * ENTRIES);
     uint64_t hash = store_hash(s);

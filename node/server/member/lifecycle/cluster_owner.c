@@ -71,8 +71,8 @@ static void warn_about_host(const struct config *config)
                     "grows; lower cache_bytes, or remove the setting to use a quarter of the memory",
                     config->cache_bytes >> 20, (unsigned long long)(memory >> 20));
     if (!script_can_seed_lua())
-        log_warning("cannot set the hash seed of the installed Lua library: this node runs scripts from feature level "
-                    "4, but exits if it must apply a log entry with a script of levels 1 to 3");
+        log_warning("cannot set the hash seed of the installed Lua library: this node runs scripts, but exits if it "
+                    "must replay a script that version 0.3 or earlier has logged");
 }
 
 /* The result points to `members`, which this function fills in. */

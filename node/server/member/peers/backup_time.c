@@ -2,7 +2,7 @@
  * to the nodes that are up, and SAVE involves one node. Without this exchange, the time would be lost when those nodes
  * are down or have been replaced.
  *
- * The request is the INFO_WANTED frame of the web UI, which version 0.3 also answers, with a reserved ticket. */
+ * The request is the INFO_WANTED frame of the web UI, with a reserved ticket. */
 #include "node/client/fields.h"
 #include "node/server/member/backup/backup.h"
 #include "node/server/member/node_state.h"
@@ -31,9 +31,11 @@ void node_ask_backup_time(struct node *n)
     replica_status(n->cluster.replica, &s);
     for (size_t i = 0; i < s.n_members; i++) {
         uint64_t id = s.members[i].member.id, bit = (uint64_t)1 << id % 64;
-        if (id != s.id && links_linked(n->links, id) &&
-            ((b->asked & bit) != 0 || node_send_query(n, NODE_QUERY_INFO, id, true, bytes_at(ticket, sizeof ticket))))
-            linked |= bit;
+        if (id == s.id || !round_trips_reach(n, id))
+            continue;
+        if ((b->asked & bit) == 0)
+            node_send_query(n, NODE_QUERY_INFO, id, true, bytes_at(ticket, sizeof ticket));
+        linked |= bit;
     }
     b->asked = linked;
 }

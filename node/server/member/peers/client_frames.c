@@ -20,7 +20,7 @@ size_t node_client_peers(const struct node *n, uint64_t ret[NODE_MEMBERS_MAX])
     replica_status(n->cluster.replica, &s);
     for (size_t i = 0; i < s.n_members; i++) {
         uint64_t id = s.members[i].member.id;
-        if (id != n->cluster.id && links_version(n->links, id) >= FRAME_VERSION_LEVEL_THIRD)
+        if (id != n->cluster.id && links_linked(n->links, id))
             ret[n_peers++] = id;
     }
     return n_peers;

@@ -79,10 +79,9 @@ static void introduce(void *ctx, struct frame_greeting *g)
  * reason. */
 static bool is_too_old(const struct node *n, const struct frame_greeting *g, char why[FRAME_GREETING_TEXT_MAX])
 {
-    _Static_assert(FRAME_VERSION_MAX - FRAME_VERSION_LEVELS == LEVEL_NEWEST - LEVEL_DATABASES,
+    _Static_assert(FRAME_VERSION_MAX - FRAME_VERSION_MIN == LEVEL_NEWEST - LEVEL_SERVED,
                    "each level has a wire version of its own");
-    unsigned needed = FRAME_VERSION_LEVELS + node_level(n) - LEVEL_DATABASES;
-    if (node_level(n) == LEVEL_FIRST || g->version_max >= needed)
+    if (g->version_max >= FRAME_VERSION_MIN + node_request_level(n) - LEVEL_SERVED)
         return false;
     snprintf(why, FRAME_GREETING_TEXT_MAX,
              "the cluster is at feature level %u, which the version on node %llu does not support; upgrade that node",

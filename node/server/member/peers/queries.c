@@ -4,10 +4,9 @@
 
 static const struct {
     uint8_t request, reply;
-    unsigned wire_version; /* The first that has these frames. */
 } frames[] = {
-    [NODE_QUERY_ACCOUNT] = {PEER_ACCOUNT_WANTED, PEER_ACCOUNT, 3},
-    [NODE_QUERY_INFO] = {PEER_INFO_WANTED, PEER_INFO, FRAME_VERSION_LEVEL_THIRD},
+    [NODE_QUERY_ACCOUNT] = {PEER_ACCOUNT_WANTED, PEER_ACCOUNT},
+    [NODE_QUERY_INFO] = {PEER_INFO_WANTED, PEER_INFO},
 };
 
 void node_on_query(struct node *n, enum node_query query, struct node_query_listener listener)
@@ -15,18 +14,11 @@ void node_on_query(struct node *n, enum node_query query, struct node_query_list
     n->peers->query_listeners[query] = listener;
 }
 
-bool node_peer_is_untelling(const struct node *n, uint64_t peer)
+void node_send_query(struct node *n, enum node_query query, uint64_t peer, bool is_request, struct bytes payload)
 {
-    return links_linked(n->links, peer) && links_version(n->links, peer) < frames[NODE_QUERY_ACCOUNT].wire_version;
-}
-
-bool node_send_query(struct node *n, enum node_query query, uint64_t peer, bool is_request, struct bytes payload)
-{
-    if (links_version(n->links, peer) < frames[query].wire_version || replica_awaits_state(n->cluster.replica))
-        return false;
     uint8_t kind = is_request ? frames[query].request : frames[query].reply;
-    replica_send(n->cluster.replica, peer, kind, payload.base, payload.len, NULL, 0);
-    return true;
+    if (!replica_awaits_state(n->cluster.replica))
+        replica_send(n->cluster.replica, peer, kind, payload.base, payload.len, NULL, 0);
 }
 
 void node_receive_query(struct node *n, uint64_t peer, uint8_t kind, struct bytes payload)

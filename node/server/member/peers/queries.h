@@ -12,9 +12,7 @@ struct node_query_listener {
 
 /* With a listener that is all zero, the frames are dropped. */
 void node_on_query(struct node *n, enum node_query query, struct node_query_listener listener);
-/* False: nothing was sent, because the peer's version is too old or this node has no state. */
-bool node_send_query(struct node *n, enum node_query query, uint64_t peer, bool is_request, struct bytes payload);
-/* Is the peer linked, and of a version that has no accounts? */
-bool node_peer_is_untelling(const struct node *n, uint64_t peer);
+/* Sends nothing while this node has no state. */
+void node_send_query(struct node *n, enum node_query query, uint64_t peer, bool is_request, struct bytes payload);
 /* Passes a frame that has arrived to its listener. */
 void node_receive_query(struct node *n, uint64_t peer, uint8_t kind, struct bytes payload);

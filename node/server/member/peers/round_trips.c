@@ -10,7 +10,6 @@
 #define PADDING_EVERY_ROUNDS 10
 #define PADDING_BYTES 10000 /* More than a jumbo frame. Every version discards an echo request of this size. */
 #define ECHO_BYTES 16
-#define WIRE_WITH_ECHO 3
 
 static uint64_t now_us(void)
 {
@@ -19,7 +18,7 @@ static uint64_t now_us(void)
 
 bool round_trips_reach(const struct node *n, uint64_t peer)
 {
-    return links_version(n->links, peer) >= WIRE_WITH_ECHO && !replica_awaits_state(n->cluster.replica);
+    return links_linked(n->links, peer) && !replica_awaits_state(n->cluster.replica);
 }
 
 /* The peer's own, or else the one that was unused for longest. */

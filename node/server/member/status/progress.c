@@ -14,7 +14,8 @@ static void note_catching_up(struct node *n)
     if (n->caught_up || apply_watch_failure(n->apply_watch)->n > 0)
         return;
     replica_status(n->cluster.replica, &s);
-    n->caught_up = !s.awaits_state && s.leader != 0 && s.applied > 0 && s.behind <= REPLICA_CAUGHT_UP_ENTRIES;
+    n->caught_up =
+        !s.awaits_state && s.leader != 0 && node_level(n) >= LEVEL_SERVED && s.behind <= REPLICA_CAUGHT_UP_ENTRIES;
     n->progress->caught_up_index = s.applied + s.behind;
     n->progress->caught_up_ms = node_now_ms(n);
 }

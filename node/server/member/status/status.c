@@ -37,6 +37,7 @@ static void fill_from_store(const struct node *n, struct node_status *ret)
     ret->revision = store_revision(store);
     ret->clock_ms = node_clock_ms(n);
     ret->state_hash = store_hash(store);
+    ret->feature_level = store_level(store);
     ret->keys = store_keys(store);
     ret->keys_with_ttl = store_keys_with_ttl(store);
     for (unsigned i = 0; i < DATABASES; i++)

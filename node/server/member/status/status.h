@@ -29,6 +29,7 @@ struct node_status {
     bool caught_up;         /* It had applied nearly all committed entries at some time since startup. */
     uint64_t awaited_voter; /* A voter that may be running, but to which this node has yet to connect; or 0. */
     uint64_t revision, clock_ms, state_hash, keys, keys_with_ttl, expired_total, sessions, locks;
+    unsigned feature_level;
     struct {
         uint64_t keys, keys_with_ttl;
     } databases[DATABASES];
