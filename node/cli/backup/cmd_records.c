@@ -210,9 +210,9 @@ static bool restore(struct carry *c, struct loader *l)
     const struct command_line *o = e->ctl.options;
     bool is_partial = option_given(o, "prefix") || option_given(o, "match") || option_given(o, "database") ||
                       c->sink.wants_only_users;
-    /* The cluster that made the backup has lost none of its numbers, unless it was still at an old level, at which
-     * a reclaimed queue forgot its job IDs. */
-    bool has_all_numbers = l->identity == e->info.identity.value && e->info.level >= LEVEL_FOURTH;
+    /* The cluster that made the backup has lost none of its numbers. That is not certain for a level that is no longer
+     * served, because a reclaimed queue used to forget its job IDs. */
+    bool has_all_numbers = l->identity == e->info.identity.value && e->info.level >= LEVEL_SERVED;
     int64_t made_ms = copy_made_ms(path, &e->info);
     if (!is_partial)
         l->revision = revision_after_restore(e->info.state.revision, made_ms, clock_wall_ms());
