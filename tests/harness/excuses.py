@@ -16,7 +16,7 @@ KEYS = {"example": {"at", "changelog", "edits"}, "name": {"name", "changelog"}}
 # A code block, with the comments that say how to run it, and with the block that shows its output.
 EXAMPLE = re.compile(r"(?:^ *<!-- test:.*\n)*^ *(?P<fence>```)\w+\n(?:.*\n)*? *```\n"
                      r"(?:\s*(?:(?:.+\n)*.*\b(?:prints|Output):\s*)?```text\n(?:.*\n)*? *```\n)?", re.MULTILINE)
-MARKUP = re.compile(r"```\w*|<!-- test: (?:skip|save)")  # This decides whether a block runs.
+MARKUP = re.compile(r"```\w*|<!-- test: (?:skip|save|any status|output varies)")  # These decide what is checked.
 
 
 @dataclass(frozen=True)
