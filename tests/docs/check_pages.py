@@ -74,7 +74,7 @@ class Manual:
     def __init__(self, top: Path) -> None:
         self.top = top
         self.docs = top / "docs"
-        pages = [top / "README.md", *sorted(self.docs.rglob("*.md"))]
+        pages = [*sorted(top.glob("*.md")), *sorted(self.docs.rglob("*.md"))]
         self.texts = {page: page.read_text(encoding="utf-8") for page in pages}
         self.anchors = {page: anchors_of(text) for page, text in self.texts.items()}
 
@@ -111,14 +111,15 @@ class Manual:
         for page, text in self.texts.items():
             name = page.relative_to(self.top)
             index = self.index_of(page)
-            if page.name != "README.md" and f"({page.relative_to(index.parent)})" not in self.texts[index]:
+            if page.parent != self.top and page.name != "README.md" and f"({page.relative_to(index.parent)})" not in self.texts[index]:
                 yield f"{name}: {index.relative_to(self.top)} does not list this page"
             for number, kind, line in lines_of(text):
                 yield from (f"{name}:{number}: {fault}" for fault in self.line_faults(page, kind, line))
             yield from (f"{name}:{number}: {fault}" for number, fault in block_faults(text))
 
     def length_faults(self) -> Iterator[str]:
-        words = {page: len(text.split()) for page, text in self.texts.items() if not text.startswith(GENERATED)}
+        words = {page: len(text.split()) for page, text in self.texts.items()
+                 if not text.startswith(GENERATED) and page.name != "CHANGELOG.md"}
         for page, n in words.items():
             if n > (limit := LONG_PAGES.get(page.name, PAGE_WORDS_MAX)):
                 yield f"{page.relative_to(self.top)}: the page has {n} words (limit: {limit})"
@@ -127,7 +128,7 @@ class Manual:
 
     def example_faults(self) -> Iterator[str]:
         for page, text in self.texts.items():
-            if page.parent in (self.top, self.docs, self.docs / "guides"):
+            if page.parent in (self.top, self.docs, self.docs / "guides") and page.name != "CHANGELOG.md":
                 for program in PROGRAM.finditer(text):
                     where = f"{page.relative_to(self.top)}:{len(text[:program.end()].splitlines())}"
                     yield from (f"{where}: the example above must {advice}" for form, advice in UNSAFE_FORMS.items()
