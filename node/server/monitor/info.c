@@ -542,7 +542,7 @@ static void put_identity(struct facts *f)
         say(f, "holdfast_version:" HOLDFAST_VERSION);
     /** The cluster ID in hex. Clusters that were bootstrapped with the same settings share it. */
     say(f, "cluster_id:%s", n->cluster_id);
-    /** A random identifier of this cluster, as 16 hex digits. Empty below feature level 3. */
+    /** A random identifier of this cluster, as 16 hex digits. Empty until a new cluster has had a leader. */
     say(f, "cluster_identity:%s", n->cluster_identity);
     /** 1 while the Raft log lacks entries that this node had fsynced. The node does not campaign. */
     say(f, "log_incomplete:%d", n->log_incomplete);
@@ -747,7 +747,7 @@ static void put_activity(struct facts *f)
     say(f, "read_rounds_saved:%" PRIu64, n->raft.read_rounds_saved);
     /** Linearizable reads that this node ran itself, as a follower. */
     say(f, "follower_reads:%" PRIu64, n->requests->reads_by_index);
-    /** Reads that this node forwarded for the leader to run: it lagged, or the feature level was below 3. */
+    /** Reads that this node forwarded for the leader to run, because it lagged. */
     say(f, "forwarded_reads:%" PRIu64, n->requests->reads_forwarded);
     /** Snapshots that this node has sent. */
     say(f, "snapshots_sent:%" PRIu64, n->raft.snapshots_sent);
