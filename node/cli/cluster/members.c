@@ -239,8 +239,7 @@ static bool runs_on(const struct member *m, const char *host)
     return m != NULL && (is_host_of(host, m->peer_address) || is_host_of(host, m->client_address));
 }
 
-/* `name` is "n" and an ID, but may also be the host of another member. Scripts that were written for version 0.2 mean
- * the ID, and have no client profile, so they only get a warning. */
+/* `name` is "n" and an ID, but may also be the host of another member. */
 static enum ctl_exit check_unambiguous(const struct ctl *ctl, const char *name)
 {
     struct members list;
@@ -256,11 +255,10 @@ static enum ctl_exit check_unambiguous(const struct ctl *ctl, const char *name)
     if (named == NULL)
         return ctl_say(CTL_OK, "%s means node %s; for node %" PRId64 " on the host %s, write %s", name, name + 1,
                        hosted->id, name, hosted->peer_address);
-    bool rejects = client_profile(ctl->client) != NULL;
-    return ctl_say(rejects ? CTL_USAGE : CTL_OK,
-                   "%s%s is ambiguous: node %s is at %s, and the host %s runs node %" PRId64
+    return ctl_say(CTL_USAGE,
+                   "%s is ambiguous: node %s is at %s, and the host %s runs node %" PRId64
                    "; give the ID without 'n', or the address with its port",
-                   rejects ? "" : "warning: ", name, name + 1, named->peer_address, name, hosted->id);
+                   name, name + 1, named->peer_address, name, hosted->id);
 }
 
 enum ctl_exit members_node(const struct ctl *ctl, const char *text, char ret[MEMBERS_ID_MAX])

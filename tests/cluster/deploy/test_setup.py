@@ -198,7 +198,7 @@ def test_a_host_name_is_not_taken_for_another_node_slow() -> None:
             m.on("n0", "holdfast " + command, USAGE, "node 1 is at n0:7501, and the host n1 runs node 2")
         m.on("n0", "holdfast member remove n0", REFUSED, "write n0:7501")
         without_profile = "HOLDFAST_PROFILE=none HOLDFAST_CA=cluster/ca.crt HOLDFAST_PASSWORD_FILE=cluster/password "
-        m.on("n0", without_profile + "holdfast --nodes n0 member demote n1 --dry-run --force", says="warning: n1 is ambiguous")
+        m.on("n0", without_profile + "holdfast --nodes n0 member demote n1 --dry-run --force", USAGE, "n1 is ambiguous")
         for node in ("1", "n2", "n1:7501"):
             m.on("n0", "holdfast member demote --dry-run --force " + node)
 
