@@ -49,17 +49,6 @@ enum ctl_exit errand_connect(struct errand *e, unsigned session_ttl_ms)
     return status;
 }
 
-/* Release 0.2 accepted the options of a connection beside --backup, so they are not an error. */
-static enum ctl_exit begin_offline(struct errand *e, const struct command_line *o)
-{
-    char names[64];
-    snprintf(names, sizeof names, "%s%s%s", o->nodes != NULL ? " --nodes" : "", o->user != NULL ? " --user" : "",
-             o->timeout_ms != 0 ? " --timeout" : "");
-    if (names[0] != '\0')
-        ctl_say(CTL_OK, "warning: ignoring%s, because --backup contacts no node", names);
-    return cleanup_start(&e->job) ? CTL_OK : ctl_say(CTL_OUTPUT, "%s", e->job.why);
-}
-
 enum ctl_exit errand_start(struct errand *e, const struct ctl *ctl, unsigned session_ttl_ms, struct sink *ret)
 {
     const struct command_line *o = ctl->options;
@@ -76,7 +65,9 @@ enum ctl_exit errand_start(struct errand *e, const struct ctl *ctl, unsigned ses
                          .skips = option_given(o, "skip"),
                          .wants_only_users = option_given(o, "only-users")};
     e->pattern = ret->match != NULL ? ret->match : namespace_pattern(ret->prefix != NULL ? ret->prefix : "", "*");
-    return option_given(o, "backup") ? begin_offline(e, o) : errand_connect(e, session_ttl_ms);
+    if (!option_given(o, "backup"))
+        return errand_connect(e, session_ttl_ms);
+    return cleanup_start(&e->job) ? CTL_OK : ctl_say(CTL_OUTPUT, "%s", e->job.why);
 }
 
 struct client *errand_open_database(const struct errand *e, unsigned database)

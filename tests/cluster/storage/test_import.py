@@ -36,7 +36,7 @@ def test_there_and_back(node):
 def test_an_export_from_a_backup_needs_no_connection(node):
     node.call("SET", "k", "v")
     holdfast(node, "backup", "b.db")
-    said = holdfast(node, "export", "--backup", "b.db", "--nodes", node.addresses(), says="warning: ignoring --nodes --timeout")
+    said = holdfast(node, "export", "--backup", "b.db", "--nodes", node.addresses())
     expect('"key":"k"' in said, "%s", said)
     process = begin(node, "export", "--backup", "b.db", env=dict(HOLDFAST_CA="missing", HOLDFAST_PROFILE="missing"))
     said = process.communicate(timeout=60)[0]
