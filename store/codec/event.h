@@ -19,7 +19,7 @@ enum store_event_kind {
 struct store_event {
     enum store_event_kind kind;
     uint64_t token;
-    uint64_t clock_ms; /* Of a lock's event: the replicated clock, or 0 if an older node has reported it. */
+    uint64_t clock_ms; /* Of a lock's event: the replicated clock. */
     struct bytes name;
     struct bytes reason, who;          /* Of a break. */
     uint64_t grace_ms, session_end_ms; /* Of an absence. */

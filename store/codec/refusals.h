@@ -25,7 +25,7 @@ REFUSAL(ANSWER_NOT_KEPT, 12,
 REFUSAL(TOO_MANY_SESSIONS, 13, "OVERLOADED the cluster has too many sessions (limit: 200000); nothing was done")
 /* Detail: the lock's name, and the last holder's token or 0. */
 REFUSAL(STALE_TOKEN, 14, "STALETOKEN %.*s")
-/* The Lua clients of 0.1 and 0.2 look for "another number of permits". */
+/* The clients recognize this error by its text. */
 REFUSAL(LOCK_PERMITS, 15, "ERR the lock is in use with another number of permits: %.*s")
 REFUSAL(TOO_MANY_LOCKS, 16, "ERR the session holds or waits for too many locks (limit: 1024)")
 /* From feature level 3, the detail is the name, and the text is REPLY_NAMED_QUEUE_FULL. */
