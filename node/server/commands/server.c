@@ -70,7 +70,7 @@ const struct command_row server_commands[] = {
      "O(1)", "Transfer leadership if necessary and shut this node down cleanly",
      "[NOSAVE | SAVE] [NOW] [FORCE] [ABORT]"},
     {"audit", -2, ADMIN | ANYTIME | ROW_AUDITED, NO_KEYS, LOCAL(run_audit), "server", "7.2.0", "O(1)",
-     "Write a note to this node's audit log", "word..."},
+     "Write a note to this node's audit log", "word...", .level = LEVEL_DATABASES},
     {"monitor", 1, ADMIN | ANYTIME | ROW_NO_MULTI | ROW_AUDITED, NO_KEYS, LOCAL(run_monitor), "server", "1.0.0", "O(1)",
      "Stream the commands that the clients of this node send", .level = LEVEL_THIRD},
     {"debug", -2, ADMIN | ANYTIME, NO_KEYS, LOCAL(run_debug), "server", "1.0.0", "O(1)",

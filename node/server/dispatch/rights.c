@@ -144,7 +144,7 @@ static const struct command_row *permitted_as(const struct command_row *row)
     return row->permitted_as != NULL ? commands_find(row->permitted_as, strlen(row->permitted_as)) : row;
 }
 
-static bool allows_command(struct bytes rights, const struct command_row *row)
+static bool rules_allow_command(struct bytes rights, const struct command_row *row)
 {
     const struct command_row *older = permitted_as(row);
     bool allowed = false;
@@ -152,7 +152,12 @@ static bool allows_command(struct bytes rights, const struct command_row *row)
         if (word.base[0] == (allowed ? '-' : '+') &&
             (names_row(word, older) || (older != row && word.base[1] != '@' && names_row(word, row))))
             allowed = !allowed;
-    return allowed || (row->flags & (ROW_NO_AUTH | ROW_ANY_USER)) != 0;
+    return allowed;
+}
+
+static bool allows_command(struct bytes rights, const struct command_row *row)
+{
+    return rules_allow_command(rights, row) || (row->flags & (ROW_NO_AUTH | ROW_ANY_USER)) != 0;
 }
 
 /* Redis has ROLE in @admin, but its Sentinel clients need it. Every role of `holdfast user` has one of these two rules,
@@ -554,6 +559,13 @@ static bool is_dry_run_of_revert(const struct command_row *row, const struct byt
     return false;
 }
 
+static bool allows_command_at(struct bytes rights, const struct command_row *row, unsigned level)
+{
+    if (level < LEVEL_FOURTH && strcmp(row->name, "client|capa") == 0)
+        return rules_allow_command(rights, row); /* It needed a permission. */
+    return allows_command(rights, row) || (level >= LEVEL_FIFTH && implies_role(rights, row));
+}
+
 /* Scripts in the log must replay as before, so they run without the changes of later levels. */
 static struct denial judge(struct bytes rights, const struct command_row *row, const struct bytes *args, size_t n,
                            unsigned level)
@@ -562,7 +574,7 @@ static struct denial judge(struct bytes rights, const struct command_row *row, c
     for (; row != NULL; row = commands_match(args, n)) {
         if (is_dry_run_of_revert(row, args, n))
             row = commands_find("versions|get", strlen("versions|get"));
-        if (!allows_command(rights, row) && (level < LEVEL_FIFTH || !implies_role(rights, row)))
+        if (!allows_command_at(rights, row, level))
             return (struct denial){DENIED_COMMAND, bytes_of_text(row->name)};
         if ((row->flags & ROW_FRAMED) == 0) {
             struct denial d = judge_reach(rights, row, args, n);
