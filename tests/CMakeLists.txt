@@ -71,4 +71,5 @@ add_dependencies(usual_programs holdfastd holdfast holdfast_client state_core bu
   transcript)
 
 add_subdirectory(fuzz)
+add_subdirectory(replay)
 add_subdirectory(sweep)

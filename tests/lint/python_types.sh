@@ -10,5 +10,5 @@ mypy=(/usr/bin/python3 -m mypy --config-file tests/lint/mypy.ini --cache-dir "$c
 # Different suites have modules of the same name, so mypy checks one suite at a time.
 for suite in tests/*/; do
     find "$suite" -name '*.py' ! -name 'test_*' | { grep -vxFf tests/lint/python_exempt.txt || true; } |
-        MYPYPATH=$suite:tests/harness:deploy/python xargs -r "${mypy[@]}" --explicit-package-bases
+        MYPYPATH=$suite:tests/harness:tests/compat:tests/arm64:deploy/python xargs -r "${mypy[@]}" --explicit-package-bases
 done
