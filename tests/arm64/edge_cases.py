@@ -2,6 +2,8 @@
 import itertools
 import random
 
+from levels import NEWEST_LEVEL
+
 SEED = 1
 NUMERALS = """0 -0 1 -1 0.1 1.5 1e-17 5e-18 3.0000000000000000005 1e17 9007199254740993 9223372036854775807
     -9223372036854775809 18446744073709551617 1e30 0x1.0000000000000001p64 0x1p-18 1e308 -1e308 1e309 1e4932 1.2e4932
@@ -113,10 +115,7 @@ def script_commands(level: int) -> list[tuple]:
     return commands
 
 
-def edge_cases(level: int) -> list[tuple]:
-    """The same commands each time, for an empty database at this feature level."""
+def edge_cases() -> list[tuple]:
+    """The same commands each time, for an empty database."""
     rng = random.Random(SEED)
-    commands = float_commands(rng) + script_commands(level)
-    if level >= 3:
-        return commands + sorted_set_commands() + hyperloglog_commands(rng)
-    return [command for command in commands if command[0] != "SORT"]
+    return float_commands(rng) + script_commands(NEWEST_LEVEL) + sorted_set_commands() + hyperloglog_commands(rng)

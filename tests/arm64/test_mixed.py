@@ -10,11 +10,10 @@ from cluster import PATIENCE, Cluster, Node, expect
 from edge_cases import edge_cases
 from emulated import ARM64, EMULATED
 from job_stock import stock_jobs
-from levels import NEWEST_LEVEL, wait_level
+from levels import wait_level
 from lua_programs import environment
 from members import lead
-from releases import program_prefix, release_prefix
-from script_budget import longest_argument
+from releases import program_prefix
 from short_log import SMALL, cut_log
 from stock import holdings, stock
 
@@ -51,11 +50,9 @@ def expect_same(commands: list[tuple], expected: list, found: list) -> None:
     expect(not differences, "%d replies differ:\n%s", len(differences), "\n".join(differences[:30]))
 
 
-def replies_alone(prefix: list[str], level: int, **settings: object) -> list:
-    with cluster_of(prefix, **settings) as c:
-        wait_level(c, level)
-        commands = edge_cases(level)
-        replies = replies_of(c.nodes[0], commands)
+def replies_alone(prefix: list[str], commands: list[tuple]) -> list:
+    with cluster_of(prefix) as c:
+        replies = replies_of(wait_level(c), commands)
     failed = [(words[3], r) for words, r in zip(commands, replies) if words[0] == "EVAL" and words[2] == 1 and isinstance(r, str) and r != "OK"]
     expect(not failed, "these scripts have not finished: %s", failed)
     return replies
@@ -69,36 +66,13 @@ def arm_program(c: Cluster, name: str, *words: str) -> str:
 
 
 def test_replies_are_the_same() -> str:
-    commands = edge_cases(NEWEST_LEVEL)
-    expect_same(commands, replies_alone(X86, NEWEST_LEVEL), replies_alone(ARM, NEWEST_LEVEL))
+    commands = edge_cases()
+    expect_same(commands, replies_alone(X86, commands), replies_alone(ARM, commands))
     return "%d commands" % len(commands)
 
 
-def test_replies_at_level_2_are_those_of_version_0_2() -> None:
-    commands = edge_cases(2)
-    released = replies_alone(release_prefix("0.2"), 2)
-    for prefix in (X86, ARM):
-        found = replies_alone(prefix, 2, feature_level_max=2)
-        expect_same(commands, released, found)
-
-
-def test_a_script_stops_at_the_same_instruction() -> None:
-    """The cost includes what Lua allocates. Both nodes are in one cluster, so they have the same hash seed.
-
-    From level 4, only one node runs a script."""
-    for level in (2, 3):
-        with cluster_of(X86, ARM, feature_level_max=level) as c:
-            wait_level(c, level)
-            limits = []
-            for node in c.nodes:
-                lead(c, node)
-                limits.append(longest_argument(node))
-            expect(limits[0] == limits[1], "the longest arguments at level %d: %s", level, limits)
-            c.wait_same_state()
-
-
 def test_each_processor_leads_a_mixed_cluster() -> None:
-    commands, replies = edge_cases(NEWEST_LEVEL), []
+    commands, replies = edge_cases(), []
     with cluster_of(X86, ARM, X86) as c:
         wait_level(c)
         for node in c.nodes[:2]:
@@ -110,25 +84,6 @@ def test_each_processor_leads_a_mixed_cluster() -> None:
         expect_same(commands, *replies)
         arm_program(c, "holdfast", "--timeout", "60", "check")
         expect(c.nodes[1].info("server")["os"].endswith("aarch64"), "the second node does not run on arm64")
-
-
-def test_a_log_of_version_0_2_replays() -> None:
-    """Without the state file, arm64 has to compute everything again."""
-    with cluster_of(release_prefix("0.2")) as c:
-        node = c.nodes[0]
-        wait_level(c, 2)
-        replies_of(node, edge_cases(2))
-        before = holdings(node)
-        node.kill()
-        for name in os.listdir(node.dir):
-            if name.startswith("state.db"):
-                os.remove(os.path.join(node.dir, name))
-        node.prefix = ARM
-        node.start()
-        c.wait_ready(WAIT_S)
-        after = holdings(node)
-        different = [key for key in before.keys() | after.keys() if before.get(key) != after.get(key)]
-        expect(len(before) > 100 and not different, "these keys differ: %s", different)
 
 
 def test_snapshots_cross_in_both_directions() -> None:

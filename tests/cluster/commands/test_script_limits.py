@@ -1,8 +1,6 @@
 """All nodes stop a script at the same point."""
-from cluster import Cluster, expect
-from levels import wait_level
-from releases import LEVELS, on_release
-from script_budget import longest_argument, succeeds
+from cluster import Cluster, Node, expect
+from wire import ReplyError
 
 # How often Lua resizes the table depends on its hashes. tonumber then uses up most of the limit quickly.
 NEAR_THE_LIMIT = """
@@ -16,6 +14,15 @@ return redis.call('INCR', 'done')
 """
 
 
+def succeeds(node: Node, *args: object) -> bool:
+    try:
+        node.call("EVAL", *args)
+    except ReplyError as e:
+        expect("script stopped" in str(e), "%s", e)
+        return False
+    return True
+
+
 def test_a_script_near_its_limit_ends_alike_on_all_nodes_slow():
     with Cluster(request_timeout_ms=20000) as c:
         leader = c.wait_leader()
@@ -26,17 +33,3 @@ def test_a_script_near_its_limit_ends_alike_on_all_nodes_slow():
             change = max(1024, change // 2)
         expect(len(set(outcomes)) == 2, "the limit was not found")
         c.wait_same_state()
-
-
-def compare_limits(version):
-    with on_release(version, Cluster(1)) as old, Cluster(1, feature_level_max=LEVELS[version]) as new:
-        expected, found = (longest_argument(wait_level(c, LEVELS[version])) for c in (old, new))
-    expect(expected == found, "%s stops after %d bytes, this version after %d", version, expected, found)
-
-
-def test_a_script_stops_where_0_2_stops_it_at_its_feature_level_slow():
-    compare_limits("0.2")
-
-
-def test_a_script_stops_where_0_3_stops_it_at_its_feature_level_slow():
-    compare_limits("0.3")

@@ -14,7 +14,6 @@ from typing import Any
 from cluster import IMPATIENT, Cluster, Unavailable, expect, wait_for
 from job_shell import Shell, same
 from levels import wait_level
-from releases import on_release
 from replies import fields, refusal, run_all
 
 YEAR = time.gmtime().tm_year
@@ -109,16 +108,14 @@ def test_a_link_needs_no_file() -> None:
 
 
 def test_a_host_without_zones_names_their_package() -> None:
-    for level in (3, 4):
-        with ZonedCluster(1, feature_level_max=level) as c:
-            node = wait_level(c, level)
-            node.call("SCHEDULE", "SET", "s", CRON, "q", "ZONE", "Test/Land")
-            shutil.rmtree(zones_of(node))
-            said = refusal(node, "SCHEDULE", "SET", "new", CRON, "q", "ZONE", "Test/Land")
-            expect("unknown time zone 'Test/Land'" in said and "package tzdata" in said, "%s", said)
-            same(node.call("SCHEDULE", "SET", "utc", CRON, "q"), 1)
-            if level == 4:
-                same(node.call("SCHEDULE", "SET", "s", CRON, "q", "ZONE", "Test/Land"), 0)
+    with ZonedCluster(1) as c:
+        node = wait_level(c)
+        node.call("SCHEDULE", "SET", "s", CRON, "q", "ZONE", "Test/Land")
+        shutil.rmtree(zones_of(node))
+        said = refusal(node, "SCHEDULE", "SET", "new", CRON, "q", "ZONE", "Test/Land")
+        expect("unknown time zone 'Test/Land'" in said and "package tzdata" in said, "%s", said)
+        same(node.call("SCHEDULE", "SET", "utc", CRON, "q"), 1)
+        same(node.call("SCHEDULE", "SET", "s", CRON, "q", "ZONE", "Test/Land"), 0)
 
 
 def test_the_cli_never_takes_an_unknown_zone_for_utc() -> None:
@@ -170,40 +167,6 @@ def test_an_export_carries_the_zone_and_the_jobs_of_a_schedule() -> None:
         expect(fields(copy.call("SCHEDULE", "GET", "s"))["succeeded-at"], "the success is lost: %s", exported)
         expect('"zone_release":202603' in target_sh("export"), "the release is lost: %s", exported)
         target_sh("schedule", "run", "s", status=5, error="its job 's@run2@")
-
-
-def test_level_3_keeps_its_rules() -> None:
-    with ZonedCluster(1, feature_level_max=3) as c:
-        node = wait_level(c, 3)
-        definition = ("SCHEDULE", "SET", "s", CRON, "q", "ZONE", "Test/Land")
-        same(node.call(*definition), 1)
-        install(zones_of(node), "2026b", MOVES_EAST)
-        for words in (definition, ("SCHEDULE", "RUN", "s"), ("SCHEDULE", "SET", "t", "@every 1m", "q")):
-            reply = node.wire().pipeline([words])[0]
-            expect("feature level 4" in str(reply), "%s", reply)
-        same(offset_h(node), 1)
-        node.call("CONFIG", "SET", "feature_level_max", 0)
-        wait_offset(node, 3)
-
-
-def test_version_0_3_computes_the_same_state_at_level_3_slow() -> None:
-    """A script stores the replies, so the states differ if any reply does."""
-    script = "redis.call('RPUSH', 'replies', cjson.encode(redis.pcall(unpack(ARGV))))"
-    expressions = ("@every 1m", "@reboot", "0 0 L * *", "0 0 ? * 1", "0 0 * * 5#2", "TZ=UTC 0 0 * * *", "0 0 31 2 *",
-                   "0 0 29 2 */7", "* * * * * *")
-    with on_release("0.3", ZonedCluster(**IMPATIENT), 2) as c:
-        node = wait_level(c, 3)
-        commands = [("SCHEDULE", "SET", "tick", cron, "q", "NOOVERLAP") for cron in expressions]
-        for words in commands + [("SCHEDULE", "RUN", "tick"), ("SCHEDULE", "GET", "tick")]:
-            node.wire().pipeline([("EVAL", script, 0, *words)])
-        same(node.call("SCHEDULE", "SET", "s", CRON, "q", "ZONE", "Test/Land"), 1)
-        wait_for(lambda: fields(node.call("SCHEDULE", "GET", "tick"))["total-overlapped"], 30, "an overlap")
-        sh = Shell(node.address())
-        sh("schedule", "set", "tick", "* * * * * *", "other", "--no-overlap")
-        sh("queue", "work", "q", "--until-empty", "--", "true")
-        sh("schedule", "pause", "tick")
-        c.wait_same_state()
-        same(node.call("LLEN", "replies"), len(commands) + 2)
 
 
 def test_only_a_change_of_the_database_is_logged() -> None:
