@@ -44,18 +44,6 @@ enum ctl_exit job_call_send(const struct ctl_request *r, struct resp_value **ret
     return status == CTL_OK ? job_call_check(ret) : status;
 }
 
-enum ctl_exit job_call_try(const struct ctl_request *r, struct resp_value **ret)
-{
-    enum ctl_exit status = ctl_request_call(r, ret);
-    if (status != CTL_OK)
-        return status;
-    if (!leader_conn_reply_is(*ret, "NOPERM"))
-        return job_call_check(ret);
-    resp_value_free(*ret);
-    *ret = NULL;
-    return CTL_OK;
-}
-
 enum ctl_exit job_call_write(const struct ctl_request *r, int64_t *ret)
 {
     struct resp_value *reply;

@@ -17,8 +17,6 @@ const char *job_call_prefix(const char *prefix);
 /* If *reply is an error, prints and frees it, and returns its exit status. NOTFOUND becomes CTL_NO. */
 enum ctl_exit job_call_check(struct resp_value **reply);
 enum ctl_exit job_call_send(const struct ctl_request *r, struct resp_value **ret);
-/* For a request that has an alternative. Returns CTL_OK with NULL in *ret if the user lacks the permission. */
-enum ctl_exit job_call_try(const struct ctl_request *r, struct resp_value **ret);
 /* Sends a write whose reply is an integer, or OK, which counts as 1. */
 enum ctl_exit job_call_write(const struct ctl_request *r, int64_t *ret);
 /* Sends a read whose reply is a map. For nil it reports that the `kind` of that name does not exist. */

@@ -241,14 +241,13 @@ static enum ctl_exit change_jobs(const struct ctl *ctl, const struct change *cha
     return tally_end(ctl, &tally, apply(ctl, &tally));
 }
 
-/* The first page returns NULL in *ret if the user may not run RETRYMANY. */
 static enum ctl_exit retry_page(const struct ctl *ctl, const struct tally *t, const char *cursor,
                                 struct resp_value **ret)
 {
     int64_t n_left = t->limit - t->n_changed, count = n_left < JOB_CALL_PAGE ? n_left : JOB_CALL_PAGE;
     const struct ctl_request *r =
         NEW_WRITE(ctl, "QUEUE RETRYMANY $1 [MATCH $error] CURSOR %s COUNT %" PRId64, cursor, count);
-    return strcmp(cursor, "0") == 0 ? job_call_try(r, ret) : job_call_send(r, ret);
+    return job_call_send(r, ret);
 }
 
 static enum ctl_exit retry_dead(const struct ctl *ctl, struct tally *t)
@@ -257,8 +256,6 @@ static enum ctl_exit retry_dead(const struct ctl *ctl, struct tally *t)
     enum ctl_exit status = queue_require(ctl);
     if (status == CTL_OK)
         status = retry_page(ctl, t, "0", &page);
-    if (status == CTL_OK && page == NULL)
-        return change_each(ctl, t);
     while (status == CTL_OK && page != NULL) {
         struct resp_value *next = NULL;
         const char *cursor = view_text(page, "cursor");

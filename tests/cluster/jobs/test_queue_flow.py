@@ -97,14 +97,6 @@ def test_retry_filters_and_limits(node, sh) -> None:
     sh("queue", "retry", "q", "--dead", status=REFUSED, error="jobs retried before the error: 10")
 
 
-def test_a_user_without_retrymany_retries_each_job(node) -> None:
-    node.call("ACL", "SETUSER", "u", "on", ">secret", "~*", "+@all", "-queue|retrymany")
-    kill_jobs(node, ["HTTP 503", "HTTP 404"] * 3)
-    login = dict(HOLDFAST_USER="u", HOLDFAST_PASSWORD="secret")
-    same(holdfast(node, "queue", "retry", "q", "--dead", "--error", "*503*", "--limit", 2, env=login), "2\n")
-    same(fields(node.call("QUEUE", "INFO", "q"))["dead"], 4)
-
-
 def test_a_retry_accepts_a_longer_pattern_than_retrymany(node, sh) -> None:
     kill_jobs(node, ["x" * 1500, "y"])
     same(sh("queue", "retry", "q", "--dead", "--error", "x" * 1500), "1\n")
