@@ -362,7 +362,7 @@ void cluster_flush(struct cluster *c)
     c->for_requests.is_diverged = compare_is_in_doubt(&c->compare);
     if (c->for_requests.is_held || c->for_requests.awaits_clocks)
         unix_time_tick(c);
-    level_rise_poll(c);
+    proposals_raise_level(c);
     if (c->trial_index != 0) /* The proof that a trial entry gives is soon outdated. */
         disk_room_give_way(c);
     member_changes_flush(&c->member_changes);

@@ -29,10 +29,11 @@ void apply_committed_entry(void *ctx, uint64_t index, uint64_t term, enum log_ty
                            size_t len);
 
 /* level_rise.c */
-void level_rise_poll(struct cluster *c);
+/* Returns the level that this node is to propose now, or 0. Ends the node if a member holds the level too low. */
+unsigned level_rise_poll(struct cluster *c, uint64_t now_ms);
 
 /* proposals.c */
-void proposals_set_level(struct cluster *c, unsigned level);
+void proposals_raise_level(struct cluster *c);
 void proposals_tick(struct cluster *c); /* Proposes an entry that only advances the clock. */
 /* Does this node serve as the leader, and has it applied the entries that it proposed by itself? */
 bool proposals_may_add(const struct cluster *c);

@@ -1,4 +1,4 @@
-/* level_rise.c - raises the cluster's feature level, as far as its members allow.
+/* level_rise.c - decides when the cluster's feature level rises.
  *
  * No node serves below LEVEL_SERVED, so a cluster with older data rises to that level without waiting for absent
  * members. The rise ends the way back to the older release. If an operator has kept that way open with
@@ -34,19 +34,18 @@ static void exit_for_hold(struct cluster *c, uint64_t holder)
     c->owner.die(c->owner.ctx, NODE_EXIT_DATA_DIR, why);
 }
 
-void level_rise_poll(struct cluster *c)
+unsigned level_rise_poll(struct cluster *c, uint64_t now_ms)
 {
     if (store_level(c->store) == LEVEL_NEWEST)
-        return;
-    uint64_t holder = has_old_data(c) ? levels_holder_below_served(&c->levels, cluster_now_ms(c)) : 0;
+        return 0;
+    uint64_t holder = has_old_data(c) ? levels_holder_below_served(&c->levels, now_ms) : 0;
     if (holder != 0) {
         if (has_applied_all(c))
             exit_for_hold(c, holder);
-        return;
+        return 0;
     }
     if (!replica_ready(c->replica) || requests_is_diverged(c->requests) || store_applied(c->store) < c->own_index)
-        return;
-    unsigned level = levels_agreed(&c->levels, cluster_now_ms(c));
-    if (level > store_level(c->store))
-        proposals_set_level(c, level);
+        return 0;
+    unsigned level = levels_agreed(&c->levels, now_ms);
+    return level > store_level(c->store) ? level : 0;
 }

@@ -114,8 +114,11 @@ bool proposals_add(struct cluster *c, struct buf *batch, uint32_t n)
 
 /* ---- The feature level ---- */
 
-void proposals_set_level(struct cluster *c, unsigned level)
+void proposals_raise_level(struct cluster *c)
 {
+    unsigned level = level_rise_poll(c, cluster_now_ms(c));
+    if (level == 0)
+        return;
     struct buf buf = {0};
     batch_begin(&buf, 0, 0, 0);
     if (!buf.failed) {
