@@ -368,7 +368,7 @@ int __wrap_store_apply(struct store *s, uint64_t index, uint64_t term, const uin
     int i = node_of(s), rc = __real_store_apply(s, index, term, batch, len, ret_outcomes, ret);
     work_versions_end_entry(index, rc == 0 ? ret_outcomes : NULL);
     const struct listeners *l = &nodes[i].cluster->listeners;
-    if (store_level(s) < LEVEL_SERVED)
+    if (store_level(s) < LEVEL_SERVED && !profile.directed) /* A directed test may append entries by itself. */
         fail("n%d applies entry %llu at feature level %u", i + 1, (unsigned long long)index, store_level(s));
     work_script_check_entry(index, bytes_at(batch, len));
     if (rc != 0 || index >= CHECKS_INDEX_MAX || nodes[i].may_heal)

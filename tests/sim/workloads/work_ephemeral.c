@@ -129,7 +129,7 @@ static void check_session(int client, int session, struct response info)
 {
     struct model *m = &models[client];
     unsigned long long id = m->sessions[session].id;
-    uint64_t n_keys = response_field_number(info, "keys");
+    uint64_t n_keys = info.head.tag == OUTCOME_REFUSAL ? 0 : response_field_number(info, "keys");
     if (info.head.tag == OUTCOME_REFUSAL) {
         end_session(m, session);
         m->sessions[session].id = 0;
