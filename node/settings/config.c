@@ -105,7 +105,8 @@ static const struct config_setting settings[] = {
      "Enforce the cluster's password and TLS requirements even if this node's settings lack them. A node that joins or "
      "is recovered also inherits data_quota_bytes, audit_file, web_actions, web_login, web_login_idle_s and "
      "web_login_max_s, unless it sets them itself, even to their defaults. It takes them from members, or from "
-     "recovered copies of version 0.6 or later. If all members have inherited tls_client_certs, restart one with the value 'no' "
+     "recovered copies of version 0.6 or later. If all members have inherited tls_client_certs, restart one with the "
+     "value 'no' "
      "to end it."},
     {"audit_file", GROUP_AUTHENTICATION, SETTING_PATH, false, FIELD(audit_file), 0, 4000, "",
      "The file for the audit log, which records logins, denied requests and administrative commands as JSON lines. '-' "

@@ -111,7 +111,8 @@ class Manual:
         for page, text in self.texts.items():
             name = page.relative_to(self.top)
             index = self.index_of(page)
-            if page.parent != self.top and page.name != "README.md" and f"({page.relative_to(index.parent)})" not in self.texts[index]:
+            needs_entry = page.parent != self.top and page.name != "README.md"
+            if needs_entry and f"({page.relative_to(index.parent)})" not in self.texts[index]:
                 yield f"{name}: {index.relative_to(self.top)} does not list this page"
             for number, kind, line in lines_of(text):
                 yield from (f"{name}:{number}: {fault}" for fault in self.line_faults(page, kind, line))
