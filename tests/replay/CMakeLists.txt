@@ -20,3 +20,20 @@ add_dependencies(check_recording recorded_logs)
 foreach(group ctest_programs usual_programs portable_tests)
   add_dependencies(${group} check_recording)
 endforeach()
+
+# The program of mutate.py. The linker prefers the copies to their originals in the libraries.
+set(forced ${CMAKE_CURRENT_BINARY_DIR}/forced)
+set(replay_code store/*.[ch] node/server/commands/*.[ch] node/server/dispatch/*.[ch])
+list(TRANSFORM replay_code PREPEND ${CMAKE_SOURCE_DIR}/)
+file(GLOB_RECURSE originals CONFIGURE_DEPENDS RELATIVE ${CMAKE_SOURCE_DIR} ${replay_code})
+list(TRANSFORM originals PREPEND ${forced}/ OUTPUT_VARIABLE copies)
+list(TRANSFORM originals PREPEND ${CMAKE_SOURCE_DIR}/)
+add_custom_command(OUTPUT ${copies} DEPENDS mutate.py ${originals} COMMENT "Copying the replay code"
+  COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/mutate.py copy ${forced})
+list(FILTER copies EXCLUDE REGEX "/store/(base|text|apply_mark)") # They have no level tests, and some need definitions.
+add_executable(check_forced EXCLUDE_FROM_ALL check_recording.c forced_level.c ../fuzz/temp_dir.c ${copies})
+target_include_directories(check_forced BEFORE PRIVATE ${forced})
+target_compile_options(check_forced PRIVATE -Og -include tests/replay/forced_level.h)
+target_link_libraries(check_forced hf_store_dump hf_store_salvage hf_node_server)
+set_target_properties(check_forced PROPERTIES EXPORT_COMPILE_COMMANDS OFF) # The copies are not for linters.
+add_dependencies(check_forced recorded_logs)
