@@ -162,6 +162,19 @@ static bool is_for_node(const struct command_row *row)
     return strcmp(row->name, "info") == 0 || strncmp(row->name, "pubsub|", strlen("pubsub|")) == 0;
 }
 
+/* Whether the command took n words at this level. Some have got options or other forms since. */
+static bool has_arity(const struct command_row *row, size_t n, unsigned level)
+{
+    if (level < LEVEL_FOURTH && (row->op == OP_WORKFLOW_CANCEL || row->op == OP_WORKFLOW_ABORT ||
+                                 row->op == OP_WORKFLOW_COUNTS || strcmp(row->name, "client|deadline") == 0))
+        return n == (size_t)-row->arity; /* They had no options. */
+    if (level < LEVEL_FOURTH && row->op == OP_LOCK_EXTEND)
+        return n == 8; /* It had no form with an owner. */
+    if (level < LEVEL_FIFTH && strcmp(row->name, "session|list") == 0)
+        return n == 2; /* It had no options. */
+    return row->arity >= 0 ? n == (size_t)row->arity : n >= (size_t)-row->arity;
+}
+
 static enum script_verdict encode_for_script(const struct script_request *r, struct buf *ret, bool *ret_writes,
                                              char error[SCRIPT_ERROR_MAX])
 {
@@ -173,15 +186,7 @@ static enum script_verdict encode_for_script(const struct script_request *r, str
         return r->level >= LEVEL_THIRD ? refuse_unknown(r, error) : SCRIPT_UNKNOWN;
     bool asks_node = r->level >= LEVEL_FOURTH && is_for_node(row);
     bool is_allowed = asks_node || (row->encode != NULL && may_be_scripted(row, r->level));
-    bool has_arity = row->arity >= 0 ? r->n == (size_t)row->arity : r->n >= (size_t)-row->arity;
-    if (r->level < LEVEL_FOURTH &&
-        (row->op == OP_WORKFLOW_CANCEL || row->op == OP_WORKFLOW_ABORT || row->op == OP_WORKFLOW_COUNTS))
-        has_arity = r->n == (size_t)-row->arity; /* They had no options. */
-    if (r->level < LEVEL_FOURTH && row->op == OP_LOCK_EXTEND)
-        has_arity = r->n == 8; /* It had no form with an owner. */
-    if (r->level < LEVEL_FIFTH && strcmp(row->name, "session|list") == 0)
-        has_arity = r->n == 2; /* It had no options. */
-    if (!has_arity && (is_allowed || r->level >= LEVEL_THIRD))
+    if (!has_arity(row, r->n, r->level) && (is_allowed || r->level >= LEVEL_THIRD))
         return SCRIPT_ARITY;
     if (!is_allowed)
         return SCRIPT_NOT_ALLOWED;
@@ -205,7 +210,9 @@ static const char *forbids_script(struct bytes rights, const struct bytes *args,
     };
     commands_init();
     const struct command_row *row = commands_match(args, n);
-    return row == NULL || row->level > level ? NULL : errors[rights_judge_script(rights, row, args, n, level).reason];
+    if (row == NULL || row->level > level || !has_arity(row, n, level))
+        return NULL; /* The encoder reports that. */
+    return errors[rights_judge_script(rights, row, args, n, level).reason];
 }
 
 static bool has_command(struct bytes name, unsigned level)
