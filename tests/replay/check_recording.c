@@ -1,13 +1,16 @@
 /* check_recording.c - applies a log that a release has written to an empty state, and compares the state hashes with those
  * that the release had.
  *
- * Usage: check_recording DIRECTORY. The directory is an unpacked recording (record.py), and is only read. Its file "hashes"
- * has a line "INDEX HASH" for each checkpoint, in ascending order. */
+ * Usage: check_recording DIRECTORY WORK. The directory is an unpacked recording (record.py), and is only read. Its file
+ * "hashes" has a line "INDEX HASH" for each checkpoint, in ascending order. WORK is its figure in work.txt. */
 #include "node/server/commands/scripts.h"
 #include "raft/io_uv.h"
 #include "raft/log/log.h"
+#include "store/context/op_run.h"
+#include "store/ops/op_table.h"
 #include "store/store.h"
 #include "tests/fuzz/temp_dir.h"
+#include "tests/sim/os/wrap.h"
 #include <err.h>
 #include <inttypes.h>
 #include <limits.h>
@@ -23,6 +26,20 @@ struct replay {
     struct log *log;
     struct store *store;
 };
+
+static uint64_t work_of_ops;
+
+WRAPPED(op_run);
+
+/* The commands of a script count, but not its own work, which depends on the release of Lua. */
+void __wrap_op_run(struct op_context *cx, const struct command *c)
+{
+    uint64_t before = cx->work.done;
+    bool runs_others = op_is(c->op, TRAIT_FRAME | TRAIT_PROGRAM) || c->op == OP_EVAL_RO || c->op == OP_SCRIPT_LOAD;
+    __real_op_run(cx, c);
+    if (!runs_others)
+        work_of_ops += cx->work.done - before;
+}
 
 static void replay_open(struct replay *r, const char *directory)
 {
@@ -114,11 +131,13 @@ static void expect_hashes(struct replay *r, const char *directory)
 int main(int argc, char **argv)
 {
     struct replay r = {0};
-    if (argc != 2)
-        errx(2, "usage: check_recording DIRECTORY");
+    if (argc != 3)
+        errx(2, "usage: check_recording DIRECTORY WORK");
 
     replay_open(&r, argv[1]);
     expect_hashes(&r, argv[1]);
     replay_close(&r);
+    if (work_of_ops != strtoull(argv[2], NULL, 10))
+        errx(EXIT_FAILURE, "the ops have charged %" PRIu64 " units of work, but work.txt has %s", work_of_ops, argv[2]);
     return EXIT_SUCCESS;
 }

@@ -17,6 +17,7 @@ from typing import NamedTuple
 TOP = Path(__file__).resolve().parents[2]
 REPLAY_CODE = ("store", "node/server/commands", "node/server/dispatch")
 UNGUARDED = TOP / "tests/replay/unguarded.txt"
+WORK = dict(re.findall(r"^logs/(\S+) +(\d+)$", (TOP / "tests/replay/work.txt").read_text(encoding="utf-8"), re.M))
 TIMEOUT_S = 600
 
 LEVEL = r"LEVEL_(?!NEWEST|SERVED|FIRST)[A-Z]+\b"
@@ -87,7 +88,8 @@ class Recordings:
     def replay(self, recording: Path, forced: Iterable[int]) -> subprocess.CompletedProcess[str]:
         with tempfile.TemporaryDirectory() as scratch:  # A replay that crashes does not remove its state.
             environment = dict(os.environ, TMPDIR=scratch, HOLDFAST_FORCED=" ".join(map(str, forced)))
-            return subprocess.run([self.program, recording], env=environment, cwd=scratch, capture_output=True,
+            work = WORK[f"{recording.parent.name}/{recording.name}"]
+            return subprocess.run([self.program, recording, work], env=environment, cwd=scratch, capture_output=True,
                                   text=True, timeout=TIMEOUT_S, check=False)
 
     def reaching(self, tests: list[LevelTest]) -> list[Path]:
