@@ -150,13 +150,15 @@ def run_test(test: str, tree: Path) -> Result:
 
 
 def check_needed(excuse: ExcusedExample, excuses: list[ExcusedExample], release: Path, tests: list[str]) -> Result:
-    """The other excuses still apply, so a failure is due to this one's example."""
-    with source_tree(release, [other for other in excuses if other is not excuse]) as tree:
+    """An excuse is needed if a test passes with all excuses, and fails with all but this one."""
+    others = [other for other in excuses if other is not excuse]
+    with source_tree(release, others) as without, source_tree(release, excuses) as excused:
         statuses = set()
         for test in tests:
-            statuses.add(run_test(test, tree).status)
-            if "FAIL" in statuses:
+            status = run_test(test, without).status
+            if status == "FAIL" and run_test(test, excused).status == "ok":
                 return Result("ok", f"the excuse for {excuse} is needed by {test}")
+            statuses.add(status)
     if "skip" in statuses:
         return Result("skip", f"the excuse for {excuse}: a test of its page was skipped")
     return Result("FAIL", f"the excuse for {excuse} is not needed, so remove it")
