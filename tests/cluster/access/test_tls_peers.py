@@ -11,6 +11,7 @@ import time
 
 from certs import WAIT_S, Authority, TlsCluster, TlsJoiner, run
 from cluster import Cluster, expect, wait_for
+from levels import constant
 from load import Load
 
 HELLO, WELCOME, REFUSED = 1, 2, 3
@@ -25,11 +26,12 @@ def crc32c(data):
         for _ in range(8):
             crc = crc >> 1 ^ 0x82F63B78 * (crc & 1)
     return crc ^ 0xFFFFFFFF
+WIRE_VERSION = constant("raft/link/frames.h", "FRAME_VERSION_MAX")
 
 
 def greeting(to, kind, code=0):
     """Node 3's."""
-    head = struct.pack("<8s4H16s3Q2H", b"HFPEER\r\n", kind, 1, 3, code, bytes.fromhex(to.info()["cluster_id"]), 3, to.id, 1, 0, 0)
+    head = struct.pack("<8s4H16s3Q2H", b"HFPEER\r\n", kind, 1, WIRE_VERSION, code, bytes.fromhex(to.info()["cluster_id"]), 3, to.id, 1, 0, 0)
     tail = struct.pack("<3Q", 1, 0, 0)
     return head + struct.pack("<I", crc32c(head + tail)) + tail
 
