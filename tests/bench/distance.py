@@ -2,7 +2,7 @@
 """Measures the clients with a dead host, over a long link, during a failover, and while they are idle.
 
 Three nodes with TLS and a password run on this machine. Times are medians. HOLDFAST_BUILD selects the build, and
-HOLDFAST_CLIENT=0.5 the clients of that release. Needs root."""
+HOLDFAST_CLIENT=0.6 the clients of that release. Needs root."""
 import argparse
 import collections
 import contextlib
