@@ -103,7 +103,7 @@ module(node/settings)
 module(node/client raft/net raft/tls node/resp node/settings lib_ssl lib_sockets)
 
 # finding problems in the `INFO` of all nodes, for `holdfast status` and the web UI
-module(node/health node/client)
+module(node/health store/codec node/client)
 
 # log lines and exit statuses
 module(node/server/logging lib_sockets)

@@ -10,11 +10,13 @@
 #include "node/health/policies.h"
 #include "node/health/readiness.h"
 #include "node/health/two_clusters.h"
+#include "store/codec/level.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#define UPGRADING "docs/operating/upgrading.md"
 #define SILENCE_MS 3000      /* Of a node that the leader talks to many times a second. */
 #define YOUNG_S 3            /* A process takes a moment to link up. */
 #define TURNED_AWAY_MS 60000 /* A refusal from longer ago may have been settled. */
@@ -620,7 +622,18 @@ static void judge_pair(struct report *r, const struct report_node *a, const stru
 
 /* ---- All nodes ---- */
 
-static void judge_versions(struct report *r)
+/* Level N belongs to version 0.N. Returns the first node whose release this program does not support, or NULL. */
+static const struct report_node *find_old_node(const struct report *r)
+{
+    char oldest[16];
+    snprintf(oldest, sizeof oldest, "0.%d", LEVEL_SERVED);
+    for (const struct report_node *node = r->nodes; node < r->nodes + r->n_nodes; node++)
+        if (node->up && node->version[0] != '\0' && strverscmp(node->version, oldest) < 0)
+            return node;
+    return NULL;
+}
+
+static void judge_mixed_versions(struct report *r)
 {
     char all[900] = "";
     bool differ = false;
@@ -659,12 +672,30 @@ static void judge_level(struct report *r)
         return;
     const struct report_node *reporter = find_level_reporter(r);
     int64_t holder = report_number(reporter, "feature_level_held_by");
-    if (holder != 0)
-        report_find(r, FINDING_NOTE,
-                    "the feature level stays at %" PRId64 " of %" PRId64
-                    " while %s runs an older version, is down, or is limited by feature_level_max",
-                    report_number(&r->nodes[r->leader], "feature_level"),
-                    report_number(reporter, "feature_level_known"), report_name(r, holder).text);
+    int64_t level = report_number(&r->nodes[r->leader], "feature_level");
+    if (holder == 0)
+        return;
+    report_find(r, level < LEVEL_SERVED ? FINDING_WRONG : FINDING_NOTE,
+                "the feature level stays at %" PRId64 " of %" PRId64
+                " while %s runs an older version, is down, or is limited by feature_level_max",
+                level, report_number(reporter, "feature_level_known"), report_name(r, holder).text);
+    if (level < LEVEL_SERVED)
+        report_advise(r, "let the level rise to %d, which the nodes and clients of this version need; see " UPGRADING,
+                      LEVEL_SERVED);
+}
+
+static void judge_versions(struct report *r)
+{
+    const struct report_node *old = find_old_node(r);
+    if (old == NULL) {
+        judge_mixed_versions(r);
+        judge_level(r);
+        return;
+    }
+    report_find(r, FINDING_WRONG, "%s runs %s, but the nodes and clients of this version need 0.%d or later", old->name,
+                old->version, LEVEL_SERVED);
+    report_advise(r, "upgrade all nodes to 0.%d first, or stop them all before you start this version; see " UPGRADING,
+                  LEVEL_SERVED);
 }
 
 static void judge_priorities(struct report *r)
@@ -781,7 +812,6 @@ void report_judge(struct report *r)
     judge_addresses(r);
     judge_nodes(r);
     judge_versions(r);
-    judge_level(r);
     judge_priorities(r);
     judge_protection(r);
     policies_judge(r);

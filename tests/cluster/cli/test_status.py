@@ -81,6 +81,8 @@ def test_what_nodes_say_is_judged():
     for given, code, words in (
             ({}, WELL, [": healthy", "leader {1}"]),
             ({"two": {"holdfast_version": "1.1.0"}}, WRONG, ["different versions: {1} runs 1.0.0, {2} runs 1.1.0, {3} runs 1.0.0"]),
+            ({"two": {"holdfast_version": "0.5.0"}}, WRONG, ["{2} runs 0.5.0, but the nodes and clients", "upgrade all nodes to 0."]),
+            ({"one": {"feature_level": 3, "feature_level_held_by": 2}}, WRONG, ["feature level stays at 3", "let the level rise"]),
             ({"two": {"disk_free_bytes": 90 * MIB}}, WRONG, ["disk of {2} is nearly full: 90 MiB are free"]),
             ({"one": {"disk_reserve": 0}}, WRONG, ["{1} is low on disk space: writes are rejected"]),
             ({"three": {"ahead_s": 3630}}, WRONG, ["clock of {3} is 60 min ahead of"]),
