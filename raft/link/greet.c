@@ -104,7 +104,7 @@ static int hello_check(struct links *l, const struct frame_greeting *g, char why
     if (g->version_min > FRAME_VERSION_MAX || g->version_max < FRAME_VERSION_MIN) {
         snprintf(why, size,
                  "no common peer protocol version: node %llu supports %u to %u, node %llu supports %u to %u; upgrade "
-                 "the older node",
+                 "by one minor release at a time, or stop all nodes first",
                  self, FRAME_VERSION_MIN, FRAME_VERSION_MAX, from, g->version_min, g->version_max);
         return FRAME_REFUSED_VERSION;
     }

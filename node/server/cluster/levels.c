@@ -109,16 +109,31 @@ unsigned levels_agreed(const struct levels *l, uint64_t now_ms)
     return agreed > LEVEL_SERVED ? agreed : LEVEL_SERVED;
 }
 
-uint64_t levels_holder_below_served(const struct levels *l, uint64_t now_ms)
+uint64_t levels_holder_below_served(const struct levels *l)
 {
     struct replica_status s;
     replica_status(l->replica, &s);
     if (l->own < LEVEL_SERVED)
         return s.id;
-    for (size_t i = 0; i < s.n_members; i++)
-        if (allowed_by(l, s.members[i].member.id, now_ms) < LEVEL_SERVED)
-            return s.members[i].member.id;
+    for (size_t i = 0; i < s.n_members; i++) {
+        const struct level_heard *h = &l->heard[place_of(l, s.members[i].member.id)];
+        if (h->peer == s.members[i].member.id && h->level < LEVEL_SERVED)
+            return h->peer;
+    }
     return 0;
+}
+
+bool levels_await_report(const struct levels *l, uint64_t now_ms)
+{
+    struct replica_status s;
+    replica_status(l->replica, &s);
+    for (size_t i = 0; i < s.n_members; i++) {
+        uint64_t id = s.members[i].member.id;
+        const struct level_heard *h = &l->heard[place_of(l, id)];
+        if (id != s.id && s.members[i].was_met && (h->peer != id || (!h->is_current && now_ms < h->until_ms)))
+            return true;
+    }
+    return false;
 }
 
 uint64_t levels_holder(const struct levels *l, unsigned level, uint64_t now_ms)

@@ -11,6 +11,7 @@ struct levels {
     unsigned own; /* Reported as it was set, even below LEVEL_SERVED, so that no peer overrules the hold. */
     uint64_t own_change_bytes;
     uint64_t change_bytes; /* The least of this node and of the members that have reported since it started. */
+    bool has_old_peer;     /* A member runs a release that cannot connect to this one. */
     uint64_t tell_ms;      /* When to tell the others next. */
     struct level_heard {
         uint64_t peer;
@@ -29,8 +30,10 @@ void levels_link(struct levels *l, uint64_t peer, bool up);
 void levels_hear(struct levels *l, uint64_t from, const uint8_t *payload, size_t len, uint64_t now_ms);
 /* The highest level that all members allow now, but at least LEVEL_SERVED. */
 unsigned levels_agreed(const struct levels *l, uint64_t now_ms);
-/* Returns a member whose limit is known to be below LEVEL_SERVED, or 0. */
-uint64_t levels_holder_below_served(const struct levels *l, uint64_t now_ms);
+/* Returns a member whose last reported limit is below LEVEL_SERVED, even if that member has exited since; or 0. */
+uint64_t levels_holder_below_served(const struct levels *l);
+/* Is there a member that has no current report, and does not count as silent yet? */
+bool levels_await_report(const struct levels *l, uint64_t now_ms);
 /* Returns a member that keeps the cluster at `level`, or 0. Clients get a permanent error if there is such a member, so
  * a member that has just connected, and whose first report is still on its way, is not returned. */
 uint64_t levels_holder(const struct levels *l, unsigned level, uint64_t now_ms);

@@ -6,34 +6,15 @@ import pathlib
 import signal
 import socket
 import ssl
-import struct
 import time
 
 from certs import WAIT_S, Authority, TlsCluster, TlsJoiner, run
 from cluster import Cluster, expect, wait_for
-from levels import constant
+from greetings import HELLO, REFUSED, WELCOME, greeting
 from load import Load
 
-HELLO, WELCOME, REFUSED = 1, 2, 3
 AWAITED = 8  # A new node that believes this refusal ends.
 OLD, NEW = "the secret of last year\n", "the secret of this year\n"
-
-
-def crc32c(data):
-    crc = 0xFFFFFFFF
-    for byte in data:
-        crc ^= byte
-        for _ in range(8):
-            crc = crc >> 1 ^ 0x82F63B78 * (crc & 1)
-    return crc ^ 0xFFFFFFFF
-WIRE_VERSION = constant("raft/link/frames.h", "FRAME_VERSION_MAX")
-
-
-def greeting(to, kind, code=0):
-    """Node 3's."""
-    head = struct.pack("<8s4H16s3Q2H", b"HFPEER\r\n", kind, 1, WIRE_VERSION, code, bytes.fromhex(to.info()["cluster_id"]), 3, to.id, 1, 0, 0)
-    tail = struct.pack("<3Q", 1, 0, 0)
-    return head + struct.pack("<I", crc32c(head + tail)) + tail
 
 
 def exchange(sock, context, words, **how):
@@ -47,7 +28,7 @@ def exchange(sock, context, words, **how):
 
 
 def dial(node, context):
-    hello = greeting(node, HELLO)
+    hello = greeting(node.info()["cluster_id"], node, HELLO)
     return exchange(socket.create_connection((node.peer_host, node.peer_port)), context, hello, server_hostname=node.peer_host)
 
 
@@ -78,7 +59,7 @@ def test_who_dials_is_answered_only_with_its_own_certificate():
 
 def test_a_refusal_counts_only_from_the_node_that_was_dialled():
     with first_alone(peer_tls="require") as (c, node), socket.create_server(("127.0.0.1", c.nodes[2].peer_port)) as server:
-        refusal = greeting(node, REFUSED, AWAITED)
+        refusal = greeting(node.info()["cluster_id"], node, REFUSED, AWAITED)
         server.settimeout(1)
 
         def refuse(stem):

@@ -1,8 +1,11 @@
 """A cluster that its operator holds below the levels that this version serves. The last release makes such clusters."""
+import itertools
 import signal
+import socket
 from contextlib import closing
 
 from cluster import IMPATIENT, Cluster, expect, free_ports, wait_for
+from greetings import REFUSED, greeting
 from levels import NEWEST_LEVEL, wait_level
 from logins import says
 from releases import LAST, LEVELS, on_release, release_prefix
@@ -71,6 +74,36 @@ def test_no_upgraded_member_overrules_the_hold():
             swap(node, [])
             c.wait_ready()
         expect(wait_level(c).call("GET", "k") == b"kept", "the data")
+
+
+def test_the_hold_survives_an_upgrade_of_all_nodes_in_any_order():
+    """The first nodes to learn of the hold exit, and must not leave a majority that has forgotten it."""
+    with on_release(LAST, Held(3, 4)) as c:
+        for order in itertools.permutations(c.nodes):
+            for node in c.nodes:
+                node.kill()
+            for node in order:
+                swap(node, [], feature_level_max=1 if node.id == 1 else None)
+            wait_for(lambda: len(c.up()) < 2, 20, "a majority to exit")
+            for node in c.nodes:
+                swap(node, release_prefix(LAST), signal.SIGKILL, feature_level_max=1)
+            expect(c.wait_ready().call("INCR", "rounds") > 0, "a write")
+            wait_level(c, 4)
+
+
+def test_a_holder_does_not_wait_for_members_of_an_older_release():
+    """Otherwise it would exit together with the next node that is upgraded, and leave no majority."""
+    with on_release(LAST, Held(3, 5)) as c:
+        holder = c.nodes[0]
+        no_common_version = greeting(holder.info()["cluster_id"], holder, REFUSED, code=1, wire=6)
+        for node in c.nodes:
+            node.kill(signal.SIGTERM)
+        with socket.create_server(("127.0.0.1", c.nodes[2].peer_port)) as old_member:
+            old_member.settimeout(60)
+            swap(holder, [], feature_level_max=1)
+            with old_member.accept()[0] as link:
+                link.sendall(no_common_version)
+                expect_refusal(holder, 5)
 
 
 def test_a_member_that_missed_the_rise_starts_under_a_hold():

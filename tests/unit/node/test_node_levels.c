@@ -99,19 +99,32 @@ TEST(a_low_limit_holds_the_cluster_at_the_served_level)
     report(&l, LEVEL_NEWEST);
     assert_int_equal(levels_agreed(&l, START_MS), LEVEL_SERVED);
     assert_int_equal(levels_holder(&l, LEVEL_SERVED, START_MS), SELF);
-    assert_int_equal(levels_holder_below_served(&l, START_MS), SELF);
+    assert_int_equal(levels_holder_below_served(&l), SELF);
 }
 
-TEST(only_a_current_report_shows_a_limit_below_the_served_level)
+TEST(a_limit_below_the_served_level_counts_until_its_member_reports_another)
 {
     struct levels l = meet_peer(0);
-    assert_int_equal(levels_holder_below_served(&l, START_MS), 0);
+    assert_int_equal(levels_holder_below_served(&l), 0);
     report(&l, LEVEL_SERVED);
-    assert_int_equal(levels_holder_below_served(&l, START_MS), 0);
+    assert_int_equal(levels_holder_below_served(&l), 0);
     report(&l, LEVEL_SERVED - 1);
-    assert_int_equal(levels_holder_below_served(&l, START_MS), PEER);
+    assert_int_equal(levels_holder_below_served(&l), PEER);
     levels_link(&l, PEER, false);
-    assert_int_equal(levels_holder_below_served(&l, START_MS), 0);
+    assert_int_equal(levels_holder_below_served(&l), PEER);
+    report(&l, LEVEL_NEWEST);
+    assert_int_equal(levels_holder_below_served(&l), 0);
+}
+
+TEST(a_report_is_awaited_until_it_arrives_or_its_member_is_silent)
+{
+    struct levels l = meet_peer(0);
+    assert_true(levels_await_report(&l, START_MS));
+    levels_tick(&l, START_MS);
+    assert_true(levels_await_report(&l, START_MS + SILENCE_MS - 1));
+    assert_false(levels_await_report(&l, START_MS + SILENCE_MS));
+    report(&l, LEVEL_NEWEST);
+    assert_false(levels_await_report(&l, START_MS));
 }
 
 /* A release freezes its level. The version after it must therefore add a level, and no level can come without one. */

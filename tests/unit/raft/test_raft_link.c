@@ -834,7 +834,7 @@ TEST(an_older_wire_is_refused_or_met)
     g.version_max = FRAME_VERSION_MIN - 1;
     int fd = raw_handshake(a, g, &answer);
     assert_int_equal(answer.code, FRAME_REFUSED_VERSION);
-    assert_non_null(strstr(answer.text, "upgrade the older node"));
+    assert_non_null(strstr(answer.text, "one minor release at a time"));
     WAIT(raw_ended(fd));
     close(fd);
     g.version_max = FRAME_VERSION_MIN;

@@ -113,6 +113,8 @@ static void on_refused(void *ctx, uint64_t peer, const struct frame_greeting *g)
     struct node *n = ctx;
     if (g->code == FRAME_REFUSED_AWAITED)
         node_exit_if_bootstrapping(n);
+    if (g->version_max < FRAME_VERSION_MIN && memcmp(g->cluster_id, n->cluster_id, sizeof g->cluster_id) == 0)
+        n->cluster.levels.has_old_peer = true;
     if (has_other_identity(n, g))
         refused_peers_note_foreign(&n->peers->refused, peer, g->text, uv_now(n->loop));
     replica_refused(n->cluster.replica, peer, g);
