@@ -36,7 +36,8 @@ add_custom_command(OUTPUT ${copies} DEPENDS mutate.py ${originals} COMMENT "Copy
 list(FILTER copies EXCLUDE REGEX "/store/(base|text|apply_mark)") # They have no level tests, and some need definitions.
 add_executable(check_forced EXCLUDE_FROM_ALL check_recording.c forced_level.c ../fuzz/temp_dir.c ${copies})
 target_include_directories(check_forced BEFORE PRIVATE ${forced})
-target_compile_options(check_forced PRIVATE -Og -include tests/replay/forced_level.h)
+# The header of Debian 12's xxHash does not compile with -Og unless its inlining is turned off.
+target_compile_options(check_forced PRIVATE -Og -DXXH_NO_INLINE_HINTS -include tests/replay/forced_level.h)
 target_link_libraries(check_forced hf_store_dump hf_store_salvage hf_node_server -Wl,--wrap=op_run)
 set_target_properties(check_forced PROPERTIES EXPORT_COMPILE_COMMANDS OFF) # The copies are not for linters.
 add_dependencies(check_forced recorded_logs)
