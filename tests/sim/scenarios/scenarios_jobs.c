@@ -19,16 +19,18 @@ static bool is_applied_or_deposed(void)
     return !old_leader_leads() || store_applied(nodes[scene.leader].cluster->store) >= scene.index;
 }
 
-/* Commits a command as the leader's own. False: the leader has changed. */
+/* Commits a command as the leader's own. False: the leader has changed, or has not raised the level yet. */
 static bool commit(size_t n, const char *const *words)
 {
     struct buf buf = {0};
+    if (!old_leader_leads() || store_level(nodes[scene.leader].cluster->store) < LEVEL_SERVED)
+        return false;
     batch_begin(&buf, 0, 0, 0);
     words_node = scene.leader;
     words_encode(&buf, n, words);
     batch_set_count(buf.base, 1);
     struct blob *blob = blob_own(buf.base, buf.len);
-    bool is_proposed = old_leader_leads() && replica_propose(replica_at(scene.leader), &blob, 1) == 0;
+    bool is_proposed = replica_propose(replica_at(scene.leader), &blob, 1) == 0;
     blob_unref(blob);
     if (!is_proposed)
         return false;
