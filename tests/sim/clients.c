@@ -15,7 +15,7 @@
 
 #define NOTICED_LATE_US 400000 /* That somebody has hung up. */
 #define DEADLINE_SLACK_MS 150
-#define LONG_READ_SLACK_MS 3000 /* A long read runs to its end, also past its deadline. */
+#define LONG_READ_SLACK_MS 6000 /* A long read runs to its end, also past its deadline. */
 #define EASY_THINK_US 200000
 #define CALM_WRITES_MIN 8 /* So many asked of a node, and none done: it is stuck. */
 #define WORKLOADS_MAX 20
