@@ -1,10 +1,9 @@
 /* level_rise.c - decides when the cluster's feature level rises.
  *
- * No node serves below LEVEL_SERVED, so a cluster with older data rises to that level even if a member stays silent. The
- * rise ends the way back to the older release. If an operator has kept that way open with feature_level_max, the node
- * exits instead. It does so only when it is sure of the cluster's level, because its own state may lag. */
+ * No node serves below LEVEL_SERVED, so a cluster with older data rises to that level even if a member stays silent.
+ * The rise ends the way back to the older release. If an operator has kept that way open with feature_level_max, the
+ * node exits instead. It does so only when it is sure of the cluster's level, because its own state may lag. */
 #include "node/server/cluster/cluster_internal.h"
-#include <inttypes.h>
 #include <stdio.h>
 
 /* A new cluster begins at the first level too, but has no older release to return to. */
@@ -23,15 +22,13 @@ static bool knows_level(const struct cluster *c)
            c->levels.has_old_peer;
 }
 
-static void exit_for_hold(struct cluster *c, uint64_t holder)
+static void exit_for_hold(struct cluster *c, unsigned long long holder)
 {
     char why[400];
     snprintf(why, sizeof why,
-             "feature_level_max on node %" PRIu64
-             " holds the cluster at feature level %u, but this version needs level "
-             "%d. To keep the hold, run the previous version again. To upgrade, remove feature_level_max from node "
-             "%" PRIu64 " and restart it first; no version before 0.%d can then open the data. See "
-             "docs/operating/upgrading.md",
+             "feature_level_max on node %llu holds the cluster at feature level %u, but this version needs level %d. "
+             "To keep the hold, run the previous version again. To upgrade, remove feature_level_max from node %llu "
+             "and restart it first; no version before 0.%d can then open the data. See docs/operating/upgrading.md",
              holder, store_level(c->store), LEVEL_SERVED, holder, LEVEL_SERVED);
     c->owner.die(c->owner.ctx, NODE_EXIT_DATA_DIR, why);
 }
