@@ -103,3 +103,10 @@ bool crashes_on_reply(struct crashes *c, int worker, const struct request *q, co
     c->n_sent -= !had_effect;
     return had_effect && reaches_target(c, worker, q, true, ++c->n_applied);
 }
+
+bool crashes_need_reply(const struct crashes *c, const struct request *q)
+{
+    if (c->lists_points)
+        return q->is_write;
+    return c->target.is_after && c->what[0] == '\0' && is_about(&c->target, q);
+}

@@ -35,3 +35,5 @@ const char *crash_point_format(const struct crash_point *p, char ret[CRASH_POINT
  * With `cancels_on`, they cancel the runs themselves, and return false. */
 bool crashes_on_request(struct crashes *c, int worker, const struct request *q);
 bool crashes_on_reply(struct crashes *c, int worker, const struct request *q, const struct resp_value *reply);
+/* Could the reply to this request add a point, or reach the target? */
+bool crashes_need_reply(const struct crashes *c, const struct request *q);

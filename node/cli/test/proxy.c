@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #define READ_BYTES 65536
-#define SEND_TIMEOUT_MS 30000
+#define NODE_TIMEOUT_MS 30000
 
 /* The node enforces its own limits. */
 static const struct resp_limits limits = {
@@ -103,7 +103,7 @@ static bool forward_requests(struct proxy *p, struct link *l)
             p->has_asked_for_work |= q->is_take || q->may_block || request_is(q, "*subscribe");
             p->wants_crash = crashes_on_request(p->crashes, p->worker, q);
         }
-        if (!p->wants_crash && channel_send(&l->node, l->requests.base, len, channel_now_ms() + SEND_TIMEOUT_MS) != 0)
+        if (!p->wants_crash && channel_send(&l->node, l->requests.base, len, channel_now_ms() + NODE_TIMEOUT_MS) != 0)
             return false;
         consume(&l->requests, len);
     }
@@ -146,6 +146,32 @@ static bool forward_replies(struct proxy *p, struct link *l)
     return true;
 }
 
+/* The test can see a write's effect, and exit, before the write's reply has been read here. Without that reply, the
+ * write would have no crash points. At the end of its input, the node sends the replies that it owes, and drops a
+ * request that is blocked. */
+static void await_last_reply(struct proxy *p, struct link *l)
+{
+    int64_t deadline_ms = channel_now_ms() + NODE_TIMEOUT_MS;
+    struct resp_value *value;
+    shutdown(l->node.fd, SHUT_WR);
+    l->node.takes_any_size = true;
+    while (l->awaits_reply && channel_receive(&l->node, deadline_ms, &value) == 0) {
+        if (!is_message(l, value))
+            on_reply(p, l, value);
+        resp_value_free(value);
+    }
+}
+
+/* Removes the link at `at` from the proxy's list. */
+static void end_link(struct proxy *p, struct link **at)
+{
+    struct link *l = *at;
+    *at = l->next;
+    if (l->awaits_reply && crashes_need_reply(p->crashes, &l->request))
+        await_last_reply(p, l);
+    link_close(l);
+}
+
 /* Returns false when the link has ended. */
 static bool link_run(struct proxy *p, struct link *l)
 {
@@ -168,20 +194,18 @@ void proxy_run(struct proxy *p)
 {
     accept_links(p);
     for (struct link **at = &p->links, *l; !p->wants_crash && (l = *at) != NULL;) {
-        if (link_run(p, l)) {
+        if (link_run(p, l))
             at = &l->next;
-        } else {
-            *at = l->next;
-            link_close(l);
-        }
+        else
+            end_link(p, at);
     }
 }
 
 void proxy_reset(struct proxy *p)
 {
     accept_links(p); /* Otherwise a request of the dead worker could still arrive. */
-    for (struct link *l; (l = p->links) != NULL; link_close(l))
-        p->links = l->next;
+    while (p->links != NULL)
+        end_link(p, &p->links);
     while (p->n_sessions > 0) {
         char command[48];
         snprintf(command, sizeof command, "SESSION CLOSE %" PRId64, p->sessions[--p->n_sessions]);

@@ -24,6 +24,7 @@ struct proxy {
 bool proxy_open(struct proxy *p);
 /* Forwards what has arrived. Once it has set `wants_crash`, it forwards nothing until proxy_reset(). */
 void proxy_run(struct proxy *p);
-/* Call this when the worker is gone. Drops its connections, and closes its sessions. */
+/* Call this when the worker is gone. Drops its connections, and closes its sessions. Like proxy_close(), it first
+ * waits for the outstanding replies that `crashes` needs. */
 void proxy_reset(struct proxy *p);
 void proxy_close(struct proxy *p);

@@ -39,6 +39,7 @@ struct round {
     size_t n_workers; /* Those whose proxy must be closed. */
     int epoll_fd, null_fd;
     int64_t began_ms, skip_ms, stop_ms;
+    bool has_reported_event;
 };
 
 __attribute__((format(printf, 3, 4))) static int say(const struct round *r, int status, const char *format, ...)
@@ -68,19 +69,23 @@ static int start(struct round *r, struct process_tree *process, char *const *arg
     return RUNNING;
 }
 
+static void report_event(struct round *r)
+{
+    if (r->has_reported_event || r->crashes->what[0] == '\0')
+        return;
+    r->has_reported_event = true;
+    say(r, RUNNING, "%s", r->crashes->what);
+}
+
 static int run_worker(struct round *r, struct worker *w)
 {
     const char *command = r->options->workers[w - r->workers];
     if (w->process.keeper == 0 && channel_now_ms() >= w->start_ms)
         return start(r, &w->process, (char *[]){"/bin/sh", "-c", (char *)command, NULL}, &w->proxy.port);
-    bool had_reached_target = r->crashes->what[0] != '\0';
     proxy_run(&w->proxy);
     if (w->proxy.wants_crash) {
         process_tree_kill(&w->process);
-        say(r, RUNNING, "%s", r->crashes->what);
         proxy_reset(&w->proxy);
-    } else if (!had_reached_target && r->crashes->what[0] != '\0') {
-        say(r, RUNNING, "%s", r->crashes->what);
     } else if (w->process.keeper != 0 && !process_tree_is_running(&w->process)) {
         if (w->process.status != 0)
             return say(r, CTL_NO, "worker %d exited with status %d: %s", w->proxy.worker, w->process.status, command);
@@ -88,6 +93,7 @@ static int run_worker(struct round *r, struct worker *w)
         w->proxy.has_asked_for_work = true;
         w->start_ms = channel_now_ms() + RESTART_PAUSE_MS;
     }
+    report_event(r);
     return RUNNING;
 }
 
@@ -186,6 +192,7 @@ static int run(struct round *r)
         process_tree_kill(&r->workers[i].process);
         proxy_close(&r->workers[i].proxy);
     }
+    report_event(r);
     free(r->workers);
     resp_value_free(r->commands);
     close(r->null_fd);
