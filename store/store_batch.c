@@ -46,8 +46,10 @@ enum batch_state {
 static const bool transitions[BATCH_STATES][BATCH_STATES] = {
     [BATCH_BETWEEN] = {[BATCH_DECODED] = true, [BATCH_COMPLETE] = true, [BATCH_FAILED] = true},
     [BATCH_DECODED] = {[BATCH_PREPARED] = true, [BATCH_CUT_BEFORE] = true, [BATCH_FAILED] = true},
-    [BATCH_PREPARED] =
-        {[BATCH_BETWEEN] = true, [BATCH_CUT_AFTER] = true, [BATCH_REJECTED] = true, [BATCH_FAILED] = true},
+    [BATCH_PREPARED] = {[BATCH_BETWEEN] = true,
+                        [BATCH_CUT_AFTER] = true,
+                        [BATCH_REJECTED] = true,
+                        [BATCH_FAILED] = true},
 };
 
 /* A batch that is being run. */

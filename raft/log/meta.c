@@ -113,7 +113,7 @@ static const uint8_t *newer_slot(const uint8_t slots[2][META_SLOT_BYTES])
 
 int meta_decode(struct meta *m, const void *slots, char error[256])
 {
-    const uint8_t *slot = newer_slot((const uint8_t(*)[META_SLOT_BYTES])slots);
+    const uint8_t *slot = newer_slot((const uint8_t (*)[META_SLOT_BYTES])slots);
     if (slot == NULL) {
         snprintf(error, 256,
                  "both copies in the file " META_NAME " are corrupt: the term and vote of this node are lost");

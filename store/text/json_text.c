@@ -204,8 +204,8 @@ bool json_text_is_item(struct bytes text)
 /* For a control character, a quotation mark or a backslash. Returns the length. */
 static size_t escape(uint8_t byte, uint8_t *out)
 {
-    static const uint8_t letters[] = {
-        ['\b'] = 'b', ['\f'] = 'f', ['\n'] = 'n', ['\r'] = 'r', ['\t'] = 't', ['"'] = '"', ['\\'] = '\\'};
+    static const uint8_t letters[] = {['\b'] = 'b', ['\f'] = 'f', ['\n'] = 'n', ['\r'] = 'r',
+                                      ['\t'] = 't', ['"'] = '"',  ['\\'] = '\\'};
     out[0] = '\\';
     out[1] = letters[byte];
     if (out[1] != 0)

@@ -44,10 +44,10 @@ static struct fakedisk *copy; /* Of the disk of copy_of, made in its process wit
 static int copy_of;
 static uint64_t copy_start, copy_starts; /* copy_starts: since then, so that others know the copy for older. */
 
-static const char *const kinds[] = {
-    [REQUEST_ADD] = "add",           [REQUEST_PROMOTE] = "promote", [REQUEST_DEMOTE] = "demote",
-    [REQUEST_REMOVE] = "remove",     [REQUEST_REPLACE] = "replace", [REQUEST_ADDRESS] = "move",
-    [REQUEST_TRANSFER] = "transfer", [REQUEST_JOIN] = "join"};
+static const char *const kinds[] = {[REQUEST_ADD] = "add",           [REQUEST_PROMOTE] = "promote",
+                                    [REQUEST_DEMOTE] = "demote",     [REQUEST_REMOVE] = "remove",
+                                    [REQUEST_REPLACE] = "replace",   [REQUEST_ADDRESS] = "move",
+                                    [REQUEST_TRANSFER] = "transfer", [REQUEST_JOIN] = "join"};
 
 /* ---- Asking ---- */
 

@@ -253,7 +253,7 @@ static void scenario_install(void)
 #define SWEEP(scenario, kind, step, n_sampled)                                                                         \
     TEST(scenario##_##kind)                                                                                            \
     {                                                                                                                  \
-        sweep(FAILING_##kind, THINNED *(step), n_sampled, scenario_##scenario);                                        \
+        sweep(FAILING_##kind, THINNED * (step), n_sampled, scenario_##scenario);                                       \
     }
 SWEEP(life, MEMORY, 83, 8)
 SWEEP(life, FILES, 1, 6)

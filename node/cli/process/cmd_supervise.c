@@ -25,9 +25,9 @@
 
 static const char *const file_names[] = {"deadline", "deadline.new", "stop",   "input", "environment",
                                          "output",   "failure",      "result", "pid"};
-static const char *const cause_names[] = {
-    [STOP_NONE] = "none",       [STOP_EXPIRING] = "expiring", [STOP_TIMEOUT] = "timeout",
-    [STOP_REVOKED] = "revoked", [STOP_SIGNAL] = "signal",     [STOP_ABANDONED] = "abandoned"};
+static const char *const cause_names[] = {[STOP_NONE] = "none",       [STOP_EXPIRING] = "expiring",
+                                          [STOP_TIMEOUT] = "timeout", [STOP_REVOKED] = "revoked",
+                                          [STOP_SIGNAL] = "signal",   [STOP_ABANDONED] = "abandoned"};
 
 struct supervision {
     struct host host;

@@ -3,10 +3,10 @@
 
 const char *phase_name(enum phase phase)
 {
-    static const char *const names[PHASES_N] = {
-        [PHASE_QUEUE] = "queue", [PHASE_LEADER] = "leader", [PHASE_FORWARD] = "forward",
-        [PHASE_SYNC] = "sync",   [PHASE_APPLY] = "apply",   [PHASE_REPLICATION] = "replication",
-        [PHASE_ROUND] = "round", [PHASE_READ] = "read"};
+    static const char *const names[PHASES_N] = {[PHASE_QUEUE] = "queue",     [PHASE_LEADER] = "leader",
+                                                [PHASE_FORWARD] = "forward", [PHASE_SYNC] = "sync",
+                                                [PHASE_APPLY] = "apply",     [PHASE_REPLICATION] = "replication",
+                                                [PHASE_ROUND] = "round",     [PHASE_READ] = "read"};
     return names[phase];
 }
 

@@ -9,8 +9,10 @@
 static const bool transitions[REQUEST_STATES][REQUEST_STATES] = {
     [REQUEST_NEW] = {[REQUEST_QUEUED] = true, [REQUEST_DONE] = true},
     [REQUEST_QUEUED] = {[REQUEST_SENT] = true, [REQUEST_DONE] = true},
-    [REQUEST_SENT] =
-        {[REQUEST_DONE] = true, [REQUEST_QUEUED] = true, [REQUEST_LONG_READ] = true, [REQUEST_BLOCKED] = true},
+    [REQUEST_SENT] = {[REQUEST_DONE] = true,
+                      [REQUEST_QUEUED] = true,
+                      [REQUEST_LONG_READ] = true,
+                      [REQUEST_BLOCKED] = true},
     [REQUEST_LONG_READ] = {[REQUEST_DONE] = true, [REQUEST_QUEUED] = true, [REQUEST_BLOCKED] = true},
     [REQUEST_BLOCKED] = {[REQUEST_DONE] = true, [REQUEST_QUEUED] = true},
 };

@@ -204,8 +204,8 @@ static json_t *workflows_json(const struct panel *p)
 
 static json_t *schedule_json(const struct panel *p, const struct census_entry *e, const struct schedule_view *s)
 {
-    static const char *const obstacles[] = {
-        [OBSTACLE_QUEUE_FULL] = "the queue is full", [OBSTACLE_TOO_MANY_QUEUES] = "there are too many queues"};
+    static const char *const obstacles[] = {[OBSTACLE_QUEUE_FULL] = "the queue is full",
+                                            [OBSTACLE_TOO_MANY_QUEUES] = "there are too many queues"};
     json_t *schedule = entry_json(p, e);
     json_object_update_new(schedule,
                            json_pack("{so so so sb ss? so so}", "cron", name_json(p, job_view_name_bytes(&s->cron)),

@@ -62,10 +62,10 @@ static const struct given {
 
 static void show(const struct resp_value *v, struct buf *out)
 {
-    static const char signs[] = {
-        [RESP_NIL] = '_',      [RESP_SIMPLE] = '+', [RESP_ERROR] = '-', [RESP_BULK] = '$',   [RESP_BIGNUM] = '(',
-        [RESP_VERBATIM] = '=', [RESP_INT] = ':',    [RESP_BOOL] = '#',  [RESP_DOUBLE] = ',', [RESP_ARRAY] = '*',
-        [RESP_MAP] = '%',      [RESP_SET] = '~',    [RESP_PUSH] = '>'};
+    static const char signs[] = {[RESP_NIL] = '_',    [RESP_SIMPLE] = '+',   [RESP_ERROR] = '-', [RESP_BULK] = '$',
+                                 [RESP_BIGNUM] = '(', [RESP_VERBATIM] = '=', [RESP_INT] = ':',   [RESP_BOOL] = '#',
+                                 [RESP_DOUBLE] = ',', [RESP_ARRAY] = '*',    [RESP_MAP] = '%',   [RESP_SET] = '~',
+                                 [RESP_PUSH] = '>'};
     char sign = signs[v->type], number[64];
     buf_append(out, &sign, 1);
     if (strchr("+-$(=", sign) != NULL) {

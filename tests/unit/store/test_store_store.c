@@ -440,7 +440,7 @@ TEST(polling_makes_everything_durable)
 static void delete_all(struct fixture *f, int n)
 {
     struct bytes *keys = calloc((size_t)n, sizeof *keys);
-    char(*names)[16] = calloc((size_t)n, sizeof *names);
+    char (*names)[16] = calloc((size_t)n, sizeof *names);
     for (int i = 0; i < n; i++) {
         snprintf(names[i], sizeof names[i], "%d", i);
         keys[i] = text(names[i]);
