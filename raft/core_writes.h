@@ -3,7 +3,6 @@
  * another version is allowed. tests/lint/raft_writes.sh rejects such writes in other files. Loop thread only. */
 #pragma once
 #include <raft.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Remove the default tracer, which formats a string for every message.

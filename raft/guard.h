@@ -3,7 +3,6 @@
  * event that comes from outside. Pure functions over the core's public struct. */
 #pragma once
 #include <raft.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -12,7 +12,7 @@
 #define HEAP_RESERVE_BYTES (256u << 10) /* Many times what one event takes; its pages cost nothing until then. */
 #define HEAP_ALIGN 16
 
-static _Alignas(HEAP_ALIGN) uint8_t reserve[HEAP_RESERVE_BYTES];
+static alignas(HEAP_ALIGN) uint8_t reserve[HEAP_RESERVE_BYTES];
 static size_t reserve_used, reserve_blocks;
 static bool was_short;
 

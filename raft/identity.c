@@ -30,7 +30,7 @@ bool replica_whose(struct io *io, struct replica_whose *ret)
 
 bool replica_whose_from(const void *bytes, struct replica_whose *ret, char error[256])
 {
-    _Static_assert(REPLICA_META_BYTES == 2 * META_SLOT_BYTES, "the file has two slots");
+    static_assert(REPLICA_META_BYTES == 2 * META_SLOT_BYTES, "the file has two slots");
     struct meta meta;
     if (meta_decode(&meta, bytes, error) != 0)
         return false;

@@ -17,7 +17,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-_Static_assert(CORE_SERVERS_MAX > REPLICA_MEMBERS_MAX, "core_voter_begin() has no room for a list and us");
+static_assert(CORE_SERVERS_MAX > REPLICA_MEMBERS_MAX, "core_voter_begin() has no room for a list and us");
 
 void replica_say(struct replica *r, int level, const char *format, ...)
 {

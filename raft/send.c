@@ -23,7 +23,7 @@
 #define SEND_FRAME_BYTES (1u << 20)  /* A larger message is split, so that no frame blocks a link for long. */
 #define SEND_BACKLOG_MAX (32u << 20) /* More does not wait for one peer: its link would be cut for that. */
 #define SEND_BACKLOG_FREE (4u << 20) /* Behind that little the largest entry has room. */
-_Static_assert(SEND_BACKLOG_FREE + LOG_ENTRY_BYTES_MAX < FRAME_BYTES_MAX, "a link queues FRAME_BYTES_MAX");
+static_assert(SEND_BACKLOG_FREE + LOG_ENTRY_BYTES_MAX < FRAME_BYTES_MAX, "a link queues FRAME_BYTES_MAX");
 
 #define SEND_WINDOW_BYTES (16u << 20) /* Sent to one follower and not yet acknowledged. */
 #define SEND_TWICE_BYTES (8u << 10)   /* So little is simply sent again; */

@@ -38,7 +38,7 @@ void apply_mark_command(struct apply_mark *m, uint32_t position, uint64_t origin
     if (m == NULL)
         return;
     struct bytes user = origin != 0 ? bytes_of_text(USER_DEFAULT) : bytes_of_text("");
-    _Static_assert(sizeof m->user >= AUTHOR_TEXT_BYTES_MAX, "the longest name fits");
+    static_assert(sizeof m->user >= AUTHOR_TEXT_BYTES_MAX, "the longest name fits");
     if (c->stamp.len > USER_STAMP_HEAD)
         user = user_stamp_name(c->stamp);
     bool is_frame = op_is(c->op, TRAIT_FRAME) && c->n_args > 0;

@@ -3,7 +3,7 @@
 #include "store/coordination/session.h"
 #include "store/store_internal.h"
 
-_Static_assert(SESSION_NAME_BYTES_MAX <= STORE_SESSION_NAME_MAX, "each name fits");
+static_assert(SESSION_NAME_BYTES_MAX <= STORE_SESSION_NAME_MAX, "each name fits");
 
 struct step {
     struct store_locks_walk *walk;

@@ -15,7 +15,7 @@ struct blocked_call {
     bool is_interrupted;
 };
 
-static _Thread_local struct blocked_call *current;
+static thread_local struct blocked_call *current;
 
 /* True if the call must end. A child that the handler has forked must leave the connection to its parent. */
 static bool run_handlers(struct blocked_call *call)

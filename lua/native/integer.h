@@ -4,7 +4,6 @@
  * Lua 5.3 and 5.4 never see a big integer. Each function needs three free stack slots. */
 #pragma once
 #include "lua/native/compat.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 #define INTEGER_INVALID_BIG "the field 'text' of a big integer must be a decimal integer of 64 bits"

@@ -4,7 +4,6 @@
  * interpreters raises an error, and the blocked function must then return. */
 #pragma once
 #include "lua/native/compat.h"
-#include <stdbool.h>
 
 /* A signal can arrive just before a blocking system call, so check at least this often. */
 #define INTERRUPT_CHECK_MS 250

@@ -1,6 +1,5 @@
 /* number.h - numbers as text, and back. A NUL must follow every text that is read. */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

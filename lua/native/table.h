@@ -3,7 +3,6 @@
  * raises in here; nothing on the C heap is lost by it. */
 #pragma once
 #include "lua/native/compat.h"
-#include <stdbool.h>
 #include <stddef.h>
 
 #define TABLE_DEPTH_MAX 128         /* Tables inside tables that can be stored. */

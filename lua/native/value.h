@@ -3,7 +3,6 @@
  * Only a failing allocation of Lua itself raises in here; nothing on the C heap is lost by it. */
 #pragma once
 #include "lua/native/compat.h"
-#include <stdbool.h>
 #include <stddef.h>
 
 /* Once per Lua state, before the others. */

@@ -11,7 +11,7 @@
 bool address_parse(const char *text, size_t len, struct address *ret)
 {
     struct host_port a;
-    _Static_assert(sizeof a.host <= sizeof ret->host, "every host must fit");
+    static_assert(sizeof a.host <= sizeof ret->host, "every host must fit");
     if (!host_port_parse(bytes_at(text, len), &a) || strlen(a.port) >= sizeof ret->port)
         return false;
     ret->first_endpoint = 0;

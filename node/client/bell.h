@@ -2,7 +2,6 @@
  * The descriptor is readable from a ring until the next bell_take(). Any thread may ring; the other functions are for one
  * thread at a time. A forked child gets a new descriptor, and so does a program that has closed the old one. */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -3,8 +3,6 @@
 
 #include "node/resp/value.h"
 
-#include <stdbool.h>
-
 enum cause {
     CAUSE_OTHER,           /* No failure, or one that no caller needs to distinguish. */
     CAUSE_UNRESOLVED,      /* The node's host name does not resolve. */

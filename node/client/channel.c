@@ -110,8 +110,8 @@ static int fail_without_socket(struct channel *ch)
     return channel_fail(ch, CHANNEL_ECLOSED, CAUSE_CLOSED, "the program has closed the connection's file descriptor");
 }
 
-static _Thread_local bool (*signal_ends)(void);
-static _Thread_local int wake_fd = -1; /* poll() ignores -1. */
+static thread_local bool (*signal_ends)(void);
+static thread_local int wake_fd = -1; /* poll() ignores -1. */
 
 void channel_on_signal(bool (*ends)(void))
 {

@@ -37,7 +37,7 @@ struct worker {
     struct pipeline_entry entries[PIPELINE_JOBS_MAX];
 };
 
-static _Thread_local struct worker *self;
+static thread_local struct worker *self;
 
 /* ---- Tasks ---- */
 

@@ -6,7 +6,6 @@
  * at the first handshake. The identity is pinned only after a request, because a stray node of a twin cluster also
  * completes a handshake. */
 #pragma once
-#include <stdbool.h>
 
 #define CLUSTER_TEXT_MAX 56
 

@@ -3,7 +3,6 @@
  * descriptor. A daemon closes all descriptors, and then opens its own files under the same numbers. The client therefore
  * knows each of its sockets by its inode, and checks that before it reads, writes or closes. */
 #pragma once
-#include <stdbool.h>
 #include <sys/types.h>
 
 /* Returns fd, or a duplicate above 2 after closing fd. Returns -1 with errno if fd is -1 or cannot be duplicated. */

@@ -1,6 +1,5 @@
 /* fields.h - INFO's text: lines of key:value. */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -33,7 +33,7 @@ struct heartbeat {
     bool is_resting;
 };
 
-static _Thread_local struct heartbeat *self;
+static thread_local struct heartbeat *self;
 
 /* The channel calls this function whenever it waits. It also replaces a descriptor that the program has closed. */
 static bool should_end(void)

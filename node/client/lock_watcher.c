@@ -36,7 +36,7 @@ struct lock_watcher {
     bool awaits_grace_reply;
 };
 
-static _Thread_local struct lock_watcher *self;
+static thread_local struct lock_watcher *self;
 
 /* ---- The watches ---- */
 

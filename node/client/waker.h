@@ -1,7 +1,6 @@
 /* waker.h - a descriptor that one thread makes readable to wake another. It is a socket rather than an eventfd, so that
  * the client can recognize it after the program has closed descriptors (descriptor.h). The caller provides the lock. */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

@@ -1,6 +1,5 @@
 /* digits.h - decimal numbers as the wire spells them. Private to node/resp/. */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

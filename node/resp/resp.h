@@ -2,7 +2,6 @@
  * Source: the Redis serialization protocol specification; limits from COMMANDS' table of limits. */
 #pragma once
 #include "store/base/buf.h"
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -1,6 +1,5 @@
 /* value.h - replies as a client reads them: an incremental parser that yields whole values. */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -269,7 +269,7 @@ static const struct config_setting settings[] = {
      "WATCH, WAITFOR and HISTORY do not depend on this setting."},
 };
 #define SETTINGS_N (sizeof settings / sizeof *settings)
-_Static_assert(SETTINGS_N <= CONFIG_SETTINGS_MAX, "raise CONFIG_SETTINGS_MAX");
+static_assert(SETTINGS_N <= CONFIG_SETTINGS_MAX, "raise CONFIG_SETTINGS_MAX");
 
 int config_fail(char error[CONFIG_ERROR_MAX], const char *format, ...)
 {

@@ -2,7 +2,6 @@
  * Precedence: --flag, then HOLDFAST_NAME, then the file (--config), then the default. Unknown, repeated or bad settings
  * stop the start with where they stand (file:line, flag or variable) and the reason. */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -1,6 +1,5 @@
 /* env_file.h - a file of environment variables, such as holdfast.env, in the syntax of systemd's EnvironmentFile. */
 #pragma once
-#include <stdbool.h>
 
 #define ENV_FILE_BYTES_MAX 65536
 #define ENV_FILE_VARIABLES_MAX 256

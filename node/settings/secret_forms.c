@@ -8,7 +8,7 @@ bool secret_form(struct bytes secret, size_t i, struct buf *ret)
 {
     static const char *const ends[] = {"", "\n", "\r\n", "\r"};
     enum { N_ENDS = sizeof ends / sizeof *ends };
-    _Static_assert(SECRET_FORMS == 1 + 2 * N_ENDS, "each end has two forms");
+    static_assert(SECRET_FORMS == 1 + 2 * N_ENDS, "each end has two forms");
     if (i == 0)
         return buf_append(ret, secret.base, secret.len);
     if (secret.len == 0 || secret.len > TYPED_BYTES_MAX)

@@ -2,7 +2,6 @@
  * read the one by the other: what does not fit would be refused by all who read it. */
 #pragma once
 #include "node/resp/resp.h"
-#include <stdbool.h>
 
 #define VALUE_TEXT_JSON_MAX ((size_t)1 << 20) /* Longer JSON is not looked at: that would hold up everybody else. */
 

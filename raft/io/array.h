@@ -1,6 +1,5 @@
 /* array.h - arrays that grow. This is the counterpart of vec_reserve() in store/base, which raft/ does not use. */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 
 /* array_reserve(&list, &cap, n) makes space for n items in total, and may move the list. If memory runs out, it returns

@@ -1,6 +1,5 @@
 /* directory.h - creates directories durably. */
 #pragma once
-#include <stdbool.h>
 
 /* Fsyncs the parent of a new directory, or a power failure could take the directory away with everything in it.
  * Returns false and sets errno if the disk fails. A parent that cannot be read or fsynced is not a failure. */

@@ -1,11 +1,11 @@
 /* io.c - see io.h */
 #include "raft/io/io.h"
 
-_Thread_local int io_sync_bans;
+thread_local int io_sync_bans;
 
 char *io_error(void)
 {
-    static _Thread_local char message[IO_ERROR_MAX];
+    static thread_local char message[IO_ERROR_MAX];
     return message;
 }
 

@@ -3,7 +3,6 @@
  * serves one replica. Calls are made on the loop thread, except where a comment names the worker. */
 #pragma once
 #include "raft/io/blob.h"
-#include <stdbool.h>
 #include <sys/uio.h>
 
 struct io;
@@ -96,7 +95,7 @@ struct io {
 char *io_error(void);
 
 /* As disk_sync_bans in store/base/disk.h, which raft/ may not use. */
-extern _Thread_local int io_sync_bans;
+extern thread_local int io_sync_bans;
 
 /* Reads the first `cap` bytes of a file, or all of a shorter one. Returns the count, or a negative error code. */
 long io_read_file(struct io *io, const char *name, void *ret, size_t cap);

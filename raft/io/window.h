@@ -3,7 +3,6 @@
  * Deadlines count time, and everything that is sent later waits behind these bytes. The window therefore follows the
  * measured rate of the path. The fastest reply so far stands for the distance, which is not time in a queue. */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #define WINDOW_QUEUE_US 200000

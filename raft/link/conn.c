@@ -237,7 +237,7 @@ static void kind_unknown(struct link_conn *c, uint8_t kind)
               (unsigned long long)c->id);
 }
 
-_Static_assert(FRAME_BYTES_MAX == 72u << 20, "inbox_trouble() names the limit");
+static_assert(FRAME_BYTES_MAX == 72u << 20, "inbox_trouble() names the limit");
 
 static const char *inbox_trouble(int rc)
 {

@@ -7,7 +7,6 @@
  * versions talk to each other while a cluster is upgraded. */
 #pragma once
 #include <raft.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -180,7 +180,7 @@ static void report_other_cluster(const struct link_conn *c, const struct frame_g
         o->on_other_cluster(o->ctx, g);
 }
 
-_Static_assert(LINKS_PEERS_MAX == 64, "hello_received() names the limit");
+static_assert(LINKS_PEERS_MAX == 64, "hello_received() names the limit");
 
 /* The first bytes of an accepted connection. */
 static void hello_received(struct link_conn *c, const struct frame_greeting *g)

@@ -3,7 +3,6 @@
  * lookup. If that lookup is slow or fails, the caller gets the last good addresses, unless the name was deleted. */
 #pragma once
 #include <netinet/in.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #define RESOLVER_ENDPOINTS_MAX 32 /* Further addresses of a name are ignored. */

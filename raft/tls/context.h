@@ -2,7 +2,6 @@
  * It never changes: who wants other files opens another. Streams may outlive theirs. One thread at a time,
  * but each stream of a TLS_CLIENT may be used and closed on a thread of its own. */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -10,8 +10,8 @@
 #define SPARE_BYTES_MIN (1u << 20)
 #define SPARE_BYTES_MAX (4u << 20)
 
-static _Thread_local bool keeps_spare;
-static _Thread_local struct buf spare;
+static thread_local bool keeps_spare;
+static thread_local struct buf spare;
 
 size_t vec_capacity_for(size_t cap, size_t n, size_t item_bytes)
 {

@@ -1,6 +1,5 @@
 /* bytes.h - bytes that somebody else owns: an argument of a request, a key, a value. Not terminated. */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>

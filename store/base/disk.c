@@ -14,7 +14,7 @@
 
 static void (*failure_handler)(void *ctx, const char *why);
 static void *failure_ctx;
-_Thread_local int disk_sync_bans;
+thread_local int disk_sync_bans;
 
 void disk_on_failure(void (*handler)(void *ctx, const char *why), void *ctx)
 {

@@ -8,7 +8,6 @@
  * caller waits for free space. `name` identifies the file in the message. */
 #pragma once
 #include <errno.h>
-#include <stdbool.h>
 #include <sys/types.h>
 
 /* Sets the handler of this process. Call it before any thread starts. The handler runs on the thread that failed. */
@@ -26,7 +25,7 @@ void disk_close(int fd);
 
 /* A serving event loop must not wait for an fsync. The daemon sets 1 while its loop serves, and every fsync asserts
  * that the count is not positive. A rare exception subtracts 1 for its duration, and gives its reason. */
-extern _Thread_local int disk_sync_bans;
+extern thread_local int disk_sync_bans;
 
 bool disk_sync(int fd, const char *name);      /* fsync */
 bool disk_sync_data(int fd, const char *name); /* fdatasync */

@@ -4,7 +4,6 @@
  * recovered from it, directly or not. Handshakes, INFO and backups carry the cluster ID at every feature level, so the
  * order needs no other state. docs/internals/peer-protocol.md has the layout. */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #define GENERATION_ID_BYTES 16

@@ -2,7 +2,6 @@
  * many things as chains; a link knows its hash, so that this needs to know nothing else of them. Loop thread. */
 #pragma once
 #include "store/base/bytes.h"
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -1,6 +1,5 @@
 /* share.h - the one rule by which the users of a cluster share a limit. Replicated commands depend on its results. */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 /* May a user who holds `held` of a limit take more, while `used` of `max` is in use?

@@ -2,7 +2,6 @@
  *
  * The clock is first read after some work has been done, so short work costs no system call and is never stopped. */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #define SLICE_STEPS_A_CHECK 20000 /* A step takes a few nanoseconds. */

@@ -2,7 +2,6 @@
  * those are for the main thread. */
 #pragma once
 #include <pthread.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 struct thread {

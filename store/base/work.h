@@ -5,7 +5,6 @@
  * them, are therefore replicated behavior: a change needs a new feature level. Never charge for something that depends
  * on the cache or on this node's listeners. */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

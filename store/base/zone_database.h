@@ -1,6 +1,5 @@
 /* zone_database.h - where this host has its time zone files. Any thread, but never the state machine. */
 #pragma once
-#include <stdbool.h>
 
 #define ZONE_NAME_BYTES_MAX 64
 

@@ -5,7 +5,6 @@
 #include "store/base/little.h"
 #include "store/codec/batch_time.h"
 #include <assert.h>
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>

@@ -4,7 +4,6 @@
  * (https://redis.io/docs/latest/develop/use/keyspace-notifications/). */
 #pragma once
 #include "store/codec/command.h"
-#include <stdbool.h>
 
 enum feed_kind {
     FEED_CHANGE, /* key: what happened to it (event). */

@@ -19,7 +19,6 @@
  *
  * Lengths and numbers are little-endian. One command gives exactly one value (which may nest). */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -1,7 +1,6 @@
 /* op_row.h - the description of one op: its function, its arguments and its traits. */
 #pragma once
 #include "store/codec/command.h"
-#include <stdbool.h>
 
 struct op_context;
 

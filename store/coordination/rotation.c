@@ -164,7 +164,7 @@ static bool save(struct op_context *cx, struct bytes name, struct rotation *r)
         encode(r, false, &words);
     work_add(&cx->work, words.len);
     cx->out->failed = cx->out->failed || words.failed;
-    _Static_assert(USER_ROTATION_BYTES_MAX == 128 << 10, "as the refusal says");
+    static_assert(USER_ROTATION_BYTES_MAX == 128 << 10, "as the refusal says");
     bool fits = words.len <= USER_ROTATION_BYTES_MAX || words.len <= r->user.rotation.len;
     if (!fits) {
         op_refuse(cx, REFUSAL_TOO_MANY_HOSTS);

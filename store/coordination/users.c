@@ -202,7 +202,7 @@ static void users_set(struct op_context *cx, const struct command *c)
     bool is_new = !users_find(cx->rows, c->args[0], &u);
     const char *why = user_change_metered(is_new ? bytes_of_text(USER_TEXT_NEW) : u.text, c->args[1],
                                           &(struct glob_meter){charge_rules, cx}, &draft);
-    _Static_assert(USERS_MAX == 10000, "as is said here");
+    static_assert(USERS_MAX == 10000, "as is said here");
     if (is_new && rows_total(cx->rows, SPACE_USERS).count >= USERS_MAX)
         why = "too many users (limit: 10000)";
     if (why != NULL) {

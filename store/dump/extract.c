@@ -54,7 +54,7 @@ static const struct argument {
                  TEXT(version.event), UP_TO(version.type, VALUE_STREAM), TEXT(version.value), NUMBER(version.ttl_ms),
                  NUMBER(version.flags)}};
 // clang-format on
-_Static_assert(BYTE_ORDER == LITTLE_ENDIAN, "a number of any size is copied to and from the start of a uint64_t");
+static_assert(BYTE_ORDER == LITTLE_ENDIAN, "a number of any size is copied to and from the start of a uint64_t");
 
 /* ---- Writing ---- */
 

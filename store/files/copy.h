@@ -2,7 +2,6 @@
  * and a sentence. */
 #pragma once
 #include "store/files/snapshot.h"
-#include <stdbool.h>
 
 struct copy_jobs {
     int64_t queues, workflows, schedules;

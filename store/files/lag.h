@@ -1,6 +1,5 @@
 /* lag.h - how far the state file lags behind the log, in what a start takes to catch up: it replays what came since. */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -5,7 +5,6 @@
  * behind its schedule, until the job no longer rests at all. */
 #pragma once
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #define PACER_WHOLE 1000              /* Parts of a job and shares of time are in thousandths. */

@@ -3,7 +3,6 @@
  * add up to the state hash of that view. */
 #pragma once
 #include "store/rows/state_file.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 struct scrub;

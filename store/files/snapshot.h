@@ -2,7 +2,6 @@
 #pragma once
 #include "store/rows/state_file.h"
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -4,7 +4,6 @@
  * This makes nothing durable: SQLite still does its own syncs. A piece that fails counts as a failed sync (disk.h). */
 #pragma once
 #include <sqlite3.h>
-#include <stdbool.h>
 
 #define TRICKLE_BYTES (512 << 10)
 

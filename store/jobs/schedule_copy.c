@@ -7,7 +7,7 @@
 
 #define RANGE_BYTES_MAX 32
 
-_Static_assert(ITEM_RANGES_MAX == SCHEDULE_RANGES_MAX, "an item holds the ranges of a schedule");
+static_assert(ITEM_RANGES_MAX == SCHEDULE_RANGES_MAX, "an item holds the ranges of a schedule");
 
 /* A field that is 0 is left out of the item. Items have Unix times in ms. */
 static const struct {

@@ -2,7 +2,6 @@
  * clock. A limit is a key of a kind of its own, which ends by itself when nothing of it is used any more; DEL makes it
  * new. The call of its opcode is in ops.h. */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 enum limit_algo { LIMIT_GCRA = 0, LIMIT_WINDOW = 1 }; /* In the log: append only. */

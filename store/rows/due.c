@@ -4,7 +4,6 @@
 #include "store/rows/due.h"
 #include "store/rows/state_file.h"
 #include <assert.h>
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 #include <xxhash.h>

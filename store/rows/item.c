@@ -9,7 +9,7 @@
 #include <xxhash.h>
 
 #define ROWS_INLINE_MAX 512 /* Longer values are blobs. */
-_Static_assert(ROW_PATCHABLE_BYTES_MIN > ROWS_INLINE_MAX, "a patchable value is a blob");
+static_assert(ROW_PATCHABLE_BYTES_MIN > ROWS_INLINE_MAX, "a patchable value is a blob");
 
 uint64_t rows_hash_in(enum space space, const void *key, size_t len)
 {

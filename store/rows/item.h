@@ -26,7 +26,7 @@ struct item {
     uint8_t bytes[];
 };
 
-_Static_assert(sizeof(struct item) <= 96, "every key in memory has an item");
+static_assert(sizeof(struct item) <= 96, "every key in memory has an item");
 
 /* NULL: the value is in the item. */
 static inline struct blob *item_blob(const struct item *it)

@@ -8,7 +8,6 @@
  * Everything replicated is a row; what kind of thing it is, its space tells. */
 #pragma once
 #include "store/codec/command.h"
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

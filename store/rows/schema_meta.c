@@ -244,8 +244,8 @@ static int save_databases(sqlite3_stmt *stmt, const struct meta *m)
 /* An older program is to refuse the file from then on. */
 static int save_level(struct schema_saver *s, const struct meta *m)
 {
-    _Static_assert(SCHEMA_VERSION_NEWEST - SCHEMA_VERSION_LEVEL == LEVEL_NEWEST - LEVEL_DATABASES,
-                   "each level gets a format version of its own");
+    static_assert(SCHEMA_VERSION_NEWEST - SCHEMA_VERSION_LEVEL == LEVEL_NEWEST - LEVEL_DATABASES,
+                  "each level gets a format version of its own");
     if (m->level == 0 || (s->known && s->saved.level == m->level))
         return 0;
     char set_version[48];

@@ -13,7 +13,7 @@ struct note {
     bool is_patch;         /* Only a piece of the value stands behind: */
     uint32_t piece_offset; /* the bytes from here to the end of the note. */
 };
-_Static_assert(sizeof(struct note) == 72, "the length of an undo log is replicated behavior");
+static_assert(sizeof(struct note) == 72, "the length of an undo log is replicated behavior");
 
 void undo_begin(struct undo *u, uint64_t revision)
 {

@@ -5,7 +5,6 @@
  * look at the bytes that SQLite reads and writes. It keeps the WAL index in private memory (wal_index.h). */
 #pragma once
 #include <sqlite3.h>
-#include <stdbool.h>
 
 /* The name to pass to sqlite3_open_v2(). The first call registers the VFS. */
 const char *vfs_name(void);

@@ -6,7 +6,6 @@
  *
  * The functions return SQLite's result codes. Any thread; a user belongs to one connection. */
 #pragma once
-#include <stdbool.h>
 
 struct wal_index_user {
     struct wal_index *index;    /* NULL: it has not joined. */

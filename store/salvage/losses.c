@@ -163,7 +163,7 @@ static int add_empty_session(sqlite3 *db, struct bytes id, const struct meta *m)
 
 static int discard_locks_and_waiters(const struct losses *l, sqlite3 *db, const struct meta *m)
 {
-    _Static_assert(ROW_EPHEMERAL == 128, "as in the condition below");
+    static_assert(ROW_EPHEMERAL == 128, "as in the condition below");
     int rc = 0;
     for (enum space space = 0; rc == 0 && space < SPACE_N; space++)
         if (space == SPACE_LOCKS || space == SPACE_WAITS || space_has_keys(space))

@@ -57,7 +57,7 @@ static void answer_error(lua_State *L, struct outcome_buf *out)
 static void answer_double(lua_State *L, struct outcome_buf *out)
 {
     char text[NUMBER_DOUBLE_BYTES_MAX];
-    _Static_assert(sizeof text >= SCORE_TEXT_BYTES_MAX, "either function may write it");
+    static_assert(sizeof text >= SCORE_TEXT_BYTES_MAX, "either function may write it");
     double d = lua_tonumber(L, -1);
     rates_charge_float(L, d, sizeof text);
     bool is_old_form = isfinite(d) && script_of(L)->level < LEVEL_THIRD;

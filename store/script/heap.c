@@ -1,6 +1,4 @@
 #include "store/script/heap.h"
-#include <stdalign.h>
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 

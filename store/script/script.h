@@ -3,7 +3,6 @@
 #pragma once
 #include "store/codec/command.h"
 #include "store/codec/outcome.h"
-#include <stdbool.h>
 
 #define SCRIPT_MEMORY_BYTES_MAX (64u << 20) /* Of the script, its garbage included. */
 #define SCRIPT_TIME_FACTOR_MAX 5            /* At the work limit, a script gets this multiple of script_timeout_ms. */

@@ -4,7 +4,7 @@
 #include <stdint.h>
 #include <unistd.h>
 
-static _Thread_local struct watchdog *volatile current;
+static thread_local struct watchdog *volatile current;
 
 /* The code of the Lua library. It is empty if Lua is linked statically, and the watchdog then never jumps. */
 static struct code {

@@ -13,7 +13,6 @@
 #include <lua.h>
 #include <setjmp.h>
 #include <signal.h>
-#include <stdbool.h>
 #include <time.h>
 
 #define WATCHDOG_TICK_MS 10

@@ -3,7 +3,6 @@
  * to the nearest value, and ties to the even one. */
 #pragma once
 #include "store/text/quad.h"
-#include <stdbool.h>
 
 /* All zero is 0. */
 struct float80 {

@@ -49,7 +49,7 @@ static bool glob_one(const uint8_t **at, const uint8_t *end, uint8_t c)
     }
 }
 
-static _Thread_local struct slice *slice;
+static thread_local struct slice *slice;
 
 void glob_use_slice(struct slice *s)
 {

@@ -2,7 +2,6 @@
 #pragma once
 #include "store/base/bytes.h"
 #include "store/base/slice.h"
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

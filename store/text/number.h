@@ -2,7 +2,6 @@
  * Expects the C locale, which a program has until it calls setlocale(). */
 #pragma once
 #include "store/text/float80.h"
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -4,7 +4,6 @@
  * Hosts have different zone databases, so the state machine never reads one. A node looks the zone up, and puts it into
  * the log as numbers. Times are in seconds. */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

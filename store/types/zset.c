@@ -21,7 +21,7 @@
 #define SWEEP_RATIO 64       /* unless the index has more than so many entries for each of them. */
 #define WORK_INDEX_SORTED 40 /* For each member of zset_fill(). */
 
-_Static_assert(PREFIX_BYTES == HASH_ORDER_BYTES, "hash_order_key() builds the keys of both trees");
+static_assert(PREFIX_BYTES == HASH_ORDER_BYTES, "hash_order_key() builds the keys of both trees");
 
 static struct btree *order_of(struct zset *z)
 {

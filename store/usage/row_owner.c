@@ -8,7 +8,7 @@
 #define PART_KEY_BYTES 16
 #define RECORD_HEAD_BYTES 9
 
-_Static_assert(QUEUE_TREES <= ROW_IDS_MAX, "a queue's record owns all of its trees");
+static_assert(QUEUE_TREES <= ROW_IDS_MAX, "a queue's record owns all of its trees");
 
 static void set_name(struct row_owner *o, enum usage_kind kind, const uint8_t *text, size_t len, size_t from)
 {

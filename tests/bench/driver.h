@@ -1,7 +1,6 @@
 /* driver.h - the one load generator for all sides of a comparison. Each client has a connection, and asks anew when it
  * has its answers. */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-_Static_assert(KEY_BYTES == 16 && VALUE_BYTES == 128, "as the requests below say");
+static_assert(KEY_BYTES == 16 && VALUE_BYTES == 128, "as the requests below say");
 
 struct reader {
     char line[REQUEST_BYTES_MAX];

@@ -157,7 +157,7 @@ void worker_replied(struct worker *w, uint64_t number)
 static void receive(struct worker *w)
 {
     static char bytes[1 << 16];
-    _Alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof(struct timespec))];
+    alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof(struct timespec))];
     struct iovec space = {bytes, sizeof bytes};
     struct msghdr m = {.msg_iov = &space, .msg_iovlen = 1, .msg_control = control, .msg_controllen = sizeof control};
     ssize_t len = recvmsg(w->fd, &m, 0);

@@ -1,6 +1,5 @@
 /* workers.h - the load generator of coordination.py. A worker has one connection and at most one open request. */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -107,7 +107,7 @@ struct writer {
     char *line;
     size_t len;
 };
-_Static_assert(SYNTAX_ARGS_MAX <= 64, "each element has a bit in `wanted`");
+static_assert(SYNTAX_ARGS_MAX <= 64, "each element has a bit in `wanted`");
 
 const char *example_value(const struct command_row *row, const struct syntax_arg *arg, unsigned candidate)
 {

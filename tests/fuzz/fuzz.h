@@ -2,7 +2,6 @@
  * file is linked with libFuzzer (HOLDFAST_FUZZ) and, for every build, with replay.c, which feeds it the corpus.
  * A target keeps nothing from one call to the next that could sway it: what crashes once crashes again. */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>

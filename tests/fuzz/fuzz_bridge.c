@@ -10,14 +10,14 @@
 #include "tests/fuzz/fuzz.h"
 #include <unistd.h>
 
-__typeof__(client_open) __wrap_client_open, __real_client_open;
-__typeof__(client_call) __wrap_client_call;
-__typeof__(client_call_wait) __wrap_client_call_wait;
-__typeof__(client_read_many) __wrap_client_read_many;
-__typeof__(pipes_send) __wrap_pipes_send;
-__typeof__(pipes_send_reply) __wrap_pipes_send_reply;
-__typeof__(pipes_keep_open) __wrap_pipes_keep_open;
-__typeof__(orphan_stop) __wrap_orphan_stop;
+typeof(client_open) __wrap_client_open, __real_client_open;
+typeof(client_call) __wrap_client_call;
+typeof(client_call_wait) __wrap_client_call_wait;
+typeof(client_read_many) __wrap_client_read_many;
+typeof(pipes_send) __wrap_pipes_send;
+typeof(pipes_send_reply) __wrap_pipes_send_reply;
+typeof(pipes_keep_open) __wrap_pipes_keep_open;
+typeof(orphan_stop) __wrap_orphan_stop;
 int __wrap_socket(int domain, int type, int protocol);
 
 /* ---- In place of the cluster ---- */

@@ -6,8 +6,8 @@
 #include <unistd.h>
 
 /* The linker redirects these two calls, so that the paths in the input are never accessed. */
-__typeof__(settings_read_secret) __wrap_settings_read_secret;
-__typeof__(access) __wrap_access;
+typeof(settings_read_secret) __wrap_settings_read_secret;
+typeof(access) __wrap_access;
 
 bool __wrap_settings_read_secret(const char *path, char *ret, size_t cap, char why[SETTINGS_WHY_MAX])
 {

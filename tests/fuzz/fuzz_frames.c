@@ -9,7 +9,7 @@
 
 #define KIND_HEADER 0
 #define KIND_CONFIGURATION 255
-_Static_assert(FRAME_KINDS == FRAME_LINEAGE + 1, "add a new kind of frame here and to fuzz_replica.c");
+static_assert(FRAME_KINDS == FRAME_LINEAGE + 1, "add a new kind of frame here and to fuzz_replica.c");
 
 static void same(const uint8_t *bytes, size_t len, const uint8_t *again, size_t again_len)
 {

@@ -4,7 +4,7 @@
 #include "tests/fuzz/temp_dir.h"
 
 static const char *const names[] = {"nodes", "ca", "cert", "key", "user", "password_file"};
-_Static_assert(sizeof names / sizeof *names == PROFILE_FIELDS, "each field has a name");
+static_assert(sizeof names / sizeof *names == PROFILE_FIELDS, "each field has a name");
 
 static bool load(struct profile *p, const char *path)
 {

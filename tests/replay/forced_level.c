@@ -1,7 +1,6 @@
 /* forced_level.c - lets level tests take their newest branch, as if their old branch had been deleted. */
 #include "tests/replay/forced_level.h"
 #include <assert.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 

@@ -1,6 +1,5 @@
 /* checks.h - what must hold between any two events, on any node. */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

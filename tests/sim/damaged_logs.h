@@ -1,6 +1,5 @@
 /* damaged_logs.h - the logs of all nodes are damaged at once, each in another place. */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 void damaged_logs_begin(void);

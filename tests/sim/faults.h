@@ -1,7 +1,6 @@
 /* faults.h - the schedule of what goes wrong, drawn up before the run begins, so that it can be printed, and faults
  * left out one by one. */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -2,7 +2,6 @@
  * nodes come, go, move and lose their disks. Whom a node dials is what its replica says (io_ops.peer); where that leads
  * is the address, and whether the two will talk is theirs to judge. */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 void greet_begin(void);

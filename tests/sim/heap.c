@@ -6,7 +6,6 @@
  * is left out of builds with a sanitizer, whose malloc() looks for mistakes. */
 #include <errno.h>
 #include <malloc.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>

@@ -2,7 +2,6 @@
  * somewhere between its asking and its answer? Search after Wing and Gong, with the memory of states that Lowe
  * added. */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

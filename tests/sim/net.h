@@ -3,7 +3,6 @@
  * Whole nodes have their own links over os/tcp.h, and only the cuts, delays, rates and resets apply to them. */
 #pragma once
 #include "raft/io/io.h"
-#include <stdbool.h>
 
 void net_begin(void);
 void net_end(void);

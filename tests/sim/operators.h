@@ -2,7 +2,6 @@
  * leadership over, two of them at once, and put things right where a disk was lost. They ask as MEMBER does
  * (node/server/cluster/member_changes.h), and new nodes are taken in as by --join. */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 void operators_begin(void);

@@ -1,7 +1,6 @@
 /* peek.h - the inside of a replica that the checks look at after every event, where replica_status() is too slow. */
 #pragma once
 #include "raft/log/log.h"
-#include <stdbool.h>
 
 #define PEEK_MEMBERS_MAX 16
 #define PEEK_ADDRESS_BYTES 16

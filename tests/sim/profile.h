@@ -1,7 +1,6 @@
 /* profile.h - what a run is like, decided by chance before it begins. Each run is made of a few extremes rather than of
  * a little of everything: that is where the seldom met meets. */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

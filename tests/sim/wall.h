@@ -1,7 +1,6 @@
 /* wall.h - the wall clocks of the nodes. They show the virtual time, unless the run has a job or script workload. Then
  * they begin at a real date, and have one kind of fault. */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #define WALL_JUMP_S 460

@@ -9,7 +9,7 @@
 #ifdef FAILING_IN_ALL_THREADS /* For the simulator, whose threads never run at the same time. */
 #define PER_THREAD
 #else
-#define PER_THREAD _Thread_local
+#define PER_THREAD thread_local
 #endif
 
 static PER_THREAD struct {

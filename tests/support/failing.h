@@ -4,7 +4,6 @@
  * the real functions, see sweep/CMakeLists.txt), of libraft (whose memory raft/ provides) and of SQLite. Files are
  * SQLite's, through a VFS before the system's own, and those store/ opens, syncs and renames itself. */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 enum failing_kind {

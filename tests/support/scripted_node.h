@@ -3,7 +3,6 @@
 #pragma once
 #include "node/client/waker.h"
 #include <pthread.h>
-#include <stdbool.h>
 #include <stddef.h>
 
 #define FAKE_CONNS_MAX 8

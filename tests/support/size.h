@@ -1,6 +1,5 @@
 /* size.h - how much a test does. The gate runs the tests at a reduced size, and HOLDFAST_FULL=1 at their full size. */
 #pragma once
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 

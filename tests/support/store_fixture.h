@@ -9,7 +9,6 @@
 #include <stdarg.h>
 #include <cmocka.h>
 #include <dirent.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -3,7 +3,6 @@
 #include "node/cli/base/ctl.h"
 #include "node/cli/base/progress.h"
 #include "store/base/thread.h"
-#include <stdbool.h>
 
 struct patience {
     struct progress line;

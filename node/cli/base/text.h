@@ -1,6 +1,5 @@
 /* text.h - users' text in a form for people. */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>

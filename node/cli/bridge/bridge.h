@@ -1,7 +1,6 @@
 /* bridge.h - runs node/client on behalf of a Lua host that cannot load the C module.
  * docs/internals/client.md describes the design and the protocol. */
 #pragma once
-#include <stdbool.h>
 #include <sys/types.h>
 
 #define BRIDGE_PROTOCOL 1 /* lua/state/transport/pipes.lua has the same number. */

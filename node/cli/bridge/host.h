@@ -1,7 +1,6 @@
 /* host.h - the process that a bridge serves. All functions but host_open() and host_close() are thread-safe. */
 #pragma once
 #include "node/cli/spawn/proc_stat.h"
-#include <stdbool.h>
 
 struct host {
     pid_t pid;

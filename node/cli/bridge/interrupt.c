@@ -4,7 +4,7 @@
 
 #define UNREAD_HEARTBEATS_MAX 25
 
-static _Thread_local struct interrupt *current;
+static thread_local struct interrupt *current;
 
 bool interrupt_heartbeat(struct pipes *pipes, const struct host *host)
 {

@@ -4,7 +4,6 @@
 #include "node/cli/spawn/proc_stat.h"
 #include <fcntl.h>
 #include <poll.h>
-#include <stdbool.h>
 #include <stdlib.h>
 #include <unistd.h>
 

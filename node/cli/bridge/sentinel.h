@@ -1,7 +1,6 @@
 /* sentinel.h - a temporary file that the host keeps open for as long as one Lua state exists.
  * gopher-lua runs no Lua code and closes no pipes when it closes a state, but it does close the files of io.tmpfile. */
 #pragma once
-#include <stdbool.h>
 #include <sys/types.h>
 
 struct sentinel {

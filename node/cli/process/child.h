@@ -4,7 +4,6 @@
  * child_wait(). */
 #pragma once
 #include "node/cli/spawn/spawn.h"
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

@@ -2,7 +2,6 @@
  * Each round of a worker is gate_enter(), the take, gate_admit() if there is a job, and gate_leave(). The waits end
  * when stop_request_is_closing(). Call stop_request_watch() before gate_enter(). */
 #pragma once
-#include <stdbool.h>
 
 struct gate;
 

@@ -2,7 +2,6 @@
  * killed there is another one to end what was begun. */
 #pragma once
 #include <signal.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #define GUARD_GONE SIGRTMIN        /* What the child gets when its guard has been killed. */

@@ -2,7 +2,6 @@
  * come to this one, so none gets out of sight, but who was started by another process on request: at, docker,
  * systemd. */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 

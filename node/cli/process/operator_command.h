@@ -2,7 +2,6 @@
  * fails. Unlike child.h, it leaves alone whatever the command starts. The command ignores SIGINT and SIGHUP, so that
  * Ctrl-C cannot cut it short. It shares our standard input and terminal, and so can ask for a password. */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

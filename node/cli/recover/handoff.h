@@ -1,6 +1,5 @@
 /* handoff.h - the file in which a recovery leaves `setup install` what the recovered state does not show. */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #define HANDOFF_FILE "recovered"

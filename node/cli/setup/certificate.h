@@ -1,7 +1,6 @@
 /* certificate.h - a certificate with its key: made, read and written as STEM.crt and STEM.key. */
 #pragma once
 #include <openssl/x509.h>
-#include <stdbool.h>
 
 #define CERTIFICATE_AUTHORITY_DAYS 3650
 #define CERTIFICATE_DAYS 730

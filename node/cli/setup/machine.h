@@ -1,6 +1,5 @@
 /* machine.h - one node of a cluster that `holdfast setup` manages: its ID, its host and its ports. */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -1,6 +1,5 @@
 /* spawn.h - starts another program in a child process. */
 #pragma once
-#include <stdbool.h>
 #include <sys/types.h>
 
 /* Only argv is required. */

@@ -1,6 +1,5 @@
 /* clock.c - see clock.h */
 #include "node/server/cluster/clock.h"
-#include <stdbool.h>
 
 uint64_t clock_now(const struct clock *c, uint64_t now_ms)
 {

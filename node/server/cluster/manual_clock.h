@@ -6,7 +6,6 @@
  * timeouts of blocked requests count only real time. Loop thread. */
 #pragma once
 #include "node/server/cluster/time_jumps.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 struct cluster;

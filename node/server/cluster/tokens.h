@@ -2,7 +2,6 @@
  * to know it by, and so does each to a member it gets a link to. They live in memory only; a token is forgotten when
  * all members that heard of it were started again. */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -4,7 +4,6 @@
  * that is the only one with large buffers is bound only by max_request_bytes and max_output_bytes. Users share
  * the limit by share_allows(). */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 
 struct conn;

@@ -2,7 +2,6 @@
  * too long, and how long at worst. An event is a phase of requests, or all of a request. Loop thread. */
 #pragma once
 #include "node/server/requests/phases.h"
-#include <stdbool.h>
 #include <stddef.h>
 
 #define LATENCY_SAMPLES 160

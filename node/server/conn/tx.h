@@ -7,7 +7,6 @@
 #include "node/resp/resp.h"
 #include "store/base/hashtable.h"
 #include "store/codec/command.h"
-#include <stdbool.h>
 
 struct command_row;
 

@@ -8,7 +8,7 @@ static const char *const names[] = {
     "NOPROTO",     "NOPERM",    "WRONGPASS",  "NOAUTH",     "FUTUREREV",      "NOGROUP",    "BUSYGROUP",
     "INVALIDOBJ",  "NOTFOUND",  "QUEUEFULL",  "COMPLETED",  "STEPMISMATCH",   "NOVERSION",  "other",
 };
-_Static_assert(sizeof names / sizeof *names == ERROR_CODES_N, "one name a code");
+static_assert(sizeof names / sizeof *names == ERROR_CODES_N, "one name a code");
 
 unsigned error_code_of(struct bytes word)
 {

@@ -195,7 +195,7 @@ static bool is_open_ended(struct bytes pattern)
            memchr(pattern.base, '[', pattern.len) == NULL;
 }
 
-static _Thread_local struct rights_progress *progress; /* During rights_judge_in_slice(). */
+static thread_local struct rights_progress *progress; /* During rights_judge_in_slice(). */
 
 /* Has this name passed in an earlier slice, or must it wait for a later one? The first denial ends all checks. */
 static bool skips_name(struct bytes rights, struct bytes name)

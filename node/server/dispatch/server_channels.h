@@ -2,7 +2,6 @@
  * A user with hide-names may subscribe to them without a rule, because its rules for channels also allow publishing. */
 #pragma once
 #include "store/base/bytes.h"
-#include <stdbool.h>
 
 /* Does the channel or pattern name such channels? Notifications must be about keys that the rights allow reading. */
 bool server_channels_allow(struct bytes rights, struct bytes name, bool is_pattern);

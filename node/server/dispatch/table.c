@@ -11,7 +11,7 @@
 
 #define ROWS_MAX 500
 #define INDEX_N 1024
-_Static_assert(ROWS_MAX * 2 < INDEX_N, "the index must stay half empty");
+static_assert(ROWS_MAX * 2 < INDEX_N, "the index must stay half empty");
 
 static struct command_row rows[ROWS_MAX];
 static size_t n_rows;

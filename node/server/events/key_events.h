@@ -1,6 +1,5 @@
 /* key_events.h - the filter for keyspace notifications, in the letters of the setting notify_keyspace_events. */
 #pragma once
-#include <stdbool.h>
 
 #define KEY_EVENTS_ALL "AKE"
 #define KEY_EVENTS_LETTERS_MAX 16

@@ -2,7 +2,6 @@
  * but for two things: the next start quarantines what was condemned and still in its place when this node died, and it
  * decides whether a quarantined file may be used again. Lines of text, each a name and the rest. */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #define DAMAGE_FILE "damage"

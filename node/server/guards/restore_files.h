@@ -4,7 +4,6 @@
  * descriptors, and learns their names from an environment variable. */
 #pragma once
 #include <limits.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/stat.h>

@@ -7,7 +7,6 @@
  * Process-wide, since there is one operator. Loop thread; log_write() may be called on any thread. */
 #pragma once
 #include "store/base/bytes.h"
-#include <stdbool.h>
 
 /* LOG_AUDIT is written whatever the level is set to. */
 enum log_level { LOG_AUDIT = -1, LOG_ERROR, LOG_WARNING, LOG_INFO, LOG_DEBUG };

@@ -3,7 +3,6 @@
  * glibc does that by itself only for the end of the heap, so a node would otherwise keep the size that it had at the
  * peak of a burst. Loop thread only. */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 struct heap_trim {

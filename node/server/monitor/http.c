@@ -19,7 +19,6 @@
 #include <errno.h>
 #include <microhttpd.h>
 #include <poll.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

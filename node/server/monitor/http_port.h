@@ -3,7 +3,6 @@
  * out a probe. Use it from one thread at a time. */
 #pragma once
 #include <microhttpd.h>
-#include <stdbool.h>
 
 #define HTTP_CONNECTIONS_MIN 32u  /* File descriptors for this many are always reserved. */
 #define HTTP_CONNECTIONS_MAX 256u /* The limit when the process has file descriptors to spare. */

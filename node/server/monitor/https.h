@@ -1,7 +1,6 @@
 /* https.h - what makes libmicrohttpd speak TLS, with the node's certificate of the moment. */
 #pragma once
 #include <microhttpd.h>
-#include <stdbool.h>
 
 /* For MHD_OPTION_ARRAY, beside the flag MHD_USE_TLS. */
 extern const struct MHD_OptionItem https_options[];

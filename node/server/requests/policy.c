@@ -8,7 +8,7 @@
 #define PACED_COMMIT_US 50000
 #define NEVER UINT64_MAX
 
-_Static_assert(POLICY_IN_FLIGHT_MAX < BATCH_CUT_SKIP, "a cut must cancel all batches in flight");
+static_assert(POLICY_IN_FLIGHT_MAX < BATCH_CUT_SKIP, "a cut must cancel all batches in flight");
 
 static uint64_t later(uint64_t a, uint64_t b)
 {

@@ -2,7 +2,6 @@
 #pragma once
 #include "raft/io/histogram.h"
 #include <jansson.h>
-#include <stdbool.h>
 
 #define HOUR_STEP_MS 5000
 #define HOUR_SAMPLES 720

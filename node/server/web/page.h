@@ -3,7 +3,6 @@
  * Everything that needs a login goes through api.h. Loop thread. */
 #pragma once
 #include "node/server/monitor/http.h"
-#include <stdbool.h>
 
 struct page;
 

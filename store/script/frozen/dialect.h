@@ -4,7 +4,6 @@
  * Knows the words of both, no Lua state. */
 #pragma once
 #include "store/base/buf.h"
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -3,7 +3,7 @@
 #include "store/script/frozen/hash_seed.h"
 #include <string.h>
 
-_Static_assert(LUA_VERSION_NUM == 504, "a later Lua takes the seed as an argument of lua_newstate()");
+static_assert(LUA_VERSION_NUM == 504, "a later Lua takes the seed as an argument of lua_newstate()");
 
 #define FIRST_WHITE 8 /* The collector's color in a new state. */
 

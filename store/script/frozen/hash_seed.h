@@ -7,7 +7,6 @@
  * the clock, and has no function to set it. */
 #pragma once
 #include <lua.h>
-#include <stdbool.h>
 
 /* Sets the seed of a state that lua_newstate() is creating. Call it from the allocator's second call, before Lua has
  * hashed a string. block and size are those of the first call. False: this Lua lays its state out in an unknown way,

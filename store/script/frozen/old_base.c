@@ -206,7 +206,7 @@ static int old_setmetatable(lua_State *L)
 static void end_weakness(lua_State *L)
 {
     static const char other[] = "\1weak\1";
-    _Static_assert(sizeof other == sizeof "__mode", "the letters change, not the length");
+    static_assert(sizeof other == sizeof "__mode", "the letters change, not the length");
     lua_pushliteral(L, "__mode");
     memcpy((char *)(uintptr_t)lua_tostring(L, -1), other, sizeof other - 1);
     lua_pop(L, 1);

@@ -9,7 +9,6 @@
 #include "store/script/frozen/long_strings.h"
 #include "store/script/frozen/rates.h"
 #include "store/script/state_steps.h"
-#include <stdalign.h>
 #include <string.h>
 
 #define PROBE_ARENA_BYTES (16u << 10)

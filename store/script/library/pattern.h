@@ -2,7 +2,6 @@
  * takes for ever on one node does on all. Knows no Lua state. */
 #pragma once
 #include "store/base/work.h"
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -5,7 +5,6 @@
  * Code that runs outside of any process gets the real functions. */
 #pragma once
 #include "store/base/bytes.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 #define PROCESS_CLIENT_HOST (-1) /* The machine of all clients. It has no disk and no faults. */

@@ -2,4 +2,4 @@
 #pragma once
 
 /* Declares the replacement __wrap_NAME() and the original __real_NAME(). */
-#define WRAPPED(name) __typeof__(name) __real_##name, __wrap_##name
+#define WRAPPED(name) typeof(name) __real_##name, __wrap_##name

@@ -6,7 +6,6 @@
  *     {{name>other}}  an integer above the variable `other`, which becomes the value of `name` */
 #pragma once
 #include "store/base/bytes.h"
-#include <stdbool.h>
 
 bool line_matches(const char *pattern, const char *text);
 

@@ -12,9 +12,9 @@
 static unsigned checks;
 
 /* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
-__typeof__(conn_check_blocked) __real_conn_check_blocked, __wrap_conn_check_blocked;
-__typeof__(glob_match) __real_glob_match, __wrap_glob_match;
-__typeof__(store_read_again) __real_store_read_again, __wrap_store_read_again;
+typeof(conn_check_blocked) __real_conn_check_blocked, __wrap_conn_check_blocked;
+typeof(glob_match) __real_glob_match, __wrap_glob_match;
+typeof(store_read_again) __real_store_read_again, __wrap_store_read_again;
 
 void __wrap_conn_check_blocked(struct conn *c, uint64_t now_ms)
 {

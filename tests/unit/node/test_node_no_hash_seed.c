@@ -4,7 +4,7 @@
 #include "tests/support/unit.h"
 #include "tests/support/store_read.h"
 
-__typeof__(hash_seed_set) __wrap_hash_seed_set;
+typeof(hash_seed_set) __wrap_hash_seed_set;
 
 bool __wrap_hash_seed_set(void *block, size_t size, lua_Alloc allocate, void *ctx, unsigned seed)
 {

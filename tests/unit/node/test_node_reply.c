@@ -10,9 +10,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-_Static_assert(SESSIONS_MAX == 200000 && SESSION_LOCKS_MAX == 1024, "reply.h states these limits");
-_Static_assert(WAIT_QUEUE_MAX == 20000 && WAIT_KEYS_MAX == 1024, "reply.h states these limits");
-_Static_assert(LOCK_QUEUE_MAX == 20000 && SESSION_ANSWERS_BYTES_MAX >> 20 == 1, "reply.h states these limits");
+static_assert(SESSIONS_MAX == 200000 && SESSION_LOCKS_MAX == 1024, "reply.h states these limits");
+static_assert(WAIT_QUEUE_MAX == 20000 && WAIT_KEYS_MAX == 1024, "reply.h states these limits");
+static_assert(LOCK_QUEUE_MAX == 20000 && SESSION_ANSWERS_BYTES_MAX >> 20 == 1, "reply.h states these limits");
 
 static void expect_reply(const struct outcome_buf *o, int proto, const char *want)
 {

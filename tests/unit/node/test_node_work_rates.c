@@ -322,7 +322,7 @@ static uint64_t thread_cpu_ns(void)
     return (uint64_t)t.tv_sec * 1000000000 + (uint64_t)t.tv_nsec;
 }
 
-__typeof__(op_run) __real_op_run, __wrap_op_run;
+typeof(op_run) __real_op_run, __wrap_op_run;
 void __wrap_op_run(struct op_context *cx, const struct command *c)
 {
     size_t at = cx->out->len;

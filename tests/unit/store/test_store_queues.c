@@ -19,8 +19,8 @@ struct counted_walk {
 };
 
 /* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
-__typeof__(rows_get_in) __real_rows_get_in, __wrap_rows_get_in;
-__typeof__(rows_walk_in) __real_rows_walk_in, __wrap_rows_walk_in;
+typeof(rows_get_in) __real_rows_get_in, __wrap_rows_get_in;
+typeof(rows_walk_in) __real_rows_walk_in, __wrap_rows_walk_in;
 
 /* Every write looks its row up first. */
 const struct row *__wrap_rows_get_in(struct rows *r, enum space space, const void *key, size_t len)

@@ -79,8 +79,8 @@ static void introduce(void *ctx, struct frame_greeting *g)
  * reason. */
 static bool is_too_old(const struct node *n, const struct frame_greeting *g, char why[FRAME_GREETING_TEXT_MAX])
 {
-    _Static_assert(FRAME_VERSION_MAX - FRAME_VERSION_MIN == LEVEL_NEWEST - LEVEL_SERVED,
-                   "each level has a wire version of its own");
+    static_assert(FRAME_VERSION_MAX - FRAME_VERSION_MIN == LEVEL_NEWEST - LEVEL_SERVED,
+                  "each level has a wire version of its own");
     if (g->version_max >= FRAME_VERSION_MIN + node_request_level(n) - LEVEL_SERVED)
         return false;
     snprintf(why, FRAME_GREETING_TEXT_MAX,

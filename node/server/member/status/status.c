@@ -24,7 +24,7 @@ static void member_status(const struct node *n, const struct replica_status *s, 
     ret->match_index = s->members[i].match;
     ret->last_heard_ms = self ? 0 : heard == 0 ? UINT64_MAX : uv_now(n->loop) - heard;
     ret->round_trip_us = ret->linked ? round_trips_us(n, id) : 0;
-    _Static_assert(sizeof ret->peer_address == sizeof s->members[i].member.address, "the addresses have one size");
+    static_assert(sizeof ret->peer_address == sizeof s->members[i].member.address, "the addresses have one size");
     memcpy(ret->peer_address, s->members[i].member.address, sizeof ret->peer_address);
     snprintf(ret->client_address, sizeof ret->client_address, "%s",
              self ? n->config.advertise : links_peer_client_address(n->links, id));

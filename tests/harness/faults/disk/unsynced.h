@@ -5,7 +5,6 @@
  * change backwards, as journals do; pages in any order, and some in part (by sectors). The owner tells of each change
  * before it makes it. Not thread-safe: the owner holds a lock. */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>
