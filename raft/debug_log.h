@@ -4,7 +4,7 @@
 struct replica;
 struct raft_message;
 
-void debug_log(struct replica *r, const char *format, ...) __attribute__((format(printf, 2, 3)));
+[[gnu::format(printf, 2, 3)]] void debug_log(struct replica *r, const char *format, ...);
 /* These log vote requests, vote replies and leadership transfers, and ignore all other messages. */
 void debug_log_sent(struct replica *r, const struct raft_message *m);
 void debug_log_received(struct replica *r, const struct raft_message *m);

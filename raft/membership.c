@@ -18,7 +18,7 @@
 #include <stdio.h>
 #include <string.h>
 
-static int refuse(char why[CHANGE_WHY_MAX], int code, const char *format, ...) __attribute__((format(printf, 3, 4)));
+[[gnu::format(printf, 3, 4)]] static int refuse(char why[CHANGE_WHY_MAX], int code, const char *format, ...);
 static int refuse(char why[CHANGE_WHY_MAX], int code, const char *format, ...)
 {
     va_list args;

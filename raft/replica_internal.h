@@ -158,8 +158,8 @@ int replica_step(struct replica *r, struct raft_event *event, struct batch *give
 void replica_arm(struct replica *r);
 /* Leadership, as far as it has changed. */
 void replica_tell_owner(struct replica *r);
-void replica_fail(struct replica *r, const char *format, ...) __attribute__((format(printf, 2, 3)));
-void replica_say(struct replica *r, int level, const char *format, ...) __attribute__((format(printf, 3, 4)));
+[[gnu::format(printf, 2, 3)]] void replica_fail(struct replica *r, const char *format, ...);
+[[gnu::format(printf, 3, 4)]] void replica_say(struct replica *r, int level, const char *format, ...);
 uint64_t replica_now(const struct replica *r);
 /* The core has been started: take part. */
 void replica_begin(struct replica *r);
@@ -246,7 +246,7 @@ void identity_note(struct replica *r);
 void identity_tell(struct replica *r, uint64_t peer);
 void identity_hear(struct replica *r, uint64_t from, const uint8_t *payload, size_t len);
 /* The cluster will not have us: nothing is sent or stepped from now on, and the owner exits. */
-void replica_expel(struct replica *r, const char *format, ...) __attribute__((format(printf, 2, 3)));
+[[gnu::format(printf, 2, 3)]] void replica_expel(struct replica *r, const char *format, ...);
 
 /* start.c: recover the log, bring the core to life. */
 int start_core(struct replica *r, const struct replica_options *o, char error[256]);

@@ -48,7 +48,7 @@ static _Atomic int64_t signal_ms = NEVER; /* When the first signal arrived. */
 /* ---- The signal ---- */
 
 /* Process 1 of a container is immune to the default action, so it exits with the status that a shell would report. */
-static _Noreturn void end_process(void)
+[[noreturn]] static void end_process(void)
 {
     sigset_t term;
     sigemptyset(&term);

@@ -90,11 +90,10 @@ bool report_is_healthy(const struct report *r);
 size_t report_steps(const struct report *r, const char *ret[REPORT_FINDINGS_MAX]);
 /* judge.c: fills in the findings, what serves and who is reachable. */
 void report_judge(struct report *r);
-void report_find(struct report *r, enum finding_weight weight, const char *format, ...)
-    __attribute__((format(printf, 3, 4)));
+[[gnu::format(printf, 3, 4)]] void report_find(struct report *r, enum finding_weight weight, const char *format, ...);
 /* What to do about the last finding. The advice for a note becomes part of its text, because a healthy cluster has no
  * steps to take. */
-void report_advise(struct report *r, const char *format, ...) __attribute__((format(printf, 2, 3)));
+[[gnu::format(printf, 2, 3)]] void report_advise(struct report *r, const char *format, ...);
 
 /* A node that reports no cluster identity yet is compared by its cluster id alone. */
 bool report_same_cluster(const struct report_node *a, const struct report_node *b);

@@ -61,7 +61,7 @@ void resp_ok(struct buf *b);
 void resp_simple(struct buf *b, const char *text);
 /* text: code word and message, without '-' and CRLF; CR and LF inside become spaces, at its end they go. */
 void resp_error(struct buf *b, const char *text);
-void resp_errorf(struct buf *b, const char *format, ...) __attribute__((format(printf, 2, 3)));
+[[gnu::format(printf, 2, 3)]] void resp_errorf(struct buf *b, const char *format, ...);
 void resp_int(struct buf *b, int64_t n);
 void resp_bulk(struct buf *b, const void *bytes, size_t len);
 void resp_text(struct buf *b, const char *text);                             /* bulk of a C string */

@@ -58,4 +58,4 @@ struct config_setting {
 void config_format_range(const struct config_setting *setting, char text[CONFIG_RANGE_MAX]);
 
 /* Write the message into error, and return -1. */
-int config_fail(char error[CONFIG_ERROR_MAX], const char *format, ...) __attribute__((format(printf, 2, 3)));
+[[gnu::format(printf, 2, 3)]] int config_fail(char error[CONFIG_ERROR_MAX], const char *format, ...);

@@ -98,7 +98,7 @@ struct links {
 };
 
 /* link.c */
-void links_log(struct links *l, enum link_level level, const char *format, ...) __attribute__((format(printf, 3, 4)));
+[[gnu::format(printf, 3, 4)]] void links_log(struct links *l, enum link_level level, const char *format, ...);
 /* A line about someone we do not know, who can cause as many as he likes: few of them are written. */
 void links_noise(struct links *l, const char *who, const char *why);
 uint64_t links_random(struct links *l);
@@ -112,7 +112,7 @@ int link_address_listen(const char *address, struct sockaddr_storage *ret);
 
 /* conn.c */
 struct link_conn *link_conn_new(struct links *l); /* NULL: out of memory. The caller sets the state. */
-void link_conn_close(struct link_conn *c, const char *format, ...) __attribute__((format(printf, 2, 3)));
+[[gnu::format(printf, 2, 3)]] void link_conn_close(struct link_conn *c, const char *format, ...);
 /* Close an accepted connection for a reason worth a line. */
 void link_conn_cut(struct link_conn *c, const char *why);
 /* Is its other end there now, as far as the kernel knows? */

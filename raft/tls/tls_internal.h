@@ -15,7 +15,7 @@ struct tls_context {
 };
 
 /* errors.c */
-int tls_fail(char why[TLS_WHY_MAX], const char *format, ...) __attribute__((format(printf, 2, 3))); /* Returns -1. */
+[[gnu::format(printf, 2, 3)]] int tls_fail(char why[TLS_WHY_MAX], const char *format, ...); /* Returns -1. */
 /* The first of OpenSSL's complaints on this thread; all are forgotten. */
 const char *tls_reason(void);
 

@@ -56,7 +56,7 @@ static bool matches_day(const struct cron *cron, int day, int weekday, int days_
 
 /* ---- Parsing ---- */
 
-__attribute__((format(printf, 2, 3))) static bool reject(char error[CRON_ERROR_BYTES], const char *format, ...)
+[[gnu::format(printf, 2, 3)]] static bool reject(char error[CRON_ERROR_BYTES], const char *format, ...)
 {
     va_list args;
     int len = snprintf(error, CRON_ERROR_BYTES, "ERR invalid cron expression: ");

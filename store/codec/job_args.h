@@ -156,6 +156,6 @@ bool job_args_read(enum command_op op, unsigned level, const struct bytes *args,
 bool job_args_read_one(enum job_arg arg, struct bytes text, struct job_args *ret, char error[JOB_ERROR_TEXT_BYTES]);
 
 /* Writes the error, and returns false. */
-__attribute__((format(printf, 2, 3))) bool job_reject(char error[JOB_ERROR_TEXT_BYTES], const char *format, ...);
+[[gnu::format(printf, 2, 3)]] bool job_reject(char error[JOB_ERROR_TEXT_BYTES], const char *format, ...);
 /* How many bytes of a value an error quotes. */
 int job_shown_len(struct bytes text);

@@ -77,7 +77,7 @@ static const struct op_row *const groups[] = {
 
 struct op_row op_table[OP_END];
 
-__attribute__((constructor)) static void fill_op_table(void)
+[[gnu::constructor]] static void fill_op_table(void)
 {
     for (size_t i = 0; i < sizeof groups / sizeof *groups; i++) {
         for (const struct op_row *row = groups[i]; row->run != NULL; row++) {

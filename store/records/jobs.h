@@ -37,7 +37,7 @@ int64_t jobs_backoff_ms(int64_t first_ms, int64_t max_ms, uint32_t n);
 /* Reads the arguments of the command. False: the error has been replied. */
 bool jobs_read_args(struct op_context *cx, const struct command *c, struct job_args *ret);
 /* Replies with an error. The text begins with the error code. */
-void jobs_refuse(struct op_context *cx, const char *format, ...) __attribute__((format(printf, 2, 3)));
+[[gnu::format(printf, 2, 3)]] void jobs_refuse(struct op_context *cx, const char *format, ...);
 /* The first len_max bytes. Does not split a UTF-8 character. */
 struct bytes jobs_truncate(struct bytes text, size_t len_max);
 static inline struct bytes jobs_truncate_reason(struct bytes reason)

@@ -28,7 +28,7 @@ static uint64_t digest_with(const struct row *row, uint64_t value_hash)
 }
 
 /* XXH3_64bits() with the widest vector instructions of this processor. Not every build of libxxhash exports it. */
-extern uint64_t XXH3_64bits_dispatch(const void *input, size_t len) __attribute__((weak));
+[[gnu::weak]] extern uint64_t XXH3_64bits_dispatch(const void *input, size_t len);
 
 static uint64_t blob_hash(const void *value, size_t len)
 {

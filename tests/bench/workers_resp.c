@@ -19,7 +19,7 @@ struct reader {
 };
 
 /* Sends the words of a command, which are separated by spaces, as a RESP array. */
-__attribute__((format(printf, 2, 3))) static void send_command(const struct worker *w, const char *format, ...)
+[[gnu::format(printf, 2, 3)]] static void send_command(const struct worker *w, const char *format, ...)
 {
     char words[LINE_BYTES_MAX], bytes[2 * LINE_BYTES_MAX], *rest = words;
     va_list args;

@@ -13,7 +13,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len);
 
 /* A target sets this if the parser accepts the input. replay.c requires it for the inputs named valid-*, so that seeds
  * and checksum code cannot become outdated unnoticed. Inputs named bad-* must be rejected. */
-__attribute__((weak)) bool fuzz_accepted;
+[[gnu::weak]] bool fuzz_accepted;
 
 /* A promise of the code under test: when it does not hold, that is a crash as any other. */
 static inline void fuzz_must(bool held, const char *promise)

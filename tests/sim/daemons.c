@@ -65,7 +65,7 @@ int __lsan_is_turned_off(void)
 /* ---- Inside the process ---- */
 
 /* nodes_after() then ends the process. */
-static _Noreturn void exit_with(int status, const char *why)
+[[noreturn]] static void exit_with(int status, const char *why)
 {
     struct sim_node *n = own_node();
     n->dying = true;
@@ -195,7 +195,7 @@ struct environment {
     size_t n;
 };
 
-static __attribute__((format(printf, 2, 3))) char *add_variable(struct environment *e, const char *format, ...)
+[[gnu::format(printf, 2, 3)]] static char *add_variable(struct environment *e, const char *format, ...)
 {
     va_list args;
     va_start(args, format);

@@ -155,7 +155,7 @@ static const struct choice {
 };
 #define N_CHOICES (sizeof choices / sizeof choices[0])
 
-static _Noreturn void exit_with_usage(FILE *to, int status)
+[[noreturn]] static void exit_with_usage(FILE *to, int status)
 {
     fputs("usage: sim [options] [SEED [COUNT]]\n"
           "Simulates a cluster under faults with COUNT seeds (default: 1), starting at SEED\n"

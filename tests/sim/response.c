@@ -9,7 +9,7 @@
 
 #define TEXT_BYTES 200
 
-__attribute__((noreturn)) static void fail_shape(struct response r, const char *expected)
+[[noreturn]] static void fail_shape(struct response r, const char *expected)
 {
     fail("expected %s, but the reply is '%c' %lld '%.*s'", expected, (int)r.head.tag, (long long)r.head.n,
          (int)r.head.len, r.head.len > 0 ? r.head.bytes : "");

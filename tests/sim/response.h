@@ -12,7 +12,7 @@ struct response {
 
 struct response response_of(const uint8_t *outcome, size_t len);
 /* The reply of a node's state to a read, which is formatted as words. It lives until the next read of a state. */
-struct response response_of_state(int node, const char *format, ...) __attribute__((format(printf, 2, 3)));
+[[gnu::format(printf, 2, 3)]] struct response response_of_state(int node, const char *format, ...);
 /* The same for words that may contain spaces. */
 struct response response_of_state_words(int node, size_t n, const char *const *words);
 

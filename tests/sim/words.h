@@ -15,8 +15,8 @@ bool words_need_higher_level(unsigned level, size_t n, const char *const *words)
 /* What command_add() returns. */
 long words_encode(struct buf *buf, size_t n, const char *const *words);
 /* The same for a formatted line, which words_split() splits. */
-long words_format(struct buf *buf, const char *format, ...) __attribute__((format(printf, 2, 3)));
-long words_vformat(struct buf *buf, const char *format, va_list args) __attribute__((format(printf, 2, 0)));
+[[gnu::format(printf, 2, 3)]] long words_format(struct buf *buf, const char *format, ...);
+[[gnu::format(printf, 2, 0)]] long words_vformat(struct buf *buf, const char *format, va_list args);
 /* The same of a command of the log. All are about the keys of this run's database. */
 long words_add(struct buf *buf, enum command_op op, uint32_t flags, const int64_t *nums, uint8_t n_nums,
                const struct bytes *args, uint32_t n_args);

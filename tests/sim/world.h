@@ -75,14 +75,14 @@ struct event *world_in(uint64_t in_us, int node, void (*run)(struct event *e));
 struct event *world_in_with(uint64_t in_us, int node, void (*run)(struct event *e), uint64_t a, uint64_t b);
 
 /* Tell the reader of -v. */
-void say(const char *format, ...) __attribute__((format(printf, 1, 2)));
+[[gnu::format(printf, 1, 2)]] void say(const char *format, ...);
 /* Adds n to the statistic with this name, a string literal. With -v, a run ends by printing its statistics. */
 void tally(const char *name, uint64_t n);
 void tallies_print(void);
 /* Add to the digest of the run. */
 void trace(uint64_t what);
 /* A promise was broken: say which and how to see it again, and end the process. */
-void fail(const char *format, ...) __attribute__((format(printf, 1, 2), noreturn));
+[[noreturn, gnu::format(printf, 1, 2)]] void fail(const char *format, ...);
 /* Allocation, for a program that has nothing better to do than stop. */
 void *must(void *p);
 /* Like vec_reserve(), but it zeroes the new items and cannot fail. */

@@ -11,7 +11,7 @@ static void dump_and_die(int signum)
     raise(SIGKILL);
 }
 
-__attribute__((constructor)) static void catch_signal(void)
+[[gnu::constructor]] static void catch_signal(void)
 {
     signal(SIGPWR, dump_and_die);
 }

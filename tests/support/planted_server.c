@@ -7,7 +7,7 @@
 
 enum plant planted = PLANT_NONE;
 
-__attribute__((constructor)) static void enable_plant(void)
+[[gnu::constructor]] static void enable_plant(void)
 {
     static const char *const names[] = PLANT_NAMES;
     const char *name = getenv("HOLDFAST_PLANT");

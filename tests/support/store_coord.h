@@ -66,7 +66,7 @@ static inline void coord_reopen(struct coord *f)
     assert_true(store_hash(f->store) == hash);
 }
 
-static inline void coord_add(struct coord *f, const char *format, ...) __attribute__((format(printf, 2, 3)));
+[[gnu::format(printf, 2, 3)]] static inline void coord_add(struct coord *f, const char *format, ...);
 static inline void coord_add(struct coord *f, const char *format, ...)
 {
     size_t len = strlen(f->text);
@@ -288,7 +288,7 @@ static inline const char *coord_get(struct coord *f, const char *key)
     return coord_read(f, &c);
 }
 
-__attribute__((format(printf, 2, 3))) static inline void assert_events(struct coord *f, const char *format, ...)
+[[gnu::format(printf, 2, 3)]] static inline void assert_events(struct coord *f, const char *format, ...)
 {
     char want[256];
     va_list args;

@@ -70,8 +70,8 @@ static inline void assert_no_parts(struct coord *f)
 }
 
 /* Run a command, its words parted by blanks, as a client does that has chosen this database. */
-static inline const char *say(struct coord *f, unsigned database, const char *format, ...)
-    __attribute__((format(printf, 3, 4)));
+[[gnu::format(printf, 3, 4)]] static inline const char *say(struct coord *f, unsigned database, const char *format,
+                                                            ...);
 static inline const char *say(struct coord *f, unsigned database, const char *format, ...)
 {
     static struct config limits = {.max_key_bytes = 1000, .max_value_bytes = 100000};

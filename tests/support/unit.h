@@ -37,11 +37,11 @@ static inline int unit_run_teardown(void **state)
  * priorities, of which the first 100 are reserved. */
 #define TEST_WITH(name, setup, teardown)                                                                               \
     static void name(void **state);                                                                                    \
-    __attribute__((constructor(101 + __LINE__))) static void unit_add_##name(void)                                     \
+    [[gnu::constructor(101 + __LINE__)]] static void unit_add_##name(void)                                             \
     {                                                                                                                  \
         unit_add((struct CMUnitTest)cmocka_unit_test_setup_teardown(name, setup, teardown));                           \
     }                                                                                                                  \
-    static void name(void **state __attribute__((unused)))
+    static void name([[maybe_unused]] void **state)
 
 #define TEST(name) TEST_WITH(name, unit_run_setup, unit_run_teardown)
 

@@ -64,7 +64,7 @@ static struct {
     for (int at_ = 0; at_ < STEP_DATABASES * STEP_KEYS; at_++)                                                         \
         for (struct key *k = &model.keys[at_ / STEP_KEYS][at_ % STEP_KEYS]; k != NULL; k = NULL)
 
-__attribute__((format(printf, 2, 3))) static void check(bool holds, const char *format, ...)
+[[gnu::format(printf, 2, 3)]] static void check(bool holds, const char *format, ...)
 {
     char message[600];
     va_list args;

@@ -83,7 +83,7 @@ static void restore_may_fail(const bool *before)
 }
 
 /* Until the end of the block. */
-#define MAY_FAIL(now) __attribute__((cleanup(restore_may_fail), unused)) const bool before = set_may_fail(now)
+#define MAY_FAIL(now) [[gnu::cleanup(restore_may_fail), maybe_unused]] const bool before = set_may_fail(now)
 
 #define BOUND(now, type, name, parameters, arguments)                                                                  \
     WRAPPED(name);                                                                                                     \

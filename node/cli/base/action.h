@@ -49,7 +49,7 @@ void action_request(const struct ctl *ctl, struct ctl_request *ret);
 enum ctl_exit action_expand_key(const struct ctl *ctl);
 enum ctl_exit action_expand_name(const struct ctl *ctl);
 /* Sets $VALUE. */
-enum ctl_exit action_set_value(const struct ctl *ctl, const char *format, ...) __attribute__((format(printf, 2, 3)));
+[[gnu::format(printf, 2, 3)]] enum ctl_exit action_set_value(const struct ctl *ctl, const char *format, ...);
 
 /* ---- For `print`. A reply of another type is reported as unexpected. ---- */
 

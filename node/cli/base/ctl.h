@@ -45,7 +45,7 @@ struct ctl {
  * stderr. */
 struct client *ctl_open(const struct ctl *ctl, unsigned session_ttl_ms, unsigned timeout_ms, enum ctl_exit *ret_status);
 /* Tell it on stderr; returns the status. */
-enum ctl_exit ctl_say(enum ctl_exit status, const char *format, ...) __attribute__((format(printf, 2, 3)));
+[[gnu::format(printf, 2, 3)]] enum ctl_exit ctl_say(enum ctl_exit status, const char *format, ...);
 /* A client's error as an exit status, told on stderr. */
 enum ctl_exit ctl_failed(const struct ctl *ctl, int rc);
 /* One request, whose reply may be an error. A failure has been reported on stderr. */

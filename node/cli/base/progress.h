@@ -9,6 +9,6 @@ struct progress {
 };
 
 void progress_begin(struct progress *p);
-void progress_say(struct progress *p, const char *format, ...) __attribute__((format(printf, 2, 3)));
+[[gnu::format(printf, 2, 3)]] void progress_say(struct progress *p, const char *format, ...);
 /* Take the line away. */
 void progress_end(struct progress *p);

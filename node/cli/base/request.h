@@ -31,8 +31,7 @@ struct ctl_request {
 #define NEW_WRITE(ctl, ...) ctl_request_add(&(struct ctl_request){ctl, .is_write = true}, __VA_ARGS__)
 
 /* Appends words, and returns r. */
-struct ctl_request *ctl_request_add(struct ctl_request *r, const char *template, ...)
-    __attribute__((format(printf, 2, 3)));
+[[gnu::format(printf, 2, 3)]] struct ctl_request *ctl_request_add(struct ctl_request *r, const char *template, ...);
 /* The same for a template that is not a string literal, and has no % placeholder. */
 void ctl_request_add_plain(struct ctl_request *r, const char *template);
 /* Appends a message and a NUL to *ret, with the values of $1 to $9 and of text options, which must all be given.

@@ -48,7 +48,7 @@ static enum outcome fail(const char *what, char line[BRIDGE_LINE_MAX])
 
 /* Runs in the child. The bridge keeps none of the host's descriptors, and leaves the host's process group so that
  * Ctrl-C and Ctrl-Z do not reach it. */
-static _Noreturn void become_bridge(int listener, const struct host *inherited)
+[[noreturn]] static void become_bridge(int listener, const struct host *inherited)
 {
     struct host host;
     int kept = fcntl(listener, F_DUPFD, LISTENER_FD + 1), null = open("/dev/null", O_RDWR);

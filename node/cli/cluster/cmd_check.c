@@ -28,8 +28,7 @@ struct check {
     int n_items;
 };
 
-static void item(struct check *c, const char *name, bool ok, const char *format, ...)
-    __attribute__((format(printf, 4, 5)));
+[[gnu::format(printf, 4, 5)]] static void item(struct check *c, const char *name, bool ok, const char *format, ...);
 static void item(struct check *c, const char *name, bool ok, const char *format, ...)
 {
     struct item *it = &c->items[c->n_items++];

@@ -50,7 +50,7 @@ struct restart {
 };
 
 /* deploy/rolling-restart runs this program under its own name. */
-__attribute__((format(printf, 1, 2))) static bool fail(const char *format, ...)
+[[gnu::format(printf, 1, 2)]] static bool fail(const char *format, ...)
 {
     va_list args;
     fprintf(stderr, "%s: ", program_invocation_short_name);

@@ -20,7 +20,7 @@
 
 /* ---- In the child process ---- */
 
-static _Noreturn void fail_in_child(const char *what, const char *object)
+[[noreturn]] static void fail_in_child(const char *what, const char *object)
 {
     ctl_say(CTL_OUTPUT, "cannot %s %s: %s", what, object, strerror(errno));
     _exit(CTL_OUTPUT);

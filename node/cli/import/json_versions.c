@@ -74,7 +74,7 @@ struct fields {
     char *error; /* The first one stays. */
 };
 
-__attribute__((format(printf, 2, 3))) static void reject(struct fields *f, const char *format, ...)
+[[gnu::format(printf, 2, 3)]] static void reject(struct fields *f, const char *format, ...)
 {
     va_list args;
     va_start(args, format);

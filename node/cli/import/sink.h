@@ -74,7 +74,7 @@ bool sink_skip(struct sink *s, enum omission reason, struct bytes key, const cha
 /* The same for keys whose names are unknown. `why` is a whole sentence. */
 void sink_skip_unnamed(struct sink *s, enum omission reason, uint64_t n, const char *why);
 /* The source may lack data, but cannot be shown to. `code` is a literal, and becomes a field of the JSON output. */
-void sink_warn(struct sink *s, const char *code, const char *format, ...) __attribute__((format(printf, 3, 4)));
+[[gnu::format(printf, 3, 4)]] void sink_warn(struct sink *s, const char *code, const char *format, ...);
 /* The source has ended. Fails if keys were skipped without permission. */
 bool sink_end(struct sink *s);
 void sink_release(struct sink *s);

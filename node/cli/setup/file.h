@@ -21,7 +21,7 @@ struct file_access {
 #define FILE_PRIVATE ((struct file_access){0600, FILE_OWN, FILE_OWN})
 #define FILE_PUBLIC ((struct file_access){0644, FILE_OWN, FILE_OWN})
 
-struct path path_format(const char *format, ...) __attribute__((format(printf, 1, 2)));
+[[gnu::format(printf, 1, 2)]] struct path path_format(const char *format, ...);
 /* The path as one word for a shell, in quotes if it needs them. */
 struct path path_quote(const char *path);
 enum ctl_exit path_check_directory(const char *path);

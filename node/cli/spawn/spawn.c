@@ -43,7 +43,7 @@ static char **environment_with(char *const *variables)
     return all;
 }
 
-static _Noreturn void run_child(const struct spawn *s, pid_t parent, char **environment)
+[[noreturn]] static void run_child(const struct spawn *s, pid_t parent, char **environment)
 {
     if (s->dies_with_parent) {
         prctl(PR_SET_PDEATHSIG, SIGKILL);

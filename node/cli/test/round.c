@@ -42,7 +42,7 @@ struct round {
     bool has_reported_event;
 };
 
-__attribute__((format(printf, 3, 4))) static int say(const struct round *r, int status, const char *format, ...)
+[[gnu::format(printf, 3, 4)]] static int say(const struct round *r, int status, const char *format, ...)
 {
     char text[BUFSIZ], line[BUFSIZ];
     va_list args;

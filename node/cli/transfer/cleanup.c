@@ -70,7 +70,7 @@ static void remove_path(const char *path)
     close(fd);
 }
 
-static _Noreturn void watch(int fd)
+[[noreturn]] static void watch(int fd)
 {
     char byte;
     setsid();

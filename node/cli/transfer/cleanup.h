@@ -11,7 +11,7 @@ bool cleanup_start(struct job *j);
 void cleanup_stop(void);
 
 /* Sets the line that is printed on stderr after "holdfast: interrupted: ". */
-void cleanup_set_message(const char *format, ...) __attribute__((format(printf, 1, 2)));
+[[gnu::format(printf, 1, 2)]] void cleanup_set_message(const char *format, ...);
 /* Sets a string that is appended to standard output. NULL: nothing. */
 void cleanup_set_last_output(const char *text);
 

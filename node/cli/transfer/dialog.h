@@ -22,7 +22,7 @@ bool dialog_next(struct dialog *d);
 /* Is the last reply of that type? */
 bool dialog_is(struct dialog *d, enum resp_type type);
 /* All three. */
-bool dialog_ask(struct dialog *d, enum resp_type type, struct bytes arg, const char *format, ...)
-    __attribute__((format(printf, 4, 5)));
+[[gnu::format(printf, 4, 5)]] bool dialog_ask(struct dialog *d, enum resp_type type, struct bytes arg,
+                                              const char *format, ...);
 #define DIALOG_NO_ARG ((struct bytes){.len = 0})
 void dialog_close(struct dialog *d);

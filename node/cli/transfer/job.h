@@ -22,10 +22,10 @@ struct job {
     int64_t told_ms;
 };
 
-bool job_fail(struct job *j, enum job_fault fault, const char *format, ...) __attribute__((format(printf, 3, 4)));
+[[gnu::format(printf, 3, 4)]] bool job_fail(struct job *j, enum job_fault fault, const char *format, ...);
 /* "path: errno's words" */
 bool job_fail_errno(struct job *j, enum job_fault fault, const char *path);
 /* Appends "; advice" to the message of a job that has failed. Returns false. */
 bool job_add_advice(struct job *j, const char *advice);
 /* As often as one likes. */
-void job_tell(struct job *j, const char *format, ...) __attribute__((format(printf, 2, 3)));
+[[gnu::format(printf, 2, 3)]] void job_tell(struct job *j, const char *format, ...);

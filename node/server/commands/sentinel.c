@@ -32,7 +32,7 @@ static bool look(struct call *call, struct facade_view *ret)
     return ret->has_master;
 }
 
-static void put(struct call *call, const char *name, const char *format, ...) __attribute__((format(printf, 3, 4)));
+[[gnu::format(printf, 3, 4)]] static void put(struct call *call, const char *name, const char *format, ...);
 static void put(struct call *call, const char *name, const char *format, ...)
 {
     char text[FACADE_HOST_MAX + 32];

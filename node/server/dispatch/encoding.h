@@ -75,4 +75,4 @@ int encode_op(struct encoding *e, enum command_op op);
 int encode_args(struct encoding *e, enum command_op op, size_t first, size_t n);
 int encode_key(struct encoding *e, enum command_op op);
 /* or a refusal. */
-int encode_refuse(struct encoding *e, const char *format, ...) __attribute__((format(printf, 2, 3)));
+[[gnu::format(printf, 2, 3)]] int encode_refuse(struct encoding *e, const char *format, ...);

@@ -5,4 +5,4 @@
 
 /* Return the text that a format of reply.h had at `level`, or `format` itself if it has not changed since. The
  * returned format takes the same arguments as `format`, or a prefix of them. */
-const char *old_wording(const char *format, unsigned level) __attribute__((format_arg(1)));
+[[gnu::format_arg(1)]] const char *old_wording(const char *format, unsigned level);

@@ -3,4 +3,4 @@
 #include "node/server/logging/exit.h"
 
 /* Logs the reason, closes all connections and ends the process without a flush. Any thread. */
-_Noreturn void exit_now(enum node_exit status, const char *why);
+[[noreturn]] void exit_now(enum node_exit status, const char *why);

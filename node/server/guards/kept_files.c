@@ -101,7 +101,7 @@ static void hold(struct kept_files *k, const char *name)
 }
 
 /* The restart ends all threads at once. The files are then in the same state as after a crash. */
-static _Noreturn void restart_for(struct kept_files *k, const struct held_file *f)
+[[noreturn]] static void restart_for(struct kept_files *k, const struct held_file *f)
 {
     log_error("the file %s in %s was deleted, renamed or replaced; restarting to restore it from its open descriptor; "
               "see " RESTORE_FILES_RUNBOOK,

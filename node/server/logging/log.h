@@ -32,7 +32,7 @@ uint64_t log_lines_dropped(void);
 /* Queues text for standard error, unchanged. */
 void log_to_stderr(struct bytes text);
 
-void log_write(enum log_level level, const char *format, ...) __attribute__((format(printf, 2, 3)));
+[[gnu::format(printf, 2, 3)]] void log_write(enum log_level level, const char *format, ...);
 
 #define log_error(...) log_write(LOG_ERROR, __VA_ARGS__)
 #define log_warning(...) log_write(LOG_WARNING, __VA_ARGS__)

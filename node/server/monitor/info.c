@@ -45,7 +45,7 @@ struct facts {
     bool has_server, has_replication; /* These sections are told, too. */
 };
 
-static void say(struct facts *f, const char *format, ...) __attribute__((format(printf, 2, 3)));
+[[gnu::format(printf, 2, 3)]] static void say(struct facts *f, const char *format, ...);
 static void say(struct facts *f, const char *format, ...)
 {
     char line[1024];

@@ -30,7 +30,7 @@
 #define POWER_LAST 24         /* 16.8 s */
 #define METRICS_LAG_MAX 10000 /* Entries behind, from which on a node that is ready says so. */
 
-static void say(struct buf *text, const char *format, ...) __attribute__((format(printf, 2, 3)));
+[[gnu::format(printf, 2, 3)]] static void say(struct buf *text, const char *format, ...);
 static void say(struct buf *text, const char *format, ...)
 {
     char line[1024];

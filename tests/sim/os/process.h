@@ -34,7 +34,7 @@ uint64_t process_now_us(void);
 bool process_wait(const void *what, uint64_t until_us);
 void process_sleep_us(uint64_t us);
 /* This thread never runs again. */
-_Noreturn void process_halt_thread(void);
+[[noreturn]] void process_halt_thread(void);
 bool process_is_main_thread(void);
 /* Returns the ID of the new thread. */
 uint64_t process_add_thread(void *(*run)(void *ctx), void *ctx);

@@ -112,7 +112,7 @@ void connection_close(struct connection *c)
 
 /* ---- Requests ---- */
 
-static __attribute__((format(printf, 2, 0))) void queue(struct connection *c, const char *format, va_list args)
+[[gnu::format(printf, 2, 0)]] static void queue(struct connection *c, const char *format, va_list args)
 {
     char line[LINE_BYTES];
     const char *words[WORDS_MAX];

@@ -36,7 +36,7 @@ void connection_close(struct connection *c);
 bool connection_is_open(const struct connection *c);
 
 /* Adds a command to the pipeline, inline or as an array. Spaces separate its arguments. */
-void connection_queue(struct connection *c, const char *format, ...) __attribute__((format(printf, 2, 3)));
+[[gnu::format(printf, 2, 3)]] void connection_queue(struct connection *c, const char *format, ...);
 /* Sends the pipeline. The functions that receive do this first. */
 void connection_send(struct connection *c);
 /* Waits for the next reply. */
@@ -44,15 +44,14 @@ enum result connection_receive(struct connection *c);
 /* The same, but returns RESULT_PENDING after ms. */
 enum result connection_receive_within(struct connection *c, unsigned ms);
 /* Queues one command and waits for its reply. */
-enum result connection_call(struct connection *c, const char *format, ...) __attribute__((format(printf, 2, 3)));
+[[gnu::format(printf, 2, 3)]] enum result connection_call(struct connection *c, const char *format, ...);
 /* Only pushes may arrive for ms, or until the node closes the connection. */
 void connection_listen(struct connection *c, unsigned ms);
 /* The node must close the connection without another reply. */
 void connection_await_end(struct connection *c);
 
 /* Fails the run with this message and the last reply, unless the condition holds. */
-void connection_check(const struct connection *c, bool holds, const char *format, ...)
-    __attribute__((format(printf, 3, 4)));
+[[gnu::format(printf, 3, 4)]] void connection_check(const struct connection *c, bool holds, const char *format, ...);
 
 static inline bool result_may_be_applied(enum result r)
 {

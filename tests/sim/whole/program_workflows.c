@@ -127,8 +127,7 @@ static void note_holder(struct connection *c, int lock, const struct resp_value 
 }
 
 /* Atomically reads the locks, and runs the commands, which ';' separates. Returns their replies, or NULL. */
-static __attribute__((format(printf, 2, 3))) const struct resp_value *transact(struct connection *c, const char *format,
-                                                                               ...)
+[[gnu::format(printf, 2, 3)]] static const struct resp_value *transact(struct connection *c, const char *format, ...)
 {
     char text[TEXT_BYTES], *rest = text;
     long long earlier_tokens[LOCKS];

@@ -53,7 +53,7 @@ void workers_answered(struct op *op, struct response r);
 void workers_ended(struct op *op, enum op_end how);
 
 /* Adds a command, whose words are separated by spaces. Several commands form a transaction. */
-void worker_command(struct worker *w, const char *format, ...) __attribute__((format(printf, 2, 3)));
+[[gnu::format(printf, 2, 3)]] void worker_command(struct worker *w, const char *format, ...);
 /* Fails the run if the reply to this call is an error. */
 void call_expect_success(const struct call *call, struct response r);
 /* The number of waiting, delayed and active jobs in a reply of QUEUE INFO. */

@@ -29,5 +29,5 @@ struct words words_from(struct words words, size_t n);
 /* Is it this text, without quotes? */
 bool word_is(const struct word *w, const char *text);
 
-void step_print(const char *format, ...) __attribute__((format(printf, 1, 2)));
-_Noreturn void step_fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
+[[gnu::format(printf, 1, 2)]] void step_print(const char *format, ...);
+[[gnu::format(printf, 1, 2), noreturn]] void step_fail(const char *format, ...);

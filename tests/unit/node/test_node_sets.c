@@ -40,7 +40,7 @@ static void add(struct bytes word)
     request[n_request++] = word;
 }
 
-static void begin(const char *format, ...) __attribute__((format(printf, 1, 2)));
+[[gnu::format(printf, 1, 2)]] static void begin(const char *format, ...);
 static void begin(const char *format, ...)
 {
     static char line[256];

@@ -38,7 +38,7 @@ static struct outcome apply_filled(struct coord *f, const char *line, struct byt
     return o;
 }
 
-__attribute__((format(printf, 2, 3))) static const char *run(struct coord *f, const char *format, ...)
+[[gnu::format(printf, 2, 3)]] static const char *run(struct coord *f, const char *format, ...)
 {
     char line[LINE_BYTES];
     va_list args;
@@ -90,7 +90,7 @@ static int draw(struct model *m, int n)
 }
 
 /* Appends to the expected reply, after a blank unless it opens or closes an array. */
-__attribute__((format(printf, 2, 3))) static void want(struct model *m, const char *format, ...)
+[[gnu::format(printf, 2, 3)]] static void want(struct model *m, const char *format, ...)
 {
     va_list args;
     if (m->len > 0 && m->want[m->len - 1] != '[' && *format != ']')

@@ -180,7 +180,7 @@ static unsigned rank_of(const struct model *m, double score, unsigned i)
 }
 
 /* Runs a command in which "@" stands for member i, and "[@" and "(@" for bounds. Returns the first outcome. */
-__attribute__((format(printf, 3, 4))) static struct outcome run(struct model *m, unsigned i, const char *format, ...)
+[[gnu::format(printf, 3, 4)]] static struct outcome run(struct model *m, unsigned i, const char *format, ...)
 {
     static char bound[MEMBER_BYTES_MAX + 1];
     struct bytes words[WORDS_MAX], member = member_of(m, i);
