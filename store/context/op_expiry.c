@@ -1,12 +1,13 @@
 /* op_expiry.c - see op_expiry.h. */
 #include "store/context/op_expiry.h"
+#include <stdckdint.h>
 
 struct expiry expiry_from_now(const struct op_context *cx, int64_t left_ms, int64_t wall_ms)
 {
     const int64_t last = ROW_NO_EXPIRY - 1;
     int64_t clock_ms = cx->clock_ms > (uint64_t)last ? last : (int64_t)cx->clock_ms;
     int64_t ms;
-    if (__builtin_add_overflow(clock_ms, left_ms, &ms) || ms > last)
+    if (ckd_add(&ms, clock_ms, left_ms) || ms > last)
         ms = last; /* Only a positive left_ms can overflow: the clock is not negative. */
     return (struct expiry){.ms = ms, .wall_ms = wall_ms};
 }

@@ -11,6 +11,7 @@
 #include "store/coordination/lock_rows.h"
 #include "store/coordination/session.h"
 #include "store/coordination/users.h"
+#include <stdckdint.h>
 #include <string.h>
 
 /* ---- Records come and go ---- */
@@ -73,7 +74,7 @@ static int64_t after(uint64_t ms, int64_t more)
     int64_t sum;
     if (more <= 0)
         return ROW_NO_EXPIRY;
-    return __builtin_add_overflow((int64_t)ms, more, &sum) ? ROW_NO_EXPIRY : sum;
+    return ckd_add(&sum, (int64_t)ms, more) ? ROW_NO_EXPIRY : sum;
 }
 
 /* From now on, or again, for its lease; never past its longest time. */

@@ -4,6 +4,7 @@
 #include "store/context/op.h"
 #include <ctype.h>
 #include <math.h>
+#include <stdckdint.h>
 
 static struct expiry counters_expiry(const struct row *row)
 {
@@ -18,7 +19,7 @@ static void counters_incrby(struct op_context *cx, const struct command *c)
         op_refuse(cx, REFUSAL_NOT_INTEGER);
         return;
     }
-    if (__builtin_add_overflow(n, c->nums[0], &n)) {
+    if (ckd_add(&n, n, c->nums[0])) {
         op_refuse(cx, REFUSAL_OVERFLOW);
         return;
     }
@@ -111,7 +112,7 @@ static bool counters_is_too_long(struct bytes text)
     int64_t n = 0;
     bool fits = true;
     for (; at < text.len && text.base[at] >= '0' && text.base[at] <= '9'; at++)
-        fits = fits && !__builtin_mul_overflow(n, 10, &n) && !__builtin_sub_overflow(n, text.base[at] - '0', &n);
+        fits = fits && !ckd_mul(&n, n, 10) && !ckd_sub(&n, n, text.base[at] - '0');
     return at == text.len && !(fits && (n > INT64_MIN || text.base[0] == '-'));
 }
 
@@ -141,7 +142,7 @@ static void counters_vincr(struct op_context *cx, const struct command *c)
     n.is_int = n.is_int && delta.is_int;
     n.d += delta.d;
     bool stands_still = !n.is_int && n.d == before && delta.d != 0 && isfinite(before) && (c->flags & CMD_NX) != 0;
-    if (stands_still || (n.is_int && __builtin_add_overflow(n.i, delta.i, &n.i)))
+    if (stands_still || (n.is_int && ckd_add(&n.i, n.i, delta.i)))
         op_refuse(cx, REFUSAL_OVERFLOW);
     else if (!n.is_int && !isfinite(n.d))
         op_refuse(cx, REFUSAL_NAN_OR_INFINITY);

@@ -3,6 +3,7 @@
 #include "store/types/hash.h"
 #include "store/ops/cost.h"
 #include "store/context/footprint.h"
+#include <stdckdint.h>
 #include <stdlib.h>
 #include <xxhash.h>
 
@@ -56,7 +57,7 @@ static void hash_op_incrby(struct op_context *cx, const struct command *c)
         op_refuse(cx, REFUSAL_HASH_NOT_INTEGER);
         return;
     }
-    if (__builtin_add_overflow(n, c->nums[0], &n)) {
+    if (ckd_add(&n, n, c->nums[0])) {
         op_refuse(cx, REFUSAL_OVERFLOW);
         return;
     }

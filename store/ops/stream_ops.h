@@ -5,6 +5,7 @@
  * received the command. */
 #pragma once
 #include "store/types/stream_group.h"
+#include <stdckdint.h>
 
 /* The IDs of XDEL or XACK, the entries that XREADGROUP delivers, and the pending entries that XAUTOCLAIM inspects. */
 #define STREAM_BATCH_MAX 50000
@@ -116,7 +117,7 @@ void stream_visit_end(struct stream_visit *v);
 static inline int64_t stream_idle_ms(const struct op_context *cx, struct stream_time then)
 {
     int64_t ms;
-    if (__builtin_sub_overflow((int64_t)cx->now_ms, then.clock_ms, &ms))
+    if (ckd_sub(&ms, (int64_t)cx->now_ms, then.clock_ms))
         return INT64_MAX;
     return ms > 0 ? ms : 0;
 }

@@ -6,6 +6,7 @@
  * is left out of builds with a sanitizer, whose malloc() looks for mistakes. */
 #include <errno.h>
 #include <malloc.h>
+#include <stdckdint.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
@@ -115,7 +116,7 @@ void free(void *p)
 void *calloc(size_t n, size_t len)
 {
     size_t bytes;
-    if (__builtin_mul_overflow(n, len, &bytes)) {
+    if (ckd_mul(&bytes, n, len)) {
         errno = ENOMEM;
         return NULL;
     }

@@ -1,6 +1,7 @@
 /* expiry.c - times to live: EXPIRE, TTL, PERSIST and their kin. */
 #include "node/server/commands/commands_internal.h"
 #include "node/server/commands/set_options.h"
+#include <stdckdint.h>
 
 #define TTL_SECONDS 0
 #define TTL_MS 1
@@ -37,14 +38,14 @@ static int expire(struct encoding *e, enum time_unit unit, enum time_base base)
         return -1;
     if (!arg_int(&e->argv[2], &ms))
         return encode_refuse(e, REPLY_NOT_INTEGER);
-    if (unit == IN_SECONDS && __builtin_mul_overflow(ms, 1000, &ms))
+    if (unit == IN_SECONDS && ckd_mul(&ms, ms, 1000))
         return encode_refuse(e, REPLY_INVALID_EXPIRE, e->row->name);
     if (base == FROM_NOW && ms > INT64_MAX - now)
         return encode_refuse(e, REPLY_INVALID_EXPIRE, e->row->name);
     int64_t wall = base == FROM_NOW ? ms + now : ms, left;
     if (base == FROM_NOW)
         left = ms;
-    else if (__builtin_sub_overflow(ms, now, &left))
+    else if (ckd_sub(&left, ms, now))
         left = INT64_MIN; /* Long past. */
     encode_num(e, left);
     encode_num(e, wall);

@@ -3,13 +3,14 @@
 #include "node/server/dispatch/reply.h"
 #include "node/server/dispatch/table.h"
 #include "store/codec/level.h"
+#include <stdckdint.h>
 
 int set_options_encode_time(struct encoding *e, const struct bytes *arg, enum time_unit unit, enum time_base base)
 {
     int64_t ms, now = encoding_wall_ms(e);
     if (!arg_int(arg, &ms))
         return encode_refuse(e, REPLY_NOT_INTEGER);
-    if (ms <= 0 || (unit == IN_SECONDS && __builtin_mul_overflow(ms, 1000, &ms)))
+    if (ms <= 0 || (unit == IN_SECONDS && ckd_mul(&ms, ms, 1000)))
         return encode_refuse(e, REPLY_INVALID_EXPIRE, e->row->name);
     if (base == FROM_NOW && ms > INT64_MAX - now)
         return encode_refuse(e, REPLY_INVALID_EXPIRE, e->row->name);
