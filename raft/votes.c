@@ -1,13 +1,14 @@
 /* votes.c - see votes.h. To the core, a message that waits here looks like one that the network has delayed. */
 #include "raft/core_writes.h"
 #include "raft/replica_internal.h"
+#include <stdcountof.h>
 
 static void keep(struct vote_messages *all, const struct raft_message *m)
 {
     size_t i = 0;
     while (i < all->n && all->list[i].server_id != m->server_id)
         i++;
-    if (i == sizeof all->list / sizeof all->list[0])
+    if (i == countof(all->list))
         return;
     all->list[i] = *m;
     all->list[i].server_address = NULL; /* It is valid only during the step. */

@@ -3,6 +3,7 @@
 #include "lua/native/integer.h"
 #include "lua/native/number.h"
 #include "lua/native/table.h"
+#include <stdcountof.h>
 #include <string.h>
 
 static const char *encode_number(lua_State *L, int index)
@@ -108,7 +109,7 @@ bool value_decode(lua_State *L, const char *type, const char *bytes, size_t len)
         lua_pushlstring(L, bytes, len);
         return true;
     }
-    for (size_t i = 0; i < sizeof decoders / sizeof decoders[0]; i++)
+    for (size_t i = 0; i < countof(decoders); i++)
         if (strcmp(type, decoders[i].type) == 0)
             return decoders[i].decode(L, bytes, len);
     lua_pushfstring(L, "a value of unknown type '%s'", type);

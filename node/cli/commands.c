@@ -1,5 +1,6 @@
 /* commands.c - the list of commands. Each is defined, with its options and help, in the file that implements it. */
 #include "node/cli/commands.h"
+#include <stdcountof.h>
 
 #include <string.h>
 
@@ -33,7 +34,7 @@ const struct ctl_command *const commands[] = {
     &bridge_command,     &supervise_command,
     &completion_command, &help_command,
 };
-const size_t n_commands = sizeof commands / sizeof *commands;
+const size_t n_commands = countof(commands);
 
 const struct ctl_command *find_command(const char *name)
 {

@@ -4,6 +4,7 @@
  * command and its verb, as a verb alone, and as a verb and its command. The closest candidates are printed. */
 #include "node/cli/commands.h"
 #include "node/cli/suggest.h"
+#include <stdcountof.h>
 #include <string.h>
 #include <strings.h>
 
@@ -80,7 +81,7 @@ static void offer(struct suggestions *s, unsigned distance, const struct ctl_com
 
 static void read_as_phrase(struct suggestions *s, const char *first, const char *second)
 {
-    for (size_t i = 0; i < sizeof phrases / sizeof *phrases; i++) {
+    for (size_t i = 0; i < countof(phrases); i++) {
         const struct ctl_command *command = find_command(phrases[i].command);
         if (command != NULL && strcasecmp(first, phrases[i].first) == 0 &&
             (phrases[i].second == NULL || (second != NULL && strcasecmp(second, phrases[i].second) == 0)))

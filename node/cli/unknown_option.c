@@ -2,6 +2,7 @@
  * command. */
 #include "node/cli/commands.h"
 #include "node/cli/suggest.h"
+#include <stdcountof.h>
 #include <string.h>
 
 #define CLOSEST_MAX 3
@@ -93,7 +94,7 @@ static bool print_owners(const char *option)
 
 static const char *find_variable(const char *typed)
 {
-    for (size_t i = 0; i < sizeof variables / sizeof *variables; i++)
+    for (size_t i = 0; i < countof(variables); i++)
         if (strcmp(typed, variables[i].option) == 0)
             return variables[i].advice;
     return NULL;

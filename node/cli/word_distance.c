@@ -1,6 +1,7 @@
 /* word_distance.c - compares a typed word with the name of a command, a subcommand or an option. */
 #include "node/cli/suggest.h"
 #include "node/settings/spelling.h"
+#include <stdcountof.h>
 #include <string.h>
 #include <strings.h>
 
@@ -88,7 +89,7 @@ static bool has_word(const char *words, const char *typed)
 
 static bool are_synonyms(const char *typed, const char *name)
 {
-    for (size_t i = 0; i < sizeof synonyms / sizeof *synonyms; i++)
+    for (size_t i = 0; i < countof(synonyms); i++)
         if (has_word(synonyms[i], name) && has_word(strchr(synonyms[i], ':') + 2, typed))
             return true;
     return false;

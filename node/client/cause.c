@@ -1,6 +1,7 @@
 /* cause.c - classifies error replies by their leading code. This is the only place where the client library or the CLI
  * reads the text after a node's code. */
 #include "node/client/cause.h"
+#include <stdcountof.h>
 
 #include "node/client/leader_conn.h"
 
@@ -28,7 +29,7 @@ enum cause cause_from_reply(const struct resp_value *reply)
     };
     if (leader_conn_reply_is(reply, "NOAUTH") && strstr(reply->bytes, PHRASE_TLS_REQUIRED) != NULL)
         return CAUSE_TLS_REQUIRED;
-    for (size_t i = 0; i < sizeof known / sizeof *known; i++)
+    for (size_t i = 0; i < countof(known); i++)
         if (leader_conn_reply_is(reply, known[i].prefix))
             return known[i].cause;
     return CAUSE_OTHER;

@@ -2,6 +2,7 @@
  * The environment is read once, so that a later setenv() cannot redirect a running client. */
 #include "node/client/client_config.h"
 #include "node/settings/settings_file.h"
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,7 +14,7 @@
 static const size_t texts[] = {AT(nodes),   AT(user), AT(password),    AT(database),
                                AT(ca),      AT(cert), AT(key),         AT(password_file),
                                AT(profile), AT(home), AT(config_home), AT(only_node)};
-#define N_TEXTS (sizeof texts / sizeof *texts)
+#define N_TEXTS countof(texts)
 
 static char **text_at(const struct client_options *options, size_t i)
 {

@@ -1,6 +1,7 @@
 /* codes.c - the tables behind codes.h. */
 #include "node/client/codes.h"
 #include "node/client/client.h"
+#include <stdcountof.h>
 #include <string.h>
 
 const char *code_from_client(int rc)
@@ -69,7 +70,7 @@ static const struct error_code {
 
 const char *code_from_error(const char *text)
 {
-    for (size_t i = 0; i < sizeof error_codes / sizeof error_codes[0]; i++)
+    for (size_t i = 0; i < countof(error_codes); i++)
         if (strncmp(text, error_codes[i].begins, strlen(error_codes[i].begins)) == 0)
             return error_codes[i].code;
     return "protocol";

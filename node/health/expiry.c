@@ -3,6 +3,7 @@
 #include "node/health/expiry.h"
 #include "node/client/fields.h"
 #include "store/base/time_text.h"
+#include <stdcountof.h>
 #include <string.h>
 
 #define DAY_S ((int64_t)86400)
@@ -27,7 +28,7 @@ static const struct kind *kind_of(const struct report_node *node)
     };
     char word[16] = "";
     fields_copy(node->info->bytes, "tls_expiring", word, sizeof word);
-    for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++)
+    for (size_t i = 0; i < countof(kinds); i++)
         if (strcmp(word, kinds[i].word) == 0)
             return &kinds[i];
     return kinds;

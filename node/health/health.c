@@ -5,6 +5,7 @@
 #include <assert.h>
 #include <inttypes.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -171,7 +172,7 @@ void report_read_info(struct report *r, struct report_node *node, struct resp_va
 bool report_is_wildcard(const char *address)
 {
     static const char *const hosts[] = {"0.0.0.0:", "[::]:", ":::", ":"};
-    for (size_t i = 0; i < sizeof hosts / sizeof *hosts; i++) {
+    for (size_t i = 0; i < countof(hosts); i++) {
         size_t len = strlen(hosts[i]);
         if (strncmp(address, hosts[i], len) == 0 && strchr(address + len, ':') == NULL)
             return true;

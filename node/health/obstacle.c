@@ -1,5 +1,6 @@
 /* obstacle.c - the table of client-side failures, each with its fix. */
 #include "node/health/obstacle.h"
+#include <stdcountof.h>
 
 #define SET_CA "set HOLDFAST_CA, or ca in the client profile, to the cluster's CA certificate"
 #define SET_LOGIN "set HOLDFAST_PASSWORD_FILE (and HOLDFAST_USER), or password_file (and user) in the client profile"
@@ -74,7 +75,7 @@ const struct obstacle *obstacle_from_cause(enum cause cause, bool tls_works)
         return NULL;
     if (cause == CAUSE_TLS_UNTRUSTED && tls_works)
         return &other_ca;
-    for (size_t i = 0; i < sizeof obstacles / sizeof *obstacles; i++)
+    for (size_t i = 0; i < countof(obstacles); i++)
         if (obstacles[i].cause == cause)
             return &obstacles[i].obstacle;
     return NULL;

@@ -14,6 +14,7 @@
 #include "store/base/hex.h"
 #include <assert.h>
 #include <limits.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -92,7 +93,7 @@ static bool is_http(const struct resp_parser *p)
         return true;
     if (p->n_args != 3 || args[2].len < 5 || memcmp(args[2].base, "HTTP/", 5) != 0)
         return false;
-    for (size_t i = 0; i < sizeof methods / sizeof *methods; i++) {
+    for (size_t i = 0; i < countof(methods); i++) {
         if (bytes_is_word(args[0], methods[i]))
             return true;
     }

@@ -14,6 +14,7 @@
 #include <libgen.h>
 #include <limits.h>
 #include <pwd.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -75,7 +76,7 @@ static int check_data_dir(const struct config *c, char error[CONFIG_ERROR_MAX])
         nearest = dirname(path);
     if (!is_writable_directory(nearest))
         return fail_on("data_dir", "write to", nearest, error);
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+    for (size_t i = 0; i < countof(names); i++) {
         snprintf(path, sizeof path, "%s/%s", c->data_dir, names[i]);
         if (faccessat(AT_FDCWD, path, R_OK | W_OK, AT_EACCESS) != 0 && errno != ENOENT)
             return fail_on("data_dir", "write to", path, error);
@@ -94,7 +95,7 @@ static int check_inputs(const struct config *c, char error[CONFIG_ERROR_MAX])
         {"join_token_file", c->join_token_file},
         {"peer_secret_file", c->peer_secret_file},
     };
-    for (size_t i = 0; i < sizeof files / sizeof *files; i++)
+    for (size_t i = 0; i < countof(files); i++)
         if (files[i][1][0] != '\0' && faccessat(AT_FDCWD, files[i][1], R_OK, AT_EACCESS) != 0 && errno == EACCES)
             return fail_on(files[i][0], "read", files[i][1], error);
     return 0;

@@ -3,6 +3,7 @@
 #include "raft/net/resolver.h"
 #include <errno.h>
 #include <netdb.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -57,7 +58,7 @@ enum address_verdict check_addresses(const struct config *config, char error[CON
                              {"metrics_listen", config->metrics_listen, true},
                              {"tls_listen", config->tls_listen, false}};
     enum address_verdict worst = ADDRESSES_USABLE;
-    for (size_t i = 0; i < sizeof all / sizeof *all && worst != ADDRESSES_UNUSABLE; i++) {
+    for (size_t i = 0; i < countof(all) && worst != ADDRESSES_UNUSABLE; i++) {
         enum address_verdict verdict = check_one(&all[i], error);
         worst = verdict > worst ? verdict : worst;
         for (size_t k = 0; k < i; k++) {

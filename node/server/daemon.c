@@ -33,6 +33,7 @@
 #include "store/base/disk.h"
 #include <errno.h>
 #include <signal.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -73,13 +74,13 @@ void daemon_take_early_signals(void)
 {
     static const int signums[] = {SIGTERM, SIGINT, SIGHUP};
     const struct sigaction then = {.sa_handler = on_early_signal, .sa_flags = SA_RESTART};
-    for (size_t i = 0; i < sizeof signums / sizeof *signums; i++)
+    for (size_t i = 0; i < countof(signums); i++)
         sigaction(signums[i], &then, NULL);
 }
 
 static void close_signals(struct daemon *d)
 {
-    for (size_t i = 0; i < sizeof d->signals / sizeof *d->signals; i++)
+    for (size_t i = 0; i < countof(d->signals); i++)
         uv_close((uv_handle_t *)&d->signals[i], NULL);
 }
 
@@ -170,7 +171,7 @@ static void on_signal(uv_signal_t *handle, int signum)
 static void watch_signals(struct daemon *d)
 {
     static const int signums[] = {SIGTERM, SIGINT, SIGHUP};
-    for (size_t i = 0; i < sizeof signums / sizeof *signums; i++) {
+    for (size_t i = 0; i < countof(signums); i++) {
         uv_signal_init(&d->loop, &d->signals[i]);
         d->signals[i].data = d;
         uv_signal_start(&d->signals[i], on_signal, signums[i]);

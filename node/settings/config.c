@@ -3,6 +3,7 @@
 #include "node/settings/config_internal.h"
 #include <ctype.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdio.h>
 
 #define FIELD(name) offsetof(struct config, name), sizeof(((struct config *)0)->name)
@@ -268,7 +269,7 @@ static const struct config_setting settings[] = {
      "'h' (hash), 'z' (sorted set), 't' (stream), 'x' (expired) and 'A' (all). An empty value turns notifications off. "
      "WATCH, WAITFOR and HISTORY do not depend on this setting."},
 };
-#define SETTINGS_N (sizeof settings / sizeof *settings)
+#define SETTINGS_N countof(settings)
 static_assert(SETTINGS_N <= CONFIG_SETTINGS_MAX, "raise CONFIG_SETTINGS_MAX");
 
 int config_fail(char error[CONFIG_ERROR_MAX], const char *format, ...)

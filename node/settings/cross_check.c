@@ -2,6 +2,7 @@
 #include "node/settings/config_internal.h"
 #include "node/settings/memory.h"
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
@@ -141,7 +142,7 @@ static int check_tls(const struct config *c, char error[CONFIG_ERROR_MAX])
     if (c->peer_secret_use[0] != '\0' && config_step_named(c->peer_secret_use) == STEP_UNKNOWN)
         return config_fail(error, "peer_secret_use: invalid value '%s': expected no, accept, send or require",
                            c->peer_secret_use);
-    for (size_t i = 0; i < sizeof uses / sizeof *uses; i++) {
+    for (size_t i = 0; i < countof(uses); i++) {
         if (uses[i].is_set && c->tls_cert_file[0] == '\0')
             return config_fail(error, "%s needs tls_cert_file: set it to this node's certificate", uses[i].name);
         if (uses[i].is_set && uses[i].needs_ca && c->tls_ca_file[0] == '\0')

@@ -2,12 +2,13 @@
  * node that lacks it permits nothing that the others forbid. */
 #include "node/settings/policy.h"
 #include "node/settings/config_internal.h"
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 
 static const char *const names[] = {"data_quota_bytes", "audit_file",       "tls_client_certs", "web_actions",
                                     "web_login",        "web_login_idle_s", "web_login_max_s"};
-#define NAMES_N (sizeof names / sizeof *names)
+#define NAMES_N countof(names)
 
 const struct config_setting *policy_setting_at(size_t i)
 {

@@ -3,6 +3,7 @@
 #include "node/settings/secret_text.h"
 #include "store/base/utf8.h"
 #include <errno.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -95,7 +96,7 @@ static int read_lookalike(const char **text, uint32_t *ret_code)
     *ret_code = (uint8_t)**text; /* A byte that is not UTF-8 counts as Latin-1. */
     size_t len = utf8_decode(bytes_at(*text, strnlen(*text, UTF8_BYTES_MAX)), ret_code);
     *text += len > 0 ? len : 1;
-    for (int i = 0; *ret_code > 0x7f && i < (int)(sizeof lookalikes / sizeof *lookalikes); i++)
+    for (int i = 0; *ret_code > 0x7f && i < (int)countof(lookalikes); i++)
         if (memmem(lookalikes[i][1], strlen(lookalikes[i][1]), utf8, utf8_encode(*ret_code, utf8)) != NULL)
             return i;
     return -1;

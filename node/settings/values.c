@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <limits.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -93,7 +94,7 @@ static bool are_addresses(const char *text)
 static const char *level_named(const char *text)
 {
     static const char *const levels[] = {"error", "warning", "info", "debug"};
-    for (size_t i = 0; i < sizeof levels / sizeof *levels; i++)
+    for (size_t i = 0; i < countof(levels); i++)
         if (strcasecmp(text, levels[i]) == 0)
             return levels[i];
     return NULL;
@@ -229,7 +230,7 @@ static int set_switch(struct config *config, const struct config_setting *settin
                       char error[CONFIG_ERROR_MAX])
 {
     static const char *const words[] = {"no", "yes", "off", "on", "false", "true", "0", "1"};
-    for (size_t i = 0; i < sizeof words / sizeof *words; i++)
+    for (size_t i = 0; i < countof(words); i++)
         if (strcasecmp(value, words[i]) == 0) {
             *(bool *)field(config, setting) = i % 2 != 0;
             return 0;

@@ -4,6 +4,7 @@
  * operator; the one who refuses cannot know whether the other is a neighbour or a stranger, and keeps quiet about
  * repetitions. */
 #include "raft/link/link_internal.h"
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -83,7 +84,7 @@ static bool is_here_already(const struct links *l, const struct frame_greeting *
     const struct link_peer *p = link_peer_find(l, g->from);
     struct link_conn *const has[] = {p != NULL ? p->accepted : NULL, p != NULL ? p->dialled : NULL};
     char name[LINK_NAME_MAX];
-    for (size_t i = 0; i < sizeof has / sizeof has[0]; i++) {
+    for (size_t i = 0; i < countof(has); i++) {
         if (has[i] == NULL || has[i]->state != LINK_UP || has[i]->start == g->start || !link_conn_lives(has[i]))
             continue;
         link_conn_name(has[i], name);

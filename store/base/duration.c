@@ -2,6 +2,7 @@
 #include "store/base/duration.h"
 #include <ctype.h>
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdio.h>
 
 #define NS_MAX (SECOND_NS * 36500 * 86400)
@@ -49,8 +50,8 @@ static struct bytes read_digits(struct bytes *rest)
 static int64_t read_unit(struct bytes *rest)
 {
     bool is_capital = bytes_begin(*rest, "M");
-    for (size_t i = 0; i < sizeof units / sizeof *units; i++)
-        for (size_t j = 0; j < sizeof units->names / sizeof *units->names && units[i].names[j] != NULL; j++)
+    for (size_t i = 0; i < countof(units); i++)
+        for (size_t j = 0; j < countof(units->names) && units[i].names[j] != NULL; j++)
             if (skip(rest, units[i].names[j]))
                 return is_capital && strcmp(units[i].names[j], "m") == 0 ? 0 : units[i].ns;
     return 0;

@@ -1,6 +1,7 @@
 /* escape.c - a character is escaped byte by byte, because shells, Lua and Python all read \xNN in any locale. */
 #include "store/base/escape.h"
 #include "store/base/utf8.h"
+#include <stdcountof.h>
 
 #define SHELL_SAFE "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+.,:/@"
 #define C1_LAST 0x9f
@@ -15,7 +16,7 @@ static bool is_unsafe(uint32_t code)
         {0x0000, 0x001f}, {0x007f, 0x009f}, {0x061c, 0x061c}, {0x200b, 0x200b},
         {0x200e, 0x200f}, {0x2028, 0x202e}, {0x2060, 0x206f}, {0xfeff, 0xfeff},
     };
-    for (size_t i = 0; i < sizeof ranges / sizeof *ranges && code >= ranges[i].first; i++)
+    for (size_t i = 0; i < countof(ranges) && code >= ranges[i].first; i++)
         if (code <= ranges[i].last)
             return true;
     return false;

@@ -4,6 +4,7 @@
 #include "store/base/file.h"
 #include "store/base/utf8.h"
 #include <errno.h>
+#include <stdcountof.h>
 
 #define LOAD_BYTES_MAX ((size_t)64 << 20)
 #define PEM_START "-----BEGIN "
@@ -17,7 +18,7 @@ struct encoding {
 
 /* The mark of UTF-32LE begins with that of UTF-16LE, so the order matters. */
 static const struct encoding encodings[] = {{4, false}, {4, true}, {2, false}, {2, true}};
-#define ENCODINGS_END (encodings + sizeof encodings / sizeof *encodings)
+#define ENCODINGS_END (encodings + countof(encodings))
 
 static bool fail_with(int error, char why[TEXT_FILE_WHY_MAX])
 {

@@ -1,11 +1,12 @@
 /* bitfield.c - the checks are made in Redis's order, which decides which error a client sees. */
 #include "store/codec/bitfield.h"
 #include "store/text/number.h"
+#include <stdcountof.h>
 
 static bool read_overflow(struct bytes word, enum bitfield_overflow *ret)
 {
     static const char *const names[] = {[BITFIELD_WRAP] = "wrap", [BITFIELD_SAT] = "sat", [BITFIELD_FAIL] = "fail"};
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+    for (size_t i = 0; i < countof(names); i++) {
         if (bytes_is_word(word, names[i])) {
             *ret = (enum bitfield_overflow)i;
             return true;

@@ -5,6 +5,7 @@
 #include "store/base/little.h"
 #include "store/codec/batch_time.h"
 #include <assert.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -25,7 +26,7 @@ enum {
 };
 
 static const char *const value_type_names[] = {"raw", "int", "float", "bool", "json", "str", "nil"};
-#define VALUE_TYPE_N ((int)(sizeof value_type_names / sizeof value_type_names[0]))
+#define VALUE_TYPE_N ((int)countof(value_type_names))
 
 const char *value_type_name(int type)
 {

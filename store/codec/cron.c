@@ -5,6 +5,7 @@
 #include "store/base/duration.h"
 #include "store/text/calendar.h"
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdio.h>
 
 #define SHOWN_BYTES_MAX 40
@@ -267,7 +268,7 @@ static bool parse_fields(struct bytes text, bool is_extended, struct cron *ret, 
 {
     struct bytes words[CRON_FIELDS];
     size_t n = split(text, words);
-    for (size_t i = 0; n == 1 && i < sizeof shorthands / sizeof *shorthands; i++)
+    for (size_t i = 0; n == 1 && i < countof(shorthands); i++)
         if (bytes_is_word(words[0], shorthands[i].name))
             n = split(bytes_of_text(shorthands[i].fields), words);
     if (n > 0 && words[0].base[0] == '@')

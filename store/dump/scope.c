@@ -1,6 +1,7 @@
 /* scope.c - a user must be able both to list a name and to read what it holds. The reference of EXPORT START has the
  * same table of commands. A kind of item that is missing here is in nobody's scope. */
 #include "store/dump/scope.h"
+#include <stdcountof.h>
 
 void scope_init(struct scope *s, struct bytes rights, bool (*allows_any)(struct bytes rights, const char *commands))
 {
@@ -80,7 +81,7 @@ static void hide_links(const struct scope *s, struct job_item *item)
                                                {FIELD_RUN, FIELD_KEEPS_DELAY},
                                                {FIELD_RUN, FIELD_RUN},
                                                {FIELD_FORMER_QUEUE, FIELD_FORMER_QUEUE}};
-    for (size_t i = 0; i < sizeof links / sizeof *links; i++)
+    for (size_t i = 0; i < countof(links); i++)
         if (item->has[links[i][0]] && !scope_has_name(s, 0, item->text[links[i][0]]))
             hide(item, links[i][1]);
     if (item->kind == ITEM_SCHEDULE || !item->has[FIELD_QUEUE] || scope_has_name(s, 0, item->text[FIELD_QUEUE]))

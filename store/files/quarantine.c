@@ -13,6 +13,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -77,7 +78,7 @@ static int remove_database(const char *dir, const char *name, char error[256])
 {
     static const char *const suffixes[] = {"-wal", "-shm", ""};
     int rc = 0;
-    for (size_t i = 0; rc == 0 && i < sizeof suffixes / sizeof *suffixes; i++)
+    for (size_t i = 0; rc == 0 && i < countof(suffixes); i++)
         rc = remove_file(dir, name, suffixes[i], error);
     return rc == 0 ? sync_dir(dir, error) : rc;
 }

@@ -3,6 +3,7 @@
 #include "store/jobs/queue_copy.h"
 #include "store/jobs/schedule_copy.h"
 #include "store/jobs/workflow_copy.h"
+#include <stdcountof.h>
 
 static bool export_kind(struct job_export *e, enum job_kind kind, bool (*one)(struct job_export *e, struct bytes name))
 {
@@ -23,7 +24,7 @@ void job_export_all(struct job_export *e)
                  {JOB_KIND_WORKFLOW, workflow_export},
                  {JOB_KIND_SCHEDULE, schedule_export},
                  {JOB_KIND_CLAIM, period_claim_export}};
-    for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++)
+    for (size_t i = 0; i < countof(kinds); i++)
         if (!export_kind(e, kinds[i].kind, kinds[i].export))
             break;
     outcome_buf_release(&e->texts);

@@ -3,6 +3,7 @@
 #include "store/jobs/schedule_copy.h"
 #include "store/schedules/period_claims.h"
 #include "store/schedules/schedule.h"
+#include <stdcountof.h>
 #include <stdio.h>
 
 #define RANGE_BYTES_MAX 32
@@ -65,7 +66,7 @@ bool schedule_export(struct job_export *e, struct bytes name)
     job_export_begin(e, ITEM_SCHEDULE, name);
     for (enum schedule_text which = 0; which < SCHEDULE_TEXTS; which++)
         job_export_nonempty(e, text_fields[which], schedule_text(&s, which));
-    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
+    for (size_t i = 0; i < countof(numbers); i++)
         job_export_nonzero(e, numbers[i].field, s.fields[numbers[i].number] * numbers[i].factor);
     if (s.fields[SCHEDULE_TIMEOUT_MS] >= 0)
         job_export_number(e, FIELD_TIMEOUT, s.fields[SCHEDULE_TIMEOUT_MS]);
@@ -91,7 +92,7 @@ bool schedule_import(struct op_context *cx, const struct job_stage *unused, cons
         job_key_add(&s.texts[which], item->text[text_fields[which]]);
     if (!item->has[FIELD_ZONE])
         job_key_add(&s.texts[SCHEDULE_ZONE], bytes_of_text("UTC"));
-    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
+    for (size_t i = 0; i < countof(numbers); i++)
         s.fields[numbers[i].number] = item->number[numbers[i].field] / numbers[i].factor;
     s.fields[SCHEDULE_TIMEOUT_MS] = item->has[FIELD_TIMEOUT] ? item->number[FIELD_TIMEOUT] : -1;
     struct zone_edition edition = {.release = item->number[FIELD_ZONE_RELEASE]};

@@ -9,6 +9,7 @@
 #include "store/context/op_hooks.h"
 #include "store/ops/breaker.h"
 #include <assert.h>
+#include <stdcountof.h>
 
 #define NESTING_MAX 4 /* Deeper than any encoder nests commands. */
 
@@ -79,7 +80,7 @@ struct op_row op_table[OP_END];
 
 [[gnu::constructor]] static void fill_op_table(void)
 {
-    for (size_t i = 0; i < sizeof groups / sizeof *groups; i++) {
+    for (size_t i = 0; i < countof(groups); i++) {
         for (const struct op_row *row = groups[i]; row->run != NULL; row++) {
             assert(row->op < OP_END);
             assert(op_table[row->op].run == NULL);

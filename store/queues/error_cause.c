@@ -3,6 +3,7 @@
  * number after a word such as "status". A first line that ends with a colon only introduces the cause, as in a Python
  * traceback, so the last line is added. */
 #include "store/queues/error_cause.h"
+#include <stdcountof.h>
 
 #define CAUSE_BYTES_MAX 200 /* Escapes can double it, and the result must be a valid pattern. */
 #define LAST_LINE_BYTES_MAX 120
@@ -33,7 +34,7 @@ static bool is_detail(struct bytes line, size_t start, size_t end)
         n_digits += is_digit(line.base[i]);
     if (n_digits < end - start)
         return n_digits > 0 || memchr(line.base + start, '@', end - start) != NULL;
-    for (size_t i = 0; i < sizeof labels / sizeof *labels; i++)
+    for (size_t i = 0; i < countof(labels); i++)
         if (ends_with(before, labels[i]))
             return false;
     bool is_line_number = ends_with(before, ".lua:") && end < line.len && line.base[end] == ':';

@@ -1,6 +1,7 @@
 /* job_author.c - an event is u8 action, u8 via, u32 number, u16 position, a time of 6 bytes, and the user, address,
  * client and detail, each after its length. */
 #include "store/queues/job_author.h"
+#include <stdcountof.h>
 
 #define TIME_BYTES 6
 
@@ -39,7 +40,7 @@ bool run_event_next(struct bytes *text, struct run_event *ret)
     ret->number = (uint32_t)job_key_take_number(&at, 4);
     ret->position = (uint32_t)job_key_take_number(&at, 2);
     ret->time_ms = (int64_t)job_key_take_number(&at, TIME_BYTES);
-    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
+    for (size_t i = 0; i < countof(texts); i++) {
         *texts[i] = bytes_at(at + 1, at[0]);
         at += 1 + texts[i]->len;
     }

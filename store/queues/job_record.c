@@ -2,6 +2,7 @@
  * of the tree and none of its parents. The fields of later feature levels are stored only if one of them is set. */
 #include "store/queues/job_record.h"
 #include <assert.h>
+#include <stdcountof.h>
 
 #define TIME_BYTES 6           /* Enough for a Unix time in ms, and for JOB_MS_MAX. */
 #define HAS_START_TIMEOUT 0x80 /* Stored with the flags. */
@@ -79,7 +80,7 @@ struct bytes job_record_encode_batch(const struct job_batch *batch, struct job_k
 {
     const uint64_t counts[] = {batch->total, batch->done, batch->dead, batch->canceled, batch->kept};
     ret->len = 0;
-    for (size_t i = 0; i < sizeof counts / sizeof *counts; i++)
+    for (size_t i = 0; i < countof(counts); i++)
         job_key_add_number(ret, counts[i], 8);
     if (batch->opened_ms != 0 || batch->settled_ms != 0) {
         job_key_add_number(ret, (uint64_t)batch->opened_ms, TIME_BYTES);
@@ -92,7 +93,7 @@ void job_record_decode_batch(struct bytes value, struct job_batch *ret)
 {
     uint64_t *const counts[] = {&ret->total, &ret->done, &ret->dead, &ret->canceled, &ret->kept};
     const uint8_t *at = value.base;
-    for (size_t i = 0; i < sizeof counts / sizeof *counts; i++)
+    for (size_t i = 0; i < countof(counts); i++)
         *counts[i] = job_key_take_number(&at, 8);
     bool has_times = at < value.base + value.len;
     ret->opened_ms = has_times ? (int64_t)job_key_take_number(&at, TIME_BYTES) : 0;

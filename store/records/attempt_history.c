@@ -3,6 +3,7 @@
 #include "store/records/attempt_history.h"
 #include "store/coordination/session.h"
 #include "store/records/job_tree.h"
+#include <stdcountof.h>
 
 #define TIME_BYTES 6
 #define HEAD_BYTES (5 + 2 * TIME_BYTES + 6)
@@ -18,7 +19,7 @@ bool attempt_history_next(struct bytes *history, struct past_attempt *ret)
     ret->number = (uint32_t)job_key_take_number(&at, 4);
     ret->started_ms = (int64_t)job_key_take_number(&at, TIME_BYTES);
     ret->ended_ms = (int64_t)job_key_take_number(&at, TIME_BYTES);
-    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
+    for (size_t i = 0; i < countof(texts); i++) {
         *texts[i] = bytes_at(text, job_key_take_number(&at, 2));
         text += texts[i]->len;
     }
@@ -46,7 +47,7 @@ static size_t encode(const struct past_attempt *attempt, uint8_t *to)
     job_key_add_number(&head, attempt->number, 4);
     job_key_add_number(&head, (uint64_t)attempt->started_ms, TIME_BYTES);
     job_key_add_number(&head, (uint64_t)attempt->ended_ms, TIME_BYTES);
-    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
+    for (size_t i = 0; i < countof(texts); i++) {
         job_key_add_number(&head, texts[i].len, 2);
         if (texts[i].len > 0)
             memcpy(to + len, texts[i].base, texts[i].len);

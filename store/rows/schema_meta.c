@@ -5,6 +5,7 @@
 #include <assert.h>
 #include <endian.h>
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -41,7 +42,7 @@ static const struct meta_number {
     {"waits_with_ttl", offsetof(struct meta, totals[SPACE_WAITS].expiring)},
     {"waits_hash", offsetof(struct meta, totals[SPACE_WAITS].hash)},
 };
-#define META_NUMBERS (sizeof meta_numbers / sizeof meta_numbers[0])
+#define META_NUMBERS countof(meta_numbers)
 
 /* How many of them a file of this version has. Returns 0 for an unknown version. */
 static size_t meta_numbers_of(int64_t version)

@@ -4,6 +4,7 @@
 #include "store/script/frozen/rates.h"
 #include "store/script/library/lib.h"
 #include <openssl/evp.h>
+#include <stdcountof.h>
 #include <string.h>
 
 #define SHA_COST 200
@@ -159,7 +160,7 @@ void script_call_open(lua_State *L)
                    {"REPL_SLAVE", 2}, {"REPL_REPLICA", 2},
                    {"REPL_ALL", 3},   {"REDIS_VERSION_NUM", 0x00070200}};
     luaL_newlib(L, functions);
-    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++) {
+    for (size_t i = 0; i < countof(numbers); i++) {
         lua_pushnumber(L, numbers[i].value);
         lua_setfield(L, -2, numbers[i].name);
     }

@@ -1,5 +1,6 @@
 #include "store/script/source.h"
 #include "store/script/translate.h"
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -11,7 +12,7 @@
 static bool read_flag(const char *flag, size_t len, struct shebang *ret)
 {
     static const char *const flags[] = {"no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"};
-    for (size_t i = 0; i < sizeof flags / sizeof *flags; i++) {
+    for (size_t i = 0; i < countof(flags); i++) {
         if (strlen(flags[i]) != len || memcmp(flags[i], flag, len) != 0)
             continue;
         ret->no_writes |= i == 0;

@@ -1,5 +1,6 @@
 #include "store/script/tokens.h"
 #include <ctype.h>
+#include <stdcountof.h>
 
 #define NO_BRACKET SIZE_MAX
 
@@ -108,7 +109,7 @@ static enum token_kind skip_word(struct tokens *t)
     while (is_name_char(peek(t, 0)))
         t->at++;
     word.len = (size_t)(t->at - word.text);
-    for (size_t i = 0; i < sizeof keywords / sizeof *keywords; i++)
+    for (size_t i = 0; i < countof(keywords); i++)
         if (*keywords[i] == *word.text && token_equals(&word, TOKEN_NAME, keywords[i]))
             return TOKEN_SYMBOL;
     return TOKEN_NAME;

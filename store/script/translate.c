@@ -14,6 +14,7 @@
  * the current token stays TOKEN_END, which ends every loop of the parser. */
 #include "store/script/translate.h"
 #include "store/script/tokens.h"
+#include <stdcountof.h>
 #include <stdio.h>
 
 #define DEPTH_MAX 200   /* Of nested blocks and expressions, as in Lua. */
@@ -455,7 +456,7 @@ static enum precedence precedence_of(const struct parser *p)
     } operators[] = {{"or", OR},         {"and", AND},      {"==", COMPARISON}, {"~=", COMPARISON}, {"<", COMPARISON},
                      {"<=", COMPARISON}, {">", COMPARISON}, {">=", COMPARISON}, {"..", CONCAT},     {"+", SUM},
                      {"-", SUM},         {"*", PRODUCT},    {"/", PRODUCT},     {"%", PRODUCT},     {"^", POWER}};
-    for (size_t i = 0; p->token.kind == TOKEN_SYMBOL && i < sizeof operators / sizeof *operators; i++)
+    for (size_t i = 0; p->token.kind == TOKEN_SYMBOL && i < countof(operators); i++)
         if (*p->token.text == *operators[i].symbol && is(p, operators[i].symbol))
             return operators[i].precedence;
     return ANY;

@@ -3,6 +3,7 @@
 #include <arpa/inet.h>
 #include <err.h>
 #include <nghttp2/nghttp2.h>
+#include <stdcountof.h>
 #include <string.h>
 
 #define GRPC_HEAD 5
@@ -83,6 +84,6 @@ static inline int32_t grpc_call(nghttp2_session *s, const char *path, struct mes
                                   HEADER(":authority", "localhost"),
                                   HEADER("content-type", "application/grpc"),
                                   HEADER("te", "trailers")};
-    return nghttp2_submit_request(s, NULL, headers, sizeof headers / sizeof *headers,
+    return nghttp2_submit_request(s, NULL, headers, countof(headers),
                                   &(nghttp2_data_provider){{.ptr = request}, on_body}, NULL);
 }

@@ -11,6 +11,7 @@
 #include <err.h>
 #include <inttypes.h>
 #include <netinet/tcp.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -326,9 +327,9 @@ int main(int argc, char **argv)
         void (*run)(uint64_t duration_ns);
     } works[] = {{"lock", run_lock}, {"watch", run_watch}, {"idle", run_idle}};
     void (*run)(uint64_t duration_ns) = NULL;
-    for (size_t i = 0; argc > 5 && i < sizeof protocols / sizeof *protocols; i++)
+    for (size_t i = 0; argc > 5 && i < countof(protocols); i++)
         protocol = strcmp(protocols[i]->name, argv[1]) == 0 ? protocols[i] : protocol;
-    for (size_t i = 0; argc > 5 && i < sizeof works / sizeof *works; i++)
+    for (size_t i = 0; argc > 5 && i < countof(works); i++)
         run = strcmp(works[i].name, argv[2]) == 0 ? works[i].run : run;
     if (protocol == NULL || run == NULL || atoi(argv[3]) < 1 || atoi(argv[4]) < 1)
         errx(2, "usage: workers resp|etcd lock|watch|idle WORKERS SECONDS PORT...");

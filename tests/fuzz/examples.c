@@ -2,6 +2,7 @@
  * test fuzz_seeds reports that. In both tables, the first match counts. */
 #include "tests/fuzz/examples.h"
 #include "tests/fuzz/fuzz.h"
+#include <stdcountof.h>
 
 #define SCRIPT "'return redis.call(\"GET\",KEYS[1])'"
 #define SCRIPT_SHA1 "e4c38c69bba84a1142e79b1323ecf44eee500feb"
@@ -36,7 +37,7 @@ const struct example_setup example_setups[] = {
     {"schedule", "schedule set a '* * * * *' a\n@time 0\n@wait 60000\n"},
     {"", SESSION "set a 1 PX 50000\n"},
 };
-const size_t example_n_setups = sizeof example_setups / sizeof *example_setups;
+const size_t example_n_setups = countof(example_setups);
 
 /* Any other key is "a", any other pattern is "*", and any other value is "1". */
 static const struct {
@@ -111,7 +112,7 @@ static_assert(SYNTAX_ARGS_MAX <= 64, "each element has a bit in `wanted`");
 
 const char *example_value(const struct command_row *row, const struct syntax_arg *arg, unsigned candidate)
 {
-    for (size_t i = 0; i < sizeof values / sizeof *values; i++)
+    for (size_t i = 0; i < countof(values); i++)
         if (is_in_scope(row, values[i].scopes) && has_word(values[i].names, arg->name))
             return values[i].candidates[values[i].candidates[candidate] != NULL ? candidate : 0];
     return arg->type == SYNTAX_KEY ? "a" : arg->type == SYNTAX_PATTERN ? "*" : "1";

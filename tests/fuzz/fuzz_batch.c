@@ -7,6 +7,7 @@
 #include "tests/fuzz/examples.h"
 #include "tests/fuzz/fuzz_store.h"
 #include "tests/support/store_read.h"
+#include <stdcountof.h>
 
 #define BATCHES_MAX 12
 #define COMMANDS_MAX 12
@@ -17,7 +18,7 @@ static void some_arg(struct fuzz_input *in, struct bytes *ret, uint8_t **ret_fre
     static const char *const words[] = {"a",       "b",    "c", "j", "1", "-7", "1.5", "*", "", "9223372036854775807",
                                         "a[b-d]*", "3e400"};
     uint8_t how = (uint8_t)fuzz_take(in, 1);
-    size_t n = sizeof words / sizeof *words;
+    size_t n = countof(words);
     *ret_free = NULL;
     if (how < 240) {
         *ret = bytes_of_text(words[how % n]);

@@ -2,9 +2,10 @@
  * nodes and files that a profile names are never used. Input: the file. */
 #include "node/client/profile.h"
 #include "tests/fuzz/temp_dir.h"
+#include <stdcountof.h>
 
 static const char *const names[] = {"nodes", "ca", "cert", "key", "user", "password_file"};
-static_assert(sizeof names / sizeof *names == PROFILE_FIELDS, "each field has a name");
+static_assert(countof(names) == PROFILE_FIELDS, "each field has a name");
 
 static bool load(struct profile *p, const char *path)
 {

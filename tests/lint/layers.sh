@@ -76,7 +76,7 @@ check_includes() {
     { find store raft node lua -type f -name '*.[ch]' -print0 2>/dev/null || true; } | sort -z | MODULES=$modules xargs -0 -r awk '
         BEGIN {
             split("assert ctype errno fcntl fenv float fnmatch ftw iconv inttypes limits locale math pthread sched semaphore setjmp signal spawn " \
-                  "stdarg stdatomic stdckdint stddef stdint stdio stdlib string strings sys/file sys/ioctl " \
+                  "stdarg stdatomic stdckdint stdcountof stddef stdint stdio stdlib string strings sys/file sys/ioctl " \
                   "search sys/queue sys/mman sys/sendfile sys/prctl sys/random sys/resource sys/stat sys/statvfs sys/time sys/types sys/uio sys/utsname " \
                   "sys/wait sys/xattr sysexits time unistd wchar dirent getopt glob libgen malloc endian byteswap immintrin " \
                   "nmmintrin x86intrin arm_acle cpuid sys/auxv sys/statfs sys/sysinfo sys/sysmacros sys/syscall pwd grp syslog " \

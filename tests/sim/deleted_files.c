@@ -3,6 +3,7 @@
 #include "raft/log/log_internal.h"
 #include "tests/sim/peek.h"
 #include <fnmatch.h>
+#include <stdcountof.h>
 #include <stdio.h>
 
 #define NAMES_MAX 4096
@@ -76,7 +77,7 @@ static void inject(struct sim_node *n, const char *pattern, enum fate fate)
 
 void deleted_files_inject(int node, uint64_t what)
 {
-    const size_t n_patterns = sizeof patterns / sizeof *patterns;
+    const size_t n_patterns = countof(patterns);
     const char *pattern = patterns[what / 2 % n_patterns];
     enum fate fate = (enum fate)(what / 2 / n_patterns % FATES);
     if (fate == FATE_REPLACED && pattern[0] == '*') /* A node does not guard runs and spares against other contents. */

@@ -9,6 +9,7 @@
 #include <getopt.h>
 #include <inttypes.h>
 #include <signal.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -111,7 +112,7 @@ static void take_plant(const char *name)
 {
 #ifdef HOLDFAST_PLANT
     static const char *const names[] = PLANT_NAMES;
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+    for (size_t i = 0; i < countof(names); i++) {
         if (strcmp(names[i], name) == 0) {
             planted = (enum plant)i;
             return;
@@ -153,7 +154,7 @@ static const struct choice {
     {"neighbors", "run heavy clients and bystanders on slow whole nodes", &options.neighbors},
     {"plant", "enable this bug of plants.txt (only in sim_planted)", NULL, "NAME", take_plant},
 };
-#define N_CHOICES (sizeof choices / sizeof choices[0])
+#define N_CHOICES countof(choices)
 
 [[noreturn]] static void exit_with_usage(FILE *to, int status)
 {

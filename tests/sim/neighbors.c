@@ -6,6 +6,7 @@
 #include "tests/sim/testbed.h"
 #include "node/resp/resp.h"
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -307,7 +308,7 @@ uint64_t neighbors_run_seed(uint64_t seed)
                                           one_follower_has_a_narrow_link,
                                           a_pipeline_of_cold_writes_is_paced};
     testbed_begin(&(struct testbed_options){.seed = seed, .n_nodes = NODES, .flags = flags});
-    cases[seed % (sizeof cases / sizeof *cases)]();
+    cases[seed % countof(cases)]();
     for (int i = 0; i < NODES; i++)
         nodes[i].read_us = nodes[i].report_us = 0;
     uint64_t digest = world.digest;

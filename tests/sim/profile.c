@@ -1,6 +1,7 @@
 /* profile.c - see profile.h */
 #include "tests/sim/profile.h"
 #include "tests/sim/world.h"
+#include <stdcountof.h>
 
 #define UPGRADES_PERCENT 15
 #define FLUSHES_LAST_PERCENT 30
@@ -20,7 +21,7 @@ static uint64_t one_of(const uint64_t *list, size_t n)
 {
     return list[below(CHANCE_PROFILE, n)];
 }
-#define ONE_OF(...) one_of((const uint64_t[]){__VA_ARGS__}, sizeof(uint64_t[]){__VA_ARGS__} / sizeof(uint64_t))
+#define ONE_OF(...) one_of((const uint64_t[]){__VA_ARGS__}, countof((uint64_t[]){__VA_ARGS__}))
 
 /* Some run so slowly that a leader still believes in itself when others have long elected another: nothing but the
  * times to live may depend on clocks. */

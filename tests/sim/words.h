@@ -2,6 +2,7 @@
 #pragma once
 #include "node/server/dispatch/table.h"
 #include <stdarg.h>
+#include <stdcountof.h>
 
 #define DIGITS_N 8
 #define WORDS_MAX 40
@@ -25,7 +26,7 @@ long words_add_transaction(struct buf *buf, enum command_op op, struct buf *comm
 /* Makes the command that was just added at `at` one of this user. `proof` has USER_PROOF_CHARS bytes. */
 long words_as_user(struct buf *buf, long at, const char *user, const char *proof);
 #define WORDS(...)                                                                                                     \
-    sizeof((const char *[]){__VA_ARGS__}) / sizeof(char *), (const char *[])                                           \
+    countof((const char *[]){__VA_ARGS__}), (const char *[])                                                           \
     {                                                                                                                  \
         __VA_ARGS__                                                                                                    \
     }

@@ -1,4 +1,5 @@
 /* planted_server.c - enables the bug of tests/harness/strict/plants.txt that the variable HOLDFAST_PLANT names. */
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -11,7 +12,7 @@ enum plant planted = PLANT_NONE;
 {
     static const char *const names[] = PLANT_NAMES;
     const char *name = getenv("HOLDFAST_PLANT");
-    for (size_t i = 0; name != NULL && i < sizeof names / sizeof names[0]; i++)
+    for (size_t i = 0; name != NULL && i < countof(names); i++)
         if (strcmp(name, names[i]) == 0)
             planted = (enum plant)i;
 }

@@ -1,6 +1,7 @@
 /* requests_fixture.c - see requests_fixture.h. */
 #include "tests/support/requests_fixture.h"
 #include "tests/support/replica_stubs.h"
+#include <stdcountof.h>
 #include <unistd.h>
 
 struct replica replica;
@@ -212,7 +213,7 @@ static void remove_store(void)
 {
     static const char *const names[] = {STORE_FILE, STORE_FILE "-wal", STORE_FILE "-shm"};
     char path[64];
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+    for (size_t i = 0; i < countof(names); i++) {
         snprintf(path, sizeof path, "%s/%s", dir, names[i]);
         unlink(path);
     }

@@ -5,6 +5,7 @@
 #include "node/settings/config.h"
 #include "store/base/little.h"
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -51,7 +52,7 @@ static enum call_kind draw_kind(const struct step_source *s, enum call_kind last
 static uint32_t draw_len(const struct step_source *s)
 {
     static const uint32_t ranges[][2] = {{0, 1}, {0, 1}, {0, 1}, {0, 200}, {440, 40}, {960, 30}, {4000, 2000}};
-    const uint32_t *range = ranges[s->below(sizeof ranges / sizeof *ranges)];
+    const uint32_t *range = ranges[s->below(countof(ranges))];
     return range[0] + (uint32_t)s->below(range[1]);
 }
 
@@ -73,8 +74,8 @@ static struct step_call draw_call(const struct step_source *s, enum call_kind la
     c.key = (int)s->below(STEP_KEYS);
     c.other_key = (c.key + 1 + (int)s->below(STEP_KEYS - 1)) % STEP_KEYS;
     c.prefix = s->below(3) == 0 ? 0 : (int)s->below(STEP_PREFIXES);
-    c.n = c.kind == CALL_KEEP ? lasts[s->below(sizeof lasts / sizeof *lasts)] : 1 + (int64_t)s->below(900);
-    c.for_ms = ages_ms[s->below(sizeof ages_ms / sizeof *ages_ms)];
+    c.n = c.kind == CALL_KEEP ? lasts[s->below(countof(lasts))] : 1 + (int64_t)s->below(900);
+    c.for_ms = ages_ms[s->below(countof(ages_ms))];
     bool is_common = c.kind != CALL_SET_TTL && s->below(2) == 0; /* Such a value is often repeated. */
     c.number = (uint32_t)s->below(is_common ? 2 : 1000000);
     c.len = c.kind == CALL_APPEND || c.kind == CALL_SETRANGE ? 0 : is_common ? c.number * 1200 : draw_len(s);

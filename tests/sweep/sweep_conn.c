@@ -7,6 +7,7 @@
 #include "tests/sim/os/wrap.h"
 #include "tests/support/wire_expect.h"
 #include "tests/sweep/sweep.h"
+#include <stdcountof.h>
 
 struct exchange {
     const char *bytes;
@@ -59,7 +60,7 @@ static struct exchange script[] = {
     {"SUBSCRIBE channel\r\n"},
     {"UNSUBSCRIBE channel\r\n"},
 };
-#define SCRIPT_N (sizeof script / sizeof *script)
+#define SCRIPT_N countof(script)
 
 /* ---- Where allocations fail ---- */
 
@@ -250,7 +251,7 @@ static void pipeline(void)
 static const char *const transaction[] = {"WATCH seen\r\n",         "MULTI\r\n",      "INCR one\r\n",
                                           "SET other 1 EX 100\r\n", "GET none\r\n",   "CLIENT GETNAME\r\n",
                                           "INCR two\r\n",           "LPUSH one x\r\n"};
-#define TRANSACTION_N (sizeof transaction / sizeof *transaction)
+#define TRANSACTION_N countof(transaction)
 static const char parts[] = "*6\r\n:1\r\n+OK\r\n$-1\r\n$-1\r\n:1\r\n-WRONGTYPE ";
 
 /* Done is all of it, and only when nothing of it was refused. False: the connection ended, or it was refused. */

@@ -4,6 +4,7 @@
 #include "tests/support/replica_fixture.h"
 #include "tests/sim/os/wrap.h"
 #include "tests/sweep/sweep.h"
+#include <stdcountof.h>
 
 #define STATE_BYTES 300000 /* Two chunks of a snapshot or more. */
 #define WAIT_MS 20000
@@ -101,7 +102,7 @@ static const struct story restarts = {3, run_restarts, all_agree};
 
 static const struct replica_change changes[] = {
     {CHANGE_ADD, .id = 4}, {CHANGE_PROMOTE, .id = 4}, {CHANGE_REMOVE, .id = 1}};
-#define N_CHANGES (sizeof changes / sizeof *changes)
+#define N_CHANGES countof(changes)
 
 /* Node 4 joins by a snapshot and becomes a voter, and node 1 leaves. */
 static void run_changes(void)

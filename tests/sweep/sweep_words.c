@@ -10,6 +10,7 @@
 #include "tests/sweep/sweep.h"
 #include "node/server/commands/commands.h"
 #include "tests/support/store_read.h"
+#include <stdcountof.h>
 
 #define WORDS_MAX 300
 #define FLUSH_EVERY 5
@@ -67,12 +68,12 @@ static const char *const writes[] = {
     "FLUSHALL",
     "SET after 1",
 };
-#define WRITES_N (sizeof writes / sizeof writes[0])
+#define WRITES_N countof(writes)
 
 static const char *const reads[] = {
     "LRANGE small 0 -1", "LRANGE large 0 -1",       "HGETALL hash", "LOCK LIST",  "SESSION LIST", "KEYS *",
     "LPOS small b",      "HSCAN hash 0 COUNT 1000", "TYPE rate",    "VGET typed", "GET guarded"};
-#define READS_N (sizeof reads / sizeof reads[0])
+#define READS_N countof(reads)
 #define READS_AT 28 /* After so many entries, when all kinds are there. */
 
 static struct {

@@ -11,6 +11,7 @@
 #include <errno.h>
 #include <fnmatch.h>
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -112,7 +113,7 @@ static void note_if_verb(struct errand *e, const char *target)
 {
     static const char *const verbs[] = {"list", "ls",      "status", "show",  "info",   "check",  "create", "save",
                                         "now",  "restore", "run",    "start", "latest", "delete", "remove", "prune"};
-    for (size_t i = 0; i < sizeof verbs / sizeof *verbs; i++) {
+    for (size_t i = 0; i < countof(verbs); i++) {
         if (strcasecmp(target, verbs[i]) != 0)
             continue;
         progress_end(&e->progress);

@@ -6,6 +6,7 @@
 #include "store/base/terminal.h"
 #include <poll.h>
 #include <signal.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -31,7 +32,7 @@ static void send_controls(const char *first, const char *second)
 const char *screen_color(enum screen_color color)
 {
     static const char *const codes[] = {"[0m", "[32m", "[33m", "[1;31m", "[2m"};
-    static char texts[sizeof codes / sizeof *codes][TERMINAL_CONTROL_BYTES];
+    static char texts[countof(codes)][TERMINAL_CONTROL_BYTES];
     const char *no_color = getenv("NO_COLOR");
     return is_terminal() && (no_color == NULL || no_color[0] == '\0') ? terminal_control(codes[color], texts[color])
                                                                       : "";

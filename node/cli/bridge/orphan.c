@@ -4,6 +4,7 @@
 #include "node/cli/spawn/proc_stat.h"
 #include <fcntl.h>
 #include <poll.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -35,7 +36,7 @@ void orphan_stop(const char *directory)
         poll(NULL, 0, POLL_MS);
     while (proc_stat_of(atoi(pid)).state != PROCESS_EXITED)
         poll(NULL, 0, POLL_MS);
-    for (size_t i = 0; i < sizeof files / sizeof files[0]; i++)
+    for (size_t i = 0; i < countof(files); i++)
         unlinkat(fd, files[i], 0);
     close(fd);
     rmdir(directory);

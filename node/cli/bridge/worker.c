@@ -10,6 +10,7 @@
 #include <assert.h>
 #include <inttypes.h>
 #include <limits.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -210,7 +211,7 @@ static bool is_named(struct request request, const char *name)
 
 static const struct request_type *find_type(struct request request)
 {
-    for (size_t i = 0; i < sizeof request_types / sizeof *request_types; i++) {
+    for (size_t i = 0; i < countof(request_types); i++) {
         const struct request_type *type = &request_types[i];
         if (is_named(request, type->name))
             return request.n > type->has_handle + type->rest_min ? type : NULL;

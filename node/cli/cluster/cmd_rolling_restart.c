@@ -19,6 +19,7 @@
 #include <inttypes.h>
 #include <signal.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -87,7 +88,7 @@ static void watch_signals(void)
 {
     static const int signums[] = {SIGINT, SIGTERM, SIGHUP};
     struct sigaction now, then = {.sa_handler = on_signal, .sa_flags = SA_RESTART};
-    for (size_t i = 0; i < sizeof signums / sizeof *signums; i++)
+    for (size_t i = 0; i < countof(signums); i++)
         if (sigaction(signums[i], NULL, &now) == 0 && now.sa_handler != SIG_IGN)
             sigaction(signums[i], &then, NULL);
     signal(SIGPIPE, SIG_IGN); /* Ctrl-C also ends the reader of a pipe. */

@@ -4,6 +4,7 @@
 #include "node/cli/base/view.h"
 #include "node/client/fields.h"
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -102,7 +103,7 @@ static const struct kind {
      "schedules are blocked and cannot put their jobs", "see", "schedule show", ""},
     {SCHEDULES, is_overdue, "schedule is overdue", "schedules are overdue", "see", "schedule show", ""},
 };
-#define N_KINDS (sizeof kinds / sizeof *kinds)
+#define N_KINDS countof(kinds)
 
 /* ---- Counting ---- */
 

@@ -2,6 +2,7 @@
 #include "node/cli/dev/instructions.h"
 #include "store/base/escape.h"
 #include <libgen.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -23,7 +24,7 @@ static void print_export(const char *variable, const char *directory, const char
 static bool is_searched_by_lua(const char *directory)
 {
     static const char *const usual[] = {"/usr/share/lua/5.4", "/usr/local/share/lua/5.4", "/usr/local/lib/lua/5.4"};
-    for (size_t i = 0; i < sizeof usual / sizeof *usual; i++)
+    for (size_t i = 0; i < countof(usual); i++)
         if (strcmp(directory, usual[i]) == 0)
             return true;
     return false;

@@ -14,6 +14,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -165,7 +166,7 @@ enum ctl_exit data_dir_set_aside(const struct layout *l)
 enum ctl_exit data_dir_adopt(const struct layout *l, const char *draft)
 {
     static const char *const names[] = {STORE_FILE, PREDECESSORS_FILE, HANDOFF_FILE, INHERITED_FILE, JOIN_FILE};
-    const size_t n = sizeof names / sizeof *names;
+    const size_t n = countof(names);
     bool ok = act_as_user(l);
     for (size_t i = 0; ok && i < n; i++) {
         struct path to = path_format("%s/%s", l->data_dir.text, names[i]);

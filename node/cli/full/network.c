@@ -3,6 +3,7 @@
 #include "raft/net/resolver.h"
 #include <errno.h>
 #include <netinet/in.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -63,7 +64,7 @@ const char *network_listen_host(const struct bundle *b)
 enum ctl_exit network_check_ports(const struct machine *m, const char *listen_host)
 {
     static const enum machine_port ports[] = {PORT_CLIENT, PORT_PEER, PORT_WEB};
-    for (size_t i = 0; i < sizeof ports / sizeof *ports; i++) {
+    for (size_t i = 0; i < countof(ports); i++) {
         char port[16];
         union endpoint found;
         snprintf(port, sizeof port, "%u", m->port + ports[i]);

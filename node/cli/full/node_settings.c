@@ -5,6 +5,7 @@
 #include "node/cli/setup/settings_edit.h"
 #include <inttypes.h>
 #include <libgen.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -29,7 +30,7 @@ static void want_identity(struct wanted *w, const struct bundle *b)
     w->members = machines_members(&b->roster.machines);
     want(w, "node_id", w->id.text);
     want(w, "members", w->members.text);
-    for (size_t i = 0; i < sizeof for_joining / sizeof *for_joining; i++)
+    for (size_t i = 0; i < countof(for_joining); i++)
         want(w, for_joining[i], NULL);
 }
 

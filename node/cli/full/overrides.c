@@ -6,6 +6,7 @@
 #include "node/cli/setup/env_lines.h"
 #include "node/cli/setup/settings_edit.h"
 #include "node/settings/env_file.h"
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -106,7 +107,7 @@ static enum ctl_exit check_credentials(const struct review *r, const struct bund
                                         path_format("%s/" CLIENT_PASSWORD_FILE, l->dir.text), b->password,
                                         old->password};
     enum ctl_exit status = check_password(r, &password);
-    for (size_t i = 0; i < sizeof files / sizeof *files; i++)
+    for (size_t i = 0; i < countof(files); i++)
         if (check_credential(r, &files[i]) != CTL_OK)
             status = CTL_INPUT;
     return status;
@@ -119,7 +120,7 @@ static void warn_about_variables(const struct review *r)
     static const char *const managed[] = {"node_id",  "members",     "cluster_name", "listen",      "advertise",
                                           "tls_only", "peer_listen", "peer_tls",     "metrics_tls", "metrics_listen"};
     const struct layout *l = r->layout;
-    for (size_t i = 0; i < sizeof managed / sizeof *managed; i++)
+    for (size_t i = 0; i < countof(managed); i++)
         if (variable(&r->env, managed[i]) != NULL)
             ctl_say(CTL_OK, "warning: %s sets %s to %s, which overrides the bundle", l->environment.text, managed[i],
                     variable(&r->env, managed[i]));

@@ -6,6 +6,7 @@
 #include "store/codec/level.h"
 #include "store/files/copy.h"
 #include "store/store_refound.h"
+#include <stdcountof.h>
 #include <string.h>
 
 #define CACHE_BYTES (64u << 20)
@@ -97,7 +98,7 @@ static const char *draft_user(const char *name, const struct user *u, struct ver
     bool uses_settings = u != NULL && u->nopass && strcmp(name, USER_DEFAULT) == 0;
     const char *password = v.password != NULL && uses_settings ? "nopass" : v.password;
     const char *const parts[] = {v.rules, password != NULL ? "resetpass" : NULL, password};
-    for (size_t i = 0; i < sizeof parts / sizeof *parts; i++) {
+    for (size_t i = 0; i < countof(parts); i++) {
         if (parts[i] != NULL)
             buf_append(&rules, parts[i], strlen(parts[i]));
         buf_append(&rules, " ", 1);

@@ -6,6 +6,7 @@
 #include "store/text/calendar.h"
 #include <inttypes.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 
 #define TIME_MS_MAX (CALENDAR_END_S * 1000 - 1)
 
@@ -62,7 +63,7 @@ json_t *json_versions_line(const struct key_version *kv)
     if (has_value)
         line = with(line, "value", json_out_bytes(v->value));
     line = with_number(line, "ttl_ms", v->ttl_ms);
-    for (size_t i = 0; i < sizeof flags / sizeof *flags; i++)
+    for (size_t i = 0; i < countof(flags); i++)
         line = v->flags & flags[i].bit ? with(line, flags[i].name, json_true()) : line;
     return with_number(line, "database", kv->database);
 }
@@ -175,7 +176,7 @@ bool json_versions_read(json_t *line, struct key_version *ret, char error[JOB_ER
         reject(&f, "the value is not valid for its type");
     if (v->event.len == 0)
         reject(&f, "event must not be empty");
-    for (size_t i = 0; i < sizeof flags / sizeof *flags; i++) {
+    for (size_t i = 0; i < countof(flags); i++) {
         const json_t *flag = take(&f, flags[i].name);
         if (flag != NULL && !json_is_boolean(flag))
             reject(&f, "%s must be true or false", flags[i].name);

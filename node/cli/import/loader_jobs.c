@@ -4,6 +4,7 @@
 #include "node/cli/import/loader_internal.h"
 #include "node/cli/transfer/cleanup.h"
 #include <inttypes.h>
+#include <stdcountof.h>
 
 #define FRAME_BYTES 256 /* ONCE, GUARD, IMPORTJOBS and the counts of a record. */
 
@@ -46,7 +47,7 @@ static bool check_size(struct loader *l, const struct job_item *item, const stru
     } limits[] = {{"max_value_bytes", longest, l->value_max},
                   {"max_request_bytes", (int64_t)fields->len + FRAME_BYTES, l->bytes_max},
                   {"max_args", 2 * n_fields + LOADER_SLACK_ARGS, l->args_max}};
-    for (size_t i = 0; i < sizeof limits / sizeof *limits; i++)
+    for (size_t i = 0; i < countof(limits); i++)
         if (limits[i].needed > limits[i].max)
             return job_fail(l->job, JOB_INPUT,
                             "a %s record of '%.*s' exceeds %s (%" PRId64 "): raise that setting to at least %" PRId64,
@@ -128,7 +129,7 @@ static bool is_empty_list(const struct resp_value *reply)
 bool loader_jobs_check_empty(struct loader *l)
 {
     static const enum item_kind listed[] = {ITEM_QUEUE, ITEM_WORKFLOW, ITEM_SCHEDULE};
-    for (size_t i = 0; l->jobs.n > 0 && i < sizeof listed / sizeof *listed; i++) {
+    for (size_t i = 0; l->jobs.n > 0 && i < countof(listed); i++) {
         const char *kind = job_item_kind_name(listed[i]);
         ADD(l, kind, "LIST", "COUNT", "1");
         if (!loader_ask(l, false, 0))

@@ -6,6 +6,7 @@
  * under another name, and appears atomically. */
 #include "node/cli/import/loader_internal.h"
 #include "node/values/value_text.h"
+#include <stdcountof.h>
 
 #define GUARD_ARGS 3
 #define FRAME_BYTES 128 /* GUARD and the words of any command here. */
@@ -32,8 +33,7 @@ static bool send_args(struct loader *l, const struct bytes *args, size_t n)
 
 #define WORD(text) bytes_of_text(text)
 #define TEMPORARY WORD(LOADER_NAME)
-#define SEND(l, ...)                                                                                                   \
-    send_args(l, (const struct bytes[]){__VA_ARGS__}, sizeof(const struct bytes[]){__VA_ARGS__} / sizeof(struct bytes))
+#define SEND(l, ...) send_args(l, (const struct bytes[]){__VA_ARGS__}, countof((const struct bytes[]){__VA_ARGS__}))
 
 /* ---- Streams: the comment on the script explains the placeholders ---- */
 

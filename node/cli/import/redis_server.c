@@ -5,6 +5,7 @@
 #include "store/base/hex.h"
 #include "store/base/host_port.h"
 #include "store/base/text_file.h"
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #define PORT_DEFAULT "6379"
@@ -46,7 +47,7 @@ static void parse_login(char *login, struct redis_login *u)
 static const char *parse_scheme(const char *url, bool *ret_is_tls)
 {
     static const char *const schemes[] = {"redis://", "rediss://", "valkey://", "valkeys://"};
-    for (size_t i = 0; i < sizeof schemes / sizeof *schemes; i++) {
+    for (size_t i = 0; i < countof(schemes); i++) {
         *ret_is_tls = i % 2 == 1;
         if (strncmp(url, schemes[i], strlen(schemes[i])) == 0)
             return url + strlen(schemes[i]);
@@ -97,7 +98,7 @@ static bool dial_by_any_name(const struct redis_login *login, const struct addre
 {
     const char *const others[] = {hostname, login->address.host};
     bool ok = dial(login, address, address->host, ch);
-    for (size_t i = 0; !ok && ch->cause == CAUSE_TLS_WRONG_HOST && i < sizeof others / sizeof *others; i++)
+    for (size_t i = 0; !ok && ch->cause == CAUSE_TLS_WRONG_HOST && i < countof(others); i++)
         if (others[i] != NULL && strcmp(others[i], address->host) != 0)
             ok = dial(login, address, others[i], ch);
     return ok;

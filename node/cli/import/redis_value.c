@@ -4,6 +4,7 @@
 #include "node/client/leader_conn.h"
 #include "node/cli/import/redis.h"
 #include <inttypes.h>
+#include <stdcountof.h>
 
 #define FIRST_PAGE_ITEMS 6 /* Few, because their size is still unknown. */
 #define PAGE_ITEMS_MAX 1000
@@ -244,8 +245,8 @@ static void request_field_ttls(struct redis_reader *r, struct bytes key, size_t 
         n++;
     snprintf(count, sizeof count, "%zu", n);
     const struct bytes head[] = {bytes_of_text("HPTTL"), key, bytes_of_text("FIELDS"), bytes_of_text(count)};
-    resp_array(out, sizeof head / sizeof *head + n);
-    for (size_t i = 0; i < sizeof head / sizeof *head; i++)
+    resp_array(out, countof(head) + n);
+    for (size_t i = 0; i < countof(head); i++)
         resp_bulk(out, head[i].base, head[i].len);
     for (size_t i = 0; i < n; i++)
         resp_bulk(out, fields[i].base, fields[i].len);

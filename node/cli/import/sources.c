@@ -3,6 +3,7 @@
 #include "node/client/channel.h"
 #include "store/base/file.h"
 #include "store/base/text_file.h"
+#include <stdcountof.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -33,7 +34,7 @@ static bool check_unpacked(const char *name, struct bytes head, struct job *j)
         const char *magic, *program;
     } formats[] = {{"\x1f\x8b", "gzip"}, {"\x28\xb5\x2f\xfd", "zstd"}, {"\xfd\x37zXZ", "xz"},
                    {"BZh", "bzip2"},     {"\x04\x22\x4d\x18", "lz4"},  {"PK\x03\x04", "zip"}};
-    for (size_t i = 0; i < sizeof formats / sizeof *formats; i++)
+    for (size_t i = 0; i < countof(formats); i++)
         if (has_at(head, 0, formats[i].magic))
             return job_fail(j, JOB_INPUT, "%s is compressed with %s: decompress it first", name, formats[i].program);
     /* A tar header pads the name with zero bytes, which text in UTF-8 does not have. */

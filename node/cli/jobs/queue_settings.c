@@ -3,6 +3,7 @@
 #include "node/cli/jobs/resume.h"
 #include "store/codec/job_args.h"
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <string.h>
 
 static const struct setting {
@@ -29,7 +30,7 @@ static const struct setting {
     {"jitter", "JITTER", 0, 100},
     {"start-timeout", "STARTTIMEOUT"},
 };
-#define N_SETTINGS (sizeof settings / sizeof *settings)
+#define N_SETTINGS countof(settings)
 
 enum ctl_exit queue_require(const struct ctl *ctl)
 {

@@ -10,6 +10,7 @@
 #include "store/base/entropy.h"
 #include <inttypes.h>
 #include <stdatomic.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -145,7 +146,7 @@ static int request_lock(const struct ctl *ctl, const struct hold *h, int64_t wai
                    {option_given(o, "held"), {"HELD"}},
                    {true, {"BLOCK"}},
                    {g->owner != NULL, {"FIRSTLEASE", first_lease}}};
-    for (size_t i = 0; i < sizeof clauses / sizeof *clauses; i++)
+    for (size_t i = 0; i < countof(clauses); i++)
         for (const char *const *word = clauses[i].words; clauses[i].is_sent && *word != NULL; word++)
             argv[argc++] = *word;
     struct patience patience;

@@ -2,6 +2,7 @@
  * INFO does not report. lua/state/session/routes.lua does the same for the Lua client. */
 #include "node/cli/keys/route.h"
 #include <math.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -98,7 +99,7 @@ enum ctl_exit route_check(const struct client_request *request)
 {
     struct client_request r = innermost(request);
     bool has_subcommand = is_command(&r, "client") && r.argc > 1;
-    for (size_t i = 0; i < sizeof stateful / sizeof *stateful; i++)
+    for (size_t i = 0; i < countof(stateful); i++)
         if (is_command(&r, stateful[i].names))
             return ctl_say(CTL_USAGE, "%s%s%s needs a connection that stays open, but 'call' sends one command; %s",
                            r.argv[0], has_subcommand ? " " : "", has_subcommand ? r.argv[1] : "",
@@ -128,7 +129,7 @@ unsigned route_wait_ms(const struct client_request *request)
 {
     struct client_request r = innermost(request);
     double ms = 0;
-    for (const struct wait_rule *w = wait_rules; w < wait_rules + sizeof wait_rules / sizeof *w; w++) {
+    for (const struct wait_rule *w = wait_rules; w < wait_rules + countof(wait_rules); w++) {
         if (!is_command(&r, w->names))
             continue;
         if (w->keyword == NULL)

@@ -10,6 +10,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -54,7 +55,7 @@ static bool may_inherit(struct bytes variable)
 {
     static const char *const harmless[] = {
         "HOLDFAST_PROGRAM=", "HOLDFAST_TRANSPORT=", "HOLDFAST_RAISE=", "HOLDFAST_TIMEOUT=", "HOLDFAST_SESSION_TTL="};
-    for (size_t i = 0; i < sizeof harmless / sizeof *harmless; i++)
+    for (size_t i = 0; i < countof(harmless); i++)
         if (bytes_begin(variable, harmless[i]))
             return true;
     return !bytes_begin(variable, "HOLDFAST_") && !bytes_begin(variable, "REDISCLI_AUTH=");

@@ -11,6 +11,7 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <poll.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -125,7 +126,7 @@ static bool write_results(const struct supervision *s, const struct execution *e
 
 static void remove_directory(const struct supervision *s, const char *path)
 {
-    for (size_t i = 0; i < sizeof file_names / sizeof *file_names; i++)
+    for (size_t i = 0; i < countof(file_names); i++)
         unlinkat(s->dir_fd, file_names[i], 0);
     rmdir(path);
 }

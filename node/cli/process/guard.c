@@ -2,6 +2,7 @@
 #include "node/cli/process/guard.h"
 #include "node/client/channel.h"
 #include "node/cli/process/offspring.h"
+#include <stdcountof.h>
 #include <stddef.h>
 #include <stdlib.h>
 #include <sys/prctl.h>
@@ -29,7 +30,7 @@ void guard_passed_on(sigset_t *ret)
     sigemptyset(ret);
     sigaddset(ret, SIGUSR1);
     sigaddset(ret, SIGUSR2);
-    for (size_t i = 0; i < sizeof ends / sizeof *ends; i++)
+    for (size_t i = 0; i < countof(ends); i++)
         if (!is_ignored(ends[i]))
             sigaddset(ret, ends[i]);
 }

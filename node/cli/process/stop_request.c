@@ -2,6 +2,7 @@
 #include "node/cli/process/stop_request.h"
 #include "node/cli/process/guard.h"
 #include <signal.h>
+#include <stdcountof.h>
 
 static struct client *volatile waiting;
 static volatile sig_atomic_t received, is_draining, has_interrupted;
@@ -27,7 +28,7 @@ void stop_request_watch(void)
 {
     const int ends[] = {SIGTERM, SIGINT, SIGHUP, SIGQUIT, GUARD_GONE, GUARD_DRAIN, STOP_REQUEST_INTERRUPT};
     struct sigaction now, then = {.sa_handler = on_signal};
-    for (size_t i = 0; i < sizeof ends / sizeof *ends; i++)
+    for (size_t i = 0; i < countof(ends); i++)
         if (sigaction(ends[i], NULL, &now) == 0 && now.sa_handler != SIG_IGN)
             sigaction(ends[i], &then, NULL);
 }

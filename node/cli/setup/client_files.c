@@ -5,6 +5,7 @@
 #include <dirent.h>
 #include <fnmatch.h>
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -125,7 +126,7 @@ enum ctl_exit client_plan_init(struct client_plan *p, const struct layout *l, co
     if (status != CTL_OK)
         return status;
     const struct bundle *receipts[] = {&p->receipts.of_default, &p->receipts.of_user};
-    for (size_t i = 0; i < sizeof receipts / sizeof *receipts; i++) {
+    for (size_t i = 0; i < countof(receipts); i++) {
         if (!is_same_cluster(receipts[i], b))
             continue;
         if (p->previous == NULL || receipts[i]->roster.serial > p->previous->roster.serial)

@@ -1,6 +1,7 @@
 /* client_profile.c - a line belongs to the operator if it differs from what the last bundle would have written. */
 #include "node/cli/setup/client_profile.h"
 #include "node/cli/setup/settings_edit.h"
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -79,7 +80,7 @@ enum ctl_exit client_profile_create(const char *dir, const struct bundle *b)
                                           {"user", is_default(bundle_user(b)) ? NULL : b->user},
                                           {"password_file", password_file.text}};
     struct path path = client_profile_path(dir);
-    size_t n = sizeof edits / sizeof *edits;
+    size_t n = countof(edits);
     bool has_conflict = false;
     for (size_t i = 0; i < n; i++) {
         if (settings_conflict(path.text, &edits[i], 1) == NULL)
@@ -110,5 +111,5 @@ enum ctl_exit client_profile_update_nodes(const char *dir, const struct bundle *
 enum ctl_exit client_profile_set_login(const char *dir, const char *user, const char *password_file)
 {
     const struct settings_edit edits[] = {{"user", is_default(user) ? NULL : user}, {"password_file", password_file}};
-    return settings_apply(client_profile_path(dir).text, edits, sizeof edits / sizeof *edits, FILE_PUBLIC);
+    return settings_apply(client_profile_path(dir).text, edits, countof(edits), FILE_PUBLIC);
 }

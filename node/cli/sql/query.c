@@ -3,6 +3,7 @@
 #include "node/cli/base/ctl.h"
 #include "store/base/utf8.h"
 #include <regex.h>
+#include <stdcountof.h>
 
 #define PROGRESS_INSTRUCTIONS 100000
 #define READ_ONLY "the query must be one SELECT statement, because 'holdfast sql' is read-only"
@@ -134,7 +135,7 @@ static const struct {
 
 void sql_query_warn(const struct sql_database *d, const char *text)
 {
-    for (size_t i = 0; i < sizeof traps / sizeof *traps; i++)
+    for (size_t i = 0; i < countof(traps); i++)
         if ((d->seen & traps[i].seen) == traps[i].seen && matches(text, traps[i].pattern) &&
             (traps[i].unless == NULL || !matches(text, traps[i].unless)))
             ctl_say(CTL_OK, "warning: %s", traps[i].warning);

@@ -1,6 +1,7 @@
 /* request.c - the node's own command table says which commands write or block. */
 #include "node/cli/test/request.h"
 #include <fnmatch.h>
+#include <stdcountof.h>
 #include <stdio.h>
 
 #define IN_TRANSACTION "committed a transaction in which it "
@@ -86,7 +87,7 @@ static bool append_phrase(const struct last_step *step, const struct bytes *args
 {
     char *end = q->text + strlen(q->text);
     size_t size = sizeof q->text - strlen(q->text);
-    for (const struct phrase *p = phrases; n > 3 && p < phrases + sizeof phrases / sizeof *phrases; p++) {
+    for (const struct phrase *p = phrases; n > 3 && p < phrases + countof(phrases); p++) {
         if (!bytes_is_word(args[0], p->command) || !bytes_is_word(args[1], p->subcommand))
             continue;
         if (p->object == OF_NOTHING)

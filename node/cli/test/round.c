@@ -10,6 +10,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <sys/epoll.h>
 #include <sys/stat.h>
@@ -186,7 +187,7 @@ static int run(struct round *r)
         status = say(r, CTL_UNAVAILABLE, "cannot prepare the test: %s", strerror(errno));
     r->began_ms = channel_now_ms();
     while (status == RUNNING && (status = run_turn(r)) == RUNNING)
-        epoll_wait(r->epoll_fd, events, sizeof events / sizeof *events, TICK_MS);
+        epoll_wait(r->epoll_fd, events, countof(events), TICK_MS);
     process_tree_kill(&r->test);
     for (size_t i = 0; i < r->n_workers; i++) {
         process_tree_kill(&r->workers[i].process);

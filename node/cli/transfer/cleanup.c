@@ -10,6 +10,7 @@
 #include <limits.h>
 #include <signal.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/file.h>
@@ -75,7 +76,7 @@ static void remove_path(const char *path)
     char byte;
     setsid();
     close(STDIN_FILENO);
-    for (size_t i = 0; i < sizeof fatal_signals / sizeof *fatal_signals; i++)
+    for (size_t i = 0; i < countof(fatal_signals); i++)
         signal(fatal_signals[i], SIG_IGN);
     while (read(fd, &byte, 1) < 0 && errno == EINTR)
         continue;
@@ -115,7 +116,7 @@ static void handle_signals(void)
 {
     struct sigaction before, action = {.sa_handler = on_signal};
     sigfillset(&action.sa_mask);
-    for (size_t i = 0; i < sizeof fatal_signals / sizeof *fatal_signals; i++)
+    for (size_t i = 0; i < countof(fatal_signals); i++)
         if (sigaction(fatal_signals[i], NULL, &before) == 0 && before.sa_handler == SIG_DFL)
             sigaction(fatal_signals[i], &action, NULL);
 }

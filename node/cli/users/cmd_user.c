@@ -8,6 +8,7 @@
 #include "node/settings/config.h"
 #include "store/codec/user.h"
 #include <inttypes.h>
+#include <stdcountof.h>
 
 static enum ctl_exit add(struct user_call *call);
 
@@ -348,7 +349,7 @@ static enum ctl_exit run(struct ctl *ctl)
     } verbs[] = {{"add", add},       {"list", user_list},     {"show", user_show},
                  {"change", change}, {"rotate", user_rotate}, {"disable", disable},
                  {"enable", enable}, {"remove", remove_user}};
-    for (size_t i = 0; i < sizeof verbs / sizeof *verbs; i++)
+    for (size_t i = 0; i < countof(verbs); i++)
         if (strcmp(verbs[i].name, ctl->argv[0]) == 0)
             return run_with_users(ctl, verbs[i].run);
     return ctl_unknown_verb("user", ctl->argv[0]);

@@ -10,6 +10,7 @@
 #include "store/base/clock.h"
 #include "store/base/hex.h"
 #include "store/store_usage.h"
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -202,7 +203,7 @@ static void list_rules(void *ctx, struct bytes name, const struct user *u)
                                   words_of(u, WORD_KEYS),
                                   bytes_of_text(arg_is(&channels, "&*") ? "" : "resetchannels"),
                                   channels};
-    for (size_t i = 0; i < sizeof parts / sizeof *parts; i++) {
+    for (size_t i = 0; i < countof(parts); i++) {
         buf_append(&l->lines, parts[i].base, parts[i].len);
         buf_append(&l->lines, " ", parts[i].len > 0);
     }

@@ -2,6 +2,7 @@
 #include "node/server/commands/commands_internal.h"
 #include "node/server/dispatch/rights.h"
 #include "store/codec/sort_options.h"
+#include <stdcountof.h>
 #include <string.h>
 
 static void put_words(struct call *call, const char *const *words, size_t n)
@@ -21,9 +22,9 @@ static void put_flags(struct call *call, const struct command_row *row)
         {ROW_PUBSUB, "pubsub"}, {ROW_NOSCRIPT, "noscript"}, {ROW_BLOCKING, "blocking"}, {ROW_LOADING, "loading"},
         {ROW_STALE, "stale"},   {ROW_FAST, "fast"},         {ROW_NO_AUTH, "no_auth"},
     };
-    const char *words[sizeof names / sizeof *names + 1];
+    const char *words[countof(names) + 1];
     size_t n = 0;
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+    for (size_t i = 0; i < countof(names); i++)
         if ((row->flags & names[i].flag) != 0)
             words[n++] = names[i].word;
     if (row->key_count_at > 0 || row->streams_from > 0 || row->reach == REACH_SORT)

@@ -1,6 +1,7 @@
 /* commands.c - the families, in the order of COMMAND LIST. */
 #include "node/server/commands/commands.h"
 #include "node/server/commands/commands_internal.h"
+#include <stdcountof.h>
 
 static const struct command_row *const families[] = {
     strings_commands,  bitmaps_commands,      hyperloglog_commands, typed_commands,     lists_commands,
@@ -17,6 +18,6 @@ static const struct command_row *const families[] = {
 void commands_init(void)
 {
     static size_t added;
-    for (; added < sizeof families / sizeof *families; added++)
+    for (; added < countof(families); added++)
         commands_add(families[added]);
 }

@@ -8,6 +8,7 @@
 #include "node/server/member/backup/saver.h"
 #include "node/server/member/status/status.h"
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -64,14 +65,14 @@ static const struct parameter parameters[] = {
     {"tcp-keepalive", FROM_SETTING, "tcp_keepalive_s"},
     {"timeout", FROM_SETTING, "client_idle_s"},
 };
-#define PARAMETERS_N (sizeof parameters / sizeof *parameters)
+#define PARAMETERS_N countof(parameters)
 
 /* Ours have fewer levels than Redis: the first of these rows that fits is the one told. */
 static const struct {
     const char *redis, *ours;
 } levels[] = {
     {"debug", "debug"}, {"notice", "info"}, {"warning", "warning"}, {"nothing", "error"}, {"verbose", "info"}};
-#define LEVELS_N (sizeof levels / sizeof *levels)
+#define LEVELS_N countof(levels)
 
 static const struct config_setting *setting_named(const char *name)
 {

@@ -2,6 +2,7 @@
 #include "node/server/commands/commands_internal.h"
 #include "store/ops/breaker.h"
 #include "store/ops/limit.h"
+#include <stdcountof.h>
 
 /* An option that is followed by a number. */
 struct option {
@@ -68,7 +69,7 @@ static int encode_limit(struct encoding *e)
         return encode_refuse(e, REPLY_LIMIT_BURST);
     const int64_t nums[] = {is_window ? LIMIT_WINDOW : LIMIT_GCRA, options[RATE].value, options[PER].value, burst,
                             options[COST].value};
-    for (size_t i = 0; i < sizeof nums / sizeof *nums; i++)
+    for (size_t i = 0; i < countof(nums); i++)
         encode_num(e, nums[i]);
     if (options[RESERVE].value > 0)
         encode_num(e, options[RESERVE].value);

@@ -5,6 +5,7 @@
 #include "node/server/member/node.h"
 #include "store/coordination/lock.h"
 #include "store/ops/op_table.h"
+#include <stdcountof.h>
 #include <string.h>
 
 /* The lock's name at argv[i] as the next argument. */
@@ -120,7 +121,7 @@ static int encode_lock_acquire(struct encoding *e)
     if (a.owner == NULL && a.first_lease_ms > 0)
         return encode_refuse(e, REPLY_LOCK_FIRST_LEASE);
     const int64_t nums[] = {a.ttl_ms, a.wait_ms, a.longest_ms, a.permits, a.of};
-    for (size_t i = 0; i < sizeof nums / sizeof *nums; i++)
+    for (size_t i = 0; i < countof(nums); i++)
         encode_num(e, nums[i]);
     e->op = e->row->op;
     if (e->op == OP_LOCK_REQUEST)

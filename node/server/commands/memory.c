@@ -4,6 +4,7 @@
 #include "node/settings/memory.h"
 #include <inttypes.h>
 #include <malloc.h>
+#include <stdcountof.h>
 #include <stdio.h>
 
 static void run_memory_doctor(struct call *call)
@@ -47,8 +48,8 @@ static void run_memory_stats(struct call *call)
         {"dataset.dirty.bytes", s.dirty_bytes},
         {"clients.normal", server_n_clients(call->server)},
     };
-    resp_map(call->out, call->proto, sizeof fields / sizeof *fields);
-    for (size_t i = 0; i < sizeof fields / sizeof *fields; i++) {
+    resp_map(call->out, call->proto, countof(fields));
+    for (size_t i = 0; i < countof(fields); i++) {
         resp_text(call->out, fields[i].name);
         resp_int(call->out, (int64_t)fields[i].n);
     }

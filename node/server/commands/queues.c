@@ -2,6 +2,7 @@
 #include "node/server/commands/commands_internal.h"
 #include "node/values/value_text.h"
 #include "store/codec/job_args.h"
+#include <stdcountof.h>
 
 static int check_type(struct encoding *e, int type, const struct bytes *value)
 {
@@ -16,7 +17,7 @@ static int check_types(struct encoding *e, const struct job_args *a)
     for (uint32_t i = 0; !a->has[ARG_QUEUES] && i < a->n_rest; i += stride)
         if (check_type(e, value_type_from_name(a->rest[i].base, a->rest[i].len), &a->rest[i + stride - 1]) != 0)
             return -1;
-    for (size_t i = 0; i < sizeof typed / sizeof *typed && a->n_rest == 0; i++)
+    for (size_t i = 0; i < countof(typed) && a->n_rest == 0; i++)
         if (a->has[typed[i]])
             return check_type(e, (int)a->number[ARG_TYPE], &a->text[typed[i]]);
     return 0;

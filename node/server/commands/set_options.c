@@ -4,6 +4,7 @@
 #include "node/server/dispatch/table.h"
 #include "store/codec/level.h"
 #include <stdckdint.h>
+#include <stdcountof.h>
 
 int set_options_encode_time(struct encoding *e, const struct bytes *arg, enum time_unit unit, enum time_base base)
 {
@@ -32,7 +33,7 @@ bool set_options_is_expiry(const struct bytes *arg, enum time_unit *ret_unit, en
         {"exat", IN_SECONDS, FROM_EPOCH},
         {"pxat", IN_MS, FROM_EPOCH},
     };
-    for (size_t i = 0; i < sizeof options / sizeof *options; i++) {
+    for (size_t i = 0; i < countof(options); i++) {
         if (!arg_is(arg, options[i].word))
             continue;
         *ret_unit = options[i].unit;

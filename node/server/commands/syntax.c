@@ -1,5 +1,6 @@
 /* syntax.c - a recursive descent parser that allocates nothing. Every parse function returns NULL on an error. */
 #include "node/server/commands/syntax.h"
+#include <stdcountof.h>
 #include <string.h>
 
 #define TOKEN_CHARS "ABCDEFGHIJKLMNOPQRSTUVWXYZ-=~*$"
@@ -59,7 +60,7 @@ static struct syntax_arg *combine(struct parser *p, enum syntax_type type, struc
 
 static bool type_of_suffix(struct bytes suffix, enum syntax_type *ret)
 {
-    for (size_t i = 0; i < sizeof types / sizeof *types; i++) {
+    for (size_t i = 0; i < countof(types); i++) {
         if (types[i].suffix != NULL && arg_is(&suffix, types[i].suffix)) {
             *ret = (enum syntax_type)i;
             return true;

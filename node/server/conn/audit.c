@@ -7,6 +7,7 @@
 #include "node/server/logging/log.h"
 #include "node/server/member/status/status.h"
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdio.h>
 
 #define AUDIT_WORD_BYTES 200
@@ -28,7 +29,7 @@ bool audit_wants(struct conn *c, const struct command_row *row)
 static bool precedes_secret(const struct bytes *word)
 {
     static const char *const words[] = {"join", "join_token", "join-token", "requirepass", "masterauth"};
-    for (size_t i = 0; i < sizeof words / sizeof *words; i++)
+    for (size_t i = 0; i < countof(words); i++)
         if (arg_is(word, words[i]))
             return true;
     return false;

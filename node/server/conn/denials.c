@@ -5,6 +5,7 @@
 #include "node/server/logging/log.h"
 #include "store/base/clock.h"
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdio.h>
 
 #define DENIALS_ALIKE_MS 60000
@@ -89,7 +90,7 @@ void denials_note_reply(struct conn *c, struct bytes error)
     };
     if (!bytes_begin(error, "-"))
         return;
-    for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++)
+    for (size_t i = 0; i < countof(kinds); i++)
         if (bytes_begin(bytes_at(error.base + 1, error.len - 1), kinds[i].begins))
             denials_note(c, bytes_of_text(c->login.user),
                          &(struct denial){kinds[i].reason, bytes_of_text(kinds[i].object)}, kinds[i].context);

@@ -10,6 +10,7 @@
 #include <assert.h>
 #include <errno.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -27,9 +28,9 @@ int64_t encoding_chance(const struct encoding *e)
     static size_t n_used;
     if (e->wall_ms != 0)
         return (int64_t)e->chance;
-    if (n_used % (sizeof seeds / sizeof *seeds) == 0)
+    if (n_used % countof(seeds) == 0)
         entropy_fill(seeds, sizeof seeds);
-    return seeds[n_used++ % (sizeof seeds / sizeof *seeds)];
+    return seeds[n_used++ % countof(seeds)];
 }
 
 long encoding_add(const struct encoding *e, struct buf *buf)
@@ -61,7 +62,7 @@ void encode_num(struct encoding *e, int64_t n)
 
 void encode_arg(struct encoding *e, struct bytes arg)
 {
-    assert(e->n_args < sizeof e->few / sizeof *e->few);
+    assert(e->n_args < countof(e->few));
     e->few[e->n_args++] = arg;
     e->args = e->few;
 }

@@ -1,5 +1,6 @@
 /* error_codes.c - the names are told to scrapers, and are for ever. */
 #include "node/server/dispatch/error_codes.h"
+#include <stdcountof.h>
 
 static const char *const names[] = {
     "CLUSTERDOWN", "TRYAGAIN",  "OVERLOADED", "MISCONF",    "LOADING",        "UNKNOWN",    "ERR",
@@ -8,7 +9,7 @@ static const char *const names[] = {
     "NOPROTO",     "NOPERM",    "WRONGPASS",  "NOAUTH",     "FUTUREREV",      "NOGROUP",    "BUSYGROUP",
     "INVALIDOBJ",  "NOTFOUND",  "QUEUEFULL",  "COMPLETED",  "STEPMISMATCH",   "NOVERSION",  "other",
 };
-static_assert(sizeof names / sizeof *names == ERROR_CODES_N, "one name a code");
+static_assert(countof(names) == ERROR_CODES_N, "one name a code");
 
 unsigned error_code_of(struct bytes word)
 {

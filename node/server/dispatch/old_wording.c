@@ -2,6 +2,7 @@
 #include "node/server/dispatch/old_wording.h"
 #include "node/server/dispatch/reply.h"
 #include "store/codec/level.h"
+#include <stdcountof.h>
 #include <string.h>
 
 static const struct {
@@ -35,7 +36,7 @@ const char *old_wording(const char *format, unsigned level)
 {
     if (level >= LEVEL_THIRD)
         return format;
-    for (size_t i = 0; i < sizeof before_third_level / sizeof *before_third_level; i++)
+    for (size_t i = 0; i < countof(before_third_level); i++)
         if (strcmp(format, before_third_level[i].format) == 0)
             return before_third_level[i].old_format;
     return format;

@@ -4,6 +4,7 @@
 #include "node/server/dispatch/old_wording.h"
 #include "store/codec/level.h"
 #include "store/codec/outcome.h"
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -173,7 +174,7 @@ bool reply_script_error(struct buf *b, const uint8_t *outcome, size_t len)
     struct outcome o;
     if (!outcome_is_refusal(outcome, len, REFUSAL_SCRIPT) || outcome_next(outcome, len, &o) == 0)
         return false;
-    for (size_t i = 0; i < sizeof codes / sizeof *codes; i++) {
+    for (size_t i = 0; i < countof(codes); i++) {
         if (o.len >= strlen(codes[i]) && memcmp(o.bytes, codes[i], strlen(codes[i])) == 0) {
             put_with_detail(b, "SCRIPTERROR %.*s", o.bytes, (int)(o.len < DETAIL_MAX ? o.len : DETAIL_MAX));
             return true;

@@ -7,6 +7,7 @@
 #include "store/text/glob.h"
 #include "store/codec/job_args.h"
 #include "store/codec/sort_options.h"
+#include <stdcountof.h>
 #include <stdio.h>
 
 /* ---- Categories ---- */
@@ -43,7 +44,7 @@ static const struct {
 
 const char *category_name(size_t category)
 {
-    return category < sizeof categories / sizeof *categories ? categories[category].name : NULL;
+    return category < countof(categories) ? categories[category].name : NULL;
 }
 
 bool category_find(struct bytes name, size_t *ret)
@@ -425,7 +426,7 @@ static const struct selector {
 static bool has_value(const struct bytes *option)
 {
     static const char *const options[] = {"prefix", "match", "from", "search", "type"};
-    for (size_t i = 0; i < sizeof options / sizeof *options; i++)
+    for (size_t i = 0; i < countof(options); i++)
         if (arg_is(option, options[i]))
             return true;
     return false;
@@ -450,7 +451,7 @@ static struct denial judge_selector(struct bytes rights, const struct command_ro
 static struct denial judge_selection(struct bytes rights, const struct command_row *row, const struct bytes *args,
                                      size_t n)
 {
-    for (size_t i = 0; row->first_key == 0 && i < sizeof selectors / sizeof *selectors; i++)
+    for (size_t i = 0; row->first_key == 0 && i < countof(selectors); i++)
         if (strcmp(row->name, selectors[i].command) == 0 && (!selectors[i].is_of_redis || user_hides_names(rights)))
             return judge_selector(rights, row, &selectors[i], args, n);
     return (struct denial){DENIED_NOTHING};
@@ -501,7 +502,7 @@ static struct denial judge_value_test(struct bytes rights, const struct command_
 {
     static const char *const names[] = {"delifeq", "lrem", "linsert", "xclaim", "xautoclaim", "limit", "breaker"};
     bool tests_value = (n > 2 && strcmp(row->name, "delex") == 0) || is_zadd_incr(row, args, n);
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+    for (size_t i = 0; i < countof(names); i++)
         tests_value |= strcmp(row->name, names[i]) == 0;
     return tests_value && n > 1 ? judge_key(rights, args[1], MAY_READ) : (struct denial){DENIED_NOTHING};
 }

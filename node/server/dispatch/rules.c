@@ -7,6 +7,7 @@
 #include <ctype.h>
 #include <inttypes.h>
 #include <openssl/sha.h>
+#include <stdcountof.h>
 #include <stdio.h>
 
 #define RULE_SHOWN_MAX 128
@@ -108,7 +109,7 @@ static const char *put_word(struct user_draft *d, struct bytes word)
         {"sanitize-payload", ""},
         {"skip-sanitize-payload", ""},
     };
-    for (size_t i = 0; i < sizeof words / sizeof *words; i++)
+    for (size_t i = 0; i < countof(words); i++)
         if (arg_is(&word, words[i].said))
             return put(d, "", bytes_of_text(words[i].means != NULL ? words[i].means : words[i].said));
     return WHY_SYNTAX;

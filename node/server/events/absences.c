@@ -8,6 +8,7 @@
  *
  * Without memory for its timer, a request stays until its session ends. */
 #include "node/server/events/absences.h"
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -97,7 +98,7 @@ void absences_expire(struct absences *a, uint64_t now_ms, uint64_t term, bool is
             continue;
         }
         if (is_absent && (is_leader || x->op == OP_ONCE_LEAVE))
-            a->post(a->ctx, x->op, x->nums, sizeof x->nums / sizeof *x->nums, bytes_at(x->name, x->name_len));
+            a->post(a->ctx, x->op, x->nums, countof(x->nums), bytes_at(x->name, x->name_len));
         free(x);
     }
 }

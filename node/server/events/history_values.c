@@ -2,6 +2,7 @@
  * Invariant: every revision above the floor that left a string in a key has a record. */
 #include "node/server/events/history_values.h"
 #include <assert.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #define CHUNK_BYTES (16u << 10)
@@ -92,7 +93,7 @@ static bool seek(const struct history_values *v, struct history_values_cursor *c
 static bool removes_key(const struct feed_item *change)
 {
     static const char *const events[] = {"del", "expired", "rename_from", "move_from"};
-    for (size_t i = 0; change->kind == FEED_CHANGE && i < sizeof events / sizeof *events; i++)
+    for (size_t i = 0; change->kind == FEED_CHANGE && i < countof(events); i++)
         if (strcmp(change->event, events[i]) == 0)
             return true;
     return change->kind == FEED_CLEARED;

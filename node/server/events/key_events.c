@@ -1,5 +1,6 @@
 /* key_events.c - an event's class follows from the start of its name. */
 #include "node/server/events/key_events.h"
+#include <stdcountof.h>
 #include <string.h>
 
 /* The first row that matches decides. All other events, such as del, expire and rename_to, are generic. */
@@ -13,7 +14,7 @@ static const struct {
 
 static char class_of(const char *event)
 {
-    for (size_t i = 0; i < sizeof classes / sizeof *classes; i++)
+    for (size_t i = 0; i < countof(classes); i++)
         if (strncmp(event, classes[i].prefix, strlen(classes[i].prefix)) == 0)
             return classes[i].letter;
     return 'g';

@@ -16,6 +16,7 @@
 #include <inttypes.h>
 #include <limits.h>
 #include <signal.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -29,7 +30,7 @@
 #define SIGNAL_STACK_BYTES (64 << 10)
 
 static const int fatal_signals[] = {SIGABRT, SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP};
-#define N_SIGNALS (sizeof fatal_signals / sizeof *fatal_signals)
+#define N_SIGNALS countof(fatal_signals)
 
 /* The contents of the file. */
 struct record {

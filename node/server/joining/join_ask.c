@@ -11,6 +11,7 @@
 #include "raft/net/resolver.h"
 #include <errno.h>
 #include <poll.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -30,7 +31,7 @@ int join_try_listening(const struct config *config, char error[256])
     const char *const addresses[] = {config->listen, config->peer_listen, config->tls_listen,
                                      config->metrics_listens ? "" : config->metrics_listen};
     char host[256], port[16];
-    for (size_t i = 0; i < sizeof addresses / sizeof *addresses; i++) {
+    for (size_t i = 0; i < countof(addresses); i++) {
         union endpoint found;
         if (addresses[i][0] == '\0' || !config_split_address(addresses[i], host, sizeof host, port, sizeof port))
             continue;

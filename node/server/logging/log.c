@@ -14,6 +14,7 @@
 #include <poll.h>
 #include <stdarg.h>
 #include <stdatomic.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -38,7 +39,7 @@ static const char *const level_names[] = {
 
 int log_level_from_name(const char *name)
 {
-    for (size_t i = 0; i < sizeof level_names / sizeof *level_names; i++)
+    for (size_t i = 0; i < countof(level_names); i++)
         if (strcasecmp(name, level_names[i]) == 0)
             return (int)i;
     return -1;

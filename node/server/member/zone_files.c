@@ -5,6 +5,7 @@
 #include "store/base/file.h"
 #include "store/text/calendar.h"
 #include <limits.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -126,7 +127,7 @@ static size_t read_zone_file(const char *directory, struct bytes name, uint8_t r
 static int64_t read_release(const char *directory)
 {
     static const char *const files[][2] = {{"tzdata.zi", "# version "}, {"+VERSION", ""}};
-    for (size_t i = 0; i < sizeof files / sizeof *files; i++) {
+    for (size_t i = 0; i < countof(files); i++) {
         char text[32] = "", *version = text + strlen(files[i][1]);
         read_file(directory, files[i][0], text, sizeof text - 1);
         if (bytes_begin(bytes_of_text(text), files[i][1]) && strspn(version, "0123456789") == 4 && version[4] >= 'a' &&

@@ -27,6 +27,7 @@
 #include "store/base/file.h"
 #include <inttypes.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -891,12 +892,12 @@ void info_write(struct server *s, bool as_sentinel, const struct bytes *args, si
     struct facts f = {
         .server = s, .stats = server_stats(s), .config = server_config(s), .text = text, .as_sentinel = as_sentinel};
     node_status(server_node(s), &f.node);
-    for (size_t i = 0; i < sizeof sections / sizeof *sections; i++) {
+    for (size_t i = 0; i < countof(sections); i++) {
         f.has_server |= sections[i].put == put_server && is_wanted(i, args, n);
         f.has_replication |= sections[i].put == put_replication && is_wanted(i, args, n);
     }
     f.uptime_s = (uv_now(server_loop(s)) - server_started_ms(s)) / 1000;
-    for (size_t i = 0; i < sizeof sections / sizeof *sections; i++) {
+    for (size_t i = 0; i < countof(sections); i++) {
         if (!is_wanted(i, args, n))
             continue;
         if (text->len > 0)

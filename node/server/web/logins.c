@@ -9,6 +9,7 @@
 #include <assert.h>
 #include <openssl/crypto.h>
 #include <openssl/rand.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -258,8 +259,8 @@ static struct buf hello_command(struct bytes user, struct bytes password)
         bytes_of_text("HELLO"),   bytes_of_text("3"),     bytes_of_text("AUTH"), user, password,
         bytes_of_text("SETNAME"), bytes_of_text("web-ui")};
     struct buf command = {0};
-    resp_array(&command, sizeof args / sizeof *args);
-    for (size_t i = 0; i < sizeof args / sizeof *args; i++)
+    resp_array(&command, countof(args));
+    for (size_t i = 0; i < countof(args); i++)
         resp_bulk(&command, args[i].base, args[i].len);
     return command;
 }

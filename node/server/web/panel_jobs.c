@@ -4,6 +4,7 @@
 #include "node/server/conn/server.h"
 #include "node/server/monitor/job_census.h"
 #include "node/server/web/panels.h"
+#include <stdcountof.h>
 
 #define DEAD_SHOWN 20
 #define WORKFLOWS_SHOWN 20
@@ -172,7 +173,7 @@ static void read_workflows(struct op_context *cx, struct panel *p)
     for (size_t i = 0; i < WORKFLOW_STATES; i++)
         revisions[i] = UINT64_MAX;
     for (size_t round = 0; round < WORKFLOWS_SHOWN; round++) {
-        for (size_t i = 0; i < sizeof turns / sizeof *turns && n < WORKFLOWS_SHOWN; i++) {
+        for (size_t i = 0; i < countof(turns) && n < WORKFLOWS_SHOWN; i++) {
             uint64_t *revision = &revisions[turns[i]];
             if (*revision == 0 || !job_view_recent_workflow(cx, turns[i], revision, &w)) {
                 *revision = 0;

@@ -1,6 +1,7 @@
 /* public_info.c - numbers pass. A text passes only if its field is listed here, so a new INFO field with a path or a
  * name cannot reach the web UI by accident. */
 #include "node/server/web/public_info.h"
+#include <stdcountof.h>
 #include <stdlib.h>
 
 /* The beginnings of lines. The web UI or /readyz already shows these kinds of text. */
@@ -26,7 +27,7 @@ static bool has_number(struct bytes line)
 
 static bool is_public(struct bytes line)
 {
-    for (size_t i = 0; i < sizeof public_texts / sizeof *public_texts; i++) {
+    for (size_t i = 0; i < countof(public_texts); i++) {
         size_t len = strlen(public_texts[i]);
         if (line.len >= len && memcmp(line.base, public_texts[i], len) == 0)
             return true;

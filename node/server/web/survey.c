@@ -12,6 +12,7 @@
 #include "store/base/clock.h"
 #include "store/base/little.h"
 #include <assert.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -59,7 +60,7 @@ static uint64_t now_ms(const struct survey *s)
 static void write_own_info(struct survey *s, struct buf *text)
 {
     const struct bytes sections[] = {bytes_of_text("server"), bytes_of_text("holdfast"), bytes_of_text("clients")};
-    info_write(s->server, false, sections, sizeof sections / sizeof *sections, text);
+    info_write(s->server, false, sections, countof(sections), text);
 }
 
 static void round_release(struct round *round)

@@ -18,6 +18,7 @@
  * Comments, strings and white space go through as they are. */
 #include "store/script/frozen/dialect.h"
 #include <ctype.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -140,7 +141,7 @@ static void copy_number(struct walk *w)
 static bool is_jump(const char *name, size_t len)
 {
     static const char *const words[] = {"and", "or", "elseif", "break"};
-    for (size_t i = 0; i < sizeof words / sizeof *words; i++)
+    for (size_t i = 0; i < countof(words); i++)
         if (strlen(words[i]) == len && memcmp(words[i], name, len) == 0)
             return true;
     return false;

@@ -4,6 +4,7 @@
  * read a whole string without charging for it. */
 #include "store/script/frozen/long_strings.h"
 #include "store/script/frozen/dialect.h"
+#include <stdcountof.h>
 #include <string.h>
 
 #define SHORT_BYTES 256                /* Scripts with only such strings are never run again. */
@@ -109,7 +110,7 @@ void long_strings_open(lua_State *L)
     lua_getmetatable(L, -1);
     luaL_setfuncs(L, operators, 0);
     lua_pop(L, 2);
-    for (size_t i = 0; i < sizeof comparing / sizeof *comparing; i++) {
+    for (size_t i = 0; i < countof(comparing); i++) {
         lua_getfield(L, -1, comparing[i]);
         wrap(L, EQUAL_BYTES_A_UNIT);
         lua_setfield(L, -2, comparing[i]);

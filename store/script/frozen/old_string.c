@@ -4,6 +4,7 @@
 #include "store/script/frozen/frozen.h"
 #include "store/script/frozen/rates.h"
 #include <lualib.h>
+#include <stdcountof.h>
 
 /* One of Lua's own string functions, charged for what it reads, with its numbers as 5.1 takes them: argument 1 a
  * string, the others integers. */
@@ -69,7 +70,7 @@ static void open_arithmetic(lua_State *L)
         int op;
     } all[] = {{"__add", LUA_OPADD}, {"__sub", LUA_OPSUB}, {"__mul", LUA_OPMUL},
                {"__div", LUA_OPDIV}, {"__mod", LUA_OPMOD}, {"__unm", LUA_OPUNM}};
-    for (size_t i = 0; i < sizeof all / sizeof *all; i++) {
+    for (size_t i = 0; i < countof(all); i++) {
         lua_pushinteger(L, all[i].op);
         lua_pushstring(L, all[i].event);
         lua_pushcclosure(L, old_arithmetic, 2);

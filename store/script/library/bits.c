@@ -3,6 +3,7 @@
 #include "store/script/library/lib.h"
 #include "store/script/frozen/rates.h"
 #include <math.h>
+#include <stdcountof.h>
 
 enum bit_operation { BIT_AND, BIT_OR, BIT_XOR, BIT_LEFT, BIT_RIGHT, BIT_ARITHMETIC, BIT_ROTATE, BIT_ROTATE_RIGHT };
 
@@ -95,7 +96,7 @@ void lib_open_bits(lua_State *L)
     } all[] = {{"band", BIT_AND},    {"bor", BIT_OR},          {"bxor", BIT_XOR},
                {"lshift", BIT_LEFT}, {"rshift", BIT_RIGHT},    {"arshift", BIT_ARITHMETIC},
                {"rol", BIT_ROTATE},  {"ror", BIT_ROTATE_RIGHT}};
-    size_t n = sizeof all / sizeof *all - script_is_frozen(L); /* ror is new in level 4. */
+    size_t n = countof(all) - script_is_frozen(L); /* ror is new in level 4. */
     static const luaL_Reg more[] = {
         {"bnot", lib_bit_not}, {"tobit", lib_bit_tobit}, {"bswap", lib_bit_swap}, {"tohex", lib_bit_hex}, {NULL, NULL}};
     lua_createtable(L, 0, 12);

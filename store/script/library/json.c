@@ -6,6 +6,7 @@
 #include "store/script/frozen/rates.h"
 #include "store/script/library/scratch.h"
 #include <math.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -213,7 +214,7 @@ static const char *token_name(const char *at)
     } tokens[] = {{"{", "T_OBJ_BEGIN"},   {"}", "T_OBJ_END"}, {"[", "T_ARR_BEGIN"}, {"]", "T_ARR_END"},
                   {":", "T_COLON"},       {",", "T_COMMA"},   {"\"", "T_STRING"},   {"true", "T_BOOLEAN"},
                   {"false", "T_BOOLEAN"}, {"null", "T_NULL"}};
-    for (size_t i = 0; i < sizeof tokens / sizeof *tokens; i++)
+    for (size_t i = 0; i < countof(tokens); i++)
         if (strncmp(at, tokens[i].prefix, strlen(tokens[i].prefix)) == 0)
             return tokens[i].name;
     return *at >= '0' && *at <= '9' ? "T_NUMBER" : *at == '-' ? "invalid number" : "invalid token";

@@ -6,6 +6,7 @@
 #include "store/script/library/lib.h"
 #include "store/script/frozen/rates.h"
 #include <math.h>
+#include <stdcountof.h>
 
 #define MATH_COST 300
 
@@ -118,7 +119,7 @@ void lib_add_shared_math(lua_State *L)
 {
     static const luaL_Reg more[] = {
         {"atan2", lib_atan2}, {"ceil", lib_ceil}, {"floor", lib_floor}, {"pow", lib_pow}, {NULL, NULL}};
-    add_rounded(L, functions, sizeof functions / sizeof *functions);
+    add_rounded(L, functions, countof(functions));
     luaL_setfuncs(L, more, 0);
 }
 
@@ -209,7 +210,7 @@ void lib_open_math(lua_State *L)
         {"sqrt", lib_sqrt},   {NULL, NULL}};
     luaL_newlib(L, plain);
     lib_add_shared_math(L);
-    add_rounded(L, hyperbolic, sizeof hyperbolic / sizeof *hyperbolic);
+    add_rounded(L, hyperbolic, countof(hyperbolic));
     lua_pushnumber(L, M_PI);
     lua_setfield(L, -2, "pi");
     lua_pushnumber(L, HUGE_VAL);

@@ -8,6 +8,7 @@
  * Those metamethods are written in Lua and end in a tail call. A recursion through them therefore reaches the same
  * depth as without a proxy. */
 #include "store/script/library/lib.h"
+#include <stdcountof.h>
 #include <string.h>
 
 #define CHAIN_MAX 2000           /* Tables that are linked by __index or __newindex. */
@@ -271,7 +272,7 @@ void lib_push_weak_table(lua_State *L, const char *mode)
 void lib_open_metatables(lua_State *L)
 {
     static const lua_CFunction finders[] = {find_index, find_newindex, find_callee, find_arithmetic, find_comparison};
-    int n = sizeof finders / sizeof *finders;
+    int n = countof(finders);
     if (luaL_loadbufferx(L, proxy_source, sizeof proxy_source - 1, SCRIPT_PROXY_CHUNK_NAME, "t") != LUA_OK)
         lua_error(L);
     for (int i = 0; i < n; i++)

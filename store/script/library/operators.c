@@ -1,6 +1,7 @@
 /* operators.c - the helpers that a translation calls (translate.c). */
 #include "store/script/library/lib.h"
 #include <math.h>
+#include <stdcountof.h>
 
 static int concat_by_metamethod(lua_State *L)
 {
@@ -121,7 +122,7 @@ void lib_bind_operators(lua_State *L)
     static const lua_CFunction helpers[] = {operator_concat, operator_length, operator_mod,
                                             operator_pow,    first_value,     first_three_values,
                                             make_arg,        bind_goto,       choose_any_key};
-    int n = sizeof helpers / sizeof *helpers;
+    int n = countof(helpers);
     for (int i = 0; i < n; i++)
         lua_pushcfunction(L, helpers[i]);
     lua_call(L, n, 1);

@@ -2,6 +2,7 @@
 #include "store/script/frozen/rates.h"
 #include "store/script/library/lib.h"
 #include <ctype.h>
+#include <stdcountof.h>
 #include <string.h>
 
 #define BYTES_MAX 1000000 /* Results of string.byte. */
@@ -137,7 +138,7 @@ static void set_string_metatable(lua_State *L)
     int library = lua_gettop(L);
     lua_pushliteral(L, "");
     lua_newtable(L);
-    for (size_t i = 0; i < sizeof all / sizeof *all; i++) {
+    for (size_t i = 0; i < countof(all); i++) {
         lua_pushinteger(L, all[i].operation);
         lua_pushstring(L, all[i].event);
         lua_pushcclosure(L, string_arithmetic, 2);

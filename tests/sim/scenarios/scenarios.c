@@ -2,6 +2,7 @@
 #include "tests/sim/scenarios/scenarios.h"
 #include "tests/sim/scenarios/scenarios_internal.h"
 #include "tests/sim/profile.h"
+#include <stdcountof.h>
 #include <string.h>
 
 #define SCENARIOS_PERCENT 3
@@ -29,7 +30,7 @@ static const struct {
     {"the leader fails while unused queues are reclaimed", failover_during_sweep},
     {"the power fails during a flush", power_loss_during_flush},
 };
-#define N_SCENARIOS (sizeof scenarios / sizeof scenarios[0])
+#define N_SCENARIOS countof(scenarios)
 
 void scenarios_draw(bool always)
 {

@@ -9,6 +9,7 @@
 #include "tests/sim/os/process.h"
 #include "tests/sim/profile.h"
 #include "tests/sim/whole/connection.h"
+#include <stdcountof.h>
 #include <stdio.h>
 
 #define SESSION_MS 4000
@@ -133,7 +134,7 @@ static void run(struct connection *c)
                               .wait_ms = (unsigned)between(CHANCE_CLIENTS, 10, WAIT_MS_MAX),
                               .lease_ms = (unsigned)between(CHANCE_CLIENTS, 20, LEASE_MS_MAX),
                               .grace_ms = percent(CHANCE_CLIENTS, 50) ? (unsigned)between(CHANCE_CLIENTS, 1, 150) : 0,
-                              .owner = owners[below(CHANCE_CLIENTS, sizeof owners / sizeof *owners)]};
+                              .owner = owners[below(CHANCE_CLIENTS, countof(owners))]};
         send_request(c, r);
         if (r->state == QUEUED && percent(CHANCE_CLIENTS, 20))
             cancel(c, r);

@@ -9,6 +9,7 @@
 #include "tests/sim/wall.h"
 #include "tests/sim/whole/connection.h"
 #include "tests/sim/words.h"
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
@@ -30,7 +31,7 @@
 static const struct program *const programs[] = {
     &program_sessions,      &program_pipelines, &program_logins, &program_transactions, &program_blocking,
     &program_subscriptions, &program_tracking,  &program_locks,  &program_workflows,    &program_quotas};
-#define N_PROGRAMS (sizeof programs / sizeof programs[0])
+#define N_PROGRAMS countof(programs)
 #define N_MIXED_PROGRAMS 8 /* The others run only by name, so that the seeds of seeds.txt keep their runs. */
 
 static struct client {

@@ -4,6 +4,7 @@
  * it has. */
 #include "store/ops/op_table.h"
 #include "tests/sim/workloads/workload.h"
+#include <stdcountof.h>
 #include <time.h>
 #include <xxhash.h>
 
@@ -273,7 +274,7 @@ static struct asker {
 } askers[CLIENTS];
 static unsigned level; /* The highest feature level that a client has seen. */
 
-#define ONE_OF(list) list[below(CHANCE_CLIENTS, sizeof(list) / sizeof *(list))]
+#define ONE_OF(list) list[below(CHANCE_CLIENTS, countof(list))]
 
 static void begin(void)
 {
@@ -336,7 +337,7 @@ static size_t put_blank(struct asker *a, char *at, char what)
 /* One word of the template, with its blanks filled in. Where it ends. */
 static const char *put_word(struct asker *a, const char *from)
 {
-    if (a->n == sizeof a->words / sizeof *a->words)
+    if (a->n == countof(a->words))
         fail("a request has more than %zu words", a->n);
     a->words[a->n++] = a->text + a->len;
     for (; *from != '\0' && *from != ' '; from++) {

@@ -6,6 +6,7 @@
  *   - SESSION INFO counts exactly the session's keys.
  * After a write of a key with an unknown outcome, the client starts again with new keys and new sessions. */
 #include "tests/sim/workloads/workload.h"
+#include <stdcountof.h>
 
 #define SESSIONS 2
 #define KEYS 4
@@ -51,7 +52,7 @@ static int choose_kind(struct model *m)
         if (m->sessions[m->session].id == 0)
             return OPEN;
     m->session = percent(CHANCE_EPHEMERAL, 20); /* The second session is rarely renewed, so it often expires. */
-    return kinds[below(CHANCE_EPHEMERAL, sizeof kinds / sizeof *kinds)];
+    return kinds[below(CHANCE_EPHEMERAL, countof(kinds))];
 }
 
 static void choose(struct op *op)

@@ -8,6 +8,7 @@
  *
  * The queues are replaced every few seconds, so that calls without a reply do not weaken the checks for long. */
 #include "tests/sim/workloads/queue_model.h"
+#include <stdcountof.h>
 
 #define COORDINATORS 4
 #define QUEUES_AT_ONCE 3
@@ -305,7 +306,7 @@ static void plan_with_token(struct worker *w, struct model_attempt *a)
     static const enum kind kinds[] = {COMPLETE,          COMPLETE, COMPLETE, COMPLETE_AND_TAKE, COMPLETE_IN_SCRIPT,
                                       COMPLETE_AND_FAIL, FAIL,     FAIL,     RELEASE,           PROGRESS,
                                       PROGRESS,          PROGRESS};
-    enum kind kind = workers_are_calm() ? COMPLETE : kinds[below(CHANCE_CLIENTS, sizeof kinds / sizeof *kinds)];
+    enum kind kind = workers_are_calm() ? COMPLETE : kinds[below(CHANCE_CLIENTS, countof(kinds))];
     w->call.kind = (int)kind;
     w->call.subject = (size_t)(a - model.attempts);
     w->call.is_repeatable = kind != COMPLETE_AND_TAKE;

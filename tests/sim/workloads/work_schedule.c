@@ -7,6 +7,7 @@
  * schedule_probes.h adds the remaining ops. */
 #include "tests/sim/wall.h"
 #include "tests/sim/workloads/schedule_probes.h"
+#include <stdcountof.h>
 
 #define COORDINATORS 4
 #define LATE_S_MAX 60
@@ -33,7 +34,7 @@ static const struct definition {
     {"*\t*\t*\t*\t*\t*", "NOOVERLAP DELAY 700", .period_s = 1, .is_alone = true},
     {"*/2\t*\t*\t*\t*\t*", "MISSED skip", .period_s = 2, .is_toggled = true},
 };
-#define SCHEDULES (sizeof definitions / sizeof *definitions)
+#define SCHEDULES countof(definitions)
 
 static struct state {
     struct progress {

@@ -6,6 +6,7 @@
  *   - no wait times out early, or although its step or run was ready. This holds under all faults;
  *   - after the faults, the workers finish all runs. An acknowledged signal is never sent again. */
 #include "tests/sim/workloads/workflow_model.h"
+#include <stdcountof.h>
 
 #define COORDINATORS 3
 #define OPEN_RUNS_MAX 10
@@ -234,7 +235,7 @@ static void plan_without_work(struct worker *w)
     size_t back = below(CHANCE_CLIENTS, RECENT), run = 0;
     struct flow_hold *old = back < flows.n_holds ? &flows.holds[flows.n_holds - 1 - back] : NULL;
     if (old != NULL && !workers_are_calm() && flow_was_over(old, w->call.asked) && percent(CHANCE_CLIENTS, 30)) {
-        size_t kind = below(CHANCE_CLIENTS, sizeof stale_kinds / sizeof *stale_kinds);
+        size_t kind = below(CHANCE_CLIENTS, countof(stale_kinds));
         plan_with_token(w, old, (unsigned)between(CHANCE_CLIENTS, 1, flows.runs[old->run].n_steps), stale_kinds[kind]);
     } else if (percent(CHANCE_CLIENTS, 65) && some_open_run(false, &run) > 0) {
         plan_start(w, run, 0);

@@ -8,6 +8,7 @@
 #include "tests/transcripts/runner/connections.h"
 #include "tests/transcripts/runner/files.h"
 #include "tests/transcripts/runner/pattern.h"
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -46,7 +47,7 @@ static int64_t duration_ms(const char *text)
     } units[] = {{"ms", 1}, {"s", 1000}, {"m", 60000}, {"h", 3600000}, {"d", 86400000}};
     char *unit;
     int64_t n = strtoll(text, &unit, 10);
-    for (size_t i = 0; unit != text && i < sizeof units / sizeof *units; i++)
+    for (size_t i = 0; unit != text && i < countof(units); i++)
         if (strcmp(unit, units[i].name) == 0)
             return n * units[i].ms;
     step_fail("expected a duration in ms, s, m, h or d, such as 5s, but found '%s'", text);

@@ -4,6 +4,7 @@
 #include "node/cli/jobs/job_call.h"
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stddef.h>
 
 #include <cmocka.h>
@@ -78,7 +79,7 @@ static void check_row(struct ctl ctl, int args_min, int args_max)
         return;
     snprintf(row, sizeof row, "%s %s", ctl.command->name, ctl.verb != NULL ? ctl.verb->name : "");
     print_message("%s\n", row); /* An assertion in request.c does not name the row. */
-    for (size_t i = 0; i < sizeof guarded / sizeof *guarded; i++) {
+    for (size_t i = 0; i < countof(guarded); i++) {
         if (strcmp(guarded[i].row, row) == 0) {
             args_min = guarded[i].n_args;
             required = guarded[i].options;

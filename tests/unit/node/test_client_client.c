@@ -13,6 +13,7 @@
 #include "tests/support/unit.h"
 #include <fcntl.h>
 #include <poll.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/wait.h>
@@ -959,7 +960,7 @@ int main(void)
     int simulated_failures = 1; /* Remains if the tests do not end in time. */
     unsetenv("HOLDFAST_USER");
     unsetenv("HOLDFAST_PASSWORD");
-    for (size_t i = 0; i < sizeof attempts / sizeof *attempts; i++)
+    for (size_t i = 0; i < countof(attempts); i++)
         unit_add((struct CMUnitTest){attempts[i].name, check_attempt, setup, teardown, (void *)&attempts[i]});
     cmocka_set_test_filter("real_*");
     int real_failures = unit_run(setup, teardown);

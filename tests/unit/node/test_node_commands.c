@@ -5,6 +5,7 @@
 #include "node/server/commands/commands.h"
 #include "tests/support/chance.h"
 #include "tests/support/unit.h"
+#include <stdcountof.h>
 #include <stddef.h>
 #include <string.h>
 
@@ -43,7 +44,7 @@ TEST(any_arguments_are_prepared)
         "",    "0",       "-1",    "1",       "9223372036854775807",  "ex",    "PXAT",  "nx",   "XX",
         "get", "keepttl", "ifeq",  "k",       "18446744073709551615", "count", "match", "type", "types",
         "int", "db",      "limit", "\xff\x00"};
-    enum { WORDS = sizeof words / sizeof *words };
+    enum { WORDS = countof(words) };
     struct config config;
     char error[CONFIG_ERROR_MAX];
     enum config_action action;
@@ -94,7 +95,7 @@ static size_t make_request(const struct command_row *row, uint64_t *seed, struct
     if (bar != NULL)
         ret[n++] = bytes_of_text(bar + 1);
     for (size_t left = chance_draw(seed) % (ARGS_MAX + 1); left > 0; left--) {
-        const char *word = words[chance_draw(seed) % (sizeof words / sizeof *words)];
+        const char *word = words[chance_draw(seed) % countof(words)];
         ret[n++] = bytes_of_text(word);
     }
     return n;

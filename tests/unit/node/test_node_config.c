@@ -3,6 +3,7 @@
 #include "node/settings/memory.h"
 #include "tests/support/unit.h"
 #include "store/base/duration.h"
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -156,7 +157,7 @@ TEST(mistakes_are_told_with_their_place)
         {"max_value_bytes = 16m\n",
          "max_request_bytes (16777216) must be at least max_value_bytes (16777216) plus max_key_bytes (65536)"},
     };
-    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+    for (size_t i = 0; i < countof(rows); i++) {
         load(rows[i].text, NULL, NULL);
         assert_int_equal(l.rc, -1);
         assert_string_equal(l.error, rows[i].want);
@@ -184,13 +185,13 @@ TEST(files_are_read_as_people_write_them)
         {"node_id = 1\ndata_dir = ~somebody/x\n",
          "F:2: data_dir: cannot expand the ~ in '~somebody/x': use an absolute path"},
     };
-    for (size_t i = 0; i < sizeof same / sizeof *same; i++) {
+    for (size_t i = 0; i < countof(same); i++) {
         load(same[i], NULL, NULL);
         assert_string_equal(l.error, "");
         assert_string_equal(l.config.data_dir, "/var/lib/x");
         assert_int_equal(l.config.max_clients, 77);
     }
-    for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) {
+    for (size_t i = 0; i < countof(wrong); i++) {
         load(wrong[i].text, NULL, NULL);
         assert_string_equal(l.error, wrong[i].error);
     }
@@ -207,8 +208,8 @@ TEST(an_empty_secret_is_refused_from_every_source)
     static const char *const names[] = {"requirepass", "requirepass_file", "peer_secret_file"};
     static const char *const lines[] = {" =\n", " = \"\"\n", " = ' '\n", " = # later\n"};
     char text[80];
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
-        for (size_t k = 0; k < sizeof lines / sizeof *lines; k++) {
+    for (size_t i = 0; i < countof(names); i++) {
+        for (size_t k = 0; k < countof(lines); k++) {
             snprintf(text, sizeof text, "%s%s", names[i], lines[k]);
             load(text, NULL, NULL);
             assert_non_null(strstr(l.error, "is empty"));
@@ -228,7 +229,7 @@ TEST(an_empty_join_token_counts_as_not_set)
 {
     static const char *const files[] = {"join_token =\n", "join_token = ' '\n", "join_token_file = \"\"\n",
                                         "join_token = # later\n"};
-    for (size_t i = 0; i < sizeof files / sizeof *files; i++) {
+    for (size_t i = 0; i < countof(files); i++) {
         load(files[i], NULL, NULL);
         assert_string_equal(l.error, "");
         assert_string_equal(l.config.join_token, "");
@@ -253,7 +254,7 @@ TEST(a_secret_is_not_cut_at_a_comment_sign)
         {"requirepass = \"#k3y9 ;x\" #comment\n", "#k3y9 ;x"},
         {"requirepass = k3y9 # a comment\n", "k3y9"},
     };
-    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+    for (size_t i = 0; i < countof(rows); i++) {
         load(rows[i].line, NULL, NULL);
         assert_int_equal(l.rc, rows[i].password != NULL ? 0 : -1);
         assert_null(strstr(l.error, "k3y9"));
@@ -318,7 +319,7 @@ TEST(a_misspelt_variable_is_refused)
         {"HOLDFAST_=", ""},
         {"HOLDFAST_MAX_CLIENTS=7", ""},
     };
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    for (size_t i = 0; i < countof(cases); i++) {
         char *const environment[] = {(char *)cases[i].entry, NULL};
         load(NULL, environment, NULL);
         assert_string_equal(l.error, cases[i].error);

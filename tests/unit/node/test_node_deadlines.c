@@ -1,6 +1,7 @@
 /* test_node_deadlines.c - a flood of one kind of deadline does not delay another kind. */
 #include "tests/support/job_words.h"
 #include "tests/support/unit.h"
+#include <stdcountof.h>
 
 #define FLOOD 200
 #define NAMED_MAX 10
@@ -65,7 +66,7 @@ static const struct kind kinds[] = {{add_key, key_is_gone},
                                     {add_lock, lock_is_gone},
                                     {add_waiter, waiter_is_gone},
                                     {add_job, job_is_waiting}};
-#define N_KINDS (sizeof kinds / sizeof *kinds)
+#define N_KINDS countof(kinds)
 
 static struct coord *open_store(void)
 {

@@ -3,6 +3,7 @@
 #include "store/context/footprint.h"
 #include "tests/support/size.h"
 #include "tests/support/unit.h"
+#include <stdcountof.h>
 
 #define ELEMENTS 6000
 #define STRIDE 20                   /* Between two elements that a command names. */
@@ -144,7 +145,7 @@ static void check_heavy(struct coord *f, const struct heavy *h)
 TEST(a_command_can_be_stopped_at_any_point)
 {
     coord_raise_level(*state, LEVEL_FOURTH);
-    for (size_t i = 0; i < sizeof heavies / sizeof *heavies; i++)
+    for (size_t i = 0; i < countof(heavies); i++)
         check_heavy(*state, &heavies[i]);
 }
 

@@ -2,6 +2,7 @@
 #include "node/server/member/status/leaders.h"
 #include "node/server/web/hour.h"
 #include "tests/support/unit.h"
+#include <stdcountof.h>
 #include <stddef.h>
 
 static json_int_t time_of_row(const json_t *hour, size_t row)
@@ -52,7 +53,7 @@ TEST(only_another_leader_is_a_change)
 {
     static const uint64_t seen[] = {1, 1, 0, 1, 0, 2};
     struct leaders l = {0};
-    for (size_t i = 0; i < sizeof seen / sizeof *seen; i++)
+    for (size_t i = 0; i < countof(seen); i++)
         leaders_note(&l, seen[i], i, i);
     assert_int_equal(l.changes, 1);
     assert_null(leaders_at(&l, 5));

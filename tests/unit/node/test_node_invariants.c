@@ -7,6 +7,7 @@
 #include "store/rows/rows_copy.h"
 #include "tests/support/unit.h"
 #include "tests/support/user_rows.h"
+#include <stdcountof.h>
 
 #define MANY 6 /* More than fit into the row of a lock, of a session or of a wait queue. */
 
@@ -108,7 +109,7 @@ TEST(leaked_parts_and_lost_wakeups_are_found)
                                            {"list", "empty", "a list with elements has no waiters"},
                                            {"zset", "none", "the first waiter is woken"},
                                            {"ephemeral0", "other", "every ephemeral key has one owner"}};
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    for (size_t i = 0; i < countof(cases); i++) {
         struct rows *saved = save(*state);
         const struct row *row = rows_get(saved, cases[i][0], strlen(cases[i][0]));
         put_as(*state, row, text(cases[i][1]), row->value);
@@ -147,7 +148,7 @@ TEST(wrong_bytes_are_found)
         {SPACE_SESSIONS, "1", 24, 1, "counts its replies"},
         {SPACE_SESSIONS, "1", 28, 1, "counts its locks"},
     };
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    for (size_t i = 0; i < countof(cases); i++) {
         struct rows *saved = save(*state);
         corrupt(*state, rows_get_in(saved, cases[i].space, cases[i].key, strlen(cases[i].key)), cases[i].at,
                 cases[i].change);
@@ -181,7 +182,7 @@ TEST(a_missing_index_entry_of_a_queue_is_found)
     struct coord *f = *state;
     struct op_context context = store_context(f->store, &f->out, f->clock_ms);
     struct job_queue q;
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    for (size_t i = 0; i < countof(cases); i++) {
         struct rows *saved = save(f);
         job_queue_open(&context, text("q"), &q);
         struct btree *t = &q.trees[cases[i].tree].tree;

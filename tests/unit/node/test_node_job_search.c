@@ -1,6 +1,7 @@
 /* test_node_job_search.c - finding jobs, runs and workers, and canceling jobs in bulk. */
 #include "tests/support/job_words.h"
 #include "tests/support/unit.h"
+#include <stdcountof.h>
 
 /* The values of all fields `label` in a reply, each followed by a blank. */
 static void append_values(char *to, size_t cap, const char *reply, const char *label)
@@ -188,7 +189,7 @@ TEST_WITH(level_3_has_none_of_the_options, job_words_setup, coord_teardown)
     struct coord *f = *state;
     const char *const commands[] = {"QUEUE JOBS q STATE dead REVERSE", "QUEUE JOBS q STATE dead SEARCH x",
                                     "WORKFLOW LIST RECENT CURSOR 0", "WORKFLOW COUNTS PREFIX a"};
-    for (size_t i = 0; i < sizeof commands / sizeof *commands; i++)
+    for (size_t i = 0; i < countof(commands); i++)
         assert_begins(run(f, "%s", commands[i]), "!");
 }
 

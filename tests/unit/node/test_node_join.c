@@ -2,6 +2,7 @@
 #include "node/server/joining/join.h"
 #include "node/server/cluster/tokens.h"
 #include "tests/support/unit.h"
+#include <stdcountof.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -65,7 +66,7 @@ TEST(nonsense_is_no_join)
         "node 4\nmember 1 a:1\n",
     };
     struct join out;
-    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
+    for (size_t i = 0; i < countof(texts); i++)
         assert_false(join_parse(texts[i], strlen(texts[i]), &out));
     char many[JOIN_TEXT_MAX] = "cluster " CLUSTER "\nnode 4\n";
     for (int i = 0; i <= CONFIG_MEMBERS_MAX; i++)

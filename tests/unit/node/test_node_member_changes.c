@@ -2,6 +2,7 @@
  * told. */
 #include "node/server/cluster/member_changes.h"
 #include "tests/support/unit.h"
+#include <stdcountof.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -376,7 +377,7 @@ TEST(who_got_its_vote_from_an_earlier_leader_takes_the_place)
 TEST(who_never_was_there_is_not_replaced)
 {
     static const enum change_request_kind kinds[] = {REQUEST_REPLACE, REQUEST_JOIN};
-    for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
+    for (size_t i = 0; i < countof(kinds); i++) {
         ask(REQUEST(kinds[i], .id = 4, .other = 9, .address = "d:1"));
         assert_int_equal(settle()->code, ANSWER_REFUSED);
         assert_string_equal(member_changes_answer(x, ticket)->text,
@@ -474,7 +475,7 @@ TEST(nobody_goes_for_himself)
 {
     add_member((struct replica_member){.id = 3, .address = "c:1", .voter = true});
     static const enum change_request_kind kinds[] = {REQUEST_REPLACE, REQUEST_JOIN};
-    for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
+    for (size_t i = 0; i < countof(kinds); i++) {
         ask(REQUEST(kinds[i], .id = 3, .other = 3, .address = "c:1"));
         assert_int_equal(settle()->code, ANSWER_REFUSED);
     }
@@ -486,7 +487,7 @@ TEST(a_dry_replacement_counts_on_the_new_voter)
 {
     static const int refusals[] = {CHANGE_ELAST, CHANGE_EQUORUM, CHANGE_EINVAL};
     it.refuse_kind = CHANGE_REMOVE;
-    for (size_t i = 0; i < sizeof refusals / sizeof *refusals; i++) {
+    for (size_t i = 0; i < countof(refusals); i++) {
         it.refusal = refusals[i];
         ask(REQUEST(REQUEST_REPLACE, .id = 4, .other = 3, .dry_run = true));
         assert_int_equal(settle()->code, i < 2 ? ANSWER_DONE : ANSWER_REFUSED);

@@ -4,6 +4,7 @@
 #include "store/records/job_holds.h"
 #include "store/queues/job_queue.h"
 #include "tests/support/unit.h"
+#include <stdcountof.h>
 
 #define MODEL_JOBS 700
 #define MODEL_GROUPS 6 /* Group 0 stands for none. */
@@ -205,7 +206,7 @@ TEST(a_queue_behaves_like_the_model)
     while (m.n < MODEL_JOBS / 3)
         model_put(&m);
     for (int i = 0; i < MODEL_STEPS; i++) {
-        steps[draw(&m, sizeof steps / sizeof *steps)](&m);
+        steps[draw(&m, countof(steps))](&m);
         model_check_counts(&m);
         if (i % 2000 != 500)
             continue;
@@ -250,7 +251,7 @@ TEST(the_backoff_doubles_up_to_its_limit)
     long long session = open_session(f);
     run(f, "QUEUE CONFIG q ATTEMPTS 6 BACKOFF 100 MAXBACKOFF 500");
     run(f, "QUEUE PUT q x ID j");
-    for (size_t i = 0; i < sizeof delays_ms / sizeof *delays_ms; i++) {
+    for (size_t i = 0; i < countof(delays_ms); i++) {
         assert_string_equal(run(f, "QUEUE FAIL q j %lld why", take_token(f, session)), "+delayed");
         coord_pass(f, (uint64_t)delays_ms[i] - 1);
         assert_string_equal(run(f, "QUEUE TAKE q %lld", session), "nil");
@@ -450,7 +451,7 @@ TEST(a_script_is_rolled_back_if_its_completion_is_malformed)
 {
     static const char *const tails[] = {"1,'RESULT','{','TYPE','json'", "nil", "0", "1,'RESULT',{}"};
     struct coord *f = *state;
-    for (size_t i = 0; i < sizeof tails / sizeof *tails; i++) {
+    for (size_t i = 0; i < countof(tails); i++) {
         assert_begins(run(f, "EVAL redis.call('INCR','n')redis.call('QUEUE','COMPLETE','q','j',%s) 0", tails[i]),
                       "!51");
         assert_string_equal(run(f, "GET n"), "nil");
@@ -506,7 +507,7 @@ TEST(bad_input_is_named_and_changes_nothing)
     run(f, "QUEUE CONFIG q MAXJOBS 2");
     run(f, "QUEUE PUT q x");
     uint64_t before = rows_state_hash(f->store->rows);
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
+    for (size_t i = 0; i < countof(cases); i++)
         assert_begins(run(f, "QUEUE %s", cases[i][0]), cases[i][1]);
     const struct coord_command put = {OP_QUEUE_PUT, .n_nums = JOB_NUMS, .nums = {WALL_MS},
                                       .args = {bytes_of_text("q"), bytes_at(large, sizeof large)}, .n_args = 2};

@@ -5,6 +5,7 @@
 #include "store/queues/error_cause.h"
 #include "store/text/glob.h"
 #include "tests/support/unit.h"
+#include <stdcountof.h>
 
 #define CURSOR_BYTES 64
 
@@ -106,7 +107,7 @@ TEST_WITH(a_cause_drops_details_and_keeps_codes, NULL, NULL)
         {"", ""},
     };
     struct job_key cause;
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    for (size_t i = 0; i < countof(cases); i++) {
         error_cause(text(cases[i][0]), &cause);
         cause.base[cause.len] = '\0';
         assert_string_equal((const char *)cause.base, cases[i][1]);

@@ -3,6 +3,7 @@
 #include "tests/support/job_words.h"
 #include "store/queues/job_queue.h"
 #include "tests/support/unit.h"
+#include <stdcountof.h>
 
 #define MODEL_JOBS 500
 #define MODEL_KEYS 3                  /* Unique keys, from 1. */
@@ -296,7 +297,7 @@ static void run_model(struct coord *f, unsigned features, uint64_t seed)
     while (m.n < 20)
         model_put(&m);
     for (int i = 0; i < MODEL_STEPS; i++) {
-        steps[draw(&m, sizeof steps / sizeof *steps)](&m);
+        steps[draw(&m, countof(steps))](&m);
         model_check_counts(&m);
         if (i == MODEL_STEPS / 2)
             coord_reopen(f);
@@ -540,7 +541,7 @@ TEST(bad_input_is_named_and_changes_nothing)
         {"QUEUE RETRYMANY q CURSOR 1-2-3-4", "!8"},
         {"QUEUE ERRORS q CURSOR 1--", "!8"},
     };
-    expect_rejections(*state, cases, sizeof cases / sizeof *cases);
+    expect_rejections(*state, cases, countof(cases));
 }
 
 TEST_WITH(level_3_rejects_the_new_options, job_words_setup, coord_teardown)
@@ -558,7 +559,7 @@ TEST_WITH(level_3_rejects_the_new_options, job_words_setup, coord_teardown)
         {"IMPORTJOBS KEEP queue 0 2 name r rate 5", "no field 'rate'"},
         {"IMPORTJOBS KEEP job_attempt 0 2 queue r id a", "unknown record 'job_attempt'"},
     };
-    expect_rejections(*state, cases, sizeof cases / sizeof *cases);
+    expect_rejections(*state, cases, countof(cases));
     assert_null(strstr(run(*state, "QUEUE INFO q"), "rate"));
 }
 

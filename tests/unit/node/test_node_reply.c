@@ -7,6 +7,7 @@
 #include "store/coordination/session.h"
 #include "store/coordination/wait.h"
 #include "tests/support/unit.h"
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -79,7 +80,7 @@ TEST(each_refusal_has_words)
          "-TOOLARGE the transaction has reached the work limit of about half a second; this command was not run\r\n"},
         {(enum refusal)999, "-ERR refused (999): because\r\n"},
     };
-    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+    for (size_t i = 0; i < countof(rows); i++) {
         struct outcome_buf o = {0};
         outcome_refusal(&o, rows[i].code, "because", 7);
         expect_reply(&o, 2, rows[i].want);
@@ -106,7 +107,7 @@ TEST(numbers_that_are_none_are_text)
         {true, "-", "$1\r\n-\r\n"},
         {true, "1\r\n2", "$4\r\n1\r\n2\r\n"},
     };
-    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+    for (size_t i = 0; i < countof(rows); i++) {
         struct outcome_buf o = {0};
         (rows[i].big ? outcome_big_number : outcome_double)(&o, rows[i].text, strlen(rows[i].text));
         expect_reply(&o, 3, rows[i].want);
@@ -175,7 +176,7 @@ TEST(each_failure_has_its_code)
         [REQUEST_DIVERGED] = "-CLUSTERDOWN ",
     };
     static const struct requests without_quota;
-    for (size_t why = REQUEST_NO_LEADER; why < sizeof want / sizeof *want; why++) {
+    for (size_t why = REQUEST_NO_LEADER; why < countof(want); why++) {
         struct buf b = {0};
         reply_failure(&b, &without_quota, (enum request_failure)why);
         assert_memory_equal(b.text, want[why], strlen(want[why]));

@@ -8,6 +8,7 @@
 #include "store/schedules/schedule_zone.h"
 #include "store/store_internal.h"
 #include "tests/support/unit.h"
+#include <stdcountof.h>
 #include <time.h>
 
 #define MINUTE_S 60ll
@@ -74,7 +75,7 @@ TEST_WITH(expressions_have_the_documented_slots, NULL, NULL)
         {"30 * * * *", BERLIN, "2027-10-31 00:30:00", "2027-10-31 01:30:00"},
         {"30 * * * sat", "<-04>4<-03>,M9.1.6/24,M4.1.6/24", "2027-04-04 02:30:00", "2027-04-04 03:30:00"},
     };
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
+    for (size_t i = 0; i < countof(cases); i++)
         for (unsigned level = LEVEL_THIRD; level <= LEVEL_FOURTH; level++)
             assert_slot(level, cases[i]);
     assert_true(slot_at_level(LEVEL_THIRD, "@yearly", "UTC0", CALENDAR_END_S - 100) == CRON_NEVER);
@@ -110,7 +111,7 @@ TEST_WITH(extended_expressions_have_the_documented_slots, NULL, NULL)
         {"0 12 * * *", "AAA0BBB,31,J300", "2027-01-31 12:00:00", "2027-02-01 11:00:00"},
         {"0 0 1 1 *", "EST5EDT,0/0,J365/25", "2026-12-26 12:00:00", "2027-01-01 04:00:00"},
     };
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
+    for (size_t i = 0; i < countof(cases); i++)
         assert_slot(LEVEL_FOURTH, cases[i]);
     assert_slot(LEVEL_THIRD, (const char *[]){"*/10 0-5 * * *", BERLIN, "2027-10-31 00:50:00", "2027-10-31 02:00:00"});
 }
@@ -141,7 +142,7 @@ TEST_WITH(bad_extended_expressions_are_named, NULL, NULL)
     };
     struct cron cron;
     char error[CRON_ERROR_BYTES];
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    for (size_t i = 0; i < countof(cases); i++) {
         assert_false(cron_parse(LEVEL_FOURTH, bytes_of_text(cases[i][0]), &cron, error));
         assert_contains(error, cases[i][1]);
     }
@@ -230,7 +231,7 @@ TEST_WITH(slots_match_a_brute_force_model, NULL, NULL)
     char error[CRON_ERROR_BYTES];
     int n_slots = 0;
     for (int round = 0; round < MODEL_ROUNDS; round++) {
-        const char *rule = rules[(size_t)round % (sizeof rules / sizeof *rules)];
+        const char *rule = rules[(size_t)round % countof(rules)];
         struct model m = {.level = round % 3 == 0 ? LEVEL_THIRD : LEVEL_FOURTH};
         setenv("TZ", rule, 1);
         tzset();
@@ -478,7 +479,7 @@ TEST(bad_input_is_named_and_changes_nothing)
         {"DUE d 1000 EARLY 1000", "EARLY must be less than the period"},
     };
     struct coord *f = *state;
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
+    for (size_t i = 0; i < countof(cases); i++)
         assert_contains(run(f, "SCHEDULE %s", cases[i][0]), cases[i][1]);
     assert_contains(run(f, "SCHEDULE SET %0201d @daily q", 0), "TOOLARGE the name of the schedule has 201 bytes");
     assert_false(store_has_jobs(f->store));
@@ -707,7 +708,7 @@ TEST_WITH(the_time_moves_only_as_far_as_a_majority, NULL, NULL)
         {400000, 500000, 9000000, 0, 500000},         {999000, 999000, 999000, 1000, OFFSET_MS},
         {9000000, 9000000, 9000000, 4000, OFFSET_MS},
     };
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    for (size_t i = 0; i < countof(cases); i++) {
         struct wall_clocks clocks = {0};
         wall_clocks_note(&clocks, 4, 9000000, NOW_MS, NOW_MS); /* Not a voter. */
         for (size_t v = 0; v < 3; v++)

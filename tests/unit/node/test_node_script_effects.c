@@ -3,6 +3,7 @@
 #include "store/codec/feed.h"
 #include "store/script/stored.h"
 #include "tests/support/unit.h"
+#include <stdcountof.h>
 
 #define PENDING_MAX 4
 #define ENTRY_BYTES (1u << 20)
@@ -101,7 +102,7 @@ static const char *const lines[] = {
 
 static struct buf some_batch(struct chance *chance, uint64_t seq)
 {
-    const size_t n_lines = sizeof lines / sizeof *lines;
+    const size_t n_lines = countof(lines);
     uint32_t n = 1 + (uint32_t)chance_below(chance, 3);
     struct buf b = begin_batch(seq, n);
     for (uint32_t i = 0; i < n; i++) {
@@ -174,7 +175,7 @@ TEST(a_write_that_only_sends_events_is_recorded)
     struct coord *f = *state;
     struct feed feed = {0};
     run(f, "RPUSH l x");
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    for (size_t i = 0; i < countof(cases); i++) {
         struct feed_item item;
         f->store->feed = &feed;
         feed.len = 0;

@@ -4,6 +4,7 @@
 #include "store/context/session_keys.h"
 #include "tests/support/job_words.h"
 #include "tests/support/unit.h"
+#include <stdcountof.h>
 
 #define ID "%" PRIu64
 
@@ -71,7 +72,7 @@ TEST(each_command_keeps_or_ends_ownership)
         {{"EVAL redis.call('SET','k',6)local\ts='x'while\t1\tdo\ts=s..s\tend 0"}, 1, "[] []"},
     };
     struct coord *f = *state;
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    for (size_t i = 0; i < countof(cases); i++) {
         uint64_t s = coord_open(f, "s", HOUR_MS);
         say(f, 0, "VSET k 5 SESSION " ID, s);
         for (size_t k = 0; k < 2 && cases[i].commands[k] != NULL; k++) {
@@ -92,7 +93,7 @@ TEST(a_detached_key_leaves_nothing_in_the_index)
     static const char *const commands[] = {"SET k 1", "DEL k", "RENAME plain k", "COPY plain k REPLACE", "PEXPIRE k 5"};
     struct coord *f = *state;
     uint64_t s = coord_open(f, "s", HOUR_MS);
-    for (size_t i = 0; i < sizeof commands / sizeof *commands; i++) {
+    for (size_t i = 0; i < countof(commands); i++) {
         say(f, 0, "SET plain 1");
         say(f, 0, "VSET k 5 SESSION " ID, s);
         assert_true(number_in_file(f, "SELECT count(*) FROM wait_rows") > 0);

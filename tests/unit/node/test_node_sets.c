@@ -4,6 +4,7 @@
 #include "store/types/draws.h"
 #include "store/types/hll.h"
 #include "tests/support/unit.h"
+#include <stdcountof.h>
 
 #define SETS 3
 #define MEMBERS 1500
@@ -238,7 +239,7 @@ TEST(every_member_is_drawn_equally_often)
     for (unsigned i = 0; i < 200; i++)
         add(member(i));
     run(f);
-    for (size_t c = 0; c < sizeof counts / sizeof *counts; c++) {
+    for (size_t c = 0; c < countof(counts); c++) {
         unsigned drawn[200] = {0};
         for (int total = 0; total < 200 * 100; total += abs(counts[c])) {
             bool is_in_reply[200] = {false};

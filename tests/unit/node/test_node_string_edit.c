@@ -3,6 +3,7 @@
 #include "store/context/savepoint.h"
 #include "tests/support/unit.h"
 #include "tests/support/user_rows.h"
+#include <stdcountof.h>
 
 #define LARGE_BYTES (4 << 20)
 #define LINE_BYTES 400
@@ -33,9 +34,8 @@ static const char *const rare_commands[] = {"DEL s", "SET s ?", "VSET s ? TYPE i
 
 static void some_command(struct chance *chance, char line[LINE_BYTES])
 {
-    const char *at = chance_below(chance, 20) == 0
-                         ? rare_commands[chance_below(chance, sizeof rare_commands / sizeof *rare_commands)]
-                         : commands[chance_below(chance, sizeof commands / sizeof *commands)];
+    const char *at = chance_below(chance, 20) == 0 ? rare_commands[chance_below(chance, countof(rare_commands))]
+                                                   : commands[chance_below(chance, countof(commands))];
     for (; *at != '\0'; at++)
         line += *at == '?' ? sprintf(line, "%d", 1 + (int)chance_below(chance, 19999)) : sprintf(line, "%c", *at);
 }
@@ -47,7 +47,7 @@ static void some_script(struct chance *chance, char line[LINE_BYTES])
                                         "'PEXPIRE','s',1%d000", "'PFADD','h',%d",          "'SET','s',%d"};
     line += sprintf(line, "EVAL ");
     for (int i = 0; i < 5; i++) {
-        const char *call = calls[chance_below(chance, sizeof calls / sizeof *calls)], *number = strchr(call, '%');
+        const char *call = calls[chance_below(chance, countof(calls))], *number = strchr(call, '%');
         line += sprintf(line, "redis.call(%.*s%d%s);", (int)(number - call), call, 1 + (int)chance_below(chance, 19999),
                         number + 2);
     }

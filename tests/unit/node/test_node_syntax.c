@@ -4,6 +4,7 @@
 #include "node/server/dispatch/table.h"
 #include "tests/support/chance.h"
 #include "tests/support/unit.h"
+#include <stdcountof.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <string.h>
@@ -49,7 +50,7 @@ TEST(notation_becomes_a_tree)
         {"[ID id...] [GET p]...", "ID=id:string?+ GET=p:string?+!"},
         {"(RESET [n] | ADOPT)", "oneof(block(RESET=pure-token n:string?) ADOPT=pure-token)"},
     };
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    for (size_t i = 0; i < countof(cases); i++) {
         struct syntax syntax;
         char text[512] = "";
         assert_true(syntax_parse(cases[i][0], &syntax));
@@ -64,7 +65,7 @@ TEST(malformed_notation_is_rejected)
                                         "[a |]", "a:", "a:text", "...", "A (B c)"};
     struct syntax syntax;
     char too_many[2 * SYNTAX_ARGS_MAX + 3] = "";
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
+    for (size_t i = 0; i < countof(cases); i++)
         if (syntax_parse(cases[i], &syntax))
             fail_msg("'%s' was accepted", cases[i]);
     for (size_t i = 0; i <= SYNTAX_ARGS_MAX; i++)

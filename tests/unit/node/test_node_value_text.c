@@ -2,6 +2,7 @@
 #include "node/values/value_text.h"
 #include "store/codec/command.h"
 #include "tests/support/unit.h"
+#include <stdcountof.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
@@ -24,7 +25,7 @@ TEST(texts_fit_their_types)
         {VALUE_STR, "|anything", NULL},
         {VALUE_RAW, "|anything", NULL},
     };
-    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
+    for (size_t i = 0; i < countof(rows); i++)
         for (int want = 0; want < 2; want++) {
             const char *all = want ? rows[i].fit : rows[i].misfit;
             char copy[128], *rest = copy;

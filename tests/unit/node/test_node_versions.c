@@ -5,6 +5,7 @@
 #include "tests/support/size.h"
 #include "tests/support/unit.h"
 #include "tests/support/version_model.h"
+#include <stdcountof.h>
 
 #define RUNS 12
 #define STEPS 1500
@@ -266,7 +267,7 @@ TEST(the_versions_of_one_key_take_at_most_32_mib)
 {
     struct coord *f = *state;
     uint64_t revisions[HISTORY_BYTES_MAX / MIB + 4];
-    const int n = sizeof revisions / sizeof *revisions, n_kept = HISTORY_BYTES_MAX / MIB - 1; /* Each has a header. */
+    const int n = countof(revisions), n_kept = HISTORY_BYTES_MAX / MIB - 1; /* Each has a header. */
     run(f, "VERSIONS KEEP k");
     for (int i = 0; i < n; i++) {
         char line[64];

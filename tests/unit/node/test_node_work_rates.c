@@ -18,6 +18,7 @@
 #include "tests/support/store_fixture.h"
 #include "tests/support/unit.h"
 #include <math.h>
+#include <stdcountof.h>
 #include <xxhash.h>
 
 #define PLAIN_REQUEST "hset hash m1 a m1000 b m2000 c m3000 d"
@@ -33,8 +34,7 @@
 #define REQUEST_BYTES_MAX (256 << 10)
 #define REQUEST_WORDS_MAX 8192
 #define WALL_MS 1700000000000
-#define COUNT_OF(array) (sizeof(array) / sizeof *(array))
-#define PICK(array) ((array)[chance_below(&chance, COUNT_OF(array))])
+#define PICK(array) ((array)[chance_below(&chance, countof(array))])
 
 /* ---- Values. In these templates, <text^N> repeats a text N times, and # is the number of the repetition. ---- */
 
@@ -195,9 +195,9 @@ static void add_template(const char *template, unsigned number)
 
 static const char *choose_key(const struct command_row *row)
 {
-    size_t i = chance_below(&chance, COUNT_OF(contents));
+    size_t i = chance_below(&chance, countof(contents));
     for (int tries = one_in(4) ? 0 : 50; tries > 0 && strcmp(contents[i].group, row->group) != 0; tries--)
-        i = chance_below(&chance, COUNT_OF(contents));
+        i = chance_below(&chance, countof(contents));
     return contents[i].key;
 }
 
@@ -426,7 +426,7 @@ static void add_contents(void)
 {
     struct outcome_buf out = {0};
     enum store_applied applied;
-    for (size_t i = 0; i < COUNT_OF(contents); i++) {
+    for (size_t i = 0; i < countof(contents); i++) {
         for (unsigned number = 1; number <= contents[i].n; number++) {
             encode_template(contents[i].request, number);
             make_batch(1, &batch);

@@ -3,6 +3,7 @@
 #include "tests/support/job_words.h"
 #include "store/workflows/workflow.h"
 #include "tests/support/unit.h"
+#include <stdcountof.h>
 
 static long long start(struct coord *f, long long session)
 {
@@ -66,7 +67,7 @@ TEST(a_stale_token_changes_nothing)
     run(f, "WORKFLOW RELEASE w %lld", old);
     run(f, "WORKFLOW STEP w %lld 1 a", start(f, session));
     uint64_t before = rows_state_hash(f->store->rows);
-    for (size_t i = 0; i < sizeof commands / sizeof *commands; i++)
+    for (size_t i = 0; i < countof(commands); i++)
         assert_begins(run(f, "WORKFLOW %s w %lld%s", commands[i][0], old, commands[i][1]), "!330 STALETOKEN");
     assert_true(rows_state_hash(f->store->rows) == before);
     assert_begins(run(f, "EVAL redis.call('INCR','n')redis.call('WORKFLOW','COMPLETE','w',%lld,1) 0", old), "!51");
@@ -80,7 +81,7 @@ TEST(the_backoff_doubles_and_outlasts_the_worker)
     struct coord *f = *state;
     long long session = open_session(f), token = start(f, session);
     run(f, "WORKFLOW STEP w %lld %s", token, step);
-    for (size_t i = 0; i < sizeof delays_ms / sizeof *delays_ms; i++) {
+    for (size_t i = 0; i < countof(delays_ms); i++) {
         assert_string_equal(run(f, "WORKFLOW FAIL w %lld 1 why", token), "+backoff");
         run(f, "WORKFLOW RELEASE w %lld", token);
         coord_pass(f, delays_ms[i] - 1);
@@ -225,7 +226,7 @@ TEST(a_blocked_step_wakes_for_each_cause)
     };
     struct coord *f = *state;
     long long session = open_session(f);
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    for (size_t i = 0; i < countof(cases); i++) {
         long long token = start(f, session);
         if (strcmp(cases[i][0], "STEP") == 0) {
             run(f, "WORKFLOW STEP w %lld 1 %s ATTEMPTS 2", token, cases[i][1]);
@@ -416,7 +417,7 @@ TEST(bad_input_is_named_and_changes_nothing)
     long long session = open_session(f), token = start(f, session);
     run(f, "WORKFLOW STEP w %lld 1 a", token);
     uint64_t before = rows_state_hash(f->store->rows);
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
+    for (size_t i = 0; i < countof(cases); i++)
         assert_begins(run(f, "WORKFLOW %s w %lld%s", cases[i][0], token, cases[i][1]), cases[i][2]);
     assert_begins(run(f, "WORKFLOW SIGNAL w go PAYLOAD x TYPE int"), "ERR ");
     assert_begins(run(f, "WORKFLOW RETRY w FROMSTEP 2"), "!330 NOTFOUND workflow 'w' has no step 2");

@@ -6,6 +6,7 @@
 #include "tests/support/workflow_words.h"
 #include "tests/support/size.h"
 #include "tests/support/unit.h"
+#include <stdcountof.h>
 
 #define ROUNDS test_rounds(40)
 #define COMMANDS 400
@@ -16,7 +17,6 @@
 #define DEADLOCK_ROUNDS 20 /* After these, runs that wait for each other's locks are canceled. */
 #define LOCKS 3
 #define SHARED_ROWS_MAX 12 /* The time, the mark of retired IDs, and five empty trees. */
-#define COUNT(array) (sizeof(array) / sizeof *(array))
 
 /* The first two are defined workflows. */
 static const char *const queues[] = {"d0", "d1", "q0", "q1"};
@@ -232,9 +232,9 @@ static void drive(struct held w)
 static int put_some_job(char *at)
 {
     static const char *const states[] = {"waiting", "delayed", "active", "dead", "dead", "canceled"};
-    const char *queue = queues[below(COUNT(queues))];
+    const char *queue = queues[below(countof(queues))];
     char id[FIELD_BYTES] = "1";
-    if (strstr(run(t.f, "QUEUE JOBS %s STATE %s COUNT 1", queue, states[below(COUNT(states))]), "id: ") != NULL)
+    if (strstr(run(t.f, "QUEUE JOBS %s STATE %s COUNT 1", queue, states[below(countof(states))]), "id: ") != NULL)
         field_of(t.f->text, "id", id);
     return sprintf(at, "%s %s", queue, id);
 }
@@ -261,7 +261,7 @@ static int put_blank(char *at, char what, size_t hold)
     case 'q':
         return sprintf(at, "%c%zu", what, below(2));
     case 'Q':
-        return sprintf(at, "%s", queues[below(COUNT(queues))]);
+        return sprintf(at, "%s", queues[below(countof(queues))]);
     default:
         return sprintf(at, "%zu", 1 + below(what == 'n' ? 3 : 3000));
     }
@@ -271,7 +271,7 @@ static int put_blank(char *at, char what, size_t hold)
 static bool needs_level_5(const char *command)
 {
     static const char *const words[] = {"WORKFLOW LOCK", "UNLOCK", " UNDO", "BUG", "DEADLINE"};
-    for (size_t i = 0; i < COUNT(words); i++)
+    for (size_t i = 0; i < countof(words); i++)
         if (strstr(command, words[i]) != NULL)
             return true;
     return false;
@@ -299,7 +299,7 @@ static void send_template(const char *from, size_t hold)
 static void get_work(size_t hold)
 {
     char name[FIELD_BYTES];
-    size_t queue = below(COUNT(queues));
+    size_t queue = below(countof(queues));
     struct held job = below(5) == 0 ? t.jobs[below(HOLDS)] : take(t.f, queues[queue], t.session);
     name_plain_run(job, below(PLAIN_RUNS), name);
     if (job.token == 0 && below(10) == 0)
@@ -332,13 +332,13 @@ static void do_something(void)
     struct step step;
     size_t hold = below(HOLDS), at = below(100);
     if (at < 1)
-        send_template(rare_commands[below(COUNT(rare_commands))], hold);
+        send_template(rare_commands[below(countof(rare_commands))], hold);
     else if (at < 3)
         replace_session();
     else if (at < 13)
         coord_pass(t.f, below(20) == 0 ? 61000 : below(1500));
     else if (at < 33)
-        send_template(operator_commands[below(COUNT(operator_commands))], hold);
+        send_template(operator_commands[below(countof(operator_commands))], hold);
     else if (!is_held(t.runs[hold]))
         get_work(hold);
     else if (at < 55 && find_next_step(t.f->text, &step))
@@ -346,7 +346,7 @@ static void do_something(void)
     else if (at < 38)
         drive(t.runs[hold]);
     else
-        send_template(worker_commands[below(COUNT(worker_commands))], hold);
+        send_template(worker_commands[below(countof(worker_commands))], hold);
 }
 
 /* ---- Export and import ---- */
@@ -362,7 +362,7 @@ struct copy {
 static void import_item(struct coord *to, const struct job_item *item, int64_t n_earlier)
 {
     struct bytes args[ITEM_FRAME_ARGS + 2 * ITEM_FIELDS] = {text(job_item_kind_name(item->kind))};
-    char numbers[COUNT(args)][24];
+    char numbers[countof(args)][24];
     uint32_t n = ITEM_FRAME_ARGS;
     struct buf b = {0};
     for (const struct field_row *row = job_item_fields(item->kind); row->name != NULL; row++) {
@@ -512,7 +512,7 @@ static bool attend(const char *name, int round)
 static void fail_as_stuck(const char *name)
 {
     fprintf(stderr, "%s\n", run(t.f, "WORKFLOW LIST STATE idle"));
-    for (size_t i = 0; i < COUNT(queues); i++)
+    for (size_t i = 0; i < countof(queues); i++)
         fprintf(stderr, "%s: %s\n", queues[i], run(t.f, "QUEUE JOBS %s STATE delayed", queues[i]));
     fail_msg("the run %s is stuck", name);
 }
@@ -520,7 +520,7 @@ static void fail_as_stuck(const char *name)
 static void drain(void)
 {
     const char *unfinished = "";
-    for (size_t i = 0; i < COUNT(queues); i++)
+    for (size_t i = 0; i < countof(queues); i++)
         if (run(t.f, "QUEUE INFO %s", queues[i])[0] == '{')
             run(t.f, "QUEUE CONFIG %s MAXJOBS 1000%s", queues[i], t.is_level_5 ? " STARTTIMEOUT 0" : "");
     for (int round = 0; unfinished != NULL; round++) {
@@ -528,7 +528,7 @@ static void drain(void)
             fail_as_stuck(unfinished);
         replace_session();
         coord_pass(t.f, 10000);
-        for (size_t i = 0; i < COUNT(queues); i++)
+        for (size_t i = 0; i < countof(queues); i++)
             for (struct held job; (job = take(t.f, queues[i], t.session)).token != 0;)
                 work_on(job);
         list_runs();
@@ -547,7 +547,7 @@ static void delete_everything(void)
     for (size_t i = 0; i < t.n_names; i++)
         assert_string_equal(run(t.f, "WORKFLOW DELETE %s", t.names[i]), "1");
     run(t.f, "SESSION CLOSE %lld", t.session); /* A queue that has workers keeps its settings. */
-    for (size_t i = 0; i < COUNT(queues); i++)
+    for (size_t i = 0; i < countof(queues); i++)
         run(t.f, "QUEUE DELETE %s FORCE", queues[i]);
     coord_pass(t.f, HOUR_MS);
     assert_in_range(job_rows(t.f), 0, SHARED_ROWS_MAX);

@@ -7,6 +7,7 @@
 #include "store/store_internal.h"
 #include "tests/support/unit.h"
 #include <math.h>
+#include <stdcountof.h>
 
 #define MEMBERS 3000
 #define MEMBER_BYTES_MAX 5000
@@ -75,7 +76,7 @@ TEST_WITH(scores_are_written_as_in_valkey, NULL, NULL)
                                         "1.23456789012345e-4",
                                         "9.5367431640625e-7",
                                         "5e-324"};
-    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
+    for (size_t i = 0; i < countof(texts); i++) {
         char out[SCORE_TEXT_BYTES_MAX];
         out[score_write(out, strtod(texts[i], NULL))] = '\0';
         assert_string_equal(out, texts[i]);
@@ -107,12 +108,12 @@ TEST_WITH(bounds_are_more_tolerant_than_scores, NULL, NULL)
     static const char *const neither[] = {"-", ".", "-.", "1.2.3", "1 ", "nan", "((1", "1x", "--1"};
     double score;
     bool is_exclusive;
-    for (size_t i = 0; i < sizeof only_bounds / sizeof *only_bounds; i++) {
+    for (size_t i = 0; i < countof(only_bounds); i++) {
         assert_false(score_read(text(only_bounds[i]), &score));
         assert_true(score_read_bound(text(only_bounds[i]), &score, &is_exclusive));
         assert_int_equal(is_exclusive, only_bounds[i][0] == '(');
     }
-    for (size_t i = 0; i < sizeof neither / sizeof *neither; i++)
+    for (size_t i = 0; i < countof(neither); i++)
         assert_false(score_read(text(neither[i]), &score) || score_read_bound(text(neither[i]), &score, &is_exclusive));
 }
 
@@ -438,9 +439,9 @@ TEST(a_union_beyond_the_work_limit_changes_nothing)
     struct coord *f = *state;
     static struct bytes words[3 + 6000];
     add_numbered(f, "z", 1000);
-    for (size_t i = 0; i < sizeof words / sizeof *words; i++)
+    for (size_t i = 0; i < countof(words); i++)
         words[i] = text(i == 0 ? "ZUNIONSTORE" : i == 2 ? "6000" : "z");
-    apply_words(f, words, sizeof words / sizeof *words);
+    apply_words(f, words, countof(words));
     assert_int_equal(first_outcome(f).n, REFUSAL_WORK_LIMIT);
     assert_string_equal(say(f, 0, "ZSCORE z 999"), "#999");
 }

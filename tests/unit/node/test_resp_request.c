@@ -4,6 +4,7 @@
 #include "tests/support/seed.h"
 #include "node/resp/resp.h"
 #include "tests/support/unit.h"
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -281,7 +282,7 @@ TEST(noise_is_cut_alike)
 
 int main(void)
 {
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
+    for (size_t i = 0; i < countof(cases); i++)
         unit_add((struct CMUnitTest){cases[i].name, survives_every_cut, setup, teardown, (void *)&cases[i]});
     return unit_run(setup, teardown);
 }

@@ -4,6 +4,7 @@
 #include "node/resp/value.h"
 #include "tests/support/unit.h"
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -234,7 +235,7 @@ TEST(noise_never_crashes)
 
 int main(void)
 {
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
+    for (size_t i = 0; i < countof(cases); i++)
         unit_add((struct CMUnitTest){cases[i].in, survives_every_cut, NULL, NULL, (void *)&cases[i]});
     return unit_run(NULL, NULL);
 }

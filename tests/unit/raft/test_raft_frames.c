@@ -6,6 +6,7 @@
 #include "raft/link/outbox.h"
 #include "tests/support/chance.h"
 #include "tests/support/unit.h"
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -362,7 +363,7 @@ TEST(impossible_values_are_refused)
         {"time-out without term", FRAME_TIMEOUT_NOW, 0, 0},
     };
     struct sample s;
-    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+    for (size_t i = 0; i < countof(cases); i++) {
         sample_of(cases[i].kind, &s);
         for (int b = 0; b < 8; b++)
             s.bytes[cases[i].at + b] = (uint8_t)(cases[i].value >> (8 * b));

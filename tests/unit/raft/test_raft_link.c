@@ -10,6 +10,7 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <signal.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -532,7 +533,7 @@ TEST(bad_addresses_are_told)
     static const char *const bad[] = {"",           "host",     "host:", ":7001", "host:port",
                                       "host:70000", "::1:7001", "[::1]", "h:0"};
     struct node *a = node_open(node_make(1));
-    for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
+    for (size_t i = 0; i < countof(bad); i++) {
         a->text[0] = '\0';
         links_peer(a->links, 2, bad[i]);
         if (strstr(a->text, "expected HOST:PORT") == NULL)

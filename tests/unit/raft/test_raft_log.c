@@ -1,4 +1,5 @@
 /* test_raft_log.c - the log against a model: append, replace, read, cut, reset, reopen; spares; failures. */
+#include <stdcountof.h>
 #include <stddef.h>
 #include <stdint.h>
 #include "raft/log/log_internal.h"
@@ -548,7 +549,7 @@ TEST(the_checker_names_the_violated_invariant)
         {&points[0].offset, UINT64_MAX, "log: a file position belongs to a durable entry"},
         {&points[0].index, points[1].index, "log: file positions grow with the index"},
     };
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    for (size_t i = 0; i < countof(cases); i++) {
         assert_null(log_check_invariants(l));
         uint64_t saved = *cases[i].field;
         *cases[i].field = cases[i].value;

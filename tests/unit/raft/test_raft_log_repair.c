@@ -1,4 +1,5 @@
 /* test_raft_log_repair.c - a log that loses fsynced entries keeps its intact part and remembers what it has lost. */
+#include <stdcountof.h>
 #include <stddef.h>
 #include <stdint.h>
 #include "raft/io/le.h"
@@ -396,7 +397,7 @@ static bool close_truncated(struct fixture *f, uint64_t call)
     size_t len;
     expect_open(f, LAST, 0);
     log_applied(f->log, f->options.applied.index);
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+    for (size_t i = 0; i < countof(names); i++)
         if (fakedisk_bytes(f->disk, names[i], &len) != NULL)
             fakedisk_tamper(f->disk, names[i], 0, len, 0);
     log_note_truncated_file(f->log);

@@ -2,6 +2,7 @@
  * node 2. The simulator fails a test in which a node exits unexpectedly. */
 #include "tests/support/replica_fixture.h"
 #include "raft/rejections.h"
+#include <stdcountof.h>
 
 #define WAIT_MS 20000
 
@@ -53,7 +54,7 @@ TEST(one_peer_does_not_stop_a_node_with_a_majority)
 {
     static const enum frame_refusal codes[] = {FRAME_REFUSED_MEMBER, FRAME_REFUSED_LOST, FRAME_REFUSED_DIRECTORY};
     begin();
-    for (size_t i = 0; i < sizeof codes / sizeof *codes; i++) {
+    for (size_t i = 0; i < countof(codes); i++) {
         struct frame_greeting g = rejection_by_node_1(codes[i]);
         keep_rejecting(&g);
     }

@@ -9,6 +9,7 @@
 #include "store/base/time_text.h"
 #include <ctype.h>
 #include <limits.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <time.h>
@@ -181,12 +182,12 @@ TEST(addresses_are_parsed_and_formatted)
     static const char *const bad[] = {"h:", "h:65536", "h:+1", "h:1 ", "::1", "a:1:2", "[::1", "[::1]1", "[::1]:", "["};
     struct host_port a;
     char text[sizeof a.host];
-    for (size_t i = 0; i < sizeof good / sizeof *good; i++) {
+    for (size_t i = 0; i < countof(good); i++) {
         assert_true(host_port_parse(bytes_of_text(good[i][0]), &a));
         assert_string_equal(a.host, good[i][1]);
         assert_string_equal(a.port, good[i][2]);
     }
-    for (size_t i = 0; i < sizeof bad / sizeof *bad; i++)
+    for (size_t i = 0; i < countof(bad); i++)
         assert_false(host_port_parse(bytes_of_text(bad[i]), &a));
     assert_false(host_port_parse(bytes_at("h\0:1", 4), &a));
     memset(text, 'h', sizeof text);

@@ -2,6 +2,7 @@
 #include "tests/support/store_coord.h"
 #include "store/ops/breaker.h"
 #include "tests/support/unit.h"
+#include <stdcountof.h>
 
 #define FAILURES 3
 #define WINDOW_MS 1000
@@ -126,7 +127,7 @@ TEST(what_no_encoder_writes_is_refused)
         {BREAKER_VERB_N, 1, 1, 1, 1},           {-1, 1, 1, 1, 1}, {0, 0, 1, 1, 1},
         {0, BREAKER_FAILURES_MAX + 1, 1, 1, 1}, {0, 1, 0, 1, 1},  {0, 1, 1, BREAKER_MS_MAX + 1, 1},
         {0, 1, 1, 1, BREAKER_PROBES_MAX + 1}};
-    for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
+    for (size_t i = 0; i < countof(bad); i++) {
         struct coord_command c = {.op = OP_BREAKER, .n_nums = 5, .args = {text("b")}, .n_args = 1};
         memcpy(c.nums, bad[i], sizeof bad[i]);
         assert_string_equal(coord_run(f, &c), "!9");

@@ -4,6 +4,7 @@
 #include "store/types/tree_value.h"
 #include "store/store_internal.h"
 #include "tests/support/unit.h"
+#include <stdcountof.h>
 
 #define KEYS 6000
 #define KEY_BYTES_MAX 700
@@ -170,7 +171,7 @@ TEST(a_tree_is_a_sorted_array_and_frees_its_parts)
 {
     static const size_t shared_lens[] = {0, 240, 300};
     const struct coord_command copy = {OP_COPY, .args = {text("a"), text("b")}, .n_args = 2};
-    for (size_t i = 0; i < sizeof shared_lens / sizeof *shared_lens; i++) {
+    for (size_t i = 0; i < countof(shared_lens); i++) {
         struct model *m = model_new(*state, shared_lens[i]);
         run_random_steps(m, true);
         assert_true(m->open.trees[1].height >= 2);

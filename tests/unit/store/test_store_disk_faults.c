@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <sched.h>
+#include <stdcountof.h>
 #include <sys/syscall.h>
 
 #define SEED 11
@@ -192,7 +193,7 @@ static bool fail_nth_sync(const char *dir, long n)
 TEST(any_failed_sync_stops_the_store_and_a_restart_writes_the_pages_again)
 {
     static const int errors[] = {ENOSPC, EIO};
-    for (size_t i = 0; i < sizeof errors / sizeof *errors; i++) {
+    for (size_t i = 0; i < countof(errors); i++) {
         long n = 1;
         disk.error = errors[i];
         while (fail_nth_sync(*state, n))

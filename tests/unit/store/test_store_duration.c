@@ -4,6 +4,7 @@
 #include "tests/support/chance.h"
 #include "tests/support/seed.h"
 #include "tests/support/unit.h"
+#include <stdcountof.h>
 
 #define HOUR_MS 3600000ll
 #define DAY_MS (24 * HOUR_MS)
@@ -38,7 +39,7 @@ TEST(typed_durations_are_read)
         {"0 ms", 0},
         {"36500d", 36500 * DAY_MS},
     };
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
+    for (size_t i = 0; i < countof(cases); i++)
         if (parse_ms(cases[i].text) != cases[i].ms)
             fail_msg("'%s' is %" PRId64 " ms", cases[i].text, parse_ms(cases[i].text));
 }
@@ -50,10 +51,10 @@ TEST(ambiguous_and_excessive_durations_are_rejected)
                                           "1 month", "1y",   "1 year", "1hs",      "1h ago"};
     static const char *const too_long[] = {"36501d", "36500d1us", "5000w5000w", "99999999999999999999999999.9w",
                                            "99999999999999999999999999us"};
-    for (size_t i = 0; i < sizeof invalid / sizeof *invalid; i++)
+    for (size_t i = 0; i < countof(invalid); i++)
         if (parse_ms(invalid[i]) != DURATION_EINVALID)
             fail_msg("'%s' is %" PRId64 " ms", invalid[i], parse_ms(invalid[i]));
-    for (size_t i = 0; i < sizeof too_long / sizeof *too_long; i++)
+    for (size_t i = 0; i < countof(too_long); i++)
         assert_int_equal(parse_ms(too_long[i]), DURATION_ETOOLONG);
     assert_int_equal(duration_parse(bytes_of_text("30"), 0), DURATION_EINVALID);
 }

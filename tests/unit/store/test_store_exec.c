@@ -4,6 +4,7 @@
 #include "store/base/little.h"
 #include "tests/support/unit.h"
 #include "tests/support/store_read.h"
+#include <stdcountof.h>
 
 /* ---- Making and running commands ---- */
 
@@ -309,7 +310,7 @@ TEST(malformed_does_nothing)
     add(&t, OP_SET, "k", "v");
     struct bytes command = {t.commands[0].base, t.commands[0].len};
     static const int64_t counts[] = {-1, 2, 3, EXEC_COMMANDS_MAX + 1, INT64_MAX, INT64_MIN, (int64_t)1 << 32};
-    for (size_t i = 0; i < sizeof counts / sizeof *counts; i++) {
+    for (size_t i = 0; i < countof(counts); i++) {
         struct buf b = {0};
         command_add(&b, OP_EXEC, 0, &counts[i], 1, &command, 1);
         apply_encoded(f, b.base, b.len);

@@ -7,6 +7,7 @@
 #include <float.h>
 #include <inttypes.h>
 #include <math.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -141,7 +142,7 @@ TEST(decimal_sums)
 
 /* The last two tails differ from a tie only beyond 113 bits. */
 static const char *const tails[] = {"", "4", "c", "8", "8000000000000000000001", "7fffffffffffffffffffff"};
-#define N_TAILS ((int)(sizeof tails / sizeof *tails))
+#define N_TAILS ((int)countof(tails))
 
 TEST(hexadecimal_texts_near_a_tie)
 {
@@ -223,8 +224,8 @@ TEST(every_pair_of_special_texts)
         /* The smallest number, and the tie below it. */
         "0x1p-16445", "0x1p-16446", "-0x1.000000000000000000000000000000001p-16446", "0x3p-16446",
         "1.8225997659412373012e-4951", "1.8225997659412373013e-4951"};
-    for (size_t a = 0; a < sizeof texts / sizeof *texts; a++)
-        for (size_t b = 0; b < sizeof texts / sizeof *texts; b++)
+    for (size_t a = 0; a < countof(texts); a++)
+        for (size_t b = 0; b < countof(texts); b++)
             check(texts[a], texts[b]);
     assert_int_equal(digest, 0xc76c101ef1e75fdf);
 }

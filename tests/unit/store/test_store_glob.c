@@ -2,6 +2,7 @@
 #include "tests/support/seed.h"
 #include "store/text/glob.h"
 #include "tests/support/unit.h"
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -64,7 +65,7 @@ static bool match(const char *pattern, const char *text)
 
 TEST(patterns_one_by_one)
 {
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
+    for (size_t i = 0; i < countof(cases); i++)
         if (match(cases[i].pattern, cases[i].text) != cases[i].want)
             fail_msg("'%s' on '%s'", cases[i].pattern, cases[i].text);
 }

@@ -4,6 +4,7 @@
 #include "tests/support/store_coord.h"
 #include "store/types/hash.h"
 #include "tests/support/unit.h"
+#include <stdcountof.h>
 
 #define FIELDS 3000
 #define STEPS 12000
@@ -258,7 +259,7 @@ TEST(reads_and_log_entries_use_the_same_cursors)
         coord_apply_op(f, OP_HSET, 0, NUMS(0), 1, ARGS(KEY, field_of(i), text("v")), 3);
         coord_apply_op(f, OP_SET, 0, NULL, 0, ARGS(field_of(i % 100), text("v")), 2);
     }
-    for (size_t i = 0; i < sizeof scans / sizeof *scans; i++) {
+    for (size_t i = 0; i < countof(scans); i++) {
         for (int page = 0; page < 3; page++) {
             char *read = strdup(coord_read(f, &scans[i]));
             assert_string_equal(coord_run(f, &scans[i]), read);

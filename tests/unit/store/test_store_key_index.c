@@ -6,6 +6,7 @@
 #include "store/rows/name_tree.h"
 #include "store/store_internal.h"
 #include "tests/support/unit.h"
+#include <stdcountof.h>
 
 #define N_NAMES 6000
 #define N_KEYS 3000
@@ -94,7 +95,7 @@ static void model_set(struct model *m, size_t i, bool present)
 TEST_WITH(the_tree_agrees_with_a_sorted_array, NULL, NULL)
 {
     static const size_t shared[] = {0, 5, 200, 3000};
-    for (size_t round = 0; round < sizeof shared / sizeof *shared; round++) {
+    for (size_t round = 0; round < countof(shared); round++) {
         struct model *m = calloc(1, sizeof *m);
         m->tree = name_tree_new();
         model_fill(m, shared[round]);
@@ -118,7 +119,7 @@ TEST_WITH(the_tree_agrees_with_a_sorted_array, NULL, NULL)
 TEST_WITH(a_prefix_ends_at_the_first_wildcard, NULL, NULL)
 {
     static const char *const cases[][2] = {{"ab*c", "ab"}, {"a\\*b?", "a*b"}, {"a[b]", "a"}, {"a\\", "a\\"}, {"*", ""}};
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    for (size_t i = 0; i < countof(cases); i++) {
         char prefix[KEY_BYTES] = "";
         glob_prefix(text(cases[i][0]), (uint8_t *)prefix);
         assert_string_equal(prefix, cases[i][1]);

@@ -1,6 +1,7 @@
 /* test_store_lag.c - what makes the state file catch up with the log: what a start would take to replay. */
 #include "store/files/lag.h"
 #include "tests/support/unit.h"
+#include <stdcountof.h>
 
 TEST(nothing_is_no_lag)
 {
@@ -16,7 +17,7 @@ TEST(any_kind_of_work_makes_it_long)
         uint32_t commands;
         size_t bytes, rows_of_a_batch;
     } kinds[] = {{64, 64 * 150, 64}, {1000, 1000 * 30, 0}, {1, 8 << 20, 1}};
-    for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
+    for (size_t i = 0; i < countof(kinds); i++) {
         struct lag lag = {0};
         size_t rows = 0;
         uint64_t before = 0;
@@ -42,7 +43,7 @@ TEST(a_backlog_grows_large)
             {.runs = 1, .rows = 1000, .bytes = 1 << 20, .held_bytes = 500 << 20, .cache_bytes = 1 << 30},
         };
     assert_false(backlog_is_large(&none));
-    for (size_t i = 0; i < sizeof large / sizeof *large; i++)
+    for (size_t i = 0; i < countof(large); i++)
         assert_true(backlog_is_large(&large[i]));
 }
 

@@ -4,6 +4,7 @@
 #include "store/types/list.h"
 #include "tests/support/unit.h"
 #include <sqlite3.h>
+#include <stdcountof.h>
 
 #define MODEL_MAX 4000
 #define STEPS 3000
@@ -188,7 +189,7 @@ TEST(a_list_is_an_array)
     for (size_t i = 0; i < sizeof m.filler; i++)
         m.filler[i] = (uint8_t)('a' + i % 3);
     for (int i = 0; i < STEPS; i++) {
-        steps[m.n > MODEL_MAX - 10 ? 4 : below(&m, sizeof steps / sizeof *steps)](f, &m);
+        steps[m.n > MODEL_MAX - 10 ? 4 : below(&m, countof(steps))](f, &m);
         most = m.n > most ? m.n : most;
         if (i % 50 == 0)
             assert_same(f, &m);

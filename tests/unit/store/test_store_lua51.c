@@ -4,6 +4,7 @@
 #include "store/base/work.h"
 #include "store/script/script.h"
 #include "tests/support/unit.h"
+#include <stdcountof.h>
 
 #define STOPPED "!ERR script stopped"
 #define SMALL_LIMIT 1000000 /* Of work. */
@@ -143,7 +144,7 @@ TEST(a_comparison_can_index_an_upvalue)
 {
     struct fixture *f = *state;
     static const char *const keys[] = {"n > 10", "(n > 10)", "not (n <= 10)", "true and n > 10", "n ~= 0"};
-    for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
+    for (size_t i = 0; i < countof(keys); i++) {
         expect_repeated(f, "local fee = {[true] = 0, [false] = 5} local function f(n) return fee[", keys[i], 1,
                         "] end return f(20) .. f(0)", "05");
         expect_repeated(f, "local t = {} local function f(n) t[", keys[i], 1, "] = n end f(20) return t[true]", "20");
@@ -250,7 +251,7 @@ TEST(nothing_runs_after_a_limit)
         "table.insert({}, -2^27, 1)",
         "local s = ('1'):rep(1e5) while true do local n = s + 0 end",
     };
-    for (size_t i = 0; i < sizeof sources / sizeof *sources; i++) {
+    for (size_t i = 0; i < countof(sources); i++) {
         char source[256];
         snprintf(source, sizeof source, "local function spin() while true do end end %s", sources[i]);
         expect_within(*state, source, strncmp(sources[i], "error", 5) == 0 ? "!ERR" : STOPPED, SMALL_LIMIT);

@@ -3,6 +3,7 @@
 #include "store/text/number.h"
 #include "tests/support/unit.h"
 #include <math.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -35,7 +36,7 @@ static const char *const not_integers[] = {
 
 TEST(integers_are_read_strictly_and_written_back)
 {
-    for (size_t i = 0; i < sizeof integers / sizeof *integers; i++) {
+    for (size_t i = 0; i < countof(integers); i++) {
         int64_t n;
         char out[NUMBER_INT_BYTES_MAX];
         assert_true(number_read_int(integers[i], strlen(integers[i]), &n));
@@ -43,7 +44,7 @@ TEST(integers_are_read_strictly_and_written_back)
         assert_int_equal(number_write_int(out, n), strlen(integers[i]));
         assert_memory_equal(out, integers[i], strlen(integers[i]));
     }
-    for (size_t i = 0; i < sizeof not_integers / sizeof *not_integers; i++) {
+    for (size_t i = 0; i < countof(not_integers); i++) {
         int64_t n = 42;
         assert_false(number_read_int(not_integers[i], strlen(not_integers[i]), &n));
         assert_int_equal(n, 42);
@@ -74,7 +75,7 @@ static const struct {
 
 TEST(long_doubles_are_redis_s)
 {
-    for (size_t i = 0; i < sizeof sums / sizeof *sums; i++) {
+    for (size_t i = 0; i < countof(sums); i++) {
         struct float80 a, b;
         char out[NUMBER_FLOAT80_BYTES_MAX];
         assert_true(number_read_float80(sums[i].a, strlen(sums[i].a), &a));
@@ -103,7 +104,7 @@ TEST(what_is_no_float)
 {
     struct float80 n = {42};
     double d = 42;
-    for (size_t i = 0; i < sizeof not_floats / sizeof *not_floats; i++) {
+    for (size_t i = 0; i < countof(not_floats); i++) {
         assert_false(number_read_float80(not_floats[i], strlen(not_floats[i]), &n));
         assert_false(number_read_double(not_floats[i], strlen(not_floats[i]), &d));
     }
@@ -136,7 +137,7 @@ static const struct {
 
 TEST(doubles_are_written_short)
 {
-    for (size_t i = 0; i < sizeof doubles / sizeof *doubles; i++) {
+    for (size_t i = 0; i < countof(doubles); i++) {
         char out[NUMBER_DOUBLE_BYTES_MAX];
         out[number_write_double(out, doubles[i].d)] = '\0';
         assert_string_equal(out, doubles[i].text);

@@ -6,6 +6,7 @@
 #include "store/ops/op_table.h"
 #include "tests/support/unit.h"
 #include "tests/support/store_read.h"
+#include <stdcountof.h>
 
 #define VALUE_BYTES_MAX 1000
 
@@ -50,7 +51,7 @@ struct nums {
     size_t n;
     int64_t at[COMMAND_NUMS_MAX];
 };
-#define N(...) ((struct nums){.n = sizeof((int64_t[]){__VA_ARGS__}) / sizeof(int64_t), .at = {__VA_ARGS__}})
+#define N(...) ((struct nums){.n = countof((int64_t[]){__VA_ARGS__}), .at = {__VA_ARGS__}})
 struct args {
     size_t n;
     struct bytes at[8];
@@ -63,7 +64,7 @@ static struct args args_from(size_t n, const char *const *texts)
         a.at[i] = bytes_of_text(texts[i]);
     return a;
 }
-#define A(...) args_from(sizeof((const char *[]){__VA_ARGS__}) / sizeof(char *), (const char *[]){__VA_ARGS__})
+#define A(...) args_from(countof((const char *[]){__VA_ARGS__}), (const char *[]){__VA_ARGS__})
 
 static const char *applied(struct coord *f, enum command_op op, int flags, struct nums nums, struct args args)
 {
@@ -327,7 +328,7 @@ TEST(incrby)
     SET("n", "-9223372036854775808");
     CHECK("!OVERFLOW", OP_INCRBY, 0, N(-1), A("n"));
     CHECK("!OVERFLOW", OP_INCRBY, 0, N(INT64_MIN), A("n"));
-    for (size_t i = 0; i < sizeof no_integers / sizeof *no_integers; i++) {
+    for (size_t i = 0; i < countof(no_integers); i++) {
         SET("n", no_integers[i]);
         CHECK("!NOT_INTEGER", OP_INCRBY, 0, N(1), A("n"));
     }
@@ -390,7 +391,7 @@ TEST(vincr)
     CHECK("!NOT_FLOAT", OP_VINCR, 0, N(VALUE_FLOAT), A("s", "x"));
     CHECK("!UNKNOWN", OP_VINCR, 0, N(VALUE_STR), A("s", "1"));
     static const char *const no_numbers[] = {"abc", "", "inf", "0x10", "nan", " 1"};
-    for (size_t i = 0; i < sizeof no_numbers / sizeof *no_numbers; i++) {
+    for (size_t i = 0; i < countof(no_numbers); i++) {
         SET("s", no_numbers[i]);
         CHECK("!NOT_FLOAT", OP_VINCR, 0, N(VALUE_INT), A("s", "1"));
     }
@@ -465,7 +466,7 @@ TEST(cas_on_raw)
         {"abc", VALUE_JSON, "abc", "0"}, {"true", VALUE_BOOL, "true", "0"}, {"", VALUE_STR, "", "1"},
         {"inf", VALUE_STR, "inf", "1"},  {"0x10", VALUE_STR, "0x10", "1"},  {"1e+20", VALUE_FLOAT, "1e20", "1"},
     };
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    for (size_t i = 0; i < countof(cases); i++) {
         SET("k", cases[i].stored);
         CAS(cases[i].want, cases[i].type, cases[i].old, VALUE_STR, "new");
     }

@@ -5,6 +5,7 @@
 #include "store/context/parts.h"
 #include "tests/support/unit.h"
 #include <sqlite3.h>
+#include <stdcountof.h>
 
 #define STEPS 8000
 #define SMALL_CACHE_BYTES 65536
@@ -41,7 +42,7 @@ static int64_t some_number(struct pair *p, bool waits)
     static const int64_t odd[] = {INT64_MIN, INT64_MAX, -1, 0, 1, 2, 100000};
     switch (waits ? 1 : chance_below(&p->chance, 40)) {
     case 0:
-        return odd[chance_below(&p->chance, sizeof odd / sizeof *odd)];
+        return odd[chance_below(&p->chance, countof(odd))];
     case 1:
         return (int64_t)p->last_later - (int64_t)chance_below(&p->chance, 3);
     default:
@@ -82,7 +83,7 @@ static void step(struct pair *p)
     struct buf b = {0};
     struct bytes args[5];
     int64_t nums[4];
-    size_t which = chance_below(&p->chance, sizeof ops / sizeof *ops);
+    size_t which = chance_below(&p->chance, countof(ops));
     bool sound = chance_below(&p->chance, 20) != 0;
     uint8_t op = ops[which].op;
     if ((op == OP_FLUSHALL || op == OP_DEL || op == OP_SET || op == OP_LTRIM || op == OP_RENAME || op == OP_EXPIRE) &&

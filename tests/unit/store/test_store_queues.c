@@ -5,6 +5,7 @@
 #include "store/coordination/wait.h"
 #include "tests/support/size.h"
 #include "tests/support/unit.h"
+#include <stdcountof.h>
 
 #define HOUR_MS 3600000
 #define WORK_PER_ROW 100 /* Touching a row counts as this many bytes, in addition to its value. */
@@ -185,7 +186,7 @@ TEST(cost_is_linear)
 {
     if (test_skips_large_cases())
         skip();
-    for (const struct shape *s = shapes; s < shapes + sizeof shapes / sizeof *shapes; s++)
+    for (const struct shape *s = shapes; s < shapes + countof(shapes); s++)
         for (enum ending how = 0; how < ENDINGS; how++) {
             uint64_t few = work_of(s, how, FEW), many = work_of(s, how, MANY);
             if (many > few * (MANY / FEW + 1))
@@ -223,7 +224,7 @@ TEST(a_session_keeps_many_locks_in_order_and_frees_them)
     char name[16];
     struct coord *f = open_at(LEVEL_THIRD);
     uint64_t s = coord_open(f, "", HOUR_MS);
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+    for (size_t i = 0; i < countof(names); i++)
         acquire(f, names[i], s, (struct ask){.flags = CMD_SHARED});
     let_go(f, OP_LOCK_RELEASE, "b", s, 0); /* One of two holds. */
     let_go(f, OP_LOCK_RELEASE, "c", s, 0);

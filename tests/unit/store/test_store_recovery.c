@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <signal.h>
 #include <sqlite3.h>
+#include <stdcountof.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 
@@ -17,7 +18,7 @@
 #define BLOCK 512 /* What a disk writes whole. */
 
 static const char *const parts[] = {STORE_FILE, STORE_FILE "-wal"};
-#define PARTS (sizeof parts / sizeof parts[0])
+#define PARTS countof(parts)
 
 /* ---- watching writes and syncs ---- */
 

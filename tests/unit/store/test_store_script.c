@@ -8,6 +8,7 @@
 #include "tests/support/size.h"
 #include "tests/support/unit.h"
 #include "tests/support/store_read.h"
+#include <stdcountof.h>
 #include <strings.h>
 
 /* ---- A host ---- */
@@ -40,7 +41,7 @@ static enum script_verdict host_encode(const struct script_request *r, struct bu
                                        char error[SCRIPT_ERROR_MAX])
 {
     (void)error;
-    for (size_t i = 0; i < sizeof host_rows / sizeof *host_rows; i++) {
+    for (size_t i = 0; i < countof(host_rows); i++) {
         const struct host_row *row = &host_rows[i];
         if (strlen(row->name) != r->args[0].len ||
             strncasecmp(row->name, (const char *)r->args[0].base, r->args[0].len) != 0)
@@ -193,7 +194,7 @@ static const char *const busy_scripts[] = {
     "while true do end",
     "redis.call('set', 'gone', 1) return string.rep('x', 50000000) .. string.rep('y', 50000000)",
 };
-#define BUSY_N (sizeof busy_scripts / sizeof *busy_scripts)
+#define BUSY_N countof(busy_scripts)
 
 TEST(same_on_stores_of_different_pasts)
 {
@@ -322,7 +323,7 @@ TEST(functions_round_correctly)
         {"math.exp(1000)", "'inf'"},
         {"math.sin(1)", "'0.8414709848078965'"},
     };
-    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+    for (size_t i = 0; i < countof(rows); i++) {
         char source[128];
         snprintf(source, sizeof source, "return string.format('%%.17g', %s)", rows[i].call);
         EXPECT(source, rows[i].want);
@@ -369,7 +370,7 @@ TEST(what_a_bound_stops_changes_nothing)
         skip();
     struct fixture *f = *state;
     fill(f);
-    for (size_t i = 0; i < sizeof stopped / sizeof *stopped; i++) {
+    for (size_t i = 0; i < countof(stopped); i++) {
         struct bytes load = bytes_of_text(stopped[i]);
         apply(f, OP_SCRIPT_LOAD, 0, &load, 1); /* Keeping it is a change of its own. */
         uint64_t hash = store_hash(f->store), revision = store_revision(f->store), keys = store_keys(f->store),
@@ -535,7 +536,7 @@ TEST(malformed_is_refused)
 {
     struct fixture *f = *state;
     static const char *const counts[] = {"-1", "3", "x", "", "99999999999999999999", "01"};
-    for (size_t i = 0; i < sizeof counts / sizeof *counts; i++) {
+    for (size_t i = 0; i < countof(counts); i++) {
         struct bytes args[] = {bytes_of_text("return 1"), bytes_of_text(counts[i]), bytes_of_text("a"),
                                bytes_of_text("b")};
         assert_string_equal(apply(f, OP_EVAL, 0, args, 4), "!");
@@ -594,7 +595,7 @@ TEST(warm_and_cold_twins_stop_at_the_same_point)
     char sha[SCRIPT_SHA_LEN + 1];
     fixture_raise_level(warm->store, LEVEL_THIRD, 0);
     fixture_raise_level(cold->store, LEVEL_THIRD, 0);
-    for (size_t i = 0; i < sizeof limits / sizeof *limits; i++) {
+    for (size_t i = 0; i < countof(limits); i++) {
         int passes = limits[i].low, fails = limits[i].high;
         load(warm, limits[i].source, sha);
         load(cold, limits[i].source, sha);
@@ -836,7 +837,7 @@ TEST(json_goes_both_ways)
     EXPECT("return cjson.encode(1 / 0)", "!ERR user_script:1: Cannot serialise number");
     static const char *const bad[] = {"",        "{",      "[1,",        "{\"a\"}", "tru", "1 2",
                                       "\"\\x\"", "\"open", "{\"a\":1,}", "nul",     "--1"};
-    for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
+    for (size_t i = 0; i < countof(bad); i++) {
         char source[128];
         snprintf(source, sizeof source, "return cjson.decode([[%s]])", bad[i]);
         if (strncmp(eval(f, source), "!ERR user_script:1: Expected ", 29) != 0)
@@ -917,7 +918,7 @@ TEST(any_source_is_answered)
     for (int i = 0; i < 1500; i++) {
         char source[256] = "";
         for (uint64_t n = chance_below(&chance, 20); n > 0; n--)
-            strcat(source, words[chance_below(&chance, sizeof words / sizeof *words)]);
+            strcat(source, words[chance_below(&chance, countof(words))]);
         char want[sizeof f->text];
         strcpy(want, eval(f, source));
         assert_string_equal(eval(g, source), want);

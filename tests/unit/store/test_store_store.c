@@ -8,6 +8,7 @@
 #include "tests/support/unit.h"
 #include "tests/support/store_read.h"
 #include <sqlite3.h>
+#include <stdcountof.h>
 
 struct fixture {
     char dir[FIXTURE_PATH], path[FIXTURE_PATH];
@@ -244,7 +245,7 @@ TEST(batches_are_judged_by_origin)
         {0, 0, 0, STORE_APPLIED},      {0, 0, 0, STORE_APPLIED},
     };
     int64_t applied = 0;
-    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+    for (size_t i = 0; i < countof(cases); i++) {
         char want[20];
         assert_int_equal(incr_from(f, cases[i].node, cases[i].start, cases[i].seq), cases[i].want);
         assert_int_equal(f->out.len > 0, cases[i].want == STORE_APPLIED);
@@ -255,7 +256,7 @@ TEST(batches_are_judged_by_origin)
         if (i % 4 == 3)
             reopen(f);
     }
-    assert_int_equal(store_applied(f->store), sizeof cases / sizeof cases[0]);
+    assert_int_equal(store_applied(f->store), countof(cases));
 }
 
 TEST(the_clock_never_goes_back)

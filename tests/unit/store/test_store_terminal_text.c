@@ -1,6 +1,7 @@
 /* test_store_terminal_text.c - the escaper for terminals. */
 #include "store/base/escape.h"
 #include "tests/support/unit.h"
+#include <stdcountof.h>
 #include <stdlib.h>
 
 static void expect(const char *text, enum escape_style style, size_t cap, const char *want)
@@ -36,7 +37,7 @@ TEST(shell_words_are_quoted_as_simply_as_possible)
         {"a $b\\", "'a $b\\'"},   {"it's", "\"it's\""},
         {"it's!", "'it'\\''s!'"}, {"'\\\n", "$'\\'\\\\\\x0a'"},
     };
-    for (size_t i = 0; i < sizeof words / sizeof *words; i++) {
+    for (size_t i = 0; i < countof(words); i++) {
         char *got;
         size_t len;
         FILE *to = open_memstream(&got, &len);

@@ -2,6 +2,7 @@
 #include "store/base/text_file.h"
 #include "tests/support/unit.h"
 #include <errno.h>
+#include <stdcountof.h>
 
 #define RAW(literal) {(const uint8_t *)(literal), sizeof(literal) - 1}
 
@@ -28,7 +29,7 @@ TEST(every_encoding_gives_the_same_text)
         {RAW("\0\0\xfe\xff\0\0\0x"), "x"},
         {RAW("x\0\0\0\n\0\0\0"), "x\n"},
     };
-    for (size_t i = 0; i < sizeof examples / sizeof *examples; i++) {
+    for (size_t i = 0; i < countof(examples); i++) {
         struct buf text = {0};
         char why[TEXT_FILE_WHY_MAX];
         buf_append(&text, examples[i].raw.base, examples[i].raw.len);
@@ -50,7 +51,7 @@ TEST(an_error_gives_the_line)
         {RAW("\xff\xfe\x3d\xd8x\0"), "line 1 is not valid UTF-16"},
         {RAW("\xff\xfe\0\0\0\0\x11\0"), "line 1 is not valid UTF-32"},
     };
-    for (size_t i = 0; i < sizeof examples / sizeof *examples; i++) {
+    for (size_t i = 0; i < countof(examples); i++) {
         struct buf text = {0};
         char why[TEXT_FILE_WHY_MAX];
         buf_append(&text, examples[i].raw.base, examples[i].raw.len);

@@ -3,6 +3,7 @@
 #include "store/base/little.h"
 #include "tests/support/unit.h"
 #include "tests/support/store_read.h"
+#include <stdcountof.h>
 
 #define A "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"
 #define B "bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb"
@@ -30,7 +31,7 @@ TEST(rules_change_a_user)
         {USER_TEXT_NEW, "#a"},
         {USER_TEXT_NEW, "+"},
     };
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    for (size_t i = 0; i < countof(cases); i++) {
         struct user_draft d = {0};
         assert_int_equal(user_change(text(cases[i].before), text(cases[i].rules), &d) == NULL, cases[i].after != NULL);
         d.text[d.len] = '\0';
@@ -57,7 +58,7 @@ TEST(a_pattern_is_parsed_in_every_spelling)
         {"%RX~a"},
         {"+get"},
     };
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    for (size_t i = 0; i < countof(cases); i++) {
         struct user_pattern p;
         assert_int_equal(user_parse_pattern(text(cases[i].rule), &p), cases[i].sign != NULL);
         if (cases[i].sign == NULL)

@@ -8,6 +8,7 @@
 #include "store/store_internal.h"
 #include "tests/support/size.h"
 #include "tests/support/unit.h"
+#include <stdcountof.h>
 
 #define BUDGET (1000 * BATCH_BUDGET_UNIT)
 #define BUSY "for i = 1, 1e6 do end" /* A few milliseconds, and several budgets. */
@@ -258,7 +259,7 @@ TEST(scripts_are_charged_for_long_strings)
     struct fixture *f = *state;
     char source[256];
     raise_level(f);
-    for (size_t i = 0; i < sizeof steps / sizeof *steps; i++) {
+    for (size_t i = 0; i < countof(steps); i++) {
         snprintf(source, sizeof source, TWO_LONG_STRINGS "for i = 1, 2000 do %s end", steps[i]);
         add(f, OP_EVAL, source, "0");
         assert_string_equal(apply(f, 0, 0), STOPPED);
@@ -384,7 +385,7 @@ TEST(library_calls_are_charged_for_their_time)
     };
     struct fixture *f = *state;
     raise_level(f);
-    for (size_t i = 0; i < sizeof calls / sizeof *calls; i++) {
+    for (size_t i = 0; i < countof(calls); i++) {
         int times = (int)(5000000 / calls[i].ns);
         uint64_t work = work_of(f, calls[i].setup, calls[i].body, times) - work_of(f, calls[i].setup, "", times);
         uint64_t ns = work * 1000 / WORK_A_US / (uint64_t)times;
@@ -437,7 +438,7 @@ TEST(walks_through_an_emptied_table_reach_the_limit)
                                           EMPTIED "while true do cjson.encode(t) end"};
     struct fixture *f = *state;
     raise_level(f);
-    for (size_t i = 0; i < sizeof sources / sizeof *sources; i++) {
+    for (size_t i = 0; i < countof(sources); i++) {
         add(f, OP_EVAL, sources[i], "0");
         assert_memory_equal(apply(f, 0, 0), STOPPED, strlen("ERR script stopped"));
     }

@@ -11,6 +11,7 @@
 #include "store/base/hex.h"
 #include "store/base/little.h"
 #include <errno.h>
+#include <stdcountof.h>
 #include <stdio.h>
 
 #define STARTUP_MS 3000 /* The startup lasts at least this long, so that all running peers can report. */
@@ -115,7 +116,7 @@ static void log_missing_setting(struct node *n)
 
 static void log_changes(unsigned before, unsigned now)
 {
-    for (size_t i = 0; i < sizeof requirements / sizeof *requirements; i++) {
+    for (size_t i = 0; i < countof(requirements); i++) {
         if ((now & ~before & requirements[i].flag) != 0)
             log_warning("the cluster requires %s, which is not set on this node: the node inherits the requirement "
                         "until no member has that setting",

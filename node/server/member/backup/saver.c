@@ -7,6 +7,7 @@
 #include "store/store.h"
 #include <errno.h>
 #include <fcntl.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -38,7 +39,7 @@ static void remove_work(const struct saver *s)
     static const char *const names[] = {WORK_FILE, WORK_FILE ".part", WORK_FILE "-wal", WORK_FILE "-shm",
                                         WORK_FILE "-journal"};
     char path[PATH_BYTES];
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+    for (size_t i = 0; i < countof(names); i++)
         unlink(path_of(s, names[i], path));
 }
 
