@@ -5,6 +5,7 @@
  * keeps_on_demand, only a small margin is kept while no follower lags. */
 #include "raft/replica_internal.h"
 #include "raft/debug_log.h"
+#include "store/base/minmax.h"
 #include <assert.h>
 #include <inttypes.h>
 
@@ -12,14 +13,9 @@
 #define COMPACT_ENTRIES_TIMES 16
 #define COMPACT_MARGIN_PART 8 /* Of keep_bytes: kept even if no follower needs it. */
 
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 static uint64_t keep_bytes(const struct replica *r)
 {
-    return least(r->keep_bytes, log_keep_bytes_max(r->log));
+    return MIN(r->keep_bytes, log_keep_bytes_max(r->log));
 }
 
 /* The index up to which no peer needs the log. Only a leader knows how far the others are. Any other node assumes
@@ -31,7 +27,7 @@ static uint64_t needed_by_none(const struct replica *r, bool counts_absent_peers
     for (size_t k = 0; k < r->n_peers; k++) {
         bool is_present = leads ? replica_hears(r, r->peers[k]) : r->up[k];
         if (is_present ? leads : counts_absent_peers)
-            index = least(index, replica_match(r, r->peers[k]));
+            index = MIN(index, replica_match(r, r->peers[k]));
     }
     return index;
 }
@@ -41,21 +37,21 @@ static uint64_t index_before(const struct replica *r, uint64_t index, uint64_t b
 {
     uint64_t n = log_last(r->log) + 1 - log_first(r->log);
     uint64_t mean = n > 0 ? log_disk_bytes(r->log) / n : 0;
-    uint64_t keep = mean > 0 ? least(r->keep_entries, bytes / mean) : r->keep_entries;
-    return index - least(index, keep);
+    uint64_t keep = mean > 0 ? MIN(r->keep_entries, bytes / mean) : r->keep_entries;
+    return index - MIN(index, keep);
 }
 
 static uint64_t cut_on_demand(const struct replica *r, uint64_t index)
 {
     uint64_t shared = needed_by_none(r, true);
     shared -= shared > 0; /* The core needs the term of a follower's last entry to continue from there. */
-    return index_before(r, least(index, shared), keep_bytes(r) / COMPACT_MARGIN_PART);
+    return index_before(r, MIN(index, shared), keep_bytes(r) / COMPACT_MARGIN_PART);
 }
 
 static uint64_t cut_index(const struct replica *r, uint64_t index)
 {
     uint64_t cut = index_before(r, index, keep_bytes(r)), further = r->keeps_on_demand ? cut_on_demand(r, index) : 0;
-    return least(further > cut ? further : cut, snapshot_send_holds(r));
+    return MIN(further > cut ? further : cut, snapshot_send_holds(r));
 }
 
 void replica_checkpoint(struct replica *r, uint64_t index, uint64_t term)

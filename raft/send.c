@@ -17,6 +17,7 @@
  * who subscribes there or waits for a change: it is told alone. */
 #include "raft/replica_internal.h"
 #include "raft/debug_log.h"
+#include "store/base/minmax.h"
 #include <assert.h>
 #include <string.h>
 
@@ -39,11 +40,6 @@ struct append {
     uint64_t damaged; /* The entry that could not be read; 0: none. */
 };
 
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 static void append_flush(struct replica *r, struct append *a)
 {
     struct raft_append_entries piece = *a->m;
@@ -52,7 +48,7 @@ static void append_flush(struct replica *r, struct append *a)
     piece.n_entries = (unsigned)a->n;
     size_t head_len = frame_append_encode(&piece, 0, r->table, r->head);
     r->io->ops->send(r->io, a->to, FRAME_APPEND, r->head, head_len, r->slices, a->n);
-    r->told[replica_place(r, a->to)] = least(a->m->leader_commit, a->prev_index + a->n);
+    r->told[replica_place(r, a->to)] = MIN(a->m->leader_commit, a->prev_index + a->n);
     for (size_t i = 0; i < a->n; i++)
         blob_unref(r->slices[i].blob);
     if (a->n > 0)
@@ -123,7 +119,7 @@ static void note_sent(struct replica *r, uint64_t to, struct sent *s, uint64_t f
 /* The bytes that may be sent from index `first`. The last entry may exceed them. */
 static uint64_t window_left(struct replica *r, uint64_t to, struct sent *s, uint64_t first)
 {
-    uint64_t window = r->pending_bytes_max == 0 ? SEND_WINDOW_BYTES : least(SEND_WINDOW_BYTES, r->pending_bytes_max);
+    uint64_t window = r->pending_bytes_max == 0 ? SEND_WINDOW_BYTES : MIN(SEND_WINDOW_BYTES, r->pending_bytes_max);
     uint64_t match = replica_match(r, to);
     if (s->term != raft_current_term(&r->raft) || first != s->next || match + 1 >= s->next)
         return window;
@@ -132,7 +128,7 @@ static uint64_t window_left(struct replica *r, uint64_t to, struct sent *s, uint
         s->mark = s->next - 1;
         s->mark_bytes = s->bytes;
     }
-    return window - least(window, s->bytes - s->acked_bytes);
+    return window - MIN(window, s->bytes - s->acked_bytes);
 }
 
 static bool is_cut(const struct replica *r, uint64_t to, const struct sent *s)
@@ -178,13 +174,13 @@ void send_append(struct replica *r, uint64_t to, const struct raft_append_entrie
     }
     bool resumes = is_cut(r, to, s);
     if (resumes)
-        end = least(log_last(r->log) + 1, s->next + REPLICA_INFLIGHT_ENTRIES);
+        end = MIN(log_last(r->log) + 1, s->next + REPLICA_INFLIGHT_ENTRIES);
     if (resumes || (first < end && is_on_its_way(r, a.to, s, first))) {
         first = s->next < end ? s->next : end;
         a.prev_index = first - 1;
         a.prev_term = log_term_at(r->log, a.prev_index);
     }
-    uint64_t window = least(window_left(r, to, s, first), receipts_allow(r, to));
+    uint64_t window = MIN(window_left(r, to, s, first), receipts_allow(r, to));
     for (index = first; index < end && bytes < window; index++) {
         rc = append_add(r, &a, index);
         if (rc != 0)
@@ -244,7 +240,7 @@ void send_withheld(struct replica *r)
 
 static bool lacks_commit(struct replica *r, size_t k, uint64_t commit)
 {
-    return r->up[k] && r->told[k] < least(commit, replica_match(r, r->peers[k])) && !pace_holds(r, r->peers[k]);
+    return r->up[k] && r->told[k] < MIN(commit, replica_match(r, r->peers[k])) && !pace_holds(r, r->peers[k]);
 }
 
 uint64_t send_timer(struct replica *r)

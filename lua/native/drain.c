@@ -6,6 +6,7 @@
 #include "lua/native/drain.h"
 #include "node/client/channel.h"
 #include "store/base/clock.h"
+#include "store/base/minmax.h"
 #include "store/base/thread.h"
 #include <errno.h>
 #include <semaphore.h>
@@ -93,17 +94,12 @@ static void restore_handler(void)
 
 /* ---- The thread. Except for watch_deadlines(), these functions are called under `mutex`. ---- */
 
-static int64_t earlier(int64_t a_ms, int64_t b_ms)
-{
-    return a_ms < b_ms ? a_ms : b_ms;
-}
-
 static int64_t deadline_ms_of(const struct drain *d)
 {
     int64_t first_ms = signal_ms;
     if (!d->takes_signals || first_ms == NEVER)
         return d->deadline_ms;
-    return earlier(d->deadline_ms, n_signals > 1 ? first_ms : first_ms + d->drain_ms);
+    return MIN(d->deadline_ms, n_signals > 1 ? first_ms : first_ms + d->drain_ms);
 }
 
 /* When must the process end? Each worker that takes signals gets its own drain time. */
@@ -142,7 +138,7 @@ static int64_t handle_deadlines(void)
     for (struct drain *d = drains; d != NULL; d = d->next) {
         int64_t deadline_ms = must_exit ? now_ms : deadline_ms_of(d);
         if (deadline_ms > now_ms)
-            next_ms = earlier(next_ms, deadline_ms);
+            next_ms = MIN(next_ms, deadline_ms);
         else if (d->job.is_running || must_exit)
             return_job(d, must_exit, now_ms + RETURN_MS_MAX);
     }
@@ -279,7 +275,7 @@ void drain_close(struct drain *d)
 int64_t drain_begin(struct drain *d)
 {
     pthread_mutex_lock(&mutex);
-    d->deadline_ms = earlier(d->deadline_ms, channel_now_ms() + d->drain_ms);
+    d->deadline_ms = MIN(d->deadline_ms, channel_now_ms() + d->drain_ms);
     int64_t deadline_ms = deadline_ms_of(d);
     pthread_mutex_unlock(&mutex);
     sem_post(&wakeup);

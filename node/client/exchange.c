@@ -5,6 +5,7 @@
  * connection has a request. */
 #include "node/client/exchange.h"
 #include "store/base/clock.h"
+#include "store/base/minmax.h"
 #include <stdio.h>
 #include <string.h>
 
@@ -18,16 +19,6 @@
 #define DENIED_PAUSE_MS 1000 /* Nodes log failed logins. */
 #define LOOKUP_POLL_MS_MAX 50
 #define LEFTOVER_MS_MAX 10000 /* How long a silent connection is kept although no request needs it. */
-
-static int64_t smaller(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
-}
-
-static int64_t larger(int64_t a, int64_t b)
-{
-    return a > b ? a : b;
-}
 
 static struct node_conn *end_of(struct leader_conn *s)
 {
@@ -71,19 +62,19 @@ bool exchange_has_had_failures(const struct exchange *x)
 static bool is_due(struct exchange *x, int64_t at_ms)
 {
     if (at_ms > x->now_ms)
-        x->wake_ms = smaller(x->wake_ms, at_ms);
+        x->wake_ms = MIN(x->wake_ms, at_ms);
     return at_ms <= x->now_ms;
 }
 
 /* When the connection has been silent for so long, or for a third of the time that it had. */
 static int64_t after_silence(const struct exchange *x, const struct node_conn *c, int64_t ms)
 {
-    return c->progress_ms + larger(1, smaller(smaller(ms, NEXT_MS_MAX), (x->deadline_ms - c->progress_ms) / 3));
+    return c->progress_ms + MAX(1, MIN(MIN(ms, NEXT_MS_MAX), (x->deadline_ms - c->progress_ms) / 3));
 }
 
 static int64_t handshake_delay_ms(const struct leader_conn *s)
 {
-    return NEXT_MS + 2 * larger(0, client_group_latency_ms(s->group, LATENCY_ROUND_TRIP));
+    return NEXT_MS + 2 * MAX(0, client_group_latency_ms(s->group, LATENCY_ROUND_TRIP));
 }
 
 static bool is_measured(const struct exchange *x)
@@ -102,7 +93,7 @@ static int64_t next_copy_ms(const struct exchange *x, struct leader_conn *s)
             continue;
         int64_t half_ms = c->progress_ms + (x->deadline_ms - x->wait_ms - c->progress_ms) / 2;
         int64_t slow_ms = is_measured(x) ? after_silence(x, c, delay_ms) : half_ms;
-        at_ms = larger(at_ms, x->is_repeatable ? slow_ms + x->wait_ms : INT64_MAX);
+        at_ms = MAX(at_ms, x->is_repeatable ? slow_ms + x->wait_ms : INT64_MAX);
     }
     return at_ms;
 }
@@ -110,7 +101,7 @@ static int64_t next_copy_ms(const struct exchange *x, struct leader_conn *s)
 /* Clients that failed together must not come back together. The clock's nanoseconds are random enough for that. */
 static int64_t after_pause(unsigned n_earlier)
 {
-    int64_t ms = smaller(PAUSE_MS_MIN << smaller(n_earlier, 4), PAUSE_MS_MAX);
+    int64_t ms = MIN(PAUSE_MS_MIN << MIN(n_earlier, 4), PAUSE_MS_MAX);
     return channel_now_ms() + ms - clock_boot_ns() % (ms / 2 + 1);
 }
 
@@ -468,7 +459,7 @@ static void wait_and_advance(struct exchange *x, struct leader_conn *s, int move
     for (unsigned i = 0; i < LEADER_CONN_CONNS_MAX; i++) {
         const struct node_conn *c = &s->conns[i];
         if (c->state == NODE_CONN_RESOLVING)
-            is_due(x, x->now_ms + 1 + smaller((x->now_ms - c->progress_ms) / 4, LOOKUP_POLL_MS_MAX));
+            is_due(x, x->now_ms + 1 + MIN((x->now_ms - c->progress_ms) / 4, LOOKUP_POLL_MS_MAX));
         fds[i] = c->state != NODE_CONN_CLOSED ? channel_pollfd(&c->channel) : (struct pollfd){.fd = -1};
         n = c->state != NODE_CONN_CLOSED ? i + 1 : n;
     }
@@ -541,7 +532,7 @@ void exchange_retry(struct exchange *x, struct leader_conn *s)
 {
     int64_t last_send_ms = x->deadline_ms - (x->now_ms - x->conn->sent_ms) - 1;
     if (!x->is_repeatable)
-        x->last_send_ms = x->last_send_ms == 0 ? last_send_ms : smaller(x->last_send_ms, last_send_ms);
+        x->last_send_ms = x->last_send_ms == 0 ? last_send_ms : MIN(x->last_send_ms, last_send_ms);
     x->rest_ms = after_pause(x->n_retries++);
     x->n_failures++;
     exchange_leave(x, s, x->conn->node);

@@ -3,6 +3,7 @@
 #include "node/settings/config.h"
 #include "store/base/buf.h"
 #include "store/base/file.h"
+#include "store/base/minmax.h"
 #include <limits.h>
 #include <malloc.h>
 #include <stdio.h>
@@ -20,16 +21,6 @@
 #define BASE_BYTES (256u << 20) /* Clients may use half of the memory beyond this. */
 #define COMMAND_BYTES_MAX (64u << 20)
 #define BATCH_BYTES (1u << 20) /* Other commands that wait together with the largest one. */
-
-static uint64_t most(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
 
 /* A missing file and the word "max" mean that there is no limit. */
 static uint64_t read_limit(const char *mount, const char *group, const char *name)
@@ -49,7 +40,7 @@ static uint64_t lowest_limit(const char *mount, const char *group, const char *n
     uint64_t limit = read_limit(mount, "", name);
     snprintf(path, sizeof path, "%s", group);
     for (char *slash; (slash = strrchr(path, '/')) != NULL; *slash = '\0')
-        limit = least(limit, read_limit(mount, path, name));
+        limit = MIN(limit, read_limit(mount, path, name));
     return limit;
 }
 
@@ -68,7 +59,7 @@ static uint64_t limit_of_line(const char *root, char *line)
     if (*controllers != '\0')
         return UINT64_MAX;
     snprintf(mount, sizeof mount, "%s/sys/fs/cgroup", root);
-    return least(lowest_limit(mount, group, "memory.max"), lowest_limit(mount, group, "memory.high"));
+    return MIN(lowest_limit(mount, group, "memory.max"), lowest_limit(mount, group, "memory.high"));
 }
 
 uint64_t memory_cgroup_limit(const char *root)
@@ -80,7 +71,7 @@ uint64_t memory_cgroup_limit(const char *root)
     if (file == NULL)
         return limit;
     while (fgets(line, sizeof line, file) != NULL)
-        limit = least(limit, limit_of_line(root, line));
+        limit = MIN(limit, limit_of_line(root, line));
     fclose(file);
     return limit;
 }
@@ -90,14 +81,13 @@ static uint64_t resource_limit(int resource)
     struct rlimit limit;
     if (getrlimit(resource, &limit) != 0 || limit.rlim_cur == RLIM_INFINITY)
         return UINT64_MAX;
-    return limit.rlim_cur - least(RESERVED_BYTES, limit.rlim_cur / 2);
+    return limit.rlim_cur - MIN(RESERVED_BYTES, limit.rlim_cur / 2);
 }
 
 uint64_t memory_available(void)
 {
     uint64_t physical = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
-    return least(least(physical, memory_cgroup_limit("")),
-                 least(resource_limit(RLIMIT_AS), resource_limit(RLIMIT_DATA)));
+    return MIN(MIN(physical, memory_cgroup_limit("")), MIN(resource_limit(RLIMIT_AS), resource_limit(RLIMIT_DATA)));
 }
 
 size_t memory_resident_bytes(void)
@@ -116,7 +106,7 @@ void memory_tune_allocator(void)
 #ifdef __GLIBC__
     mallopt(M_MMAP_THRESHOLD, MAPPED_BYTES_MIN);
     mallopt(M_TRIM_THRESHOLD, HEAP_SLACK_BYTES);
-    if (least(resource_limit(RLIMIT_AS), resource_limit(RLIMIT_DATA)) != UINT64_MAX)
+    if (MIN(resource_limit(RLIMIT_AS), resource_limit(RLIMIT_DATA)) != UINT64_MAX)
         mallopt(M_ARENA_MAX, 1); /* A further heap reserves 64 MiB, and counts against these limits even when free. */
 #endif
 }
@@ -129,17 +119,17 @@ void memory_trim(void)
 
 struct memory_limits memory_limits_of(const struct config *config, uint64_t memory_bytes)
 {
-    size_t unmerged = most(config->cache_bytes, least(SMALL_CACHE_TIMES * config->cache_bytes, SMALL_CACHE_BYTES));
+    size_t unmerged = MAX(config->cache_bytes, MIN(SMALL_CACHE_TIMES * config->cache_bytes, SMALL_CACHE_BYTES));
     uint64_t budget = memory_bytes / 2; /* For requests and their copies (store/context/budget.h). */
-    size_t log = least(config->log_memory_bytes, budget / 8);
-    size_t one_request = least(config->max_request_bytes + BATCH_BYTES, COMMAND_BYTES_MAX);
+    size_t log = MIN(config->log_memory_bytes, budget / 8);
+    size_t one_request = MIN(config->max_request_bytes + BATCH_BYTES, COMMAND_BYTES_MAX);
     return (struct memory_limits){
         .unmerged_hard_bytes = unmerged,
         .unmerged_soft_bytes = unmerged / 4 * 3,
         .log_cache_bytes = log,
-        .log_pending_bytes = most(log, LOG_PENDING_BYTES_MIN),
-        .queue_bytes = least(config->max_queue_bytes, most(budget / 4, one_request)),
-        .client_bytes = most(budget - least(budget, BASE_BYTES / 2), least(budget / 4, CLIENT_BYTES_MIN)),
+        .log_pending_bytes = MAX(log, LOG_PENDING_BYTES_MIN),
+        .queue_bytes = MIN(config->max_queue_bytes, MAX(budget / 4, one_request)),
+        .client_bytes = MAX(budget - MIN(budget, BASE_BYTES / 2), MIN(budget / 4, CLIENT_BYTES_MIN)),
         .change_bytes = budget * 2 / 5,
     };
 }

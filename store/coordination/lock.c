@@ -5,6 +5,7 @@
  * leader proposes the removal of the others when their rows expire.
  * Invariant: a session is listed with exactly the locks in which it has a record (session_own, session_disown). */
 #include "store/coordination/lock.h"
+#include "store/base/minmax.h"
 #include "store/context/notify.h"
 #include "store/coordination/job_hooks.h"
 #include "store/text/number.h"
@@ -64,11 +65,6 @@ static bool fits(struct op_context *cx, const struct lock *l, const struct lock_
     return (r->flags & RECORD_SHARED) != 0 && lock_first_holder(cx, l, &first) && (first.flags & RECORD_SHARED) != 0;
 }
 
-static int64_t earlier(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
-}
-
 static int64_t after(uint64_t ms, int64_t more)
 {
     int64_t sum;
@@ -80,7 +76,7 @@ static int64_t after(uint64_t ms, int64_t more)
 /* From now on, or again, for its lease; never past its longest time. */
 static void begin_lease(const struct op_context *cx, struct lock_record *r)
 {
-    r->until_ms = earlier(after(cx->clock_ms, r->lease_ms), after(r->since_ms, r->longest_ms));
+    r->until_ms = MIN(after(cx->clock_ms, r->lease_ms), after(r->since_ms, r->longest_ms));
 }
 
 /* Never shortens the hold: its holder may still rely on the earlier deadline. */
@@ -257,7 +253,7 @@ static void limit_first_lease(const struct op_context *cx, const struct command 
     if (cx->level >= LEVEL_SIXTH && c->n_nums > NUM_FIRST_LEASE)
         r->longest_ms = clamp_ms(c->nums[NUM_FIRST_LEASE]);
     else if (!may_block(c))
-        r->lease_ms = earlier(r->lease_ms, LOCK_UNCLAIMED_MS);
+        r->lease_ms = MIN(r->lease_ms, LOCK_UNCLAIMED_MS);
 }
 
 /* Among the holders, or at the end of the queue. */

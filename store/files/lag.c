@@ -2,6 +2,7 @@
  * and reads each from the file when it first changes, which takes longer than all else. By counting, not by a clock:
  * what a busy machine measures says little of the next start. */
 #include "store/files/lag.h"
+#include "store/base/minmax.h"
 #include "store/files/pacer.h"
 
 #define LAG_COMMAND_NS 1000
@@ -31,19 +32,14 @@ bool lag_is_long(const struct lag *l, size_t rows)
     return lag_replay_us(l, rows) >= LAG_LONG_US;
 }
 
-static unsigned larger(unsigned a, unsigned b)
-{
-    return a > b ? a : b;
-}
-
 unsigned backlog_fullness(const struct backlog *b)
 {
     size_t held_max = b->cache_bytes / BACKLOG_CACHE_PART;
     if (held_max < BACKLOG_HELD_MIN)
         held_max = BACKLOG_HELD_MIN;
     uint64_t load_us = (b->rows * BACKLOG_ROW_NS + b->bytes / BACKLOG_BYTES_A_NS) / 1000;
-    return larger(pacer_part(b->runs, BACKLOG_RUNS),
-                  larger(pacer_part(b->held_bytes, held_max), pacer_part(load_us, BACKLOG_LARGE_US)));
+    return MAX(pacer_part(b->runs, BACKLOG_RUNS),
+               MAX(pacer_part(b->held_bytes, held_max), pacer_part(load_us, BACKLOG_LARGE_US)));
 }
 
 bool backlog_is_large(const struct backlog *b)

@@ -1,6 +1,7 @@
 /* job_queue_entries.c - finds jobs in the trees of a queue, and stores jobs and their texts. job_queue.c lists the
  * trees. */
 #include "store/queues/job_queue_keys.h"
+#include "store/base/minmax.h"
 #include "store/queues/job_record.h"
 
 #define WORK_NEW_ROW (50 * WORK_A_US) /* A long entry gets a new row, which may first be looked up on disk. */
@@ -122,20 +123,15 @@ bool job_queue_seek_newest(struct job_queue *q, enum job_state state, uint64_t n
 
 /* ---- The next job ---- */
 
-static int64_t smaller(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
-}
-
 uint64_t job_queue_available(const struct job_queue *q)
 {
     const int64_t *n = q->fields;
     int64_t groups = n[QUEUE_READY_GROUPS] - (n[QUEUE_UNGROUPED] > 0);
-    int64_t ready = smaller(n[JOB_WAITING], n[QUEUE_UNGROUPED] + groups * n[QUEUE_PER_GROUP]);
+    int64_t ready = MIN(n[JOB_WAITING], n[QUEUE_UNGROUPED] + groups * n[QUEUE_PER_GROUP]);
     int64_t free_slots = n[QUEUE_CONCURRENCY] - n[JOB_ACTIVE];
     if (n[QUEUE_RATE] > 0)
-        free_slots = smaller(free_slots, n[QUEUE_RATE] - n[QUEUE_RECENT_STARTS]);
-    return n[QUEUE_PAUSED] != 0 || free_slots <= 0 ? 0 : (uint64_t)smaller(ready, free_slots);
+        free_slots = MIN(free_slots, n[QUEUE_RATE] - n[QUEUE_RECENT_STARTS]);
+    return n[QUEUE_PAUSED] != 0 || free_slots <= 0 ? 0 : (uint64_t)MIN(ready, free_slots);
 }
 
 bool job_queue_next(struct job_queue *q, struct job *ret)

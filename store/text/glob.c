@@ -4,6 +4,7 @@
  * mean what they mean in Redis: a class that is never closed ends with the pattern, "[]" matches nothing and "[^]"
  * anything, a backslash at the very end is itself, a range may be the wrong way round. */
 #include "store/text/glob.h"
+#include "store/base/minmax.h"
 
 #define GLOB_CHARGE_STEPS 4096 /* The meter is charged after this many. */
 #define GLOB_CALL_STEPS 8
@@ -79,11 +80,6 @@ static size_t fitting_bytes(const uint8_t *pattern, const uint8_t *text, size_t 
     return n;
 }
 
-static size_t least(size_t a, size_t b)
-{
-    return a < b ? a : b;
-}
-
 bool glob_match_metered(struct bytes pattern, struct bytes text, const struct glob_meter *meter)
 {
     const uint8_t *p = pattern.base, *p_end = pattern.base + pattern.len;
@@ -105,7 +101,7 @@ bool glob_match_metered(struct bytes pattern, struct bytes text, const struct gl
         } else if (fits) {
             /* Take the simple steps that follow in a tight loop, until the next charge is due. */
             size_t room = steps < GLOB_CHARGE_STEPS ? GLOB_CHARGE_STEPS - steps : 0;
-            size_t n = fitting_bytes(p, t + 1, least(least((size_t)(p_end - p), (size_t)(t_end - t) - 1), room));
+            size_t n = fitting_bytes(p, t + 1, MIN(MIN((size_t)(p_end - p), (size_t)(t_end - t) - 1), room));
             p += n;
             t += n + 1;
             steps += n;

@@ -77,7 +77,7 @@ check_includes() {
         BEGIN {
             split("assert ctype errno fcntl fenv float fnmatch ftw iconv inttypes limits locale math pthread sched semaphore setjmp signal spawn " \
                   "stdarg stdatomic stdckdint stdcountof stddef stdint stdio stdlib string strings sys/file sys/ioctl " \
-                  "search sys/queue sys/mman sys/sendfile sys/prctl sys/random sys/resource sys/stat sys/statvfs sys/time sys/types sys/uio sys/utsname " \
+                  "search sys/param sys/queue sys/mman sys/sendfile sys/prctl sys/random sys/resource sys/stat sys/statvfs sys/time sys/types sys/uio sys/utsname " \
                   "sys/wait sys/xattr sysexits time unistd wchar dirent getopt glob libgen malloc endian byteswap immintrin " \
                   "nmmintrin x86intrin arm_acle cpuid sys/auxv sys/statfs sys/sysinfo sys/sysmacros sys/syscall pwd grp syslog " \
                   "dlfcn link regex termios linux/fs linux/falloc sanitizer/lsan_interface", c)
@@ -122,7 +122,7 @@ check_includes() {
             h = substr($0, RSTART + 1, RLENGTH - 2)
             if (h !~ /^(store|raft|node|lua)\// || h ~ /(^|\/)\.\.?\//)
                 breach("\"" h "\": name our headers by their path from the top of the tree, others with <>")
-            else if (!may[room, room_of(h)])
+            else if (!may[room, room_of(h)] && h != "store/base/minmax.h")
                 breach(room "/ may not include " h ENVIRON["ADVICE"])
             next
         }
@@ -241,6 +241,7 @@ breach|store/a.c|#include <sys/socket.h>
 breach|store/a.c|uint64_t t = time(NULL);
 breach|store/a.c|#  include "node/server/conn/conn.h"
 breach|raft/a.c|#include "store/store.h"
+breach|raft/a.c|#include "store/base/buf.h"
 breach|raft/a.c|#include <sqlite3.h>
 breach|raft/log/log.c|#include <openssl/ssl.h>
 breach|node/server/a.c|#include <raft.h>

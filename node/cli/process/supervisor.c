@@ -5,6 +5,7 @@
 #include "node/client/channel.h"
 #include "node/cli/base/ctl.h"
 #include "node/cli/process/offspring.h"
+#include "store/base/minmax.h"
 #include <errno.h>
 #include <signal.h>
 #include <stdio.h>
@@ -14,26 +15,21 @@
 #define GRACE_MS_DEFAULT_MAX 2000
 #define INTERVAL_MS_MAX 50
 
-static int64_t smaller(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
-}
-
 static int check_interval_ms(int64_t span_ms)
 {
-    return span_ms < 16 ? 1 : (int)smaller(span_ms / 16, INTERVAL_MS_MAX);
+    return span_ms < 16 ? 1 : (int)MIN(span_ms / 16, INTERVAL_MS_MAX);
 }
 
 int64_t deadline_default_grace_ms(int64_t ttl_ms)
 {
-    return smaller(ttl_ms / 4, GRACE_MS_DEFAULT_MAX);
+    return MIN(ttl_ms / 4, GRACE_MS_DEFAULT_MAX);
 }
 
 /* One interval is the time until the next check, and the other is for the kill itself. */
 struct deadline deadline_before(enum stop_cause cause, int64_t end_ms, int64_t span_ms, int64_t grace_ms)
 {
     int64_t kill_ms = end_ms - 2 * (int64_t)check_interval_ms(span_ms);
-    return (struct deadline){cause, smaller(end_ms - smaller(grace_ms, span_ms / 4), kill_ms), kill_ms};
+    return (struct deadline){cause, MIN(end_ms - MIN(grace_ms, span_ms / 4), kill_ms), kill_ms};
 }
 
 struct deadline deadline_now(enum stop_cause cause, int64_t grace_ms)
@@ -44,8 +40,8 @@ struct deadline deadline_now(enum stop_cause cause, int64_t grace_ms)
 
 struct deadline deadline_min(struct deadline a, struct deadline b)
 {
-    return (struct deadline){b.term_ms < a.term_ms ? b.cause : a.cause, smaller(a.term_ms, b.term_ms),
-                             smaller(a.kill_ms, b.kill_ms)};
+    return (struct deadline){b.term_ms < a.term_ms ? b.cause : a.cause, MIN(a.term_ms, b.term_ms),
+                             MIN(a.kill_ms, b.kill_ms)};
 }
 
 struct run {

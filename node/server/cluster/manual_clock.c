@@ -6,14 +6,10 @@
  * time. The advance therefore queues a no-op behind them, and waits for it. A last no-op makes the new time durable. */
 #include "node/server/cluster/cluster_internal.h"
 #include "node/server/requests/request.h"
+#include "store/base/minmax.h"
 #include "store/records/job_time.h"
 
 #define START_MS 1000 /* Some records use 0 to mean "never". */
-
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
 
 static uint64_t real_wait_left_ms(void *ctx, uint64_t token, uint64_t until_ms)
 {
@@ -83,7 +79,7 @@ bool manual_clock_has_reached(struct cluster *c, uint64_t deadline_ms)
 {
     if (manual_clock_now_ms(c) >= deadline_ms)
         return true;
-    c->manual.stop_ms = least(c->manual.stop_ms, deadline_ms);
+    c->manual.stop_ms = MIN(c->manual.stop_ms, deadline_ms);
     return false;
 }
 
@@ -113,8 +109,8 @@ static void move_to_next_deadline(struct cluster *c, uint64_t now_ms)
 {
     struct manual_clock *m = &c->manual;
     uint64_t next_ms =
-        least(store_next_due_ms(c->store), m->runs ? UINT64_MAX : key_waiters_next_ms(&c->listeners.key_waiters));
-    m->now_ms = least(least(next_ms, m->stop_ms), now_ms + m->left_ms);
+        MIN(store_next_due_ms(c->store), m->runs ? UINT64_MAX : key_waiters_next_ms(&c->listeners.key_waiters));
+    m->now_ms = MIN(MIN(next_ms, m->stop_ms), now_ms + m->left_ms);
     m->left_ms -= m->now_ms - now_ms;
     if (m->stop_ms == m->now_ms)
         m->stop_ms = UINT64_MAX;

@@ -1,5 +1,6 @@
 /* deferral.c - how long each write may wait. */
 #include "node/server/requests/requests_internal.h"
+#include "store/base/minmax.h"
 #include "store/coordination/lock.h"
 
 #define RENEWAL_MS_MAX 100
@@ -9,18 +10,13 @@
 #define LOCK_MS 2             /* Short, because a request at another node may reach the log first meanwhile. */
 #define LOCK_WAITERS_MIN 8
 
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 /* A renewal waits only if another one is likely to follow in that time, and never in the second half of the TTL. */
 static uint64_t renewal_slack_ms(struct requests *q, uint64_t session, uint64_t idle_ms)
 {
     uint64_t ttl_ms, expire_ms, previous_ms = q->deferral.renewal_ms;
     if (!store_session_times(q->store, session, &ttl_ms, &expire_ms) || expire_ms < clock_ms(q) + ttl_ms / 2)
         return 0;
-    uint64_t slack_ms = least(RENEWAL_MS_MAX, least(ttl_ms / RENEWAL_TTL_SHARE, idle_ms / IDLE_SHARE));
+    uint64_t slack_ms = MIN(RENEWAL_MS_MAX, MIN(ttl_ms / RENEWAL_TTL_SHARE, idle_ms / IDLE_SHARE));
     q->deferral.renewal_ms = now_ms(q);
     return previous_ms != 0 && now_ms(q) < previous_ms + slack_ms ? slack_ms : 0;
 }
@@ -46,7 +42,7 @@ static uint64_t slack_ms(struct requests *q, const struct request *r)
     if (command_decode(command.base, command.len, &c, &used) == 0 && c.n_nums > 0)
         ms = r->op == OP_SESSION_KEEPALIVE ? renewal_slack_ms(q, (uint64_t)c.nums[0], idle_ms) : lock_slack_ms(q, &c);
     command_release(&c);
-    return least(ms, r->pipeline->timeout_ms / DEADLINE_SHARE);
+    return MIN(ms, r->pipeline->timeout_ms / DEADLINE_SHARE);
 }
 
 bool deferral_add(struct requests *q, const struct request *r)
@@ -58,6 +54,6 @@ bool deferral_add(struct requests *q, const struct request *r)
     uint64_t ms = slack_ms(q, r);
     if (ms > 0)
         q->deferral.until_us =
-            least(now_us(q) + 1000 * ms, scheduler_has(s, READY_DEFERRED) ? q->deferral.until_us : UINT64_MAX);
+            MIN(now_us(q) + 1000 * ms, scheduler_has(s, READY_DEFERRED) ? q->deferral.until_us : UINT64_MAX);
     return ms > 0;
 }

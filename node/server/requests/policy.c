@@ -1,5 +1,6 @@
 /* policy.c - see policy.h. */
 #include "node/server/requests/pipeline.h"
+#include "store/base/minmax.h"
 #include "store/ops/op_table.h"
 
 #define CHEAP_BYTES_MAX (16u << 10) /* A longer command may be heavy. */
@@ -9,11 +10,6 @@
 #define NEVER UINT64_MAX
 
 static_assert(POLICY_IN_FLIGHT_MAX < BATCH_CUT_SKIP, "a cut must cancel all batches in flight");
-
-static uint64_t later(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
 
 /* ---- Which requests ---- */
 
@@ -56,13 +52,13 @@ bool policy_is_full(size_t n, size_t bytes, double command_us, size_t window_byt
  * gather while an earlier batch is in flight, but not until its reply, which comes late over a long link. */
 static uint64_t gathered_at_us(const struct write_facts *f)
 {
-    uint64_t gap_us = later(POLICY_GATHER_US, f->commit_us / POLICY_BATCHES_PER_COMMIT);
+    uint64_t gap_us = MAX(POLICY_GATHER_US, f->commit_us / POLICY_BATCHES_PER_COMMIT);
     bool are_few = f->n_in_flight < POLICY_FEW_IN_FLIGHT;
     if (are_few && f->queued_bytes >= BATCH_LARGE_BYTES)
         return 0;
     if (!are_few && f->n_in_flight > f->commit_us / gap_us)
         return NEVER;
-    return later(f->n_in_flight > 0 ? f->last_sent_us + gap_us : 0, f->collects_until_us);
+    return MAX(f->n_in_flight > 0 ? f->last_sent_us + gap_us : 0, f->collects_until_us);
 }
 
 /* Normally all writes share their batches. What is in flight is limited, because a new client waits behind all of it. */
@@ -76,7 +72,7 @@ static uint64_t usual_at_us(const struct write_facts *f, unsigned queues)
         return NEVER;
     if (is_full)
         return 0;
-    return later(gathered_at_us(f), queues == READY_BIT(READY_DEFERRED) ? f->deferred_until_us : 0);
+    return MAX(gathered_at_us(f), queues == READY_BIT(READY_DEFERRED) ? f->deferred_until_us : 0);
 }
 
 /* Entries are applied in order, so a cheap write waits for every heavy one before it. Cheap writes therefore leave
@@ -119,7 +115,7 @@ struct write_plan policy_next_writes(const struct write_facts *f)
     if (f->is_careful)
         return careful_plan(f, cheap);
     if (ready == READY_BIT(READY_BULK))
-        return (struct write_plan){later(usual_at_us(f, ready), bulk_at_us(f)), cheap, cheap};
+        return (struct write_plan){MAX(usual_at_us(f, ready), bulk_at_us(f)), cheap, cheap};
     return (struct write_plan){ready != 0 ? usual_at_us(f, ready) : NEVER, cheap, cheap,
                                (ready & READY_BIT(READY_BULK)) != 0 && !f->has_bulk_in_flight};
 }

@@ -1,5 +1,6 @@
 /* throttle.c - the hash has a secret seed, so that nobody can choose a name that shares another user's count. */
 #include "node/server/web/throttle.h"
+#include "store/base/minmax.h"
 #include <netinet/in.h>
 #include <xxhash.h>
 
@@ -26,26 +27,21 @@ struct throttle_source throttle_source(const struct throttle *t, const struct so
                                     .of_host = (unsigned)(hash % THROTTLE_SLOTS)};
 }
 
-static uint64_t later(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 static uint64_t wait_ms(uint64_t forgotten_ms, uint64_t allowance_ms, uint64_t now_ms)
 {
-    return later(forgotten_ms, now_ms + allowance_ms) - now_ms - allowance_ms;
+    return MAX(forgotten_ms, now_ms + allowance_ms) - now_ms - allowance_ms;
 }
 
 uint64_t throttle_wait_ms(const struct throttle *t, struct throttle_source source, uint64_t now_ms)
 {
-    return later(wait_ms(t->of_user[source.of_user], (USER_BURST - 1) * USER_PERIOD_MS, now_ms),
-                 wait_ms(t->of_host[source.of_host], (HOST_BURST - 1) * HOST_PERIOD_MS, now_ms));
+    return MAX(wait_ms(t->of_user[source.of_user], (USER_BURST - 1) * USER_PERIOD_MS, now_ms),
+               wait_ms(t->of_host[source.of_host], (HOST_BURST - 1) * HOST_PERIOD_MS, now_ms));
 }
 
 void throttle_attempt(struct throttle *t, struct throttle_source source, uint64_t now_ms)
 {
-    t->of_user[source.of_user] = later(t->of_user[source.of_user], now_ms) + USER_PERIOD_MS;
-    t->of_host[source.of_host] = later(t->of_host[source.of_host], now_ms) + HOST_PERIOD_MS;
+    t->of_user[source.of_user] = MAX(t->of_user[source.of_user], now_ms) + USER_PERIOD_MS;
+    t->of_host[source.of_host] = MAX(t->of_host[source.of_host], now_ms) + HOST_PERIOD_MS;
 }
 
 void throttle_succeed(struct throttle *t, struct throttle_source source)

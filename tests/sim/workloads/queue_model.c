@@ -1,6 +1,7 @@
 /* queue_model.c - see queue_model.h. Results and progress texts are the token of their attempt. A completion also
  * increments the key "done:QUEUE" and the job's field of the hash "effects:QUEUE". */
 #include "tests/sim/workloads/queue_model.h"
+#include "store/base/minmax.h"
 
 #define PAYLOAD_BYTES_MAX 1300
 #define RECENT_ATTEMPTS 300 /* Older ones are hardly ever certain. */
@@ -228,11 +229,6 @@ static void count_listed(unsigned queue, uint64_t asked, struct response listing
         ret[model.jobs[model_check_job(queue, asked, response_at(jobs, i))].group]++;
 }
 
-static uint64_t smaller(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 static void check_counter(unsigned queue, uint64_t counter, uint64_t completions)
 {
     if (counter != completions)
@@ -255,8 +251,8 @@ uint64_t model_check_snapshot(unsigned queue, uint64_t asked, struct response sn
     q->is_paused = response_field_number(info, "paused") != 0;
     uint64_t available = waiting[0];
     for (unsigned g = 1; g < MODEL_GROUPS; g++)
-        available += smaller(waiting[g], q->per_group - active[g]);
-    return q->is_paused ? 0 : smaller(available, q->concurrency - n_active);
+        available += MIN(waiting[g], q->per_group - active[g]);
+    return q->is_paused ? 0 : MIN(available, q->concurrency - n_active);
 }
 
 /* ---- The end ---- */

@@ -10,6 +10,7 @@
  * Clients hang up while they wait, and go on with their session; they close sessions, leave them to end by themselves,
  * and sleep through their time with a hold. */
 #include "tests/sim/workloads/workload.h"
+#include "store/base/minmax.h"
 
 #define LOCKS 4
 #define PERMITS 3
@@ -54,11 +55,6 @@ static void begin(void)
     memset(seen, 0, sizeof seen);
 }
 
-static uint64_t later(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 /* ---- What clients believe ---- */
 
 static uint64_t session_soonest_us(const struct worker *w)
@@ -68,7 +64,7 @@ static uint64_t session_soonest_us(const struct worker *w)
 
 static void renewed(struct worker *w, uint64_t asked_us)
 {
-    w->renewed_us = later(w->renewed_us, asked_us);
+    w->renewed_us = MAX(w->renewed_us, asked_us);
     if (!w->held)
         return;
     w->trusts_until_us = session_soonest_us(w);
@@ -128,7 +124,7 @@ static void forget_session(struct worker *w, uint64_t over_us)
 {
     for (unsigned i = 0; i < LOCKS; i++)
         if ((w->shunned >> i & 1) != 0 || ((w->held || w->pending) && w->lock == i))
-            seen[i].unsure_us = later(seen[i].unsure_us, over_us);
+            seen[i].unsure_us = MAX(seen[i].unsure_us, over_us);
     *w = (struct worker){0};
 }
 
@@ -281,7 +277,7 @@ static void take_grant(const struct op *op, uint64_t token)
     w->token = token;
     w->lease_until_us = lease_soonest_us(w->asked_us, w->lease_ms);
     renewed(w, op->began_us);
-    l->newest = later(l->newest, token);
+    l->newest = MAX(l->newest, token);
     tally("lock: grants", 1);
     if (!trusts(w))
         return;
@@ -314,7 +310,7 @@ static void take_nothing(const struct op *op)
 
 static void let_go(struct worker *w)
 {
-    seen[w->lock].unsure_us = later(seen[w->lock].unsure_us, world.now_us);
+    seen[w->lock].unsure_us = MAX(seen[w->lock].unsure_us, world.now_us);
     w->held = w->releasing = w->release_unsure = false;
 }
 
@@ -359,7 +355,7 @@ static void take_extend(const struct op *op, bool extended)
         fail("client %d extends %s with the token %llu, though %llu was granted before", op->client,
              locks[w->lock].name, (unsigned long long)w->token, (unsigned long long)op->floor);
     if (extended)
-        w->lease_until_us = later(w->lease_until_us, lease_soonest_us(op->began_us, op->value));
+        w->lease_until_us = MAX(w->lease_until_us, lease_soonest_us(op->began_us, op->value));
     else
         let_go(w);
     renewed(w, op->began_us);
@@ -405,7 +401,7 @@ static void ended_acquire(struct op *op, struct worker *w, enum op_end how)
     } else if (how == OP_UNKNOWN && op->left_queue) {
         w->shunned |= 1u << w->lock;
         w->shunned_in_trouble = w->shunned_in_trouble || !clients_are_calm(op->began_us);
-        seen[w->lock].unsure_us = later(seen[w->lock].unsure_us, world.now_us + 400000);
+        seen[w->lock].unsure_us = MAX(seen[w->lock].unsure_us, world.now_us + 400000);
     } else if (how == OP_UNKNOWN && percent(CHANCE_CLIENTS, 50)) {
         w->pending = w->closing = true; /* Whether it has the lock is not known: its session is to end. */
     } else if (how == OP_UNKNOWN) {
