@@ -32,7 +32,22 @@ if(NOT CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
   add_compile_options(-fsigned-char)
 endif()
 
+# The flags of GCC's -fhardened, which Clang lacks. Its zeroing of variables is left out, because it would clear large
+# buffers on every request.
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
+include(CheckPIESupported)
+check_pie_supported()
+add_compile_options(-fstack-protector-strong -fstack-clash-protection)
+add_link_options(LINKER:-z,relro,-z,now)
+if(CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
+  add_compile_options(-fcf-protection=full)
+elseif(CMAKE_SYSTEM_PROCESSOR STREQUAL aarch64)
+  add_compile_options(-mbranch-protection=standard)
+endif()
+# The checked functions of glibc need an optimized build, and would bypass the checks of the sanitizers.
+if(NOT (CMAKE_BUILD_TYPE STREQUAL Debug OR HOLDFAST_SANITIZE OR HOLDFAST_SANITIZE_THREADS OR HOLDFAST_FUZZ))
+  add_compile_options(-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3)
+endif()
 
 if(HOLDFAST_SANITIZE)
   add_compile_options(-fsanitize=address,undefined -fno-omit-frame-pointer -fno-sanitize-recover=undefined)

@@ -23,6 +23,7 @@ set(wrapped
   pthread_create pthread_join pthread_detach pthread_mutex_lock pthread_mutex_unlock pthread_cond_wait
   pthread_cond_clockwait pthread_cond_signal pthread_cond_broadcast sem_wait sem_post nanosleep clock_nanosleep
   setpriority # os/threads.c
+  __open_2 __openat_2 __pread_chk __recv_chk __poll_chk __gethostname_chk # os/fortified.c
   store_on_progress) # neighbors.c
 list(TRANSFORM wrapped PREPEND LINKER:--wrap=)
 add_library(simulator OBJECT ${sources} ../support/fakedisk.c ../support/version_model.c ../support/version_steps.c)

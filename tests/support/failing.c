@@ -75,6 +75,8 @@ void *__wrap_realloc(void *p, size_t bytes);
 char *__wrap_strdup(const char *text);
 int __wrap_vasprintf(char **ret, const char *format, va_list args);
 int __wrap_asprintf(char **ret, const char *format, ...);
+int __wrap___vasprintf_chk(char **ret, int flag, const char *format, va_list args);
+int __wrap___asprintf_chk(char **ret, int flag, const char *format, ...);
 
 void *__wrap_malloc(size_t bytes)
 {
@@ -102,6 +104,21 @@ int __wrap_vasprintf(char **ret, const char *format, va_list args)
 }
 
 int __wrap_asprintf(char **ret, const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    int len = __wrap_vasprintf(ret, format, args);
+    va_end(args);
+    return len;
+}
+
+/* _FORTIFY_SOURCE redirects the two functions above to these. */
+int __wrap___vasprintf_chk(char **ret, int, const char *format, va_list args)
+{
+    return __wrap_vasprintf(ret, format, args);
+}
+
+int __wrap___asprintf_chk(char **ret, int, const char *format, ...)
 {
     va_list args;
     va_start(args, format);

@@ -1,6 +1,7 @@
 # Failure sweeps: see sweep.h. --wrap leads the calls of everything linked here to tests/support/failing.c; the scenarios
 # and what stands in for the world call the real functions, since only the code under test is to fail.
-set(WRAP_MEMORY LINKER:--wrap=malloc,--wrap=calloc,--wrap=realloc,--wrap=strdup,--wrap=asprintf,--wrap=vasprintf)
+set(WRAP_MEMORY LINKER:--wrap=malloc,--wrap=calloc,--wrap=realloc,--wrap=strdup,--wrap=asprintf,--wrap=vasprintf
+  LINKER:--wrap=__asprintf_chk,--wrap=__vasprintf_chk)
 set(WRAP_FILES LINKER:--wrap=open,--wrap=fsync,--wrap=fdatasync,--wrap=rename,--wrap=unlink,--wrap=stat)
 set(SWEEP_REAL malloc=__real_malloc calloc=__real_calloc realloc=__real_realloc strdup=__real_strdup)
 add_library(failing_storage OBJECT ../support/failing_storage.c)
@@ -29,7 +30,7 @@ sweep(log failing_storage sweep_support hf_raft)
 # Only the allocations of raft/ are to fail, so --wrap applies to a partial link of its libraries. The program's link
 # prefers that object to the libraries.
 add_library(failing OBJECT ../support/failing.c)
-string(REGEX MATCHALL "--wrap=[a-z]+" wrap_flags "${WRAP_MEMORY}")
+string(REGEX MATCHALL "--wrap=[a-z_]+" wrap_flags "${WRAP_MEMORY}")
 add_custom_command(OUTPUT failing_raft.o
   COMMAND ${CMAKE_LINKER} -r -o failing_raft.o ${wrap_flags} $<TARGET_OBJECTS:failing> --whole-archive
     $<TARGET_FILE:hf_raft> $<TARGET_FILE:hf_raft_log> $<TARGET_FILE:hf_raft_io>
