@@ -49,6 +49,16 @@ if(NOT (CMAKE_BUILD_TYPE STREQUAL Debug OR HOLDFAST_SANITIZE OR HOLDFAST_SANITIZ
   add_compile_options(-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3)
 endif()
 
+# The tests replace functions with the linker's --wrap, which link-time optimization bypasses.
+if(NOT (DEFINED CMAKE_INTERPROCEDURAL_OPTIMIZATION OR CMAKE_BUILD_TYPE STREQUAL Debug OR HOLDFAST_TESTS))
+  include(CheckIPOSupported)
+  check_ipo_supported(RESULT CMAKE_INTERPROCEDURAL_OPTIMIZATION OUTPUT lto_log)
+  if(NOT CMAKE_INTERPROCEDURAL_OPTIMIZATION)
+    message(FATAL_ERROR "${lto_log}\nLink-time optimization does not work with ${CMAKE_C_COMPILER}. It needs gcc-ar or "
+      "llvm-ar. To build without it, configure with -DCMAKE_INTERPROCEDURAL_OPTIMIZATION=OFF. ${SEE_TOOLS}")
+  endif()
+endif()
+
 if(HOLDFAST_SANITIZE)
   add_compile_options(-fsanitize=address,undefined -fno-omit-frame-pointer -fno-sanitize-recover=undefined)
   add_link_options(-fsanitize=address,undefined)
