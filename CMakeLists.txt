@@ -67,18 +67,7 @@ list(TRANSFORM op_names REPLACE "\n    OP_(.+)" "OP_NAME(\\1)")
 list(JOIN op_names "" op_names)
 set_source_files_properties(store/apply_mark.c PROPERTIES COMPILE_DEFINITIONS "OP_NAMES=${op_names}")
 
-# The alert rules, which `holdfast setup` writes into a cluster's directory.
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS deploy/monitoring/alerts.yml)
-file(READ deploy/monitoring/alerts.yml alert_rules HEX)
-string(REGEX REPLACE "(..)" "'\\\\x\\1'," alert_rules "${alert_rules}00")
-file(GENERATE OUTPUT alert_rules.c
-  CONTENT "#include \"node/cli/setup/prometheus.h\"\nconst char prometheus_alert_rules[] = {${alert_rules}};\n")
-target_sources(hf_node_cli_setup PRIVATE ${CMAKE_BINARY_DIR}/alert_rules.c)
-
-file(GLOB_RECURSE SITE_FILES CONFIGURE_DEPENDS node/server/web/site/*)
-add_custom_command(OUTPUT site_files.c DEPENDS ${SITE_FILES} VERBATIM
-  COMMAND ${CMAKE_COMMAND} -DOUT=site_files.c -P ${CMAKE_SOURCE_DIR}/node/server/web/site/embed.cmake)
-target_sources(hf_node_server_web PRIVATE ${CMAKE_BINARY_DIR}/site_files.c)
+include(node/server/web/site/embed.cmake)
 
 # An installed program must find libraries that are under another prefix.
 set(CMAKE_INSTALL_RPATH_USE_LINK_PATH ON)

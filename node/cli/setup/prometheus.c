@@ -12,6 +12,10 @@
 #define TARGETS_KEY "targets:"
 #define TARGETS_MARK "# holdfast setup updates this line."
 
+static const char alert_rules[] = {
+#embed "../../../deploy/monitoring/alerts.yml" suffix(, '\0')
+};
+
 static const char template[] =
     "# Prometheus configuration for a Holdfast cluster. It needs " CLIENT_CA_FILE " and " ALERTS_FILE " alongside it.\n"
     "# You can edit this file. See docs/operating/monitoring.md#prometheus.\n"
@@ -90,8 +94,8 @@ static enum ctl_exit update_config(const char *path, const char *config, const s
 static enum ctl_exit update_alerts(const char *path)
 {
     if (!file_exists(path))
-        return file_write(path, prometheus_alert_rules, FILE_PUBLIC);
-    if (file_differs(path, prometheus_alert_rules))
+        return file_write(path, alert_rules, FILE_PUBLIC);
+    if (file_differs(path, alert_rules))
         printf("Kept %s, which differs from the rules of this version. Delete it to get those rules.\n", path);
     return CTL_OK;
 }
