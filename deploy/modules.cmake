@@ -72,11 +72,11 @@ module(store/script store/text store/codec store/rows store/context store/coordi
 module(store store/text store/codec store/rows store/files store/context store/types store/coordination store/records
   store/queues store/schedules store/workflows store/jobs store/versions store/usage store/ops store/script lib_xxhash)
 
-# the interface to disk, network, clock and randomness; checksums, histograms
+# the interface to disk, network, clock and randomness; histograms
 module(raft/io)
 
-# the log: segments, group commit, crash recovery, term and vote
-module(raft/log raft/io)
+# the log: segments, checksums, group commit, crash recovery, term and vote
+module(raft/log raft/io lib_isal)
 
 # host name lookups in the background, and the last good addresses
 module(raft/net lib_sockets)
@@ -112,7 +112,7 @@ module(node/server/logging lib_sockets)
 module(node/server/tls raft/tls node/settings node/server/logging)
 
 # blocked clients, subscribers and the change history of this node
-module(node/server/events store/text store/codec store/rows store raft/io)
+module(node/server/events store/text store/codec store/rows store raft/io raft/log)
 
 # the path of reads and writes: pipelines, scheduling, batches, forwarding, tracing
 module(node/server/requests store/codec store/coordination store/ops store raft/io raft node/server/events)

@@ -1,6 +1,6 @@
 /* landmarks.c - see landmarks.h. */
 #include "raft/landmarks.h"
-#include "raft/io/crc32c.h"
+#include "raft/log/crc32c.h"
 #include "raft/io/le.h"
 #include <string.h>
 

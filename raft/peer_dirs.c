@@ -1,7 +1,7 @@
 /* peer_dirs.c - see peer_dirs.h. The file is small. It is replaced for each new directory and each new start of one, so
  * a crash leaves the old file or the new one. */
 #include "raft/peer_dirs.h"
-#include "raft/io/crc32c.h"
+#include "raft/log/crc32c.h"
 #include "raft/io/le.h"
 #include <stdio.h>
 #include <string.h>

@@ -4,7 +4,7 @@
  * exactly what the layout and its counts ask for, so nothing is read that was not sent, and then the values; unused
  * bytes must be zero, so that a later version can give them a meaning without being misunderstood by this one. */
 #include "raft/link/frames.h"
-#include "raft/io/crc32c.h"
+#include "raft/log/crc32c.h"
 #include "raft/io/le.h"
 #include "raft/log/log.h"
 #include <assert.h>

@@ -3,7 +3,7 @@
  * Invariants: start <= end <= cap; start is a multiple of 8, as every frame's length on the wire is, and malloc's
  * memory is aligned: so is every payload. A frame's length is believed only after its header's checksum. */
 #include "raft/link/inbox.h"
-#include "raft/io/crc32c.h"
+#include "raft/log/crc32c.h"
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>

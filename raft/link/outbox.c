@@ -5,7 +5,7 @@
  * which that batch does not grow. */
 #include "raft/link/outbox.h"
 #include "raft/io/array.h"
-#include "raft/io/crc32c.h"
+#include "raft/log/crc32c.h"
 #include "raft/link/frames.h"
 #include <assert.h>
 #include <stdlib.h>

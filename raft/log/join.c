@@ -9,7 +9,7 @@
  * The base needs no proof unless a file contradicts it. It is committed, so every log that can win an election has it. */
 #include "raft/log/join.h"
 #include "raft/io/array.h"
-#include "raft/io/crc32c.h"
+#include "raft/log/crc32c.h"
 #include "raft/log/log_internal.h"
 #include <inttypes.h>
 #include <stdio.h>

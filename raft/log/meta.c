@@ -1,6 +1,6 @@
 /* meta.c - two copies of one small state; see meta.h for why two. */
 #include "raft/log/meta.h"
-#include "raft/io/crc32c.h"
+#include "raft/log/crc32c.h"
 #include "raft/io/le.h"
 #include <stdio.h>
 #include <string.h>

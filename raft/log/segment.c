@@ -2,7 +2,7 @@
  * Everything read is suspect: lengths are checked against the file before they are used. */
 #include "raft/log/segment.h"
 #include "raft/io/array.h"
-#include "raft/io/crc32c.h"
+#include "raft/log/crc32c.h"
 #include "raft/io/le.h"
 #include <assert.h>
 #include <inttypes.h>

@@ -1,6 +1,6 @@
 /* watermark.c - see watermark.h */
 #include "raft/log/watermark.h"
-#include "raft/io/crc32c.h"
+#include "raft/log/crc32c.h"
 #include "raft/io/le.h"
 #include <string.h>
 

@@ -2,7 +2,7 @@
  * configuration, the core's own decoder, which does not look where it reads, can read.
  * Input: a byte that chooses the kind (0: a frame's header with its checksum made right; 255: a configuration; any
  * other: enum frame_kind), then the payload. */
-#include "raft/io/crc32c.h"
+#include "raft/log/crc32c.h"
 #include "raft/link/frames.h"
 #include "raft/io/le.h"
 #include "tests/fuzz/fuzz.h"

@@ -1,6 +1,6 @@
 /* fuzz_greeting.c - the first bytes of a peer, who may be anybody: decoded alike however they arrive, and once decoded,
  * encoding gives them again. Input: a byte, odd if the checksum is to be made right, then the greeting. */
-#include "raft/io/crc32c.h"
+#include "raft/log/crc32c.h"
 #include "raft/link/frames.h"
 #include "raft/io/le.h"
 #include "tests/fuzz/fuzz.h"

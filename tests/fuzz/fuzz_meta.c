@@ -1,6 +1,6 @@
 /* fuzz_meta.c - the file with term and vote. Input: a byte of flags (1, 2: the first, the second slot's checksum is
  * made right; 4: begin with a whole file and change bytes of it), then the file, or the changes. */
-#include "raft/io/crc32c.h"
+#include "raft/log/crc32c.h"
 #include "raft/io/le.h"
 #include "raft/log/meta.h"
 #include "tests/fuzz/fuzz.h"

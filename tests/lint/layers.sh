@@ -108,6 +108,7 @@ check_includes() {
             if (h in socket) return "lib_sockets"
             if (h ~ /^microhttpd/) return "lib_microhttpd"
             if (h ~ /^gnutls\//) return "lib_gnutls"
+            if (h ~ /^isa-l\//) return "lib_isal"
             return ""
         }
         function breach(text) { printf "%s:%d: %s\n", FILENAME, FNR, text; bad = 1 }

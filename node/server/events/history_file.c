@@ -1,6 +1,6 @@
 /* history_file.c - written as "history.new", synced, and renamed. */
 #include "node/server/events/history_file.h"
-#include "raft/io/crc32c.h"
+#include "raft/log/crc32c.h"
 #include "store/base/file.h"
 #include "store/base/little.h"
 #include "store/store.h"

@@ -1,16 +1,14 @@
-/* test_raft_crc32c.c - known vectors, and the instruction against the table. */
+/* test_raft_crc32c.c - known vectors, and the library against the definition. */
 #include <stddef.h>
 #include <stdint.h>
-#include "raft/io/crc32c.h"
+#include "raft/log/crc32c.h"
 #include "tests/support/unit.h"
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 
 static void check(const void *bytes, size_t len, uint32_t want)
 {
     assert_int_equal(crc32c(0, bytes, len), want);
-    assert_int_equal(crc32c_table(0, bytes, len), want);
 }
 
 /* RFC 3720 appendix B.4, and the check value every catalogue gives. */
@@ -31,19 +29,52 @@ TEST(known_vectors)
     check("", 0, 0);
 }
 
-/* Every length and alignment: the instruction and the table agree, whole or in two pieces. */
-TEST(ways_agree)
+static uint32_t bit_by_bit(uint32_t crc, const uint8_t *bytes, size_t len)
 {
-    uint8_t bytes[3300]; /* Twice three lanes, and a rest. */
-    for (size_t i = 0; i < sizeof bytes; i++)
+    crc = ~crc;
+    for (size_t i = 0; i < len; i++) {
+        crc ^= bytes[i];
+        for (int bit = 0; bit < 8; bit++)
+            crc = crc & 1 ? crc >> 1 ^ 0x82f63b78 : crc >> 1;
+    }
+    return ~crc;
+}
+
+static void check_whole_and_in_two_pieces(const uint8_t *bytes, size_t len)
+{
+    uint32_t want = bit_by_bit(7, bytes, len);
+    size_t cut = len * 5 / 9;
+    assert_int_equal(crc32c(7, bytes, len), want);
+    assert_int_equal(crc32c(crc32c(7, bytes, cut), bytes + cut, len - cut), want);
+}
+
+/* The library is written in assembly, where no sanitizer would notice a read outside the bytes. */
+TEST(every_length_matches_the_definition_next_to_unreadable_pages)
+{
+    constexpr size_t page = 1 << 16;
+    uint8_t *pages = mmap(nullptr, 3 * page, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0), *bytes = pages + page;
+    assert_int_equal(mprotect(bytes, page, PROT_READ | PROT_WRITE), 0);
+    for (size_t i = 0; i < page; i++)
         bytes[i] = (uint8_t)(i * 167 + (i >> 3) + (i >> 9));
-    for (size_t from = 0; from < 9; from++)
-        for (size_t len = 0; from + len <= sizeof bytes; len++) {
-            uint32_t whole = crc32c(7, bytes + from, len);
-            assert_int_equal(whole, crc32c_table(7, bytes + from, len));
-            size_t cut = len * 5 / 9;
-            assert_int_equal(whole, crc32c(crc32c(7, bytes + from, cut), bytes + from + cut, len - cut));
-        }
+    for (size_t len = 0; len <= page; len += len < 3300 ? 1 : 997) {
+        check_whole_and_in_two_pieces(bytes, len);
+        check_whole_and_in_two_pieces(bytes + page - len, len);
+    }
+    munmap(pages, 3 * page);
+}
+
+TEST(a_length_may_exceed_int_max)
+{
+    constexpr size_t piece = 1 << 20;
+    constexpr size_t len = 2049 * piece;
+    uint8_t *bytes = mmap(nullptr, len, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+    assert_ptr_not_equal(bytes, MAP_FAILED);
+    bytes[0] = bytes[len / 2] = bytes[len - 1] = 1;
+    uint32_t want = 0;
+    for (size_t at = 0; at < len; at += piece)
+        want = crc32c(want, bytes + at, piece);
+    check(bytes, len, want);
+    munmap(bytes, len);
 }
 
 int main(void)

@@ -1,7 +1,7 @@
 /* test_raft_frames.c - what is encoded is decoded, and nothing that is not is believed. */
 #include "tests/support/seed.h"
 #include "raft/link/frames.h"
-#include "raft/io/crc32c.h"
+#include "raft/log/crc32c.h"
 #include "raft/link/inbox.h"
 #include "raft/link/outbox.h"
 #include "tests/support/chance.h"

@@ -1,7 +1,7 @@
 /* test_raft_link.c - links between nodes of one loop on 127.0.0.1, and between a node and sockets that misbehave. */
 #include "tests/support/seed.h"
 #include "raft/link/link_internal.h"
-#include "raft/io/crc32c.h"
+#include "raft/log/crc32c.h"
 #include "tests/support/chance.h"
 #include "tests/support/unit.h"
 #include <arpa/inet.h>

@@ -1,7 +1,7 @@
 /* test_raft_meta.c - term, vote and identity in their two slots. */
 #include <stddef.h>
 #include <stdint.h>
-#include "raft/io/crc32c.h"
+#include "raft/log/crc32c.h"
 #include "raft/io/le.h"
 #include "raft/log/meta.h"
 #include "tests/support/fakedisk.h"

@@ -1,5 +1,5 @@
 /* test_raft_peer_dirs.c - what is remembered of the others' directories, through restarts, crashes and damage. */
-#include "raft/io/crc32c.h"
+#include "raft/log/crc32c.h"
 #include "raft/peer_dirs.h"
 #include "raft/io/le.h"
 #include "tests/support/fakedisk.h"

@@ -5,7 +5,5 @@
 #include <stdint.h>
 
 /* The CRC of len more bytes after those that gave `crc`; begin with 0. So
- * crc32c(crc32c(0, a), b) is the CRC of a followed by b. Uses the processor's instruction where there is one. */
+ * crc32c(crc32c(0, a), b) is the CRC of a followed by b. */
 uint32_t crc32c(uint32_t crc, const void *bytes, size_t len);
-/* The same from a table, for any processor. */
-uint32_t crc32c_table(uint32_t crc, const void *bytes, size_t len);
