@@ -1,4 +1,4 @@
-# Holdfast.
+# Holdfast. CMakePresets.json names the builds.
 cmake_minimum_required(VERSION 4.4)
 file(STRINGS lua/state/version.lua version REGEX "^return")
 string(REGEX MATCH "[0-9.]+" version "${version}")

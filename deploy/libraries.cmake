@@ -67,7 +67,8 @@ if(TARGET lib_raft AND NOT CMAKE_CROSSCOMPILING)
     SOURCE_FROM_CONTENT main.c "#include \"raft/guard.h\"\nint main(void) { return guard_library(); }\n" NO_CACHE
     CMAKE_FLAGS -DINCLUDE_DIRECTORIES=${CMAKE_SOURCE_DIR} LINK_LIBRARIES PkgConfig::raft
     COMPILE_OUTPUT_VARIABLE raft_log)
-  set(advice "Holdfast needs libraft's tag v0.22.1, not its main branch. ${SEE_LIBRARIES}")
+  string(CONCAT advice "Holdfast needs libraft's tag v0.22.1, not its main branch. After you have replaced the library, "
+    "configure with --fresh. ${SEE_LIBRARIES}")
   if(NOT raft_compiles)
     message(FATAL_ERROR "${raft_log}Cannot build a program with ${raft_LINK_LIBRARIES}. ${advice}")
   elseif(NOT raft_status EQUAL 0)

@@ -9,10 +9,10 @@ root=$(realpath -m "$1")
 state=$root.apt
 KEYRING=/usr/share/keyrings/debian-archive-keyring.gpg
 
-# The libraries of the section [build], what the tests link, and an interpreter that loads the Lua module.
+# The libraries of the section [build], the compiler's runtime, what the tests link, and an interpreter for the module.
 wanted() {
     awk '/^\[/ { on = $1 == "[build]" } on && /^lib/ { print $1 }' "$top/deploy/packages"
-    printf '%s\n' libcmocka-dev libfuse3-dev lua5.4
+    printf '%s\n' libgcc-12-dev libcmocka-dev libfuse3-dev lua5.4
 }
 
 sources() {

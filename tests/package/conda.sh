@@ -7,7 +7,7 @@ top=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 command -v micromamba >/dev/null || { echo 'skip conda: micromamba is not installed' && exit; }
 nodes=$(realpath "$1")
 conda=$nodes/conda/environment build=$nodes/conda/build prefix=$nodes/conda/installed
-PACKAGES=(c-compiler cmake ninja pkg-config openssl jansson libsqlite xxhash lua=5.4 luajit)
+PACKAGES=(gcc=16 cmake=4.4 ninja pkg-config openssl jansson libsqlite xxhash lua=5.4 luajit)
 
 fail() {
     echo "FAIL conda: $*"
@@ -25,7 +25,7 @@ create_environment() {
 
 install_client() {
     rm -rf "$prefix"
-    in_conda cmake -S "$top" -B "$build" -G Ninja -DHOLDFAST_CLIENT_ONLY=ON -DCMAKE_INSTALL_PREFIX="$prefix" \
+    in_conda cmake -S "$top" --preset client -B "$build" -DCMAKE_INSTALL_PREFIX="$prefix" \
         -DCMAKE_INSTALL_LIBDIR=lib -DCMAKE_BUILD_TYPE=Release
     in_conda cmake --build "$build"
     in_conda cmake --install "$build" >/dev/null

@@ -7,11 +7,11 @@ top=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 dir=${1:?usage: build_fast.sh DIR}
 
 build() {
-    CC=gcc cmake -S "$top" -B "$dir" -G Ninja -DCMAKE_BUILD_TYPE=None -DHOLDFAST_TESTS=ON -DHOLDFAST_STRICT=OFF \
+    cmake -S "$top" --preset test -B "$dir" -DCMAKE_BUILD_TYPE=None -DHOLDFAST_STRICT=OFF \
         -DCMAKE_C_FLAGS="-O2 -march=native -ffp-contract=off -fno-plt -fno-semantic-interposition -w $1" \
-        -Dlib_sqlite_LIBRARY="$(gcc -print-file-name=libsqlite3.a)" \
-        -Dlib_lua_LIBRARY="$(gcc -print-file-name=liblua5.4.a)" \
-        -Dlib_xxhash_LIBRARY="$(gcc -print-file-name=libxxhash.a)" -DCMAKE_C_STANDARD_LIBRARIES=-lm
+        -Dpkgcfg_lib_sqlite_sqlite3="$(cc -print-file-name=libsqlite3.a)" \
+        -Dpkgcfg_lib_lua_5.4_lua5.4="$(cc -print-file-name=liblua5.4.a)" \
+        -Dpkgcfg_lib_xxhash_xxhash="$(cc -print-file-name=libxxhash.a)" -DCMAKE_C_STANDARD_LIBRARIES=-lm
     cmake --build "$dir" --target sim
 }
 

@@ -9,12 +9,12 @@ from cluster import BUILD, HOLDFAST, TOP, Cluster, expect
 
 CLIENT = BUILD + "/client/holdfast"
 ADVICE = "this is the client-only program; install the package 'holdfast', or build without HOLDFAST_CLIENT_ONLY"
-SERVER_LIBRARIES = r"(?:lib_?|-l)(?:raft|uv|gnutls|microhttpd|lua)\b"
+SERVER_LIBRARIES = r"(?:lib_?|-l)(?:raft|uv|isal|gnutls|microhttpd|lua)\b"
 
 
 def test_the_client_only_cli_has_no_library_of_the_server() -> None:
     needed = re.findall(r"NEEDED +lib([a-z]+)", run("objdump", "--private-headers", CLIENT))
-    expect("ssl" in needed and not {"raft", "uv", "gnutls", "microhttpd", "lua"} & set(needed), "it needs %s", needed)
+    expect("ssl" in needed and not {"raft", "uv", "isal", "gnutls", "microhttpd", "lua"} & set(needed), "it needs %s", needed)
 
 
 def test_the_client_only_cli_works_with_a_cluster() -> None:
@@ -53,59 +53,43 @@ def test_work_on_a_data_directory_needs_the_full_cli() -> None:
 
 
 class System:
-    """The only directory in which CMake searches. Each library has a prefix that only pkg-config knows."""
+    """Libraries that only pkg-config knows, each under a prefix of its own."""
 
     def __init__(self, root: str) -> None:
         self.root, self.build = root, root + "/build"
 
-    def write(self, path: str, text: str = "") -> None:
-        file = Path(self.root, path)
-        file.parent.mkdir(parents=True, exist_ok=True)
-        file.write_text(text)
+    def add(self, name: str, version: str) -> None:
+        prefix = Path(self.root, "store", name)
+        prefix.mkdir(parents=True, exist_ok=True)
+        Path(self.root, name + ".pc").write_text(f"Name: {name}\nDescription:\nVersion: {version}\n"
+                                                 f"Cflags: -I{prefix}\nLibs: -L{prefix} -l{name}\n")
 
-    def add(self, name: str, header: str, *libraries: str, **macros: object) -> None:
-        text = "".join(f"#define {macro} {value}\n" for macro, value in macros.items())
-        self.write(f"store/{name}/headers/{header}", text)
-        for library in libraries:
-            self.write(f"store/{name}/libraries/lib{library}.so")
-        prefix = f"{self.root}/store/{name}"
-        self.write(f"pc/{name}.pc", f"Name: {name}\nDescription:\nVersion: 1\n"
-                                    f"Cflags: -I{prefix}/headers\nLibs: -L{prefix}/libraries\n")
-
-    def configure(self, *options: str, status: int = 0) -> str:
-        return run("cmake", "-S", TOP, "-B", self.build, "-G", "Ninja", "-DCMAKE_FIND_ROOT_PATH=" + self.root,
-                   "-DCMAKE_FIND_ROOT_PATH_MODE_INCLUDE=ONLY", "-DCMAKE_FIND_ROOT_PATH_MODE_LIBRARY=ONLY", *options,
-                   status=status, PKG_CONFIG_LIBDIR=self.root + "/pc", PKG_CONFIG_PATH="")
+    def configure(self, preset: str, status: int = 0) -> str:
+        return run("cmake", "-S", TOP, "--preset", preset, "-B", self.build, status=status, PKG_CONFIG_LIBDIR=self.root,
+                   PKG_CONFIG_PATH="")
 
 
 def missing_libraries(said: str) -> list[str]:
-    return re.findall(r"^ +\* (?:GNU )?(\w+)", said, re.MULTILINE)
+    return re.findall(r"another version:\s+(.*)", said)[0].split()
 
 
 def test_configure_lists_all_that_is_missing_and_finds_what_is_added() -> None:
     with tempfile.TemporaryDirectory() as root:
         system = System(root)
-        system.add("libssl", "openssl/opensslv.h", "ssl", "crypto", OPENSSL_VERSION_MAJOR=3)
-        system.add("jansson", "jansson.h", "jansson", JANSSON_VERSION='"2.13.1"')
-        system.add("raft", "raft.h", "raft", RAFT_VERSION_MAJOR=0, RAFT_VERSION_MINOR=22, RAFT_VERSION_RELEASE=0)
-        system.add("lua", "lua.h", "lua", LUA_VERSION_NUM=503)
-        said = system.configure(status=1)
-        missing = ["Jansson", "SQLite", "xxHash", "libraft", "libuv", "GnuTLS", "libmicrohttpd", "Lua"]
-        expect(missing_libraries(said) == missing, "%s", said)
-        for words in ("Fedora: jansson-devel sqlite-devel", "another version is installed: %s/store/raft" % root,
-                      "-DHOLDFAST_CLIENT_ONLY=ON"):
-            expect(words in said, "%r is not in: %s", words, said)
-        said = system.configure("-DHOLDFAST_CLIENT_ONLY=ON", status=1)
-        expect(missing_libraries(said) == ["Jansson", "SQLite", "xxHash"] and "raft" not in said, "%s", said)
+        for name, version in dict(openssl="3.0.2", jansson="2.13.1", raft="0.22.0", lua="5.3.6").items():
+            system.add(name, version)
+        for_client = ["jansson>=2.14", "sqlite3", "libxxhash>=0.8"]
+        for_server = ["raft=0.22.1", "libuv", "libisal", "gnutls", "libmicrohttpd", "lua5.4"]
+        for preset, missing in (("release", for_client + for_server), ("client", for_client)):
+            said = system.configure(preset, status=1)
+            expect(missing_libraries(said) == missing, "%s", said)
 
-        system.add("jansson", "jansson.h", "jansson", JANSSON_VERSION='"2.14"')
-        system.add("sqlite3", "sqlite3.h", "sqlite3")
-        system.add("libxxhash", "xxhash.h", "xxhash", XXH_VERSION_MAJOR=0, XXH_VERSION_MINOR=8)
-        system.add("luajit", "lua.h", LUA_VERSION_NUM=501)
-        system.add("lua54", "lua.h", LUA_VERSION_NUM=504)
-        said = system.configure()
-        found = re.findall(r"Lua (5\.\d): building .*/store/(\w+)/", said)
+        for name, version in dict(jansson="2.14", sqlite3="3.40", libxxhash="0.8.1", luajit="2.1", lua54="5.4.4").items():
+            system.add(name, version)
+        said = system.configure("client")
+        found = re.findall(r"Lua (5\.\d): building .* of (\w+)", said)
         expect(found == [("5.1", "luajit"), ("5.3", "lua"), ("5.4", "lua54")], "%s", said)
         commands = run("ninja", "-C", system.build, "-t", "commands", "all")
         expect(commands.count("state/core.so ") == 3 and "-o holdfast " in commands, "a CLI and three modules")
         expect(not re.search(SERVER_LIBRARIES, commands), "the build links %s", re.findall(SERVER_LIBRARIES, commands))
+        expect("-flto" in commands, "the default build has no link-time optimization")

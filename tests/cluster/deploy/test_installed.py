@@ -78,6 +78,14 @@ def test_cmake_install() -> None:
         expect(read(root + settings) == b"node_id = 7\n", "the settings were overwritten")
 
 
+def test_the_programs_and_the_module_are_hardened():
+    marks = ("GNU_RELRO", "BIND_NOW", "Type: +DYN", "__stack_chk_fail", "__snprintf_chk", r"GNU_STACK .* RW ")
+    for name in ("holdfastd", "holdfast", "client/holdfast", "lua/state/core.so"):
+        elf = subprocess.check_output(["readelf", "--wide", "--all", f"{BUILD}/{name}"], text=True)
+        missing = [mark for mark in marks if not re.search(mark, elf)]
+        expect(not missing, "%s lacks %s", name, missing)
+
+
 def test_the_rockspec_lists_every_file() -> None:
     rockspec = read(TOP + "/lua/holdfast-state-scm-1.rockspec").decode()
     expected = ['["%s"] = "lua/%s"' % (path[:-4].replace("/", "."), path) for path in sources(TOP + "/lua", ".lua")]
