@@ -6,7 +6,12 @@
 # compiled then. docs/operating/containers.md states how this file has been tested.
 FROM docker.io/library/debian:13-slim AS build
 COPY . /source/
-RUN if [ -e /source/CMakeLists.txt ]; then /source/deploy/debian/build /build /packages; else mv /source /packages; fi
+# Debian 13 has no GCC 16, but it has Clang 22, and CMake 4.4 in its backports.
+RUN if [ ! -e /source/CMakeLists.txt ]; then mv /source /packages; exit; fi \
+ && echo 'deb http://deb.debian.org/debian trixie-backports main' >/etc/apt/sources.list.d/backports.list \
+ && /source/deploy/install clang \
+ && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends cmake/trixie-backports \
+ && CC=clang-22 /source/deploy/debian/build /build /packages
 
 FROM docker.io/library/debian:13-slim
 COPY --from=build /packages/holdfast_*.deb /tmp/

@@ -26,5 +26,5 @@ in_tree() {
     cp /etc/hosts /etc/resolv.conf "$1/etc/"
     unshare --pid --kill-child --mount sh -ec 'mount -t proc proc "$1/proc"; mount -o bind,ro "$0" "$1/src"; exec chroot "$@"' "$top" "$1" \
         /usr/bin/env -i PATH=/usr/sbin:/usr/bin HOME=/root DEBIAN_FRONTEND=noninteractive \
-        ${http_proxy:+"http_proxy=$http_proxy"} "DEB_BUILD_OPTIONS=${DEB_BUILD_OPTIONS:-}" "${@:2}"
+        ${http_proxy:+"http_proxy=$http_proxy"} "${@:2}"
 }

@@ -51,7 +51,7 @@ build() {
 
 check_contents() {
     local path
-    for path in usr/bin/{cc,gcc,cmake} source build packages; do
+    for path in usr/bin/{cc,gcc,clang-22,cmake} source build packages; do
         [ ! -e "$tree/$path" ] && [ ! -L "$tree/$path" ] || die "the image contains /$path"
     done
 }

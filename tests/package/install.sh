@@ -50,3 +50,9 @@ says 'client-only' holdfast recover plan /none
 [ -z "$(dpkg --verify holdfast-client)" ]
 dpkg --purge holdfast-client lua-holdfast
 get /old/*.deb iproute2 libnss-systemd
+# Release 0.6 does not use ISA-L. Without that library, dpkg must leave the old programs in place.
+dpkg --purge libisal2
+says 'libisal2 is not installed' dpkg -i /new/holdfast_*.deb
+[ -z "$(dpkg --verify holdfast)" ]
+holdfastd --version
+get libisal2

@@ -58,14 +58,13 @@ guard() {
     "$top/deploy/archive/check" "$tree/my tools/holdfast"
     rm "$libraries/libffi.so.8"
     rejects 'libp11-kit.so.0 needs libffi.so.8'
-    in_tree "$builder" cc -shared -x c -o /tmp/new.so - <<<'int arc4random(void); int f(void) { return arc4random(); }'
+    in_tree "$builder" /opt/tools/commands/cc -shared -x c -o /tmp/new.so - <<<'int arc4random(void); int f(void) { return arc4random(); }'
     mv "$builder/tmp/new.so" "$libraries/libffi.so.8"
     rejects 'libffi.so.8 needs GLIBC_2.36'
 }
 
 bare() {
     local sysroot=$work/sysroot
-    command -v micromamba >/dev/null || { echo 'skip archive: micromamba is not installed' && return; }
     [ -d "$sysroot" ] ||
         micromamba create --yes --quiet --prefix "$sysroot" --override-channels --channel conda-forge sysroot_linux-64=2.34
     in_tree "$builder" apt-get install -y --no-install-recommends lua5.4
