@@ -5,10 +5,12 @@
 #include <lua.h>
 
 #if LUA_VERSION_NUM != 501 && LUA_VERSION_NUM < 503
-#error "Holdfast supports Lua 5.1, 5.3, 5.4 and LuaJIT"
+#error "Holdfast supports Lua 5.1, 5.3, 5.4, 5.5 and LuaJIT"
 #endif
 
 #if LUA_VERSION_NUM == 501
+/* No later Lua has lua_objlen(), so the dynamic linker already rejects this build in those versions. */
+#define luaL_checkversion(L) ((void)(L))
 #define lua_rawlen lua_objlen
 #define lua_absindex compat_absindex
 #define luaL_setmetatable compat_setmetatable

@@ -1,4 +1,4 @@
-/* core.c - the module "state.core", the native transport of the Lua client. It builds for Lua 5.1, 5.3 and 5.4.
+/* core.c - the module "state.core", the native transport of the Lua client. It builds for Lua 5.1 and 5.3 to 5.5.
  * This file has the module's functions for values, time and random numbers. See also handle.c, request.c and guard.c. */
 #include "lua/native/bell_object.h"
 #include "lua/native/guard.h"
@@ -146,6 +146,7 @@ int luaopen_state_core(lua_State *L)
         {"drain_guard", guard_open},
         {NULL, NULL},
     };
+    luaL_checkversion(L); /* First, because the other calls can crash in another version of Lua. */
     prevent_unloading();
     interrupt_init(L);
     integer_init(L);

@@ -1,7 +1,7 @@
 /* integer.h - 64-bit integers as Lua values, never rounded.
  * Lua 5.1 and LuaJIT have only floats. There, a whole number from -2^53 to 2^53 counts as an integer, and -0.0 counts
  * as 0. An integer beyond that range is a big integer: a table { text = "9007199254740993" } with a known metatable.
- * Lua 5.3 and 5.4 never see a big integer. Each function needs three free stack slots. */
+ * Lua 5.3 and later never see a big integer. Each function needs three free stack slots. */
 #pragma once
 #include "lua/native/compat.h"
 #include <stdint.h>

@@ -8,12 +8,13 @@ local integers = require "state.runtime.integers"
 ---@return any? path Lua 5.4 also returns where it found the module
 local function choose()
   local wanted = os.getenv("HOLDFAST_TRANSPORT") or ""
-  if wanted == "native" then
-    return require "state.core"
-  elseif wanted == "" and not compat.IS_GOPHER_LUA then
+  if wanted == "native" or wanted == "" and not compat.IS_GOPHER_LUA then
     local is_loaded, native = pcall(require, "state.core")
     if is_loaded then
       return native
+    elseif wanted == "native" then
+      error("HOLDFAST_TRANSPORT is 'native', but the C module state.core cannot be loaded; "
+        .. "set LUA_CPATH to a build for this version of Lua, or unset HOLDFAST_TRANSPORT: " .. tostring(native), 0)
     end
   elseif wanted ~= "" and wanted ~= "bridge" then
     error(string.format("HOLDFAST_TRANSPORT: 'native' or 'bridge' expected, got '%s'", wanted), 0)
