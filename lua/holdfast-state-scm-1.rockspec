@@ -1,4 +1,4 @@
--- luarocks --lua-version 5.4 make lua/holdfast-state-scm-1.rockspec, at the root of the tree. Also for 5.1 and 5.3.
+-- luarocks --lua-version 5.4 make lua/holdfast-state-scm-1.rockspec, at the root of the tree. Also for 5.1, 5.3 and 5.5.
 -- deploy/rockspec makes that of a release of it, with a source and a tag, for luarocks install.
 rockspec_format = "3.0"
 package = "holdfast-state"
@@ -15,7 +15,7 @@ description = {
   license = "MIT",
 }
 dependencies = {
-  "lua >= 5.1, ~= 5.2, < 5.5",
+  "lua >= 5.1, ~= 5.2, < 5.6",
 }
 external_dependencies = {
   JANSSON = { header = "jansson.h", library = "jansson" },
@@ -24,7 +24,10 @@ external_dependencies = {
 -- The type "builtin" cannot pass the linker option that hides the module's symbols.
 build = {
   type = "command",
-  build_command = [[mkdir -p state && $(CC) $(CFLAGS) $(LIBFLAG) -D_GNU_SOURCE -o state/core.so \
+  build_command = [[printf '%s\n' '#if __GNUC__ < 16 && __clang_major__ < 22' \
+    '#error "Holdfast needs GCC 16 or Clang 22, or later. Name the compiler with: luarocks ... CC=PROGRAM"' \
+    '#endif' | $(CC) -E - >/dev/null && \
+    mkdir -p state && $(CC) $(CFLAGS) $(LIBFLAG) -std=gnu23 -D_GNU_SOURCE -o state/core.so \
     -I. -I"$(LUA_INCDIR)" -I"$(JANSSON_INCDIR)" -I"$(OPENSSL_INCDIR)" \
     lua/native/*.c node/client/*.c \
     node/resp/digits.c node/resp/value.c node/resp/write.c node/settings/settings_file.c \

@@ -8,6 +8,7 @@ import tempfile
 
 from cluster import BUILD, HOLDFAST, TOP, Cluster, expect
 from help_pages import command_pages, read_page
+from matrix import sample
 from stock import read, write
 from symbols import check_exports
 
@@ -93,15 +94,26 @@ def test_the_rockspec_lists_every_file() -> None:
     expect(not missing, "the rockspec lacks %s", ", ".join(missing))
 
 
-def test_the_sources_of_the_rockspec_link() -> None:
+def build_rock_module(compiler: str) -> subprocess.CompletedProcess[str]:
     """A shared object links with undefined symbols, so a missing source file would show only when Lua loads the rock."""
-    command = read(TOP + "/lua/holdfast-state-scm-1.rockspec").decode().split("[[mkdir -p state && ")[1].split("]]")[0]
-    values = {"CC": "cc", "CFLAGS": "-fPIC", "LIBFLAG": "-shared", "LUA_INCDIR": "/usr/include/lua5.4"}
-    command = re.sub(r"\$\((\w+)\)", lambda name: values.get(name[1], "/usr"), command)
+    command = read(TOP + "/lua/holdfast-state-scm-1.rockspec").decode().split("build_command = [[")[1].split("]]")[0]
+    values = {"CC": compiler, "CFLAGS": "-fPIC", "LIBFLAG": "-shared", "LUA_INCDIR": "/usr/include/lua5.4"}
+    command = re.sub(r"\$\((\w+)\)", lambda name: values.get(name[1], "/usr"), command).replace("mkdir -p state && ", "")
     with tempfile.TemporaryDirectory() as directory:
         command = command.replace("state/core.so", directory + "/core.so") + " -llua5.4 -Wl,--no-undefined"
-        done = subprocess.run(command, shell=True, cwd=TOP, capture_output=True, text=True, timeout=600)
-    expect(done.returncode == 0, "the rock's C module does not link: %s", done.stderr)
+        return subprocess.run(command, shell=True, cwd=TOP, capture_output=True, text=True, timeout=600)
+
+
+def test_the_sources_of_the_rockspec_link() -> None:
+    for compiler in sample(("cc", "clang-22")):
+        done = build_rock_module(compiler)
+        expect(done.returncode == 0, "the rock's C module does not link with %s: %s", compiler, done.stderr)
+
+
+def test_the_rock_rejects_an_older_compiler() -> None:
+    done = build_rock_module("cc -U__GNUC__ -D__GNUC__=15 -U__clang_major__")
+    expect(done.returncode != 0 and done.stderr.count("error:") == 1 and "needs GCC 16 or Clang 22" in done.stderr,
+           "the build printed: %s", done.stderr)
 
 
 def copy_sources(c: Cluster) -> str:
