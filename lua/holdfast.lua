@@ -108,7 +108,7 @@
 --
 -- ### Integers
 --
--- Lua 5.3 and 5.4 have 64-bit integers, as the cluster does. Lua 5.1, LuaJIT and gopher-lua have only floats. There:
+-- Lua 5.3 and later have 64-bit integers, as the cluster does. Lua 5.1, LuaJIT and gopher-lua have only floats. There:
 --
 -- - A whole number from -2^53 to 2^53 is stored as an integer, and any other number as a float. The float `5.0` that
 --   Lua 5.4 stored is read as `5`, and is stored back as an integer. `-0.0` is stored as 0.
@@ -150,7 +150,7 @@ module._VERSION = require "state.version"
 module._TRANSPORT = transport.name
 
 --- Creates a client with its own options, connection and session. The client has the same functions as the module,
---- except `connect`, `as_state` and `adopt`. It connects at its first call. Close it with `client.close()`, or in Lua 5.4 assign it to a
+--- except `connect`, `as_state` and `adopt`. It connects at its first call. Close it with `client.close()`, or from Lua 5.4 on assign it to a
 --- `<close>` variable. The client does not inherit options from `state.configure`.
 ---
 --- Returns the client. Invalid options raise an error.

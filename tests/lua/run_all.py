@@ -4,6 +4,7 @@
 Live tests use a single node with a manual clock. Those that need "real_clock" use three ordinary nodes.
 By default, Lua 5.4 runs every test that does not need "full". The other runtimes run the tests with the fake transport
 and a sample of the live tests, or the given files. --full runs every test in every language with every transport.
+It adds Lua 5.5, which micromamba installs in the build directory.
 --only selects the runtimes whose name, such as luajit/bridge, contains the text.
 HOLDFAST_BUILD is the build directory (default: build).
 If CI is set, a skip fails unless skips.py expects it, and so does a test that no runtime runs.
@@ -23,7 +24,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "harness"))
 import lua_runtimes  # noqa: E402
 import skips  # noqa: E402
-from cluster import BUILD, TOP  # noqa: E402
+from cluster import BUILD, TOP, Unavailable  # noqa: E402
 
 JOBS = 4  # The runs on the real clock wait most of the time.
 # The live files in which a runtime differs most from Lua 5.4 with the C module.
@@ -49,6 +50,18 @@ def compile_locale() -> None:
     if not os.path.exists(LOCALES + "/de_DE/LC_NUMERIC"):
         os.makedirs(LOCALES, exist_ok=True)
         subprocess.run(["localedef", "-i", "de_DE", "-f", "ISO-8859-1", LOCALES + "/de_DE"], check=False)
+
+
+def prepare_lua_5_5(runtimes: list[lua_runtimes.Runtime]) -> list[lua_runtimes.Runtime]:
+    """Returns the runtimes that can run."""
+    others = [runtime for runtime in runtimes if runtime.language != "lua5.5"]
+    try:
+        if others != runtimes:
+            lua_runtimes.build_lua_5_5_module()
+    except Unavailable as reason:
+        print("skip lua5.5:", reason)
+        return others
+    return runtimes
 
 
 def is_live(file: str) -> bool:
@@ -113,6 +126,7 @@ def main() -> int:
     runtimes = [r for r in (lua_runtimes.ALL if given.full else lua_runtimes.USUAL) if given.only in r.name]
     if not runtimes:
         parser.error(f"no runtime has '{given.only}' in its name")
+    runtimes = prepare_lua_5_5(runtimes)
     compile_locale()
     with concurrent.futures.ThreadPoolExecutor(JOBS) as pool:
         started = [pool.submit(run, runtime, given.full, *each)

@@ -1,4 +1,4 @@
---- runtime.lua - the differences between Lua 5.1, 5.3, 5.4, LuaJIT and gopher-lua, for the tests.
+--- runtime.lua - the differences between Lua 5.1 to 5.5, LuaJIT and gopher-lua, for the tests.
 local runtime = {}
 
 local math_type, setfenv = rawget(math, "type"), rawget(_G, "setfenv")
@@ -19,7 +19,7 @@ os.setlocale("C", "numeric")
 runtime.has = {
   integers = math_type ~= nil, -- Integers and floats are different types.
   big_integers = math_type == nil,
-  close = runtime.VERSION == "5.4", -- `<close>` and coroutine.close
+  close = runtime.VERSION >= "5.4", -- `<close>` and coroutine.close
   collector = not is_gopher, -- Finalizers and weak tables
   signals = not is_gopher, -- Ctrl-C raises an error.
   sources = not is_gopher, -- `require` reads every file that the client will need.
@@ -27,11 +27,12 @@ runtime.has = {
   locale = has_comma_locale,
   native = runtime.TRANSPORT == "native",
   bridge = runtime.TRANSPORT == "bridge",
+  event_loops = runtime.VERSION ~= "5.5", -- Debian has no cqueues or luv for Lua 5.5.
   fork = runtime.TRANSPORT == "native",
   slow = os.getenv("HOLDFAST_QUICK") == nil, -- run_all.py sets this variable for most runtimes.
   full = os.getenv("HOLDFAST_FULL") == "1", -- Sizes that only take time. run_all.py --full sets this variable.
   real_clock = false, -- run.lua sets this for --real-clock.
-  reference = runtime.VERSION == "5.4", -- The manual's examples are written for Lua 5.4.
+  reference = runtime.VERSION >= "5.4", -- The manual's examples are written for Lua 5.4 and 5.5.
 }
 
 runtime.INFINITY = 1 / 0 -- In gopher-lua, math.huge is finite.
@@ -60,6 +61,17 @@ function runtime.pcall(fn, ...)
   end, function(err)
     return err
   end)
+end
+
+-- Sets the garbage collector's pause and step multiplier, in percent.
+function runtime.tune_collector(pause, step_multiplier)
+  if runtime.VERSION >= "5.5" then
+    collectgarbage("param", "pause", pause)
+    collectgarbage("param", "stepmul", step_multiplier)
+  else
+    collectgarbage("setpause", pause)
+    collectgarbage("setstepmul", step_multiplier)
+  end
 end
 
 -- table.concat for any length: gopher-lua puts all items on its stack.

@@ -6,7 +6,8 @@ import re
 # For each feature of runtime.lua, a pattern for the names of the runtimes that are expected to lack it.
 LACKING = {
     "integers": "5.1|luajit|gopher",
-    "big_integers": "5.3|5.4",
+    "big_integers": "5.3|5.4|5.5",
+    "event_loops": "5.5",
     "gopher": "^lua",
     **dict.fromkeys(("close", "reference"), "5.1|5.3|luajit|gopher"),
     "slow": "5.1|5.3|luajit|/bridge",

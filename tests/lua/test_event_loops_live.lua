@@ -45,7 +45,7 @@ end
 local function add(name, fn, needs)
   for _, loop_name in ipairs({ "cqueues", "luv" }) do
     local connect = context.connect_in(context.unique("loops" .. #tests .. "-"))
-    tests[#tests + 1] = { loop_name .. ": " .. name, needs = "native " .. (needs or ""), function()
+    tests[#tests + 1] = { loop_name .. ": " .. name, needs = "native event_loops " .. (needs or ""), function()
       fn(connect({ event_loop = loop_name }), LOOPS[loop_name], connect())
     end }
   end

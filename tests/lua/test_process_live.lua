@@ -1,6 +1,6 @@
 --- test_process_live.lua - the client as part of a process: sockets, the collector, fork(); against a cluster.
 local context = ...
-local check = context.check
+local check, runtime = context.check, context.runtime
 
 local run = context.unique("process")
 
@@ -53,8 +53,7 @@ return {
     check.equal(sockets_in_use(), before)
   end, needs = "collector native" },
   { "all calls under an aggressive collector", function()
-    collectgarbage("setpause", 1)
-    collectgarbage("setstepmul", 1000)
+    runtime.tune_collector(1, 1000)
     local client = connect("collector")
     for i = 1, 200 do
       check.truthy(client.set("k" .. i, { i, name = nil, { deep = { tostring(i) } } }))
@@ -82,8 +81,7 @@ return {
     check.equal(#client.keys(), 201)
     check.equal(client.get_all().k200, { 200, { deep = { "200" } } })
     check.returns({ true, 201 }, client.clear())
-    collectgarbage("setpause", 200)
-    collectgarbage("setstepmul", 100)
+    runtime.tune_collector(200, 100)
   end, needs = "collector slow" },
   { "a fork()ed child opens and closes its own connection", function()
     local fork = context.fork_module()

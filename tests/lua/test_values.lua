@@ -245,15 +245,13 @@ return {
     end
   end },
   { "the same under an aggressive collector", function()
-    collectgarbage("setpause", 1)
-    collectgarbage("setstepmul", 1000)
+    runtime.tune_collector(1, 1000)
     math.randomseed(7)
     for _ = 1, 300 do
       local value = random_value(4)
       check.equal((round_trip(value)), value)
     end
-    collectgarbage("setpause", 200)
-    collectgarbage("setstepmul", 100)
+    runtime.tune_collector(200, 100)
   end, needs = "collector slow" },
   { "a locale with a decimal comma changes nothing", needs = "locale", function()
     runtime.in_each_locale(function()

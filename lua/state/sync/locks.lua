@@ -196,7 +196,7 @@ local function bind_locks(state, conn)
     return acquire(conn, full, ask)
   end
 
-  --- Acquires a lock like `state.lock`, but returns the lock object first. In Lua 5.4, assign the object to a `<close>`
+  --- Acquires a lock like `state.lock`, but returns the lock object first. From Lua 5.4 on, assign the object to a `<close>`
   --- variable to release the lock at the end of the block, even after an error. With the option `owner`, the end of
   --- the block leaves only this entry, as in `state.with_lock`.
   ---
