@@ -2,7 +2,7 @@
 """jobs.py [rate] [handoff] [backlog] [throttled] - the speed of job queues on three nodes. Figures are medians.
 
 rate     empty jobs per second that 64 workers complete: connections of one C program, Lua processes, and BullMQ on one
-         Redis that fsyncs every write. It needs Node.js, and installs BullMQ from npm into the build directory
+         Redis that fsyncs every write. It needs Node.js 26, and installs BullMQ from npm into the build directory
 handoff  the log entries and the time from a put until an idle worker has the job
 backlog  the leader's CPU time for a take, with 20 jobs and with a million that wait, are delayed or are in blocked groups
 throttled  the same for a million jobs that flow control holds back, and for takes that return nothing because of a rate.

@@ -6,19 +6,17 @@ calls   SET, and EVALSHA of scripts of several sizes that return at once
 bullmq  adding and processing a BullMQ job
 drain   BullMQ's drain() and obliterate() on 100,000 jobs
 
-The last two need Node.js, and install BullMQ from npm into the build directory."""
+The last two need Node.js 26, and install BullMQ from npm into the build directory."""
 import os
 import subprocess
 import sys
 from collections.abc import Callable
 
 import sides
-from cluster import BUILD
 from levels import wait_level
+from npm_packages import install_npm_packages
 from wire import Wire
 
-BULLMQ = ["bullmq@6.9.0", "ioredis@5"]
-MODULES = os.path.join(BUILD, "bench_npm")
 CALLS, JOBS, DRAINED_JOBS = 10000, 10000, 100000
 ROUNDS = 3  # The best one counts.
 STATEMENT = "if redis.call('HGET', KEYS[1], 'field %d') == ARGV[1] then return ARGV[2] end\n"
@@ -57,10 +55,8 @@ def calls(side: sides.Side) -> dict[str, float]:
 
 def run_node(program: str, *arguments: object) -> bytes:
     """Runs a program of this directory that uses BullMQ, and returns its output."""
-    if not os.path.isdir(MODULES + "/node_modules/bullmq"):
-        subprocess.run(["npm", "install", "--silent", "--omit=optional", "--prefix", MODULES, *BULLMQ], check=True)
     return subprocess.check_output(["node", os.path.join(sides.HERE, program), *map(str, arguments)],
-                                   env=dict(os.environ, NODE_PATH=MODULES + "/node_modules"))
+                                   env=dict(os.environ, NODE_PATH=install_npm_packages()))
 
 
 def node(side: sides.Side, action: str, jobs: int) -> None:

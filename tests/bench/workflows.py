@@ -7,7 +7,7 @@ steps   empty steps per second, in one run and in many runs at once
 resume  the time until a run with 1,000 finished steps begins a new step, after a signal and after SIGKILL to its worker
 
 The last two also measure DBOS on one PostgreSQL server, and Temporal's development server if the program `temporal` is
-in PATH. Both need Node.js 20 and npm. Their SDKs are installed into the build directory unless NODE_PATH leads to them.
+in PATH. Both need Node.js 26. Their SDKs, which npm_workflows/ pins, are installed into the build directory.
 Each round measures every system in turn."""
 import contextlib
 import itertools
@@ -25,8 +25,9 @@ from collections.abc import Callable, Iterator
 import sides
 import lua_programs
 import postgres
-from cluster import BUILD, Cluster, die_with_parent, expect, free_ports, wait_for
+from cluster import Cluster, die_with_parent, expect, free_ports, wait_for
 from levels import wait_level
+from npm_packages import install_npm_packages
 from replies import fields
 from wire import Wire
 
@@ -41,9 +42,7 @@ SHAPES = {"one run of 100 steps": (1, 100), "64 runs of 10 steps": (64, 10)}
 FINISHED_STEPS = 1000
 DETECTION_S = 2  # Holdfast's session TTL and Temporal's heartbeat timeout, when workers are killed.
 NODE_WORKERS = 2  # Processes of Temporal or DBOS, each of which executes its runs concurrently.
-NODE_VERSION_MIN = 20
-DBOS_SDK = {"@dbos-inc/dbos-sdk": "5.3.0"}
-TEMPORAL_SDK = {"@temporalio/" + name: "1.28.0" for name in ("activity", "client", "worker", "workflow")}
+SDKS = os.path.join(sides.HERE, "npm_workflows")
 # WAL is SQLite's fastest mode that syncs every commit. Eager execution saves a round trip for each activity.
 TEMPORAL = ("env TEMPORAL_VERSION_CHECK_DISABLED=1 %s server start-dev --headless"
             " --disable-config-file --disable-config-env"
@@ -261,24 +260,9 @@ def output_of(*line: str) -> str:
     return subprocess.check_output(line, text=True).strip()
 
 
-def sdk_modules(peer: str, packages: dict[str, str]) -> str:
-    """Returns a value for NODE_PATH that leads to these versions of the packages."""
-    def has(modules: str, package: str) -> bool:
-        with contextlib.suppress(FileNotFoundError), open(os.path.join(modules, package, "package.json")) as file:
-            return bool(json.load(file)["version"] == packages[package])
-        return False
-
-    if not shutil.which("node") or not shutil.which("npm"):
-        raise MissingPeer("the programs 'node' and 'npm' must be in PATH")
-    if int((version := output_of("node", "--version"))[1:].split(".")[0]) < NODE_VERSION_MIN:
-        raise MissingPeer("it needs Node.js %d or later, but 'node' is %s" % (NODE_VERSION_MIN, version))
-    own = os.path.join(BUILD, "bench_npm_" + peer)
-    for modules in os.environ.get("NODE_PATH", "").split(os.pathsep) + [own + "/node_modules"]:
-        if all(has(modules, package) for package in packages):
-            return os.path.abspath(modules)
-    subprocess.run(["npm", "install", "--loglevel=error", "--no-audit", "--no-fund", "--no-update-notifier",
-                    "--prefix", own, *map("@".join, packages.items())], check=True, stdout=sys.stderr)
-    return os.path.abspath(own + "/node_modules")
+def sdk_version(package: str) -> str:
+    with open(SDKS + "/package.json", encoding="utf-8") as file:
+        return str(json.load(file)["dependencies"][package])
 
 
 @contextlib.contextmanager
@@ -286,8 +270,8 @@ def running_dbos() -> Iterator[Engine]:
     programs = postgres.find_programs()
     if not programs:
         raise MissingPeer("PostgreSQL's server is not in " + postgres.PROGRAMS)
-    modules = sdk_modules("dbos", DBOS_SDK)
-    print("DBOS", *DBOS_SDK.values(), "on", output_of(programs + "/postgres", "--version"), flush=True)
+    modules = install_npm_packages(SDKS)
+    print("DBOS", sdk_version("@dbos-inc/dbos-sdk"), "on", output_of(programs + "/postgres", "--version"), flush=True)
     with postgres.running(programs) as url:
         dbos = Dbos(url, modules)
         with dbos.client:
@@ -300,8 +284,8 @@ def running_temporal() -> Iterator[Engine]:
     program = shutil.which("temporal")
     if not program:
         raise MissingPeer("the program 'temporal' (the Temporal CLI) is not in PATH")
-    modules, ports = sdk_modules("temporal", TEMPORAL_SDK), free_ports(3)
-    print("Temporal's SDK", *set(TEMPORAL_SDK.values()), "on", output_of(program, "--version"), flush=True)
+    modules, ports = install_npm_packages(SDKS), free_ports(3)
+    print("Temporal's SDK", sdk_version("@temporalio/worker"), "on", output_of(program, "--version"), flush=True)
     line = TEMPORAL % (shlex.quote(os.path.abspath(program)), *ports)
     with sides.running([line]), tempfile.TemporaryDirectory() as directory:
         temporal = Temporal(ports[0], directory + "/bundle.js", modules)

@@ -16,11 +16,11 @@ import signal
 import subprocess
 
 import manual_blocks
-from cluster import BUILD, TOP, Node, die_with_parent, expect
+from cluster import TOP, Node, die_with_parent, expect
+from npm_packages import NODE_MODULES
 
 APPS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "apps")
 GUIDES = ("queue-libraries.md", "lock-libraries.md")
-NPM_PREFIX = os.path.join(os.path.abspath(BUILD), "libraries")
 LOCAL_PREFIX = "local-"  # Marks the guide's settings for a node on the client's own host.
 RESTARTS_MAX = 100
 LOG_LINES = 25
@@ -61,7 +61,7 @@ class Application:
             file.write(re.sub(r"\b740([123])\b", lambda port: str(self.nodes[int(port[1]) - 1].port), code))
 
     def spawn(self, command: list[str], stdin: int = subprocess.DEVNULL) -> subprocess.Popen[bytes]:
-        environment = dict(os.environ, NODE_PATH=os.path.join(NPM_PREFIX, "node_modules"))
+        environment = dict(os.environ, NODE_PATH=NODE_MODULES)
         with open(os.path.join(self.directory, "output"), "ab") as output:
             return subprocess.Popen(command, cwd=self.directory, env=environment, stdin=stdin, stdout=output,
                                     stderr=output, start_new_session=True, preexec_fn=die_with_parent)

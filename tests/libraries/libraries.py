@@ -2,9 +2,6 @@
 import sys
 from dataclasses import dataclass
 
-NPM_PACKAGES = {"bullmq": "6.9.14", "bull": "4.16.5", "bee-queue": "2.0.0", "ioredis": "6.2.0",
-                "redlock": "5.0.0-beta.2", "redis-semaphore": "6.0.0"}
-
 
 @dataclass
 class Library:

@@ -12,9 +12,7 @@
 """
 import contextlib
 import functools
-import json
 import os
-import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterator
@@ -22,25 +20,16 @@ from collections.abc import Callable, Iterator
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "harness"))
 
 import locks  # noqa: E402
-from application import NPM_PREFIX, Application, kind_of  # noqa: E402
+from application import Application, kind_of  # noqa: E402
 from cluster import Cluster, Failed, Node, expect, wait_for  # noqa: E402
-from libraries import LIBRARIES, NPM_PACKAGES, PYTHON, Library  # noqa: E402
+from libraries import LIBRARIES, PYTHON, Library  # noqa: E402
+from npm_packages import install_npm_packages  # noqa: E402
 
 JOBS = 1000
 DEADLINE_S = 100
 DRAIN_DEADLINE_S = 400
 LOCAL_REQUEST_TIMEOUT_MS = 8000  # As the guide recommends.
 QUIET_S = 10  # The remaining jobs are lost if none has run, and the library's keys have held none, for this long.
-
-
-def install_npm_packages() -> None:
-    manifest = os.path.join(NPM_PREFIX, "package.json")
-    with contextlib.suppress(FileNotFoundError), open(manifest, encoding="utf-8") as file:
-        if json.load(file).get("dependencies") == NPM_PACKAGES:
-            return
-    options = ["--ignore-scripts", "--no-audit", "--no-fund", "--no-package-lock", "--save-exact"]
-    packages = [f"{name}@{version}" for name, version in NPM_PACKAGES.items()]
-    subprocess.run(["npm", "install", "--prefix", NPM_PREFIX, *options, *packages], check=True)
 
 
 @contextlib.contextmanager

@@ -1,17 +1,15 @@
 """The client libraries people use, unchanged, through a follower, or every node. A library that is not installed is skipped aloud."""
 import os
-import shutil
 import subprocess
 import threading
 import time
 
 import redis
 
-from cluster import CLIENTS, PATIENCE, Cluster, Unavailable, expect
+from cluster import CLIENTS, PATIENCE, Cluster, expect
 from matrix import FULL, sample
+from npm_packages import NODE_MODULES, need_npm_package
 from python_programs import raises
-
-DEBIAN_NODE_MODULES = "/usr/share/nodejs"
 
 
 def run(line, **options):
@@ -161,8 +159,7 @@ def test_hiredis():
 
 
 def test_node_redis():
-    if shutil.which("node") is None or not os.path.isdir(os.path.join(DEBIAN_NODE_MODULES, "redis")):
-        raise Unavailable("Debian's node-redis is not installed")
+    need_npm_package("redis")
     with Cluster() as c:
         for n in nodes_to_try(c):
-            run(["node", os.path.join(CLIENTS, "client_node.js"), str(n.port)], env=dict(os.environ, NODE_PATH=DEBIAN_NODE_MODULES))
+            run(["node", os.path.join(CLIENTS, "client_node.js"), str(n.port)], env=dict(os.environ, NODE_PATH=NODE_MODULES))

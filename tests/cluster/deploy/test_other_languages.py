@@ -68,8 +68,8 @@ EXPORTS, SAMPLES = read_page()
 
 def need_tools() -> None:
     need_npm_package("ioredis")
-    if shutil.which("npm") is None or shutil.which("go") is None or not (GO_SOURCES / REDIGO).is_dir():
-        raise Unavailable("npm, golang-go or golang-github-gomodule-redigo-dev is not installed")
+    if shutil.which("go") is None or not (GO_SOURCES / REDIGO).is_dir():
+        raise Unavailable("golang-go or golang-github-gomodule-redigo-dev is not installed")
 
 
 class Host:

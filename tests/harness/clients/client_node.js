@@ -21,7 +21,7 @@ async function main(port) {
     assert.deepStrictEqual(await client.mGet(['node:s', 'node:none']), ['grüß', null]);
     await assert.rejects(client.incr('node:s'), /ERR value is not an integer or out of range/);
     const found = [];
-    for await (const key of client.scanIterator({ MATCH: 'node:*' })) found.push(key);
+    for await (const keys of client.scanIterator({ MATCH: 'node:*' })) found.push(...keys);
     assert.deepStrictEqual([...new Set(found)].sort(), ['node:n', 'node:s', 'node:ttl']);
     await client.quit();
 }
