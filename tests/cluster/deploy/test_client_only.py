@@ -14,7 +14,8 @@ SERVER_LIBRARIES = r"(?:lib_?|-l)(?:raft|uv|isal|gnutls|microhttpd|lua)\b"
 
 def test_the_client_only_cli_has_no_library_of_the_server() -> None:
     needed = re.findall(r"NEEDED +lib([a-z]+)", run("objdump", "--private-headers", CLIENT))
-    expect("ssl" in needed and not {"raft", "uv", "isal", "gnutls", "microhttpd", "lua"} & set(needed), "it needs %s", needed)
+    of_the_server = {"raft", "uv", "isal", "gnutls", "microhttpd", "lua"}
+    expect("ssl" in needed and not of_the_server & set(needed), "it needs %s", needed)
 
 
 def test_the_client_only_cli_works_with_a_cluster() -> None:
@@ -84,7 +85,8 @@ def test_configure_lists_all_that_is_missing_and_finds_what_is_added() -> None:
             said = system.configure(preset, status=1)
             expect(missing_libraries(said) == missing, "%s", said)
 
-        for name, version in dict(jansson="2.14", sqlite3="3.40", libxxhash="0.8.1", luajit="2.1", lua54="5.4.4").items():
+        added = dict(jansson="2.14", sqlite3="3.40", libxxhash="0.8.1", luajit="2.1", lua54="5.4.4")
+        for name, version in added.items():
             system.add(name, version)
         said = system.configure("client")
         found = re.findall(r"Lua (5\.\d): building .* of (\w+)", said)

@@ -49,7 +49,8 @@ def write_script(path, body):
 def test_scripts_name_every_old_or_missing_tool():
     """PATH has only fake tools, so a script that accepted them could install nothing."""
     gcc, clang = "cc (Debian 12.2.0-14)", "Debian clang version"
-    cases = ((gcc, "12", "3.25.1", "v18.20.4", "'cc' is GCC 12, and 'cmake' is CMake 3.25.1", ", and 'node' is Node.js 18.20.4"),
+    cases = ((gcc, "12", "3.25.1", "v18.20.4", "'cc' is GCC 12, and 'cmake' is CMake 3.25.1",
+              ", and 'node' is Node.js 18.20.4"),
              (gcc, "15.2.0", "4.10.0", "v26.0.0", "'cc' is GCC 15.2.0", ""),
              (clang, "21.1.8", "5.0.0", "v100.1.0", "'cc' is Clang 21.1.8", ""),
              (clang, "22.1.0", "4.3.9", "v26.1.0", "'cmake' is CMake 4.3.9", ""),
