@@ -33,7 +33,7 @@ endfunction()
 
 # The annotations stand in the Lua files themselves.
 set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME lua-holdfast)
-foreach(lua 5.1 5.3 5.4) # A version without the C module uses the bridge.
+foreach(lua ${SUPPORTED_LUAS}) # A version without the C module uses the bridge.
   if(TARGET state_core_${lua})
     install(TARGETS state_core_${lua} DESTINATION ${CMAKE_INSTALL_LIBDIR}/lua/${lua}/state)
   endif()

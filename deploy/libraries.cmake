@@ -14,7 +14,8 @@ function(library name module)
 endfunction()
 
 # The C module needs only Lua's headers, because its host provides the functions. LUA_VERSIONS lists those found.
-foreach(lua 5.1 5.3 5.4)
+set(SUPPORTED_LUAS 5.1 5.3 5.4 5.5)
+foreach(lua ${SUPPORTED_LUAS})
   string(REPLACE . "" digits ${lua})
   set(names lua${lua} lua-${lua} lua${digits})
   if(lua STREQUAL 5.1)
