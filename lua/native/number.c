@@ -1,5 +1,6 @@
 /* number.c - the C library's conversions under the "C" locale, whatever the host program has set. */
 #include "lua/native/number.h"
+#include "store/base/double_text.h"
 #include <errno.h>
 #include <inttypes.h>
 #include <locale.h>
@@ -7,9 +8,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-#define FLOAT_DIGITS_MIN 15 /* Fewer come by themselves: %g drops trailing zeros. The cluster writes floats alike. */
-#define FLOAT_DIGITS_MAX 17
 
 static locale_t numbers_locale; /* "C"; made once for the process and kept. */
 
@@ -33,14 +31,9 @@ size_t number_write_float(char text[NUMBER_TEXT_MAX], double d)
     if (isnan(d))
         return (size_t)snprintf(text, NUMBER_TEXT_MAX, "nan");
     locale_t before = uselocale(numbers_locale);
-    int len = 0;
-    for (int digits = FLOAT_DIGITS_MIN; digits <= FLOAT_DIGITS_MAX; digits++) {
-        len = snprintf(text, NUMBER_TEXT_MAX, "%.*g", digits, d);
-        if (strtod(text, NULL) == d)
-            break;
-    }
+    size_t len = number_write_double(text, d);
     uselocale(before);
-    return (size_t)len;
+    return len;
 }
 
 size_t number_write_integer(char text[NUMBER_TEXT_MAX], int64_t n)

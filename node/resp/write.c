@@ -3,15 +3,14 @@
  * runs out. Failure is sticky: after one reply was lost the rest would answer the wrong requests. */
 #include "node/resp/digits.h"
 #include "node/resp/resp.h"
+#include "store/base/double_text.h"
 #include <assert.h>
 #include <math.h>
 #include <stdarg.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #define HEAD_BYTES_MAX (1 + DIGITS_MAX + 2) /* Type, number, CRLF. */
-#define DOUBLE_BYTES_MAX 32                 /* "-1.7976931348623157e+308" */
 
 /* The put_ calls write into room that is there. */
 static void put(struct buf *b, const void *bytes, size_t len)
@@ -157,26 +156,10 @@ void resp_bool(struct buf *b, int proto, bool yes)
         buf_append(b, yes ? "#t\r\n" : "#f\r\n", 4);
 }
 
-/* The shortest spelling that reads back as the same number. */
-static size_t double_write(char to[DOUBLE_BYTES_MAX], double d)
-{
-    if (isnan(d))
-        return (size_t)snprintf(to, DOUBLE_BYTES_MAX, "nan");
-    if (isinf(d))
-        return (size_t)snprintf(to, DOUBLE_BYTES_MAX, d > 0 ? "inf" : "-inf");
-    int len = 0;
-    for (int precision = 15; precision <= 17; precision++) {
-        len = snprintf(to, DOUBLE_BYTES_MAX, "%.*g", precision, d);
-        if (strtod(to, NULL) == d)
-            break;
-    }
-    return (size_t)len;
-}
-
 void resp_double(struct buf *b, int proto, double d)
 {
-    char text[DOUBLE_BYTES_MAX];
-    size_t len = double_write(text, d);
+    char text[NUMBER_DOUBLE_BYTES_MAX];
+    size_t len = number_write_double(text, isnan(d) ? NAN : d); /* RESP has no "-nan". */
     if (proto == 2) {
         resp_bulk(b, text, len);
         return;

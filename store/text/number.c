@@ -3,7 +3,6 @@
 #include <assert.h>
 #include <ctype.h>
 #include <errno.h>
-#include <float.h>
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -105,16 +104,4 @@ bool number_read_double(const void *text, size_t len, double *ret)
         return false;
     *ret = n;
     return true;
-}
-
-size_t number_write_double(char out[NUMBER_DOUBLE_BYTES_MAX], double n)
-{
-    int written = 0;
-    for (int digits = DBL_DIG; digits <= DBL_DECIMAL_DIG; digits++) {
-        written = snprintf(out, NUMBER_DOUBLE_BYTES_MAX, "%.*g", digits, n);
-        assert(written > 0 && written < NUMBER_DOUBLE_BYTES_MAX);
-        if (strtod(out, NULL) == n)
-            break;
-    }
-    return (size_t)written;
 }

@@ -1,12 +1,12 @@
 /* number.h - numbers as the text that clients see: strict reading, and writing that is the same bytes on every node.
  * Expects the C locale, which a program has until it calls setlocale(). */
 #pragma once
+#include "store/base/double_text.h"
 #include "store/text/float80.h"
 #include <stddef.h>
 #include <stdint.h>
 
 #define NUMBER_INT_BYTES_MAX 20
-#define NUMBER_DOUBLE_BYTES_MAX 32
 #define NUMBER_FLOAT80_BYTES_MAX 5120 /* 4,933 digits, a sign, a point and 17 decimals fit. */
 
 /* An int64 in its one canonical spelling: no space, plus, leading zero, "-0" or empty text. *ret is untouched on
@@ -23,6 +23,3 @@ size_t number_write_float80(char out[NUMBER_FLOAT80_BYTES_MAX], struct float80 n
 
 /* As number_read_float80(), rounded to double. */
 bool number_read_double(const void *text, size_t len, double *ret);
-/* The first of %.15g, %.16g, %.17g that reads back equal. Whole numbers come without ".0": the row's type says that
- * they are floats. Returns the length. */
-size_t number_write_double(char out[NUMBER_DOUBLE_BYTES_MAX], double n);
