@@ -1,6 +1,7 @@
 /* store_open.c - from files to a store and back. A snapshot that was accepted has a name of its own until it stands in
  * the place of the state file: a crash at any point leaves either state, whole. */
 #include "store/base/disk.h"
+#include "store/base/file.h"
 #include "store/store_internal.h"
 #include "store/store_origins.h"
 #include "store/rows/recall.h"
@@ -53,9 +54,9 @@ static int install_accepted(struct store *s, const char *accepted, char error[SC
         rc = remove_beside(s, "-shm", error);
     if (rc == 0)
         rc = sync_dir(s, error);
-    if (rc == 0 && rename(accepted, s->path) == -1)
+    if (rc == 0 && !file_rename(accepted, s->path))
         rc = explain_errno("cannot rename", accepted, error);
-    return rc == 0 ? sync_dir(s, error) : rc;
+    return rc;
 }
 
 static int finish_install(struct store *s, char error[SCHEMA_ERROR_BYTES])
@@ -385,11 +386,11 @@ static int accept_incoming(const struct store *s, char error[SCHEMA_ERROR_BYTES]
         schema_explain(NULL, rc, "installing a snapshot", error);
     if (rc == 0)
         rc = sync_path(incoming, error);
-    if (rc == 0 && rename(incoming, accepted) == -1)
+    if (rc == 0 && !file_rename(incoming, accepted))
         rc = explain_errno("cannot rename", incoming, error);
     free(incoming);
     free(accepted);
-    return rc == 0 ? sync_dir(s, error) : rc;
+    return rc;
 }
 
 /* The threads of the old state end first, because they create and remove runs by name. */

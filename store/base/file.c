@@ -68,9 +68,14 @@ bool file_sync_parent(const char *path)
     return ok;
 }
 
+bool file_rename(const char *draft, const char *path)
+{
+    return rename(draft, path) == 0 && file_sync_parent(path);
+}
+
 bool file_publish(int fd, const char *draft, const char *path)
 {
-    return sync_keeping_errno(fd, draft) && rename(draft, path) == 0 && file_sync_parent(path);
+    return sync_keeping_errno(fd, draft) && file_rename(draft, path);
 }
 
 bool file_replace(const char *path, struct bytes contents, mode_t mode)

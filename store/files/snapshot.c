@@ -6,6 +6,7 @@
 #include "store/files/snapshot.h"
 #include "store/base/clock.h"
 #include "store/base/disk.h"
+#include "store/base/file.h"
 #include "store/files/check.h"
 #include "store/rows/schema.h"
 #include "store/rows/vfs.h"
@@ -36,16 +37,6 @@ static int explain_errno(const char *what, const char *path, char error[SCHEMA_E
 static int sync_path(const char *path, char error[SCHEMA_ERROR_BYTES])
 {
     return disk_sync_path(path) ? 0 : explain_errno("cannot fsync", path, error);
-}
-
-static int sync_parent(const char *path, char error[SCHEMA_ERROR_BYTES])
-{
-    char *copy = strdup(path); /* dirname() may write into it. */
-    if (copy == NULL)
-        return schema_explain(NULL, STORE_ENOMEM, "creating a snapshot", error);
-    int rc = sync_path(dirname(copy), error);
-    free(copy);
-    return rc;
 }
 
 /* ---- checking ---- */
@@ -294,10 +285,8 @@ static int make(const char *state, const char *part, const char *dest, const str
         rc = sync_path(part, error);
     if (rc == 0)
         rc = snapshot_check(part, NULL, pace, error, &info);
-    if (rc == 0 && rename(part, dest) == -1)
+    if (rc == 0 && !file_rename(part, dest))
         rc = explain_errno("cannot rename", part, error);
-    if (rc == 0)
-        rc = sync_parent(dest, error);
     if (rc != 0) {
         unlink(part);
         return rc;

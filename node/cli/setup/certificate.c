@@ -400,7 +400,7 @@ static bool write_draft(struct job *j, const struct certificate *c, const char *
 
 static bool publish(struct job *j, const struct part *p)
 {
-    return (rename(p->draft, p->path) == 0 && file_sync_parent(p->path)) || job_fail_errno(j, JOB_OUTPUT, p->path);
+    return file_rename(p->draft, p->path) || job_fail_errno(j, JOB_OUTPUT, p->path);
 }
 
 bool certificate_store(const struct certificate *c, const char *stem)

@@ -64,9 +64,9 @@ void history_save(const struct history *h, const char *data_dir, uint64_t hash)
     put_changes(&o, h);
     little_put_u32(crc, o.crc);
     fwrite(crc, 1, sizeof crc, o.file);
-    bool written = fflush(o.file) == 0 && !ferror(o.file) && disk_sync(fd, fresh);
-    if (fclose(o.file) != 0 || !written || rename(fresh, path) != 0)
+    if (fflush(o.file) != 0 || ferror(o.file) || !file_publish(fd, fresh, path))
         unlink(fresh);
+    fclose(o.file);
 }
 
 /* Events are named by strings that live for ever. */

@@ -2,6 +2,7 @@
  * two files. */
 #include "node/server/member/backup/saver.h"
 #include "node/server/logging/log.h"
+#include "store/base/file.h"
 #include "store/dump/extract.h"
 #include "store/files/copy.h"
 #include "store/store.h"
@@ -97,8 +98,7 @@ static bool set_aside_foreign_dump(const struct saver *s, const char *work)
 static bool keep(const struct saver *s, const char *work)
 {
     char path[PATH_BYTES];
-    return chmod(work, 0600) == 0 && set_aside_foreign_dump(s, work) &&
-           rename(work, path_of(s, SAVER_FILE, path)) == 0 && disk_sync_path(s->config->data_dir);
+    return chmod(work, 0600) == 0 && set_aside_foreign_dump(s, work) && file_rename(work, path_of(s, SAVER_FILE, path));
 }
 
 static bool offer(struct saver *s, const char *work)
