@@ -1,7 +1,6 @@
 /* certs.c - whatever looks like a wish for TLS, an empty HOLDFAST_CA too, gets TLS or an error: passwords must not go
  * out in the clear by a slip. */
 #include "node/client/certs.h"
-#include "store/base/text_file.h"
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -22,7 +21,7 @@ static bool take_path(const char *path, const char *option, const char *variable
     else if (eaccess(path, R_OK) != 0)
         snprintf(why, TLS_WHY_MAX, "%s: cannot read '%.150s': %s", name, path, strerror(errno));
     else
-        return true;
+        return tls_check_pem_file(path, why) == 0;
     return false;
 }
 
@@ -47,6 +46,5 @@ static const char *or_none(const char *path)
 
 struct tls_files certs_files(const struct certs *c)
 {
-    return (struct tls_files){
-        .ca = or_none(c->ca), .cert = or_none(c->cert), .key = or_none(c->key), .read = text_file_load};
+    return (struct tls_files){.ca = or_none(c->ca), .cert = or_none(c->cert), .key = or_none(c->key)};
 }

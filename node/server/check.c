@@ -228,8 +228,6 @@ int check_run(struct config *config)
     for (size_t i = 0; config_setting_at(i) != NULL; i++)
         if (config_warning(config, config_setting_at(i), error))
             fprintf(stderr, "holdfastd: warning: %s\n", error);
-    for (size_t i = 0; trust_warning(i) != NULL; i++)
-        fprintf(stderr, "holdfastd: warning: %s\n", trust_warning(i));
     int status = check_as_service_user(config, &user);
     if (status == 0)
         print_scope(config, &user);

@@ -196,8 +196,6 @@ static int start_log(const struct config *config)
     for (size_t i = 0; rc == 0 && config_setting_at(i) != NULL; i++)
         if (config_warning(config, config_setting_at(i), warning))
             log_warning("%s", warning);
-    for (size_t i = 0; rc == 0 && trust_warning(i) != NULL; i++)
-        log_warning("%s", trust_warning(i));
     if (rc == 0)
         return 0;
     fprintf(stderr, "holdfastd: log_file: cannot open %s: %s\n", config->log_file, strerror(-rc));

@@ -43,14 +43,14 @@ uint64_t tls_node_of(const X509 *cert)
 static int load_own(struct tls_context *x, const struct tls_files *files, char why[TLS_WHY_MAX])
 {
     const char *key = files->key != NULL ? files->key : files->cert;
-    char reason[TLS_READ_WHY_MAX];
-    if (!tls_pem_use_chain(x, files->cert, reason))
-        return tls_fail(why, "%.150s is not a certificate in PEM format: %s", files->cert, reason);
-    if (!tls_pem_use_key(x, key, reason))
+    SSL_CTX_set_default_passwd_cb_userdata(x->ssl, ""); /* Otherwise OpenSSL would ask on the terminal. */
+    if (SSL_CTX_use_certificate_chain_file(x->ssl, files->cert) != 1)
+        return tls_fail(why, "%.150s is not a certificate in PEM format: %s", files->cert, tls_reason());
+    if (SSL_CTX_use_PrivateKey_file(x->ssl, key, SSL_FILETYPE_PEM) != 1 || SSL_CTX_check_private_key(x->ssl) != 1)
         return tls_fail(why, "%.120s %s (expected PEM without a passphrase): %s", key,
                         files->key != NULL ? "is not the certificate's private key"
                                            : "has no private key, and no key file is set",
-                        reason);
+                        tls_reason());
     const X509 *cert = SSL_CTX_get0_certificate(x->ssl);
     if (X509_cmp_current_time(X509_get0_notAfter(cert)) <= 0)
         return tls_fail(why, "%.150s: the certificate has expired", files->cert);
@@ -88,9 +88,11 @@ static int check_as_peer(struct tls_context *x, const struct tls_files *files, c
 
 static int load(struct tls_context *x, enum tls_role role, const struct tls_files *files, char why[TLS_WHY_MAX])
 {
-    char reason[TLS_READ_WHY_MAX];
-    if (files->ca != NULL && !tls_pem_trust(x, files->ca, SSL_CTX_get_cert_store(x->ssl), reason))
-        return tls_fail(why, "%.150s is not a CA certificate in PEM format: %s", files->ca, reason);
+    if (tls_check_pem_file(files->ca, why) != 0 || tls_check_pem_file(files->cert, why) != 0 ||
+        tls_check_pem_file(files->key, why) != 0)
+        return -1;
+    if (files->ca != NULL && SSL_CTX_load_verify_file(x->ssl, files->ca) != 1)
+        return tls_fail(why, "%.150s is not a CA certificate in PEM format: %s", files->ca, tls_reason());
     /* Every certificate in the CA file is a trust anchor. Without the flag, a chain must end in a self-signed root,
      * and trusting the root admits certificates from all of its other intermediate CAs. */
     if (files->ca != NULL)
@@ -142,7 +144,6 @@ int tls_context_open(enum tls_role role, const struct tls_files *files, const st
     ERR_clear_error();
     x->holds = 1;
     x->role = role;
-    x->read = files->read;
     if (secrets != NULL)
         x->secrets = *secrets;
     x->ssl = SSL_CTX_new(TLS_method());

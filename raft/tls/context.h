@@ -6,20 +6,19 @@
 #include <stdint.h>
 
 #define TLS_WHY_MAX 256
-#define TLS_READ_WHY_MAX 100
 #define TLS_NODE_URI "urn:holdfast:node:" /* And its id: the subjectAltName that makes a certificate a node's. */
 
 struct tls_context;
 struct tls_secrets;
 
-/* Returns the text of a file for the caller to free, or NULL with a reason. */
-typedef char *tls_reader(const char *path, char why[TLS_READ_WHY_MAX]);
-
 /* PEM. NULL: none; without a file of its own, the key is in the certificate's. */
 struct tls_files {
     const char *ca, *cert, *key;
-    tls_reader *read; /* NULL: the files are read byte for byte. */
 };
+
+/* pem.c. Returns -1, with a sentence that names the file, if OpenSSL would miss a part of it. A null path, a pipe and a
+ * file that cannot be opened pass. tls_context_open() checks its files with this. */
+[[nodiscard]] int tls_check_pem_file(const char *path, char why[TLS_WHY_MAX]);
 
 enum tls_role {
     TLS_CLIENT, /* Without a ca it believes the system's authorities. */

@@ -73,8 +73,7 @@ void tls_context_find_expiry(struct tls_context *x, const char *ca_file)
 {
     X509 *own = SSL_CTX_get0_certificate(x->ssl);
     X509_STORE *store = X509_STORE_new();
-    char why[TLS_READ_WHY_MAX];
-    bool is_read = store != NULL && ca_file != NULL && tls_pem_trust(x, ca_file, store, why);
+    bool is_read = store != NULL && ca_file != NULL && X509_STORE_load_file(store, ca_file) == 1;
     STACK_OF(X509) *trusted = is_read ? X509_STORE_get1_all_certs(store) : NULL;
     note(x, own, TLS_KIND_OWN);
     bool is_anchored = note_issuers(x, own, trusted);

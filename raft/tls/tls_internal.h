@@ -11,7 +11,6 @@ struct tls_context {
     enum tls_role role;
     struct tls_expiry expiry;
     struct tls_secrets secrets;
-    tls_reader *read;
 };
 
 /* errors.c */
@@ -21,11 +20,6 @@ const char *tls_reason(void);
 
 /* context.c. 0: it names no node, or several. NULL is fine. */
 uint64_t tls_node_of(const X509 *cert);
-
-/* pem.c: each reads a file with x->read, and returns false with a reason. */
-bool tls_pem_trust(const struct tls_context *x, const char *path, X509_STORE *store, char why[TLS_READ_WHY_MAX]);
-bool tls_pem_use_chain(struct tls_context *x, const char *path, char why[TLS_READ_WHY_MAX]);
-bool tls_pem_use_key(struct tls_context *x, const char *path, char why[TLS_READ_WHY_MAX]);
 
 /* secrets.c: OpenSSL's callbacks. */
 unsigned tls_secret_offer(SSL *ssl, const char *hint, char *name, unsigned name_cap, uint8_t *key, unsigned key_cap);

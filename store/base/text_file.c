@@ -7,7 +7,6 @@
 #include <stdcountof.h>
 
 #define LOAD_BYTES_MAX ((size_t)64 << 20)
-#define PEM_START "-----BEGIN "
 #define MARK 0xfeff
 #define MARK_UTF8 "\xef\xbb\xbf"
 
@@ -168,17 +167,6 @@ bool text_file_decode(struct buf *text, char why[TEXT_FILE_WHY_MAX])
     return true;
 }
 
-/* OpenSSL ignores whatever surrounds the blocks of a PEM file, so such a file need not be text. */
-static bool decode_pem_or_text(struct buf *text, char why[TEXT_FILE_WHY_MAX])
-{
-    if (memmem(text->base, text->len, PEM_START, strlen(PEM_START)) == NULL)
-        return text_file_decode(text, why);
-    for (size_t i = 0; i < text->len; i++)
-        text->base[i] = text->base[i] == '\0' ? ' ' : text->base[i];
-    normalize_lines(text);
-    return true;
-}
-
 bool text_file_read_with(const char *path, size_t bytes_max, text_file_decoder *decode, struct buf *ret,
                          char why[TEXT_FILE_WHY_MAX])
 {
@@ -206,7 +194,7 @@ bool text_file_read(const char *path, size_t bytes_max, struct buf *ret, char wh
 char *text_file_load(const char *path, char why[TEXT_FILE_WHY_MAX])
 {
     struct buf text;
-    return text_file_read_with(path, LOAD_BYTES_MAX, decode_pem_or_text, &text, why) ? text.text : NULL;
+    return text_file_read_with(path, LOAD_BYTES_MAX, text_file_decode, &text, why) ? text.text : NULL;
 }
 
 bool text_file_read_state(const char *path, char *ret, size_t cap)

@@ -27,9 +27,7 @@ typedef bool text_file_decoder(struct buf *text, char why[TEXT_FILE_WHY_MAX]);
 bool text_file_read_with(const char *path, size_t bytes_max, text_file_decoder *decode, struct buf *ret,
                          char why[TEXT_FILE_WHY_MAX]);
 
-/* As text_file_read(), with a limit that fits any bundle of certificates. A file with a PEM block in ASCII may have any
- * other bytes, and its NUL bytes become spaces. Returns the text for the caller to free, or NULL. It is the reader for
- * raft/tls, which cannot use this module. */
+/* As text_file_read(), with a limit of 64 MiB. Returns the text for the caller to free, or NULL. */
 char *text_file_load(const char *path, char why[TEXT_FILE_WHY_MAX]);
 
 /* Reads a small file that a program keeps for itself and that an operator may have edited, with disk_read_file(). Stores

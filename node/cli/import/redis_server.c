@@ -4,7 +4,6 @@
 #include "node/cli/import/redis.h"
 #include "store/base/hex.h"
 #include "store/base/host_port.h"
-#include "store/base/text_file.h"
 #include <stdcountof.h>
 #include <stdlib.h>
 
@@ -83,8 +82,7 @@ static bool parse_url(const char *url, char text[URL_BYTES_MAX], struct redis_lo
 /* Redis has TLS files of its own: those of the Holdfast cluster must not be presented to another server. */
 static bool dial(const struct redis_login *login, const struct address *address, const char *name, struct channel *ch)
 {
-    const struct tls_files files = {
-        .ca = getenv("REDIS_CA"), .cert = getenv("REDIS_CERT"), .key = getenv("REDIS_KEY"), .read = text_file_load};
+    const struct tls_files files = {.ca = getenv("REDIS_CA"), .cert = getenv("REDIS_CERT"), .key = getenv("REDIS_KEY")};
     int64_t deadline_ms = channel_now_ms() + login->source->timeout_ms;
     while (channel_awaits_lookup(address, deadline_ms))
         ;

@@ -2,8 +2,8 @@
 #include "node/cli/setup/certificate.h"
 #include "node/cli/base/ctl.h"
 #include "node/cli/transfer/replace.h"
+#include "raft/tls/context.h"
 #include "store/base/file.h"
-#include "store/base/text_file.h"
 #include <errno.h>
 #include <limits.h>
 #include <openssl/err.h>
@@ -205,25 +205,9 @@ static bool take_chain(struct certificate *c, STACK_OF(X509) * all)
     return c->x509 != NULL;
 }
 
-static BIO *open_pem(const char *path, char why[TEXT_FILE_WHY_MAX])
-{
-    char *text = text_file_load(path, why);
-    if (text == NULL)
-        return NULL;
-    BIO *pem = BIO_new(BIO_s_secmem());
-    if (pem != NULL) {
-        BIO_set_mem_eof_return(pem, 0);
-        BIO_puts(pem, text);
-    }
-    explicit_bzero(text, strlen(text));
-    free(text);
-    return pem;
-}
-
 bool certificate_peek(struct certificate *c, const char *path)
 {
-    char why[TEXT_FILE_WHY_MAX];
-    return take_chain(c, read_certificates(open_pem(path, why)));
+    return take_chain(c, read_certificates(BIO_new_file(path, "re")));
 }
 
 bool certificate_parse(struct certificate *c, const char *text)
@@ -247,12 +231,15 @@ bool certificate_is_issued_by(const struct certificate *c, const struct certific
 
 static BIO *open_part(const char *stem, const char *ending)
 {
-    char path[PATH_MAX];
+    char path[PATH_MAX], why[TLS_WHY_MAX];
     snprintf(path, sizeof path, "%s.%s", stem, ending);
-    char why[TEXT_FILE_WHY_MAX] = "out of memory";
-    BIO *file = open_pem(path, why);
+    if (tls_check_pem_file(path, why) != 0) {
+        ctl_say(CTL_INPUT, "%s", why);
+        return nullptr;
+    }
+    BIO *file = BIO_new_file(path, "re");
     if (file == NULL)
-        ctl_say(CTL_INPUT, "%s: %s%s", path, why,
+        ctl_say(CTL_INPUT, "%s: %s%s", path, strerror(errno),
                 errno == ENOENT
                     ? "; the directory needs ca.crt and ca.key, as 'holdfast cert authority DIR' creates them"
                     : "");

@@ -4,7 +4,6 @@
 #include "node/cli/setup/client_files.h"
 #include "node/cli/setup/names.h"
 #include "raft/tls/context.h"
-#include "store/base/text_file.h"
 #include <errno.h>
 #include <inttypes.h>
 #include <openssl/x509v3.h>
@@ -48,8 +47,7 @@ static bool is_for_host(const char *path, const char *host)
 static bool load(const struct part parts[PARTS_N], const struct machine *m, char why[TLS_WHY_MAX])
 {
     struct tls_context *x;
-    const struct tls_files files = {parts[PART_CA].path.text, parts[PART_CERT].path.text, parts[PART_KEY].path.text,
-                                    text_file_load};
+    const struct tls_files files = {parts[PART_CA].path.text, parts[PART_CERT].path.text, parts[PART_KEY].path.text};
     if (tls_context_open(TLS_PEER, &files, NULL, why, &x) != 0)
         return false;
     uint64_t id = tls_context_node(x);

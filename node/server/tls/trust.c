@@ -15,7 +15,6 @@
 #include <unistd.h>
 
 #define SECRETS_BYTES_MAX 16384
-#define WARNING_MAX 512
 #define RETRY_TICKS 60 /* Bad files may become good unchanged: a certificate's time begins. */
 
 enum { FILE_CA, FILE_CERT, FILE_KEY, FILE_SECRET, FILES_N };
@@ -30,7 +29,6 @@ struct contexts {
 
 static struct {
     char paths[FILES_N][PATH_MAX];
-    char warnings[FILES_N][WARNING_MAX];
     struct stamp stamps[FILES_N];
     enum config_step peer_tls, peer_secret;
     bool asks_clients;
@@ -45,7 +43,7 @@ static const char *path_of(int file)
 
 static struct tls_files own_files(const char *ca)
 {
-    return (struct tls_files){.ca = ca, .cert = path_of(FILE_CERT), .key = path_of(FILE_KEY), .read = text_file_load};
+    return (struct tls_files){.ca = ca, .cert = path_of(FILE_CERT), .key = path_of(FILE_KEY)};
 }
 
 /* ---- Reading ---- */
@@ -122,22 +120,6 @@ static int load_secrets(const char *path, char why[TLS_WHY_MAX], struct tls_secr
     return rc;
 }
 
-static void check_is_text(int file)
-{
-    struct buf text;
-    struct stat st;
-    char reason[TEXT_FILE_WHY_MAX];
-    if (path_of(file) == NULL || stat(path_of(file), &st) != 0 || !S_ISREG(st.st_mode))
-        return;
-    if (text_file_read(path_of(file), TEXT_FILE_BYTES_MAX, &text, reason)) {
-        explicit_bzero(text.base, text.len);
-        buf_release(&text);
-    } else if (errno == EILSEQ) {
-        snprintf(trust.warnings[file], WARNING_MAX, "only the ASCII blocks of %.300s are used: %s", path_of(file),
-                 reason);
-    }
-}
-
 static int open_for_peers(char why[TLS_WHY_MAX], struct tls_context **ret)
 {
     struct tls_files files = trust.peer_tls != STEP_NO ? own_files(path_of(FILE_CA)) : (struct tls_files){0};
@@ -154,10 +136,9 @@ static int read_all(char why[TLS_WHY_MAX])
     struct tls_files files = own_files(trust.asks_clients ? path_of(FILE_CA) : NULL);
     struct contexts fresh = {0};
     note_changes();
-    memset(trust.warnings, 0, sizeof trust.warnings);
-    for (int file = FILE_CA; file <= FILE_KEY; file++)
-        check_is_text(file);
-    int rc = files.cert != NULL ? tls_context_open(TLS_SERVER, &files, NULL, why, &fresh.clients) : 0;
+    int rc = tls_check_pem_file(path_of(FILE_CA), why); /* Its expiry is reported even if no context trusts it. */
+    if (rc == 0 && files.cert != NULL)
+        rc = tls_context_open(TLS_SERVER, &files, NULL, why, &fresh.clients);
     if (fresh.clients != NULL) /* Peers get the same certificate. */
         tls_context_find_expiry(fresh.clients, path_of(FILE_CA));
     if (rc == 0 && (trust.peer_tls != STEP_NO || trust.peer_secret != STEP_NO))
@@ -205,14 +186,6 @@ int trust_begin(const struct config *config, char why[TLS_WHY_MAX])
     return -1;
 }
 
-const char *trust_warning(size_t i)
-{
-    for (int file = 0; file < FILES_N; file++)
-        if (trust.warnings[file][0] != '\0' && i-- == 0)
-            return trust.warnings[file];
-    return NULL;
-}
-
 void trust_reread(void)
 {
     char why[TLS_WHY_MAX];
@@ -223,8 +196,6 @@ void trust_reread(void)
         log_info("reloaded certificates and secrets");
     else
         log_warning("cannot reload certificates and secrets; the previous ones stay in use: %s", why);
-    for (size_t i = 0; trust.retry_ticks == 0 && trust_warning(i) != NULL; i++)
-        log_warning("%s", trust_warning(i));
 }
 
 bool trust_ask_clients(bool asks)

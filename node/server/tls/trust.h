@@ -6,8 +6,6 @@
 
 /* Read the files that the settings name. 0, or -1 with a sentence. */
 int trust_begin(const struct config *config, char why[TLS_WHY_MAX]);
-/* Sentence number i about files that were accepted although they are not plain text, or NULL after the last. */
-const char *trust_warning(size_t i);
 /* Does the certificate fit a node with this id? Any fits 0, which is not known yet. 0, or -1 with a sentence. */
 int trust_check_node(uint64_t id, char why[TLS_WHY_MAX]);
 /* Read them again, for new connections. If one is bad, that is logged and everything stays as it was. */
