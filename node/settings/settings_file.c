@@ -1,6 +1,5 @@
 /* settings_file.c - see settings_file.h */
 #include "node/settings/settings_file.h"
-#include "node/settings/secret_text.h"
 #include "store/base/utf8.h"
 #include <errno.h>
 #include <stdcountof.h>
@@ -155,35 +154,21 @@ bool settings_next(struct settings_file *f, struct settings_line *ret)
     return false;
 }
 
-/* Every byte of a secret counts, so a file must mean what it did to version 0.3. That version removes only one byte
- * order mark, and takes a file for UTF-16 if its second byte is NUL. */
-static bool decode_secret(struct buf *text, char why[TEXT_FILE_WHY_MAX])
-{
-    const uint8_t *b = text->base;
-    if (text->len >= 2 && b[0] != 0 && b[1] == 0 && (text->len < 4 || b[2] != 0 || b[3] != 0) && buf_reserve(text, 3)) {
-        memmove(text->base + 2, text->base, text->len);
-        memcpy(text->base, (const uint8_t[]){0xff, 0xfe}, 2);
-        text->len += 2;
-    }
-    return text_file_convert(text, why);
-}
-
 bool settings_read_secret(const char *path, char *ret, size_t cap, char why[SETTINGS_WHY_MAX])
 {
-    struct buf text;
-    if (!text_file_read_with(path, TEXT_FILE_BYTES_MAX, decode_secret, &text, why))
+    struct buf file;
+    if (!text_file_read_with(path, TEXT_FILE_BYTES_MAX, text_file_normalize, &file, why))
         return false;
-    struct settings_file f = {text.text,
-                              text.text + (bytes_begin(buf_bytes(&text), SECRET_MARK) ? strlen(SECRET_MARK) : 0)};
-    size_t len = strcspn(f.next, "\r\n");
-    bool ok = strspn(f.next, BLANKS) < len && len < cap && f.next[len + strspn(f.next + len, "\r\n \t")] == '\0';
+    const char *text = file.text;
+    size_t len = strcspn(text, "\r\n");
+    bool ok = strspn(text, BLANKS) < len && len < cap && text[len + strspn(text + len, "\r\n \t")] == '\0';
     if (ok)
-        snprintf(ret, cap, "%.*s", (int)len, f.next);
+        snprintf(ret, cap, "%.*s", (int)len, text);
     else
         snprintf(why, SETTINGS_WHY_MAX, "the file must contain one line of 1 to %zu bytes", cap - 1);
-    bool is_blank = f.next[strspn(f.next, BLANKS "\r\n")] == '\0';
-    explicit_bzero(f.next, len);
-    settings_close(&f);
+    bool is_blank = text[strspn(text, BLANKS "\r\n")] == '\0';
+    explicit_bzero(file.base, file.cap);
+    buf_release(&file);
     errno = is_blank ? ENODATA : 0;
     return ok;
 }

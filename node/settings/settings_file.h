@@ -6,7 +6,7 @@
 struct settings_file {
     char *text, *next;
     unsigned line;
-    char why[128]; /* Why the file could not be opened, or why settings_next() stopped at a line; "": no error. */
+    char why[TEXT_FILE_WHY_MAX]; /* Why the file could not be opened, or why settings_next() stopped; "": no error. */
 };
 
 /* One line that says something. What is pointed to lives as long as the file is open. */

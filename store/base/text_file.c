@@ -1,23 +1,13 @@
-/* text_file.c - converts wide encodings itself, because iconv() needs modules that small containers lack. */
+/* text_file.c - only a byte order mark selects an encoding, because almost any bytes are valid UTF-16. */
 #include "store/base/text_file.h"
 #include "store/base/disk.h"
 #include "store/base/file.h"
 #include "store/base/utf8.h"
 #include <errno.h>
-#include <stdcountof.h>
+#include <iconv.h>
+#include <stdarg.h>
 
 #define LOAD_BYTES_MAX ((size_t)64 << 20)
-#define MARK 0xfeff
-#define MARK_UTF8 "\xef\xbb\xbf"
-
-struct encoding {
-    size_t unit_bytes;
-    bool is_big_endian;
-};
-
-/* The mark of UTF-32LE begins with that of UTF-16LE, so the order matters. */
-static const struct encoding encodings[] = {{4, false}, {4, true}, {2, false}, {2, true}};
-#define ENCODINGS_END (encodings + countof(encodings))
 
 static bool fail_with(int error, char why[TEXT_FILE_WHY_MAX])
 {
@@ -27,95 +17,55 @@ static bool fail_with(int error, char why[TEXT_FILE_WHY_MAX])
 }
 
 /* `before` is the text up to the fault. */
-static bool fail_after(struct bytes before, const char *fault, char why[TEXT_FILE_WHY_MAX])
+[[gnu::format(printf, 3, 4)]] static bool fail_after(struct bytes before, char why[TEXT_FILE_WHY_MAX],
+                                                     const char *format, ...)
 {
-    size_t n_lf = 0, n_cr = 0;
-    for (size_t i = 0; i < before.len; i++) {
-        n_lf += before.base[i] == '\n';
-        n_cr += before.base[i] == '\r';
-    }
-    snprintf(why, TEXT_FILE_WHY_MAX, "line %zu %s; save the file as UTF-8 text", 1 + (n_lf > 0 ? n_lf : n_cr), fault);
+    char fault[80];
+    va_list args;
+    va_start(args, format);
+    vsnprintf(fault, sizeof fault, format, args);
+    va_end(args);
+    size_t line = 1;
+    for (size_t i = 0; i < before.len; i++)
+        line += before.base[i] == '\n';
+    snprintf(why, TEXT_FILE_WHY_MAX, "line %zu %s; save it as UTF-8 text", line, fault);
     errno = EILSEQ;
     return false;
 }
 
+static bool fail_at_control(const struct buf *text, size_t at, char why[TEXT_FILE_WHY_MAX])
+{
+    return fail_after(bytes_at(text->base, at), why,
+                      "has the control byte 0x%02x, as in UTF-16 without a byte order mark", text->base[at]);
+}
+
 /* ---- UTF-16 and UTF-32 ---- */
 
-/* Returns UINT32_MAX if the bytes end first. */
-static uint32_t unit_at(const struct encoding *e, struct bytes raw, size_t at)
+const char *text_file_wide_encoding(struct bytes raw)
 {
-    uint32_t unit = 0;
-    if (at + e->unit_bytes > raw.len)
-        return UINT32_MAX;
-    for (size_t i = 0; i < e->unit_bytes; i++)
-        unit = unit << 8 | raw.base[at + (e->is_big_endian ? i : e->unit_bytes - 1 - i)];
-    return unit;
+    if (bytes_have_prefix(raw, bytes_at("\xff\xfe\0\0", 4)) || bytes_have_prefix(raw, bytes_at("\0\0\xfe\xff", 4)))
+        return "UTF-32";
+    return bytes_begin(raw, "\xff\xfe") || bytes_begin(raw, "\xfe\xff") ? "UTF-16" : nullptr;
 }
 
-/* Almost any bytes are valid UTF-16. Without a mark, most characters must therefore be Latin-1, or else the first
- * character must be, and a line must end somewhere. A file that begins as ASCII had wide text appended. */
-static bool is_likely(const struct encoding *e, struct bytes raw)
+/* Consumes the byte order mark. */
+static bool convert(const char *encoding, struct buf raw, struct buf *to, char why[TEXT_FILE_WHY_MAX])
 {
-    size_t n_latin = 0;
-    bool has_lf = false;
-    for (size_t at = 0; at < raw.len; at += e->unit_bytes) {
-        uint32_t unit = unit_at(e, raw, at);
-        if (unit == 0 || unit > 0x10ffff)
-            return false;
-        n_latin += unit <= 0xff;
-        has_lf |= unit == '\n';
-    }
-    if (unit_at(e, raw, 0) > 0xff && raw.base[0] < 0x80 && raw.base[1] < 0x80)
-        return false;
-    return 2 * n_latin > raw.len / e->unit_bytes || (has_lf && unit_at(e, raw, 0) <= 0xff);
-}
-
-static const struct encoding *find_wide_encoding(struct bytes raw)
-{
-    for (const struct encoding *e = encodings; e < ENCODINGS_END; e++)
-        if (unit_at(e, raw, 0) == MARK)
-            return e;
-    if (memchr(raw.base, '\0', raw.len) == NULL)
-        return NULL;
-    for (const struct encoding *e = encodings; e < ENCODINGS_END; e++)
-        if (is_likely(e, raw))
-            return e;
-    return NULL;
-}
-
-static bool append_as_utf8(const struct encoding *e, struct bytes raw, struct buf *to, char why[TEXT_FILE_WHY_MAX])
-{
-    for (size_t at = 0; at < raw.len; at += e->unit_bytes) {
-        uint32_t code = unit_at(e, raw, at);
-        if (e->unit_bytes == 2 && code >> 10 == 0xd800 >> 10 && unit_at(e, raw, at + 2) >> 10 == 0xdc00 >> 10) {
-            at += 2;
-            code = 0x10000 + ((code & 0x3ff) << 10 | (unit_at(e, raw, at) & 0x3ff));
-        }
-        if (!utf8_can_encode(code))
-            return fail_after(buf_bytes(to), e->unit_bytes == 2 ? "is not valid UTF-16" : "is not valid UTF-32", why);
-        if (!buf_reserve(to, UTF8_BYTES_MAX + 1))
-            return fail_with(ENOMEM, why);
-        to->len += utf8_encode(code, to->base + to->len);
-    }
-    return true;
-}
-
-bool text_file_convert(struct buf *text, char why[TEXT_FILE_WHY_MAX])
-{
-    if (!buf_reserve(text, 1))
+    size_t space = 2 * raw.len;
+    if (!buf_reserve(to, space))
         return fail_with(ENOMEM, why);
-    const struct encoding *e = find_wide_encoding(buf_bytes(text));
-    if (e != NULL) {
-        struct buf raw = *text;
-        *text = (struct buf){0};
-        bool ok = append_as_utf8(e, buf_bytes(&raw), text, why);
-        buf_release(&raw);
-        if (!ok)
-            return false;
+    iconv_t converter = iconv_open("UTF-8", encoding);
+    if (converter == (iconv_t)-1) {
+        snprintf(why, TEXT_FILE_WHY_MAX, "the C library has no gconv module for %s; save the file as UTF-8 text",
+                 encoding);
+        errno = ENOTSUP;
+        return false;
     }
-    text->text[text->len] = '\0';
-    size_t len = strlen(text->text);
-    return len == text->len || fail_after(bytes_at(text->base, len), "contains a NUL byte", why);
+    char *end = to->text;
+    bool ok = iconv(converter, &raw.text, &raw.len, &end, &space) != (size_t)-1;
+    iconv_close(converter);
+    to->len = (size_t)(end - to->text);
+    return ok || fail_after(buf_bytes(to), why, "is not valid %s", encoding);
 }
 
 /* ---- Lines ---- */
@@ -145,8 +95,8 @@ static void normalize_lines(struct buf *text)
     text->len = 0;
     while (take_line(&rest, line_end, &line)) {
         bool has_end = line.base + line.len < rest.base;
-        while (bytes_begin(line, MARK_UTF8))
-            line = bytes_at(line.base + strlen(MARK_UTF8), line.len - strlen(MARK_UTF8));
+        while (bytes_begin(line, TEXT_FILE_MARK))
+            line = bytes_at(line.base + strlen(TEXT_FILE_MARK), line.len - strlen(TEXT_FILE_MARK));
         while (line.len > 0 && line.base[line.len - 1] == '\r')
             line.len--;
         memmove(text->base + text->len, line.base, line.len);
@@ -159,11 +109,42 @@ static void normalize_lines(struct buf *text)
 
 /* ---- Reading ---- */
 
+bool text_file_normalize(struct buf *text, char why[TEXT_FILE_WHY_MAX])
+{
+    const char *encoding = text_file_wide_encoding(buf_bytes(text));
+    if (encoding != nullptr) {
+        struct buf raw = *text;
+        *text = (struct buf){};
+        bool ok = convert(encoding, raw, text, why);
+        buf_release(&raw);
+        if (!ok)
+            return false;
+    }
+    if (!buf_reserve(text, 1))
+        return fail_with(ENOMEM, why);
+    normalize_lines(text);
+    size_t len = strlen(text->text);
+    return len == text->len || fail_at_control(text, len, why);
+}
+
+/* In UTF-16, a Greek, Cyrillic or Arabic word has no NUL and can be valid UTF-8, but every other byte is one of these.
+ * Text does have white space, ESC and the separators 0x1c to 0x1f. */
+static bool is_control(uint32_t code)
+{
+    return code < '\t' || (code > '\r' && code < 0x1b);
+}
+
 bool text_file_decode(struct buf *text, char why[TEXT_FILE_WHY_MAX])
 {
-    if (!text_file_convert(text, why))
+    if (!text_file_normalize(text, why))
         return false;
-    normalize_lines(text);
+    for (size_t at = 0, len; at < text->len; at += len) {
+        uint32_t code;
+        if ((len = utf8_decode(bytes_at(text->base + at, text->len - at), &code)) == 0)
+            return fail_after(bytes_at(text->base, at), why, "is not valid UTF-8");
+        if (is_control(code))
+            return fail_at_control(text, at, why);
+    }
     return true;
 }
 
@@ -203,7 +184,7 @@ bool text_file_read_state(const char *path, char *ret, size_t cap)
     char why[TEXT_FILE_WHY_MAX];
     ssize_t len = buf_reserve(&text, 4 * cap) ? disk_read_file(path, text.base, 4 * cap) : -1; /* UTF-32 fits too. */
     text.len = len > 0 ? (size_t)len : 0;
-    bool ok = len >= 0 && text_file_decode(&text, why);
+    bool ok = len >= 0 && text_file_normalize(&text, why);
     snprintf(ret, cap, "%s", ok ? text.text : "");
     buf_release(&text);
     return ok;

@@ -1,17 +1,17 @@
 /* text_file.h - the reader for every file that a user types, whichever editor or shell has saved it. Any thread.
  *
- * The input is UTF-8, UTF-16 or UTF-32, with or without a byte order mark. The result is UTF-8, and its lines end in LF.
+ * The input is UTF-8, or UTF-16 or UTF-32 with a byte order mark. The result is UTF-8, and its lines end in LF.
  * - CRLF ends a line. So does a CR alone, if the file has no LF.
  * - A byte order mark is removed from the start of every line, because `cat` joins files that have one.
- * - Other bytes that are not UTF-8 stay as they are, since a path or a password may contain them.
- * - A NUL character is an error, so the result is also a C string.
+ * - Invalid UTF-8, NUL and most other control characters are errors, so the result is also a C string.
  * deploy/python/holdfast/_text_file.py has the same rules. */
 #pragma once
 #include "store/base/buf.h"
 #include <stdio.h>
 
 #define TEXT_FILE_BYTES_MAX ((size_t)1 << 20) /* Enough for settings and secrets. */
-#define TEXT_FILE_WHY_MAX 100
+#define TEXT_FILE_WHY_MAX 160
+#define TEXT_FILE_MARK "\xef\xbb\xbf" /* The byte order mark in UTF-8. */
 
 /* Reads a file or a pipe of at most bytes_max bytes into *ret, which the caller releases after a success.
  * A failure sets errno, to EILSEQ if the file is not text, and `why`, which gives the line but not the path, and quotes
@@ -20,8 +20,10 @@ bool text_file_read(const char *path, size_t bytes_max, struct buf *ret, char wh
 /* The same for bytes that have been read already. Replaces *text, which the caller releases in any case. */
 bool text_file_decode(struct buf *text, char why[TEXT_FILE_WHY_MAX]);
 
-/* The first step of text_file_decode(). It leaves the line ends and the byte order marks, in UTF-8. */
-bool text_file_convert(struct buf *text, char why[TEXT_FILE_WHY_MAX]);
+/* Returns "UTF-16" or "UTF-32" if `raw` begins with such a byte order mark, or else NULL. */
+const char *text_file_wide_encoding(struct bytes raw);
+/* As text_file_decode(), but accepts every byte except NUL. It is for secrets and paths, which any change would break. */
+[[nodiscard]] bool text_file_normalize(struct buf *text, char why[TEXT_FILE_WHY_MAX]);
 /* As text_file_read(), with `decode` in place of text_file_decode(). */
 typedef bool text_file_decoder(struct buf *text, char why[TEXT_FILE_WHY_MAX]);
 bool text_file_read_with(const char *path, size_t bytes_max, text_file_decoder *decode, struct buf *ret,

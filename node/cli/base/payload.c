@@ -21,7 +21,13 @@ static enum ctl_exit read_input(struct buf *ret)
 
 static bool has_mark(struct bytes input)
 {
-    return bytes_begin(input, "\xef\xbb\xbf") || bytes_begin(input, "\xff\xfe") || bytes_begin(input, "\xfe\xff");
+    return bytes_begin(input, TEXT_FILE_MARK) || text_file_wide_encoding(input) != nullptr;
+}
+
+static enum ctl_exit decode(struct buf *input)
+{
+    char why[TEXT_FILE_WHY_MAX];
+    return text_file_decode(input, why) ? CTL_OK : ctl_say(CTL_INPUT, "standard input: %s", why);
 }
 
 /* ---- Lines ---- */
@@ -38,62 +44,32 @@ static bool ends_in_narrow_lines(struct bytes wide)
     return memchr(end.base, '\n', end.len) != NULL && utf8_is_valid(end);
 }
 
-/* A list from `find -print0` can look like UTF-16. Without a byte order mark, wide text must therefore have a line end. */
-static enum ctl_exit decode_lines(struct bytes raw, struct buf *ret)
+enum ctl_exit payload_read_lines(struct buf *ret)
 {
-    char why[TEXT_FILE_WHY_MAX];
-    bool has_wide_mark = bytes_begin(raw, "\xff\xfe") || bytes_begin(raw, "\xfe\xff") ||
-                         bytes_have_prefix(raw, bytes_at("\0\0\xfe\xff", 4));
-    bool has_nul = memchr(raw.base, '\0', raw.len) != NULL;
-    if (!buf_append(ret, raw.base, raw.len))
-        return ctl_say(CTL_UNAVAILABLE, "out of memory");
-    bool is_text = text_file_decode(ret, why);
-    if (has_nul && !has_wide_mark && (!is_text || strchr(ret->text, '\n') == NULL)) {
-        ret->len = 0;
-        if (!buf_append(ret, raw.base, raw.len))
-            return ctl_say(CTL_UNAVAILABLE, "out of memory");
-        return ctl_say(CTL_OK,
-                       "warning: standard input contains NUL bytes, which stay in the payloads; if they separate "
-                       "items, convert them with tr '\\0' '\\n'");
-    }
-    if (!is_text)
-        return ctl_say(CTL_INPUT, "standard input: %s", why);
-    if ((has_nul || has_wide_mark) && ends_in_narrow_lines(raw))
+    enum ctl_exit status = read_input(ret);
+    if (status != CTL_OK)
+        return status;
+    bool is_mixed = text_file_wide_encoding(buf_bytes(ret)) != nullptr && ends_in_narrow_lines(buf_bytes(ret));
+    status = decode(ret);
+    if (status == CTL_OK && is_mixed)
         return ctl_say(
             CTL_INPUT,
             "standard input begins as UTF-16, but seems to end with UTF-8 lines; save all of it as UTF-8 text");
-    return CTL_OK;
-}
-
-enum ctl_exit payload_read_lines(struct buf *ret)
-{
-    struct buf raw = {0};
-    enum ctl_exit status = read_input(&raw);
-    if (status == CTL_OK)
-        status = decode_lines(buf_bytes(&raw), ret);
-    buf_release(&raw);
     return status;
 }
 
 /* ---- Values ---- */
 
-/* JSON in plain UTF-8 is stored byte for byte, with its line ends. Input that is not text goes to the cluster as it is,
- * which rejects it for its type. */
-static void decode_typed(const char *type, struct buf *input)
+/* JSON in plain UTF-8 is stored byte for byte, with its line ends. */
+static enum ctl_exit decode_typed(const char *type, struct buf *input)
 {
     bool is_json = strcasecmp(type, "json") == 0;
-    if (is_json && !has_mark(buf_bytes(input)) && memchr(input->base, '\0', input->len) == NULL)
-        return;
-    struct buf text = {0};
-    char why[TEXT_FILE_WHY_MAX];
-    if (buf_append(&text, input->base, input->len) && text_file_decode(&text, why)) {
-        while (!is_json && text.len > 0 && text.text[text.len - 1] == '\n')
-            text.len--;
-        struct buf raw = *input;
-        *input = text;
-        text = raw;
-    }
-    buf_release(&text);
+    if (is_json && !has_mark(buf_bytes(input)) && strlen(input->text) == input->len && utf8_is_valid(buf_bytes(input)))
+        return CTL_OK;
+    enum ctl_exit status = decode(input);
+    while (!is_json && input->len > 0 && input->text[input->len - 1] == '\n')
+        input->len--;
+    return status;
 }
 
 static enum ctl_exit read_value(const char *type, struct buf *ret)
@@ -102,8 +78,8 @@ static enum ctl_exit read_value(const char *type, struct buf *ret)
     if (status != CTL_OK)
         return status;
     if (type != NULL && strcasecmp(type, "str") != 0 && strcasecmp(type, "raw") != 0)
-        decode_typed(type, ret);
-    else if (has_mark(buf_bytes(ret)))
+        return decode_typed(type, ret);
+    if (has_mark(buf_bytes(ret)))
         ctl_say(CTL_OK, "warning: standard input starts with a byte order mark, which becomes part of the value");
     return CTL_OK;
 }

@@ -9,6 +9,5 @@
 enum ctl_exit payload_read(const struct ctl *ctl, const char *argument, struct buf *ret);
 /* The same, but rejects a longer value as the cluster would. A node disconnects after a very large request. */
 enum ctl_exit payload_read_at_most(const struct ctl *ctl, const char *argument, size_t len_max, struct buf *ret);
-/* Reads all of standard input as text (store/base/text_file.h), for a command that takes one value from each line.
- * Input that has NUL bytes and is not wide text stays unchanged, with a warning. */
+/* Reads all of standard input as text (store/base/text_file.h), for a command that takes one value from each line. */
 enum ctl_exit payload_read_lines(struct buf *ret);

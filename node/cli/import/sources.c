@@ -9,7 +9,6 @@
 #include <unistd.h>
 
 #define READ_BYTES (64u << 10)
-#define BYTE_ORDER_MARK "\xef\xbb\xbf"
 #define BBOLT_MAGIC "\xed\xda\x0c\xed"
 #define BBOLT_MAGIC_OFFSET 16
 #define TAR_MAGIC "ustar"
@@ -177,7 +176,7 @@ static bool read_file(const struct source *source, FILE *file, struct buf *text,
     const struct source_file opened = {.file = file,
                                        .head = buf_bytes(text),
                                        .is_directory = S_ISDIR(st.st_mode) && file != stdin,
-                                       .is_manifest = begins(text, "file ") || begins(text, BYTE_ORDER_MARK "file "),
+                                       .is_manifest = begins(text, "file ") || begins(text, TEXT_FILE_MARK "file "),
                                        .has_path = file != stdin && (S_ISREG(st.st_mode) || S_ISDIR(st.st_mode))};
     if (opened.is_directory || opened.is_manifest || is_redis_data(opened.head))
         return source_read_redis_files(source, &opened, s);

@@ -5,7 +5,6 @@
 #include "node/cli/base/json.h"
 #include "node/cli/base/text.h"
 #include "store/base/text_file.h"
-#include "store/base/utf8.h"
 #include "store/codec/job_args.h"
 #include <stdlib.h>
 #include <string.h>
@@ -41,14 +40,12 @@ static enum ctl_exit print_put(const struct ctl *ctl, struct resp_value *reply)
 
 /* ---- One job for each line ---- */
 
-/* Skips empty lines. Input that is not text still has its CRLF. */
+/* Skips empty lines. */
 static bool next_line(struct text_lines *lines, struct bytes *ret)
 {
-    while (text_lines_next(lines, ret)) {
-        ret->len -= ret->len > 0 && ret->base[ret->len - 1] == '\r';
+    while (text_lines_next(lines, ret))
         if (ret->len > 0)
             return true;
-    }
     return false;
 }
 
@@ -59,7 +56,6 @@ static enum ctl_exit check_lines(const struct buf *input, const char *type_name)
     int type = value_type_from_name(type_name, strlen(type_name));
     if (type < 0)
         return ctl_say(CTL_USAGE, "invalid value '%s' for --type: expected str, int, float, bool or json", type_name);
-    size_t first_not_utf8 = 0;
     for (struct bytes line; next_line(&lines, &line);) {
         if (line.len > JOB_PAYLOAD_BYTES_MAX)
             return ctl_say(CTL_INPUT, "line %zu has %zu bytes (limit: %d); no job was put", lines.number, line.len,
@@ -67,13 +63,9 @@ static enum ctl_exit check_lines(const struct buf *input, const char *type_name)
         if (!value_text_fits(type, &line))
             return ctl_say(CTL_INPUT, "line %zu is not a valid value of type %s; no job was put", lines.number,
                            type_name);
-        if (first_not_utf8 == 0 && !utf8_is_valid(line))
-            first_not_utf8 = lines.number;
     }
     if (!next_line(&(struct text_lines){buf_bytes(input)}, &(struct bytes){0}))
         ctl_say(CTL_OK, "warning: standard input is empty, so no job was put");
-    if (first_not_utf8 != 0) /* Such a line may be the name of a file. */
-        ctl_say(CTL_OK, "warning: line %zu is not UTF-8; its bytes are not converted", first_not_utf8);
     return CTL_OK;
 }
 
@@ -198,8 +190,8 @@ const struct ctl_verb queue_put_verb = {
         .details = "Creates the queue if it does not exist. If PAYLOAD is '-', the payload is read from standard "
                    "input, byte for byte. A payload may have 512 KiB. With --json, a Lua worker receives it as a "
                    "table. Without --type, a Lua worker infers the type from the text, as for a key.\n"
-                   "With --lines, the input is text in UTF-8, UTF-16 or UTF-32, and the payloads are UTF-8. The "
-                   "entire input is read and validated first. The jobs are then added in order, "
+                   "With --lines, the input is text in UTF-8, or in UTF-16 or UTF-32 with a byte order mark, and the "
+                   "payloads are UTF-8. The entire input is read and validated first. The jobs are then added in order, "
                    "in atomic requests of up to 1000 jobs or about 4 MiB.\n"
                    "A failover does not duplicate a job. Use --id if the command itself may be repeated. --timeout "
                    "limits this command; the time limit of the job is --job-timeout.",

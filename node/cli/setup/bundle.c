@@ -173,11 +173,11 @@ static bool bundle_from_json(struct bundle *b)
     return b->ca != NULL && (id == 0 || (b->node != NULL && b->cert != NULL && b->key != NULL));
 }
 
-json_t *bundle_read_json(const char *path)
+json_t *bundle_read_json(const char *path, char why[TEXT_FILE_WHY_MAX])
 {
-    char *text = file_read(path);
+    why[0] = '\0';
+    char *text = text_file_load(path, why);
     json_t *json = text != NULL ? json_loads(text, 0, NULL) : NULL;
-    errno = text != NULL ? EILSEQ : errno;
     free(text);
     return json;
 }
@@ -185,8 +185,9 @@ json_t *bundle_read_json(const char *path)
 /* Sets *ret to NULL if the file is not JSON. */
 static enum ctl_exit read_json(const char *path, const char *name, json_t **ret)
 {
-    if ((*ret = bundle_read_json(path)) == NULL && errno != EILSEQ && errno != EFBIG)
-        return ctl_say(CTL_INPUT, "cannot read %s: %s", name, strerror(errno));
+    char why[TEXT_FILE_WHY_MAX];
+    if ((*ret = bundle_read_json(path, why)) == NULL && why[0] != '\0')
+        return ctl_say(CTL_INPUT, "cannot read %s: %s", name, why);
     json_int_t format = json_integer_value(json_object_get(*ret, FORMAT_FIELD));
     if (format > FORMAT_RECOVERY)
         return ctl_say(CTL_INPUT, "%s has format %lld, but this version of holdfast reads format %d; upgrade it", name,
@@ -218,7 +219,8 @@ enum ctl_exit bundle_read_node(struct bundle *b, const char *path)
 
 bool bundle_peek(struct bundle *b, const char *path)
 {
-    *b = (struct bundle){.json = bundle_read_json(path)};
+    char why[TEXT_FILE_WHY_MAX];
+    *b = (struct bundle){.json = bundle_read_json(path, why)};
     return b->json != NULL && bundle_from_json(b);
 }
 

@@ -3,6 +3,7 @@
 #pragma once
 #include "node/cli/base/ctl.h"
 #include "node/cli/setup/machine.h"
+#include "store/base/text_file.h"
 #include <jansson.h>
 
 #define BUNDLE_CLUSTER_NAME_BYTES 64
@@ -46,9 +47,9 @@ bool bundle_peek(struct bundle *b, const char *path);
 enum ctl_exit bundle_write(const struct bundle *b, const char *path);
 void bundle_release(struct bundle *b);
 
-/* Returns NULL and sets errno on failure, to EILSEQ if the file is not JSON. The parser's message is dropped, because it
- * may quote a secret. A NULL path stands for standard input. */
-json_t *bundle_read_json(const char *path);
+/* Returns NULL on failure. `why` is then the cause if the file cannot be read as text, and otherwise empty: the parser's
+ * message is dropped, because it may quote a secret. A NULL path stands for standard input. */
+json_t *bundle_read_json(const char *path, char why[TEXT_FILE_WHY_MAX]);
 /* Writes a private file, and releases `json`. */
 enum ctl_exit bundle_write_json(json_t *json, const char *path);
 json_t *machine_to_json(const struct machine *m);

@@ -164,9 +164,10 @@ static json_t *find_machine(const json_t *machines, const struct machine *m)
 
 enum ctl_exit hand_edits_write_roster(const struct roster *r, const char *path)
 {
-    json_t *old = bundle_read_json(path), *copied = json_object();
+    char why[TEXT_FILE_WHY_MAX];
+    json_t *old = bundle_read_json(path, why), *copied = json_object();
     enum ctl_exit status = roster_write(r, path);
-    json_t *fresh = status == CTL_OK ? bundle_read_json(path) : NULL;
+    json_t *fresh = status == CTL_OK ? bundle_read_json(path, why) : NULL;
     copy_missing_fields(old, fresh, copied);
     for (size_t i = 0; i < r->machines.n; i++)
         copy_missing_fields(find_machine(json_object_get(old, "machines"), &r->machines.all[i]),

@@ -7,11 +7,14 @@
 
 #define JOURNAL_FILE "changes.json"
 
-/* A missing file has no entries. Returns NULL if the file cannot be read or is not an array. */
+/* A missing file has no entries. Returns NULL if the file is not an array, or cannot be read, which is reported. */
 static json_t *load(const struct inventory *v)
 {
     struct path path = inventory_path(v, JOURNAL_FILE);
-    json_t *entries = file_exists(path.text) ? bundle_read_json(path.text) : json_array();
+    char why[TEXT_FILE_WHY_MAX] = "";
+    json_t *entries = file_exists(path.text) ? bundle_read_json(path.text, why) : json_array();
+    if (why[0] != '\0')
+        ctl_say(CTL_INPUT, "cannot read %s: %s", path.text, why);
     if (json_is_array(entries))
         return entries;
     json_decref(entries);

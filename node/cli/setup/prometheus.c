@@ -2,6 +2,7 @@
  * as copies on another machine. A comment marks the one line that later commands rewrite. */
 #include "node/cli/setup/prometheus.h"
 #include "node/cli/setup/client_files.h"
+#include "store/base/text_file.h"
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -103,9 +104,9 @@ static enum ctl_exit update_alerts(const char *path)
 enum ctl_exit prometheus_update(const struct inventory *v)
 {
     struct path path = inventory_path(v, CONFIG_FILE);
-    char *config = file_read(path.text);
+    char why[TEXT_FILE_WHY_MAX], *config = text_file_load(path.text, why);
     if (config == NULL && errno != ENOENT)
-        return ctl_say(CTL_INPUT, "cannot read %s: %s", path.text, strerror(errno));
+        return ctl_say(CTL_INPUT, "cannot read %s: %s", path.text, why);
     enum ctl_exit status =
         config != NULL ? update_config(path.text, config, &v->roster) : create_config(path.text, &v->roster);
     free(config);

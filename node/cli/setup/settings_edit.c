@@ -128,9 +128,9 @@ static char *rewrite(const char *path, const char *original, const struct settin
 enum ctl_exit settings_apply(const char *path, const struct settings_edit *edits, size_t n, struct file_access access)
 {
     assert(n <= SETTINGS_EDITS_MAX);
-    char *original = file_read(path);
+    char why[TEXT_FILE_WHY_MAX], *original = text_file_load(path, why);
     if (original == NULL && errno != ENOENT)
-        return ctl_say(CTL_INPUT, "cannot read %s: %s", path, strerror(errno));
+        return ctl_say(CTL_INPUT, "cannot read %s: %s", path, why);
     char *text = rewrite(path, original != NULL ? original : "", edits, n);
     enum ctl_exit status = CTL_OK;
     if (text == NULL)

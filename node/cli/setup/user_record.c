@@ -39,12 +39,15 @@ struct path user_record_file_hash(const struct inventory *v, const char *user)
 enum ctl_exit user_record_read(const struct inventory *v, json_t **ret)
 {
     struct path path = inventory_path(v, RECORD_FILE);
-    json_t *json = bundle_read_json(path.text), *users = json_object_get(json, "users");
+    char why[TEXT_FILE_WHY_MAX];
+    json_t *json = bundle_read_json(path.text, why), *users = json_object_get(json, "users");
     bool is_valid = json_integer_value(json_object_get(json, FORMAT_FIELD)) == FORMAT && json_is_object(users);
     *ret = is_valid ? json_incref(users) : json_object();
     json_decref(json);
     if (is_valid || !file_exists(path.text))
         return CTL_OK;
+    if (why[0] != '\0')
+        return ctl_say(CTL_INPUT, "cannot read %s: %s", path.text, why);
     return ctl_say(CTL_INPUT, "%s is unreadable, corrupt or of a newer version; restore it from a backup", path.text);
 }
 

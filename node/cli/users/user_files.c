@@ -166,9 +166,10 @@ static enum ctl_exit list_nodes(struct user_files *u, const struct client *c)
 static enum ctl_exit read_ca(const struct client *c, char **ret)
 {
     const char *path = client_tls_files(c).ca;
-    *ret = path != NULL ? file_read(path) : NULL;
+    char why[TEXT_FILE_WHY_MAX];
+    *ret = path != NULL ? text_file_load(path, why) : NULL;
     if (path != NULL && *ret == NULL)
-        return ctl_say(CTL_INPUT, "cannot read %s: %s", path, strerror(errno));
+        return ctl_say(CTL_INPUT, "cannot read %s: %s", path, why);
     if (*ret != NULL && strstr(*ret, "PRIVATE KEY-----") != NULL)
         return ctl_say(CTL_INPUT, "%s contains a private key, which must not go to other machines; remove the key",
                        path);

@@ -76,10 +76,10 @@ static int parse_as_text(struct bytes file, const char *path, char why[TLS_WHY_M
     struct buf text = {0};
     char reason[TEXT_FILE_WHY_MAX] = "out of memory";
     int rc = -1;
-    if (buf_append(&text, file.base, file.len) && text_file_decode(&text, reason))
+    if (buf_append(&text, file.base, file.len) && text_file_normalize(&text, reason))
         rc = tls_secrets_parse(text.text, true, path, why, ret);
     else
-        snprintf(why, TLS_WHY_MAX, "%.150s: %s", path, reason);
+        snprintf(why, TLS_WHY_MAX, "%.120s: %.130s", path, reason);
     if (text.base != NULL)
         explicit_bzero(text.base, text.cap);
     buf_release(&text);

@@ -104,8 +104,8 @@ def test_an_open_node_says_so():
         expect(warnings() == [True, False, False], "with a password")
 
 
-def test_a_password_file_that_starts_with_nul_is_not_taken_for_utf_16():
+def test_a_password_file_in_utf_16_needs_a_byte_order_mark():
     with tempfile.TemporaryDirectory() as top:
-        for content, status in ((b"\0abc", 1), (b"\0abcdef", 1), ("abc".encode("utf-16-be"), 0)):
+        for content, status in ((b"\0abc", 1), ("abc".encode("utf-16-le"), 1), ("\ufeffabc".encode("utf-16-be"), 0)):
             done = subprocess.run([HOLDFASTD, "--check", "--requirepass-file", write(top + "/password", content)], capture_output=True)
             expect(done.returncode == status, "%r: status %d", content, done.returncode)

@@ -36,6 +36,8 @@ def test_an_export_that_is_cut_anywhere_is_rejected(node):
     for end in [*range(len(lines[0]) - 8, len(lines[0]) + 2), *range(len(whole) - 14, len(whole) - 1)]:
         load(node, whole[:end], status=8)
     load(node, whole.decode().encode("utf-16")[:2001], status=8)
+    load(node, whole.decode().encode("utf-16-le"), status=8, says="line 1 has the control byte 0x00")
+    load(node, whole.decode().encode("latin-1"), status=8, says="is not valid UTF-8")
     load(node, gzip.compress(whole)[:-30], status=8)
     load(node, b"", status=1, says="either the export selected nothing")
     expect(node.call("DBSIZE") == 0 and node.call("QUEUE", "INFO", "mail") is None,
@@ -50,7 +52,7 @@ def test_an_export_that_is_saved_again_or_filtered_is_imported(node):
     rewritten = [json.dumps(json.loads(line)).encode() + b"\n" for line in lines]
     for content in (whole[:-1], whole + b'\n{"key": "c", "value": 1}',
                     whole.replace(b"\n", b"\r\n").decode().encode("utf-16"),
-                    whole.decode().encode("utf-16-le"), whole.decode().encode("utf-8-sig"), whole.expandtabs(),
+                    whole.decode().encode("utf-8-sig"), whole.expandtabs(),
                     b"".join(rewritten)):
         said = load(node, content, "--replace", says="jobs read: 100, written: 100")
         expect("warning" not in said and node.call("GET", "b").decode() == "caf\u00e9", "%s", said)

@@ -20,14 +20,11 @@ TEST(every_encoding_gives_the_same_text)
         {RAW("x\ry\r"), "x\ny\n"},
         {RAW("x\ry\n"), "x\ry\n"},
         {RAW("\xef\xbb\xbfx\n\xef\xbb\xbfy\n"), "x\ny\n"},
-        {RAW("caf\xe9\n"), "caf\xe9\n"},
+        {RAW("x\ty\x1b\x1f\f"), "x\ty\x1b\x1f\f"},
         {RAW("\xff\xfex\0\r\0\n\0\xe9\0\x3d\xd8\x00\xde"), "x\n\u00e9\U0001f600"},
         {RAW("\xfe\xff\0x\0\n\x65\xe5"), "x\n\u65e5"},
-        {RAW("x\0y\0"), "xy"},
-        {RAW("\0x\x65\xe5\x65\xe5\0\n"), "x\u65e5\u65e5\n"},
         {RAW("\xff\xfe\0\0x\0\0\0\0\xf6\x01\0"), "x\U0001f600"},
         {RAW("\0\0\xfe\xff\0\0\0x"), "x"},
-        {RAW("x\0\0\0\n\0\0\0"), "x\n"},
     };
     for (size_t i = 0; i < countof(examples); i++) {
         struct buf text = {0};
@@ -43,10 +40,10 @@ TEST(every_encoding_gives_the_same_text)
 TEST(an_error_gives_the_line)
 {
     static const struct example examples[] = {
-        {RAW("one\0two\0"), "line 1 contains a NUL byte"},
-        {RAW("x\0y\n"), "line 1 contains a NUL byte"},
-        {RAW("first line\nsecond line\n\xff\xfex\0\n\0"), "line 3 contains a NUL byte"},
-        {RAW("first line\nx\0y\0z\0w\0v\0u\0t\0s\0\r\0\n\0\n"), "line 2 contains a NUL byte"},
+        {RAW("x\0y\0"), "line 1 has the control byte 0x00"},
+        {RAW("\x3c\x04\x38\x04\x40\x04"), "line 1 has the control byte 0x04"},
+        {RAW("first line\nsecond line\n\xff\xfex\0\n\0"), "line 3 has the control byte 0x00"},
+        {RAW("x\rcaf\xe9\r"), "line 2 is not valid UTF-8"},
         {RAW("\xff\xfex\0\n\0y"), "line 2 is not valid UTF-16"},
         {RAW("\xff\xfe\x3d\xd8x\0"), "line 1 is not valid UTF-16"},
         {RAW("\xff\xfe\0\0\0\0\x11\0"), "line 1 is not valid UTF-32"},
@@ -57,7 +54,7 @@ TEST(an_error_gives_the_line)
         buf_append(&text, examples[i].raw.base, examples[i].raw.len);
         assert_false(text_file_decode(&text, why));
         assert_int_equal(errno, EILSEQ);
-        why[strcspn(why, ";")] = '\0';
+        why[strcspn(why, ",;")] = '\0';
         assert_string_equal(why, examples[i].want);
         buf_release(&text);
     }
