@@ -13,7 +13,6 @@ from typing import Any, TypeVar
 
 from ._errors import ProtocolError, from_reply
 from ._profile import Access, Address
-from ._text_file import pem_path
 from ._values import as_text
 
 T = TypeVar("T")
@@ -53,11 +52,9 @@ def _tls_context(ca: str, access: Access) -> ssl.SSLContext:
     """Trust only the cluster's CA, and not the system's."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
-    with pem_path(ca) as path:
-        context.load_verify_locations(path)
+    context.load_verify_locations(ca)
     if access.cert:
-        with pem_path(access.cert) as cert, pem_path(access.key or access.cert) as key:
-            context.load_cert_chain(cert, key, password="")
+        context.load_cert_chain(access.cert, access.key, password="")
     return context
 
 

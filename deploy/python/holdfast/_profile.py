@@ -3,11 +3,10 @@
 The rules are those of node/client/profile.c and client_config.c."""
 import os
 import re
-import unicodedata
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from ._text_file import decode_secret, read_text
+from ._text_file import check_pem, read_text
 from ._values import check_seconds
 
 _NODES_DEFAULT = "127.0.0.1:7401,127.0.0.1:7402,127.0.0.1:7403"
@@ -15,7 +14,6 @@ _SYSTEM_PROFILE = "/etc/holdfast/client.conf"
 _PATHS = ("ca", "cert", "key", "password_file")
 _SETTING = re.compile(r"""\s*([^=:]*?)\s*[=:]\s*(?:[#;].*|(?:"([^"]*)"|'([^']*)'|([^\s"'#;].*?))(?:\s+[#;].*)?)?\s*""",
                       re.ASCII)
-_INVISIBLE = r"[\xa0\xad\u2000-\u200f\u2028-\u202f\u205f\u2060\u2066-\u2069\u3000\ufeff]"
 _UNITS = {"d|days?": 86400, "h|hrs?|hours?": 3600, "m|mins?|minutes?": 60, "s|secs?|seconds?": 1,
           "ms|msecs?|milliseconds?": 0.001}
 
@@ -48,7 +46,7 @@ def _parse_nodes(text: str, source: str = "nodes") -> list[Address]:
 
 
 def _read_password(path: str) -> str:
-    text = read_text(path, "password file", decoder=decode_secret)
+    text = read_text(path, "password file", is_secret=True)
     match = re.fullmatch(r"([^\r\n]*)(?:[\r\n][\r\n \t]*)?", text)
     password = match[1] if match else ""
     if not password.strip(" \t\f\v"):
@@ -57,15 +55,21 @@ def _read_password(path: str) -> str:
 
 
 def password_oddity(password: str) -> str | None:
-    """Name a character that is easy to overlook, as node/settings/secret_text.h does."""
+    """Name a likely mistake in a password, as node/settings/secret_text.h does."""
     trimmed = password.removeprefix("\ufeff").rstrip("\r\n")
     if trimmed != trimmed.strip(" \t"):
         return "begins or ends with a space or tab"
     if len(trimmed) > 2 and trimmed[0] == trimmed[-1] and trimmed[0] in "\"'":
         return "includes the quotes around it"
-    if password.startswith("\ufeff"):
-        return "begins with a byte order mark"
-    return "ends with a line break" if trimmed != password else None
+    return "is not UTF-8" if re.search(r"[\udc80-\udcff]", trimmed) else None
+
+
+def _check_edges(text: str, where: str) -> None:
+    """A comment after such a character is not recognized, so the character counts as the end of the value."""
+    for edge in text[:1], *re.findall(r"(.)(?=$|[#;] )", text):
+        if not edge.isascii() and not edge.isprintable() or edge in ("\u2018", "\u201c"):
+            raise ValueError(f"{where}: the invisible or typographic character U+{ord(edge):04X} begins or ends a "
+                             "name or value; delete it, or put the value in quotes if it is already in use")
 
 
 def _read_profile(path: str) -> dict[str, str]:
@@ -76,9 +80,8 @@ def _read_profile(path: str) -> dict[str, str]:
             continue
         match = _SETTING.fullmatch(line)
         where = f"client profile {path}, line {number}"
-        edge = re.search(f"^{_INVISIBLE}|{_INVISIBLE}(?=$|[#;] )", match and match[4] or "")
-        if odd := edge or re.search(_INVISIBLE, line):
-            where += f" (which contains U+{ord(odd[0]):04X}, {unicodedata.name(odd[0]).lower()})"
+        for unquoted in (match[1], match[4] or "") if match else (line.strip(" \t"),):
+            _check_edges(unquoted, where)
         if not match:
             raise ValueError(f"{where}: expected 'name = value'")
         name, value = match[1].lower(), match[2] or match[3] or match[4]
@@ -87,9 +90,6 @@ def _read_profile(path: str) -> dict[str, str]:
                              "expected nodes, ca, cert, key, user or password_file")
         if not value:
             raise ValueError(f"{where}: {name} has no value")
-        if edge:
-            raise ValueError(f"{where}: the value begins or ends with an invisible character: delete it, or put the "
-                             "whole value in quotes to keep it")
         if name in values:
             raise ValueError(f"{where}: {name} is set twice")
         values[name] = os.path.join(os.path.dirname(path), value) if name in _PATHS else value
@@ -175,10 +175,11 @@ class Settings:
         if "cert" in self._given:
             profile.pop("key", None)
         merged = profile | self._given
-        for name in ("ca", "cert", "key"):
-            if name in merged and not os.access(merged[name], os.R_OK):
+        for name in (name for name in ("ca", "cert", "key") if name in merged):
+            if not os.access(merged[name], os.R_OK):
                 shown = "the contents of a PEM file" if "-----BEGIN" in merged[name] else repr(merged[name])
                 raise ValueError(f"{name} (HOLDFAST_{name.upper()}): expected the path of a readable file, got {shown}")
+            check_pem(merged[name])
         if ("cert" in merged or "key" in merged) and not ("ca" in merged and "cert" in merged):
             raise ValueError("a client certificate requires both ca (HOLDFAST_CA) and cert (HOLDFAST_CERT)")
         password = merged.get("password")

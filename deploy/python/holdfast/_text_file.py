@@ -1,85 +1,58 @@
 """Reads the files that users type. The rules are those of store/base/text_file.h."""
-import contextlib
+import codecs
 import os
-from collections.abc import Callable, Iterator
+import re
+from pathlib import Path
 
 _FILE_BYTES_MAX = 1 << 20
-_PEM_BYTES_MAX = 64 << 20
-_WIDE_ENCODINGS = ("utf-32-le", "utf-32-be", "utf-16-le", "utf-16-be")
-_MARK = "\ufeff"
-
-
-def _is_likely(encoding: str, data: bytes) -> bool:
-    """Almost any bytes are valid UTF-16, so a file without a byte order mark must resemble ASCII."""
-    size = 4 if "32" in encoding else 2
-    units = [int.from_bytes(data[at:at + size], "little" if encoding.endswith("le") else "big")
-             for at in range(0, len(data), size)]
-    if len(data) % size or min(units) == 0 or max(units) > 0x10ffff or units[0] > 0xff and data[:2].isascii():
-        return False
-    return 2 * sum(unit <= 0xff for unit in units) > len(units) or 10 in units and units[0] <= 0xff
-
-
-def _find_encoding(data: bytes) -> str:
-    marked = (name for name in _WIDE_ENCODINGS if data.startswith(_MARK.encode(name)))
-    likely = (name for name in _WIDE_ENCODINGS if b"\0" in data and _is_likely(name, data))
-    return next(marked, "") or next(likely, "utf-8")
+# The mark of UTF-32LE begins with that of UTF-16LE, so the order matters.
+_WIDE_MARKS = {"UTF-32": (codecs.BOM_UTF32_LE, codecs.BOM_UTF32_BE),
+               "UTF-16": (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)}
+# OpenSSL skips such blocks without an error. The rules are those of raft/tls/pem.c.
+_PEM_FAULTS = {rb"\0": "has a NUL byte, as in UTF-16",
+               rb"\r-----": "ends with a CR alone",
+               rb"(?<!\A)(?<!-----\n)(?<!-----\r\n)\xef\xbb\xbf-----": "has a byte order mark"}
 
 
 def _not_text(before: str, fault: str) -> ValueError:
-    line = 1 + (before.count("\n") or before.count("\r"))
-    return ValueError(f"line {line} {fault}; save the file as UTF-8 text")
+    line = 1 + before.count("\n")
+    return ValueError(f"line {line} {fault}; save it as UTF-8 text")
 
 
-def _convert(data: bytes) -> str:
-    """Bytes that are not UTF-8 become surrogates, as in os.environ."""
-    encoding = _find_encoding(data)
+def _decode(data: bytes, is_secret: bool) -> str:
+    """The bytes of a secret that are not UTF-8 become surrogates, as in os.environ."""
+    encoding = next((name for name, marks in _WIDE_MARKS.items() if data.startswith(marks)), "UTF-8")
     try:
-        text = data.decode(encoding, "surrogateescape" if encoding == "utf-8" else "strict")
+        text = data.decode(encoding, "surrogateescape" if is_secret and encoding == "UTF-8" else "strict")
     except UnicodeDecodeError as error:
-        raise _not_text(data[:error.start].decode(encoding), f"is not valid {encoding[:6].upper()}") from None
-    if "\0" in text:
-        raise _not_text(text.partition("\0")[0], "contains a NUL byte")
+        raise _not_text(data[:error.start].decode(encoding), f"is not valid {encoding}") from None
+    text = "\n".join(line.lstrip("\ufeff").rstrip("\r") for line in text.split("\n" if "\n" in text else "\r"))
+    if control := re.search(r"\x00" if is_secret else r"[\x00-\x08\x0e-\x1a]", text):
+        raise _not_text(text[:control.start()],
+                        f"has the control byte {ord(control[0]):#04x}, as in UTF-16 without a byte order mark")
     return text
 
 
-def decode_secret(data: bytes) -> str:
-    """Every character of a secret counts. The rules are those of node/settings/settings_file.c."""
-    is_unmarked_utf16 = data[:1] != b"\0" and data[1:2] == b"\0" and data[2:4] != b"\0\0"
-    return _convert(b"\xff\xfe" + data if is_unmarked_utf16 else data).removeprefix(_MARK)
-
-
-def decode(data: bytes) -> str:
+def read_text(path: str, what: str, is_secret: bool = False) -> str:
     """Return the text with LF as its line end."""
-    text = _convert(data)
-    return "\n".join(line.lstrip(_MARK).rstrip("\r") for line in text.split("\n" if "\n" in text else "\r"))
-
-
-def read_text(path: str, what: str, bytes_max: int = _FILE_BYTES_MAX, decoder: Callable[[bytes], str] = decode) -> str:
     try:
         with open(path, "rb") as file:
-            data = file.read(bytes_max + 1)
-        if len(data) > bytes_max:
-            raise ValueError(f"the file is too large (limit: {bytes_max} bytes)")
-        return decoder(data)
+            data = file.read(_FILE_BYTES_MAX + 1)
+        if len(data) > _FILE_BYTES_MAX:
+            raise ValueError(f"the file is too large (limit: {_FILE_BYTES_MAX} bytes)")
+        return _decode(data, is_secret)
     except (OSError, ValueError) as error:
         reason = error.strerror if isinstance(error, OSError) else error
         raise ValueError(f"cannot read the {what} {path}: {reason}") from None
 
 
-@contextlib.contextmanager
-def pem_path(path: str) -> Iterator[str]:
-    """Yield the path of the file's decoded text, because the module ssl reads a key only from a file.
-
-    The copy is in memory. Where that is not possible, or the file is not text, ssl gets the file and reports any error.
-    """
-    text = None
-    if hasattr(os, "memfd_create") and os.path.isdir("/proc/self/fd"):
-        with contextlib.suppress(ValueError):
-            text = read_text(path, "PEM file", _PEM_BYTES_MAX)
-    if text is None:
-        yield path
-        return
-    with open(os.memfd_create("holdfast-pem"), "wb") as copy:
-        copy.write(text.encode("utf-8", "surrogateescape"))
-        copy.flush()
-        yield f"/proc/self/fd/{copy.fileno()}"
+def check_pem(path: str) -> None:
+    """Reject a file of which the module ssl would miss a part. A pipe can be read only once, so it is not checked."""
+    try:
+        data = Path(path).read_bytes() if os.path.isfile(path) else b""
+    except OSError as error:
+        raise ValueError(f"cannot read {path}: {error.strerror}") from None
+    for pattern, fault in _PEM_FAULTS.items():
+        if match := re.search(pattern, data):
+            line = 1 + data.count(b"\n", 0, match.start())
+            raise ValueError(f"{path}: line {line} {fault}; save the PEM file as ASCII, with LF or CRLF")
