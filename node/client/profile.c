@@ -84,8 +84,6 @@ static int take_line(struct profile *p, const struct settings_line *line, char f
                  line->name);
     else if (line->value[0] == '\0')
         snprintf(fault, FAULT_MAX, "%s has no value", fields[field].name);
-    else if (line->has_invisible_edge)
-        snprintf(fault, FAULT_MAX, SETTINGS_INVISIBLE_EDGE);
     else if (p->values[field] != NULL)
         snprintf(fault, FAULT_MAX, "%s is set twice", fields[field].name);
     else {
@@ -104,8 +102,8 @@ static int read_lines(struct profile *p, struct settings_file *file, char why[PR
         rc = take_line(p, &line, fault);
     if (rc == 0 && file->why[0] == '\0')
         return 0;
-    snprintf(why, PROFILE_WHY_MAX, "client profile %.150s, line %u: %.150s%s", p->path, file->line,
-             rc != 0 ? fault : file->why, line.hint);
+    snprintf(why, PROFILE_WHY_MAX, "client profile %.150s, line %u: %.150s", p->path, file->line,
+             rc != 0 ? fault : file->why);
     return rc != 0 ? rc : CLIENT_EINVAL;
 }
 

@@ -1,10 +1,16 @@
-/* secret_forms.h - the texts that count as the same password (secret_text.h). Only the hash of a password is stored, so
- * a comparison tries each of them. */
+/* secret_forms.h - the texts that count as the same password (secret_text.h).
+ *
+ * A cluster stores only the hash of a password as it was given, perhaps with a line break. A hash cannot be trimmed, so a
+ * comparison tries each text that trims to the same password. Without that, such a user's password file would not work. */
 #pragma once
-#include "store/base/buf.h"
+#include "store/base/bytes.h"
 
-#define SECRET_FORMS 9
+constexpr size_t SECRET_TYPED_BYTES_MAX = 4096; /* A longer secret comes from no file or setting, and has one form. */
 
-/* Appends form `i` of the secret. Form 0 is the secret as it was given. Returns false if it has no such form, or if
- * memory has run out. */
-bool secret_form(struct bytes secret, size_t i, struct buf *ret);
+struct secret_form {
+    struct bytes text; /* Terminated, if the secret is. */
+    char storage[SECRET_TYPED_BYTES_MAX + sizeof "\ufeff\r\n"];
+};
+
+/* Sets *ret to form `i` of the secret, or returns false after the last form. Form 0 is the secret as it was given. */
+bool secret_form(struct bytes secret, size_t i, struct secret_form *ret);

@@ -4,22 +4,21 @@
  * keeps them, and released versions counted them. So a secret is stored and sent as it was given, and a node ignores
  * these characters when it compares two secrets. */
 #pragma once
-#include "store/base/bytes.h"
-
-#define SECRET_MARK "\xef\xbb\xbf"
+#include "store/base/text_file.h"
+#include "store/base/utf8.h"
 
 /* Returns the secret without those characters, unless it has no others. */
 static inline struct bytes secret_trim(struct bytes given)
 {
     struct bytes s = given;
-    if (bytes_begin(s, SECRET_MARK))
-        s = bytes_at(s.base + strlen(SECRET_MARK), s.len - strlen(SECRET_MARK));
+    if (bytes_begin(s, TEXT_FILE_MARK))
+        s = bytes_at(s.base + strlen(TEXT_FILE_MARK), s.len - strlen(TEXT_FILE_MARK));
     while (s.len > 0 && (s.base[s.len - 1] == '\n' || s.base[s.len - 1] == '\r'))
         s.len--;
     return s.len > 0 ? s : given;
 }
 
-/* Returns a phrase such as "ends with a line break" if the secret has a character that is easy to overlook, or NULL. */
+/* Returns a phrase such as "includes the quotes around it" if the secret has a likely mistake, or NULL. */
 static inline const char *secret_oddity(const char *secret)
 {
     struct bytes s = secret_trim(bytes_of_text(secret));
@@ -30,7 +29,5 @@ static inline const char *secret_oddity(const char *secret)
         return "begins or ends with a space or tab";
     if (s.len > 2 && first == last && (first == '"' || first == '\''))
         return "includes the quotes around it";
-    if (s.base != (const uint8_t *)secret)
-        return "begins with a byte order mark";
-    return s.base[s.len] != '\0' ? "ends with a line break" : NULL;
+    return utf8_is_valid(s) ? NULL : "is not UTF-8";
 }

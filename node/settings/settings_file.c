@@ -2,7 +2,6 @@
 #include "node/settings/settings_file.h"
 #include "store/base/utf8.h"
 #include <errno.h>
-#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -79,53 +78,36 @@ static bool unquote(struct settings_file *f, char **value)
     return true;
 }
 
-/* deploy/python/holdfast/_profile.py has the same invisible characters. */
-static const char *const lookalikes[][2] = {
-    {"a typographic quote", "\u2018\u201c"}, /* The only visible ones. */
-    {"a no-break space", "\u00a0\u2007\u202f"},
-    {"a zero-width character", "\u00ad\u200b\u200c\u200d\u2060\ufeff"},
-    {"a typographic space", "\u2000\u2001\u2002\u2003\u2004\u2005\u2006\u2008\u2009\u200a\u205f\u3000"},
-    {"a direction mark or separator", "\u200e\u200f\u2028\u2029\u202a\u202b\u202c\u202d\u202e\u2066\u2067\u2068\u2069"},
-};
-
-/* Reads the character at *text, and advances *text. Returns its row in `lookalikes`, or -1. */
-static int read_lookalike(const char **text, uint32_t *ret_code)
+/* Spaces, marks without width and opening quotes, as a word processor or a web page adds them. */
+static bool is_typographic(uint32_t code)
 {
-    uint8_t utf8[UTF8_BYTES_MAX];
-    *ret_code = (uint8_t)**text; /* A byte that is not UTF-8 counts as Latin-1. */
-    size_t len = utf8_decode(bytes_at(*text, strnlen(*text, UTF8_BYTES_MAX)), ret_code);
-    *text += len > 0 ? len : 1;
-    for (int i = 0; *ret_code > 0x7f && i < (int)countof(lookalikes); i++)
-        if (memmem(lookalikes[i][1], strlen(lookalikes[i][1]), utf8, utf8_encode(*ret_code, utf8)) != NULL)
-            return i;
-    return -1;
-}
-
-const char *settings_edge_lookalike(const char *value, uint32_t *ret_code)
-{
-    for (const char *c = value; *c != '\0';) {
-        bool is_first = c == value;
-        int i = read_lookalike(&c, ret_code);
-        if (i >= 0 && (is_first || *c == '\0'))
-            return lookalikes[i][0];
-    }
-    return NULL;
+    return code == 0xa0 || code == 0xad || (code >= 0x2000 && code <= 0x200f) || code == 0x2018 || code == 0x201c ||
+           (code >= 0x2028 && code <= 0x202f) || (code >= 0x205f && code <= 0x206f) || code == 0x3000 || code == 0xfeff;
 }
 
 /* A comment after such a character is not recognized, so the character counts as the end of the value. */
-static void find_lookalike(struct settings_line *line)
+bool settings_check_edges(struct bytes text, char why[SETTINGS_WHY_MAX])
 {
-    bool is_bare = line->value != NULL && closing_quote(line->value) == NULL;
-    for (const char *c = line->all; *c != '\0' && !line->has_invisible_edge;) {
-        uint32_t code;
-        bool is_first = c == line->value;
-        int i = read_lookalike(&c, &code);
-        if (i < 0)
-            continue;
-        bool is_last = *c == '\0' || (strchr("#;", *c) != NULL && c[1] == ' ');
-        line->has_invisible_edge = i > 0 && is_bare && (is_first || is_last);
-        snprintf(line->hint, sizeof line->hint, " (the line contains %s, U+%04X)", lookalikes[i][0], code);
+    for (size_t at = 0; at < text.len; at++) {
+        uint32_t code = 0;
+        size_t end = at + utf8_decode(bytes_at(text.base + at, text.len - at), &code);
+        struct bytes rest = bytes_at(text.base + end, text.len - end);
+        if (is_typographic(code) && (at == 0 || rest.len == 0 || bytes_begin(rest, "# ") || bytes_begin(rest, "; "))) {
+            snprintf(why, SETTINGS_WHY_MAX,
+                     "the invisible or typographic character U+%04X begins or ends a name or value; delete it, or, if "
+                     "the value is in use, quote it in the settings file",
+                     code);
+            return false;
+        }
     }
+    return true;
+}
+
+/* The quotes of a value protect what is between them. */
+static bool check_value(struct settings_file *f, char *value)
+{
+    const char *quote = closing_quote(value);
+    return settings_check_edges(bytes_of_text(quote != nullptr ? quote : value), f->why);
 }
 
 bool settings_next(struct settings_file *f, struct settings_line *ret)
@@ -144,12 +126,11 @@ bool settings_next(struct settings_file *f, struct settings_line *ret)
         }
         if (ret->all[0] == '\0')
             continue;
-        find_lookalike(ret);
         if (!has_sign)
-            return true;
+            return settings_check_edges(bytes_of_text(ret->all), f->why);
         snprintf(ret->name, sizeof ret->name, "%.*s", (int)(sign - text), text);
-        trim(ret->name);
-        return unquote(f, &ret->value);
+        return settings_check_edges(bytes_of_text(trim(ret->name)), f->why) && check_value(f, ret->value) &&
+               unquote(f, &ret->value);
     }
     return false;
 }

@@ -4,6 +4,7 @@
 #include "node/settings/env_file.h"
 #include "node/settings/installed.h"
 #include "node/settings/policy.h"
+#include "node/settings/secret_text.h"
 #include "node/settings/secrets.h"
 #include "node/settings/settings_file.h"
 #include "node/settings/spelling.h"
@@ -18,7 +19,6 @@
 #define SLIP_MAX 2      /* Letters a misspelt variable is away from a setting, at most. */
 #define SLIP_NAME_MIN 5 /* In shorter names as many slips make any word of any other. */
 #define ADVICE_MAX 80
-#define INVISIBLE_EDGE SETTINGS_INVISIBLE_EDGE ". A node that has already run with this value needs the quotes"
 
 static int set_from(struct config *config, const struct config_setting *setting, const char *value, const char *where,
                     char error[CONFIG_ERROR_MAX])
@@ -31,6 +31,17 @@ static int set_from(struct config *config, const struct config_setting *setting,
     if (config_set(config, setting, value, why) == 0)
         return 0;
     return config_fail(error, "%s: %s: %.380s", where, setting->name, why);
+}
+
+/* A flag or a variable has no quotes that could show that such a character is intended. */
+static int set_unquoted(struct config *config, const struct config_setting *setting, const char *value,
+                        const char *where, char error[CONFIG_ERROR_MAX])
+{
+    char why[SETTINGS_WHY_MAX];
+    struct bytes text = bytes_of_text(value);
+    if (!settings_check_edges(config_setting_is_secret(setting) ? secret_trim(text) : text, why))
+        return config_fail(error, "%s: %s", where, why);
+    return set_from(config, setting, value, where, error);
 }
 
 static void load_defaults(struct config *config)
@@ -107,8 +118,6 @@ static int take_line(struct file_reader *r, const struct settings_line *line)
     if (line->may_be_cut && config_setting_is_secret(setting))
         return config_fail(r->error, "%s: %s contains a # or ; that would start a comment: put the value in quotes",
                            where, setting->name);
-    if (line->has_invisible_edge && !config_setting_is_secret(setting))
-        return config_fail(r->error, "%s: %s: " INVISIBLE_EDGE, where, setting->name);
     *set_in = line->number;
     r->last = setting;
     return set_from(r->config, setting, value, where, r->error);
@@ -124,10 +133,9 @@ static int load_file(struct config *config, const char *path, char error[CONFIG_
         return config_fail(error, "cannot read config file %.300s: %s", path, file.why);
     config->n_members = 0; /* Lines of members add up, but not to a default. */
     while (rc == 0 && settings_next(&file, &line))
-        if ((rc = take_line(&r, &line)) != 0)
-            snprintf(error + strlen(error), CONFIG_ERROR_MAX - strlen(error), "%s", line.hint);
+        rc = take_line(&r, &line);
     if (rc == 0 && file.why[0] != '\0')
-        rc = config_fail(error, "%.300s:%u: %s%s", path, file.line, file.why, line.hint);
+        rc = config_fail(error, "%.300s:%u: %s", path, file.line, file.why);
     settings_close(&file);
     return rc;
 }
@@ -179,26 +187,10 @@ static int load_environment(struct config *config, char *const *environment, cha
         if (setting->type == SETTING_MEMBERS)
             config->n_members = 0; /* It replaces the file's. */
         config->sources.n_variables++;
-        if (set_from(config, setting, value, where, error) != 0)
+        if (set_unquoted(config, setting, value, where, error) != 0)
             return -1;
     }
     return 0;
-}
-
-/* Only the file shows whether a value is in quotes. Its syntax is close enough to that of a settings file. */
-static int check_invisible(const char *path, char error[CONFIG_ERROR_MAX])
-{
-    struct settings_file file;
-    struct settings_line line;
-    int rc = 0;
-    for (bool is_open = settings_open(&file, path); is_open && rc == 0 && settings_next(&file, &line);) {
-        const char *name = bytes_begin(bytes_of_text(line.name), "HOLDFAST_") ? strchr(line.name, '_') + 1 : "";
-        const struct config_setting *setting = config_setting_find(name, strlen(name));
-        if (line.has_invisible_edge && setting != NULL && !config_setting_is_secret(setting))
-            rc = config_fail(error, "%.200s:%u: " INVISIBLE_EDGE "%s", path, line.number, line.hint);
-    }
-    settings_close(&file);
-    return rc;
 }
 
 /* A node gets these variables from whatever starts it, so only --check reads the file. */
@@ -216,8 +208,6 @@ static int load_env_file(struct config *config, char error[CONFIG_ERROR_MAX])
                                                  : strerror(errno));
     config->sources.has_env_file = true;
     config->sources.ignored_env_line = file.ignored_line;
-    if (check_invisible(path, error) != 0)
-        return -1;
     return load_environment(config, file.variables, why) == 0 ? 0 : config_fail(error, "%.100s: %.400s", path, why);
 }
 
@@ -305,7 +295,7 @@ static int walk_flags(int argc, char *const *argv, struct config *config, const 
         if (setting == NULL || config == NULL)
             continue;
         config->sources.n_flags++;
-        if (set_from(config, setting, flag.value, where, error) != 0)
+        if (set_unquoted(config, setting, flag.value, where, error) != 0)
             return -1;
     }
     return 0;

@@ -1,4 +1,4 @@
-/* warnings.h - finds characters in settings that are valid, but probably not intended. */
+/* warnings.h - finds characters in secrets that are valid, but probably not intended. */
 #pragma once
 #include "node/settings/config.h"
 

@@ -78,12 +78,9 @@ static int64_t find_exact_password(const struct account *a, const char *password
 int64_t account_find_password(const struct account *a, const char *password)
 {
     int64_t position = -1;
-    for (size_t i = 0; position < 0 && i < SECRET_FORMS; i++) {
-        struct buf form = {0};
-        if (secret_form(bytes_of_text(password), i, &form) && buf_append(&form, "", 1))
-            position = find_exact_password(a, form.text);
-        buf_release(&form);
-    }
+    struct secret_form form;
+    for (size_t i = 0; position < 0 && secret_form(bytes_of_text(password), i, &form); i++)
+        position = find_exact_password(a, (const char *)form.text.base);
     return position;
 }
 

@@ -3,13 +3,13 @@
 #include "node/server/conn/login.h"
 #include "node/server/conn/conn_internal.h"
 #include "node/server/conn/denials.h"
-#include "node/server/conn/password_forms.h"
 #include "node/server/dispatch/reply.h"
 #include "node/server/dispatch/rules.h"
 #include "node/server/dispatch/server_channels.h"
 #include "node/server/logging/log.h"
 #include "node/server/member/access/access.h"
 #include "node/server/member/node.h"
+#include "node/settings/secret_forms.h"
 #include "store/base/little.h"
 #include <openssl/crypto.h>
 #include <stdio.h>
@@ -101,8 +101,9 @@ void login_refuse(struct conn *c, struct bytes user, const char *command)
 /* Sets l->hash to that of the form that matched. */
 static bool opens_with(struct server *s, struct login *l, const struct user *u, struct bytes password)
 {
-    for (size_t i = 0; i < PASSWORD_FORMS; i++)
-        if (password_form_hash(password, i, l->hash) && opens(s, l, u))
+    struct secret_form form;
+    for (size_t i = 0; secret_form(password, i, &form); i++)
+        if (password_hash(form.text, l->hash) && opens(s, l, u))
             return true;
     return false;
 }

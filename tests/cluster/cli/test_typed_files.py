@@ -1,14 +1,20 @@
 """A file means the same however an editor or a shell has saved it, and a secret the same from every source."""
+import codecs
+import contextlib
+import hashlib
 import os
+import random
 import subprocess
 import tempfile
+from pathlib import Path
 
 from certs import TlsCluster
 from cluster import HOLDFAST, HOLDFASTD, Cluster, expect, wait_for
+from faults.network import Namespaces
 from logins import PASSWORD, says, stranger
 from python_programs import holdfast, raises
 
-ENCODINGS = (("utf-8", "\r"), ("utf-8-sig", "\r\n"), ("utf-16", "\r\n"), ("utf-16-be", "\n"), ("utf-32", "\r\n"))
+ENCODINGS = (("utf-8", "\r"), ("utf-8-sig", "\r\n"), ("utf-16", "\r\n"), ("utf-32", "\n"))
 
 
 def save(path: str, text: str, encoding: str = "utf-8", line_end: str = "\n") -> str:
@@ -34,13 +40,18 @@ def test_lines_are_text_and_payloads_are_bytes(node) -> None:
     for encoding, end in ENCODINGS:
         payloads = put(f"één{end}{end}日本 😀".encode(encoding))
         expect(payloads == ["één".encode(), "日本 😀".encode()], "%s: %s", encoding, payloads)
-    expect(put(b"a\ncaf\xe9\n", warns="line 2 is not UTF-8") == [b"a", b"caf\xe9"], "Latin-1 must be kept")
     expect(put(b"\xef\xbb\xbf\r\n", warns="no job was put") == [], "jobs were put")
-    for data in (b"a\0b\nc\n", b"a\0b\0c\0", b"one\r\ntwo\0three\0"):
-        expect(put(data, warns="contains NUL bytes") == data.splitlines(), "the bytes of %r must be kept", data)
-    for encoding in ("utf-16", "utf-16-be"):
-        expect(put("one\ntwo\n".encode(encoding) + b"three\n", 8, "end with UTF-8") == [], "jobs were put")
-    expect(put("a\nb\n".encode("utf-16")[:-1], 8, "line 2 is not valid UTF-16") == [], "jobs were put")
+    expect(put(b"a\tb\x1fc\x1b[0m\n") == [b"a\tb\x1fc\x1b[0m"], "separators and colors must be kept")
+    for data, fault in ((b"a\n" * 2000 + b"caf\xe9\n", "line 2001 is not valid UTF-8"),
+                        ("привет\nмир\n".encode("utf-16-le"), "line 2 has the control byte 0x00"),
+                        ("привет".encode("utf-16-le"), "line 1 has the control byte 0x04"),
+                        (b"one\r\ntwo\0three\0", "line 2 has the control byte 0x00")):
+        put(data, 8, "standard input: " + fault)
+    for encoding in ("utf-16-le", "utf-16-be"):
+        put("\ufeffone\ntwo\n".encode(encoding) + b"three\n", 8, "end with UTF-8")
+    put("a\nb\n".encode("utf-16")[:-1], 8, "line 2 is not valid UTF-16")
+    expect(put(b"last") == [b"last"] and node.call("QUEUE", "GET", "q", f"auto-{2 * len(ENCODINGS) + 3}") is None,
+           "rejected input has added jobs")
 
     wide = "[1]\r\n".encode("utf-16")
     for options, data, stored, warning in (((), wide, wide, "byte order mark"), ((), b"\0\r\n", b"\0\r\n", ""),
@@ -49,17 +60,45 @@ def test_lines_are_text_and_payloads_are_bytes(node) -> None:
                                            (("--type", "int"), b"\xef\xbb\xbf5\r\n", b"5", "")):
         run(*cli, "set", "k", "-", *options, stdin=data, warns=warning)
         expect(node.call("GET", "k") == stored, "%s %r: %r", options, data, node.call("GET", "k"))
+    run(*cli, "set", "k", "-", "--json", stdin=b'"caf\xe9"', status=8, warns="line 1 is not valid UTF-8")
 
 
-def test_profiles_passwords_and_certificates_in_every_encoding() -> None:
+def test_c_and_python_read_a_damaged_profile_alike() -> None:
+    rng = random.Random(1)
+    with tempfile.TemporaryDirectory() as directory:
+        profile = Path(directory, "client.conf")
+        for _ in range(150):
+            mark, encoding = rng.choice([(mark, encoding) for mark in ("", "\ufeff")
+                                         for encoding in ("utf-8", "utf-16-le", "utf-16-be", "utf-32-le", "utf-32-be")])
+            data = bytearray((mark + "# é\r\n# мир 😀\r\nlast = 1\r\n").encode(encoding))
+            if rng.random() < 0.7:
+                data.insert(rng.randrange(len(data)), rng.choice(b"\0\4\xd8\xe9\xff"))
+            profile.write_bytes(data)
+            done = subprocess.run([HOLDFAST, "get", "k"], capture_output=True, text=True, check=False,
+                                  env=os.environ | {"HOLDFAST_PROFILE": str(profile)})
+            is_rejected = "save it as UTF-8 text" in done.stderr
+            expect(done.returncode == 2 and (is_rejected or mark != "" or encoding == "utf-8"), "%a: %s", data, done)
+            with raises(ValueError, "save it as UTF-8 text" if is_rejected else f"{profile}, line"):
+                holdfast.Client(profile=str(profile))
+
+
+def test_a_c_library_without_conversion_modules_is_named() -> None:
+    modules = Path("/usr/lib", os.uname().machine + "-linux-gnu", "gconv")
+    with tempfile.TemporaryDirectory() as directory, \
+            contextlib.closing(Namespaces("--mount", boot=f"mount -t tmpfs none {modules}")) as bare:
+        check, text = (*bare.prefix, "--mount", HOLDFASTD, "--check", "--config"), f"data_dir = {directory}/é\n"
+        run(*check, save(directory + "/conf", text, "utf-8-sig"))
+        run(*check, save(directory + "/conf", text, "utf-16"), status=1, warns="no gconv module for UTF-16")
+
+
+def test_profiles_and_passwords_in_every_encoding() -> None:
     with TlsCluster(1) as c:
         node = c.nodes[0]
         node.call("ACL", "SETUSER", "app", "on", ">pässword", "~*", "+@all")
         texts = {"password": "pässword\n", "client.conf": f"nodes = {node.address()}\nca = ca\ncert = cert\nkey = key\n"
                                                           "user = app\npassword_file = password"}
         for name, path in dict(ca=c.authority.ca, cert=node.stem + ".crt", key=node.stem + ".key").items():
-            with open(path, encoding="ascii") as file:
-                texts[name] = file.read()
+            save(f"{c.dir}/{name}", Path(path).read_text("ascii"), "utf-8-sig", "\r\n")
         texts["node.conf"] = "".join(f"tls_{name}_file = {c.dir}/{name}\n" for name in ("ca", "cert", "key"))
         profile = c.dir + "/client.conf"
         for encoding, end in ENCODINGS:
@@ -71,68 +110,82 @@ def test_profiles_passwords_and_certificates_in_every_encoding() -> None:
             with holdfast.Client(profile=profile, timeout=60) as client:
                 expect(client.read("ACL", "WHOAMI") == "app", "Python did not log in with %s", encoding)
 
-        for name in ("ca", "cert", "key"):
-            save(f"{c.dir}/{name}", texts[name] + "\0")
-        run(HOLDFAST, "set", "k", "v", HOLDFAST_PROFILE=profile)
-        run(*node.arguments(tls_ca_file=None, tls_cert_file=None, tls_key_file=None), "--check",
-            "--config", c.dir + "/node.conf", warns="only the ASCII blocks")
-        for password, encoding in (("\ufeffmarked twice", "utf-8-sig"), ("a日本語", "utf-16-le")):
-            node.call("ACL", "SETUSER", "app", "resetpass", ">" + password)
-            save(c.dir + "/password", password, encoding)
+        for password in codecs.BOM_UTF8 + b"marked twice", b"Latin-1: caf\xe9":
+            node.call("ACL", "SETUSER", "app", "resetpass", b">" + password)
+            Path(c.dir, "password").write_bytes(codecs.BOM_UTF8 + password)
             run(HOLDFAST, "set", "k", "v", HOLDFAST_PROFILE=profile)
             with holdfast.Client(profile=profile, timeout=60) as client:
                 expect(client.read("ACL", "WHOAMI") == "app", "Python did not log in with %a", password)
+        Path(c.dir, "password").write_bytes("pässword".encode("latin-1"))
+        run(HOLDFAST, "get", "k", status=5, warns="password is not UTF-8", HOLDFAST_PROFILE=profile)
+        with raises(holdfast.Denied, "password is not UTF-8"), holdfast.Client(profile=profile) as client:
+            client.get("k")
 
         save(profile, "nodes = n1\nuser = \0\0\n")
-        fault = "client.conf: line 2 contains a NUL byte"
+        fault = "client.conf: line 2 has the control byte 0x00"
         run(HOLDFAST, "get", "k", status=2, warns=fault, HOLDFAST_PROFILE=profile)
         run(HOLDFASTD, "--check", "--config", profile, status=1, warns=fault)
         with raises(ValueError, fault):
             holdfast.Client(profile=profile)
 
 
-def test_invisible_characters_in_settings_are_named() -> None:
+def test_a_pem_file_is_used_whole_or_rejected() -> None:
+    with TlsCluster(1) as c:
+        node, path = c.nodes[0], Path(c.dir, "edited.pem")
+        files = dict(ca=c.authority.ca, cert=node.stem + ".crt", key=node.stem + ".key")
+        ca, cert, key = (Path(name).read_bytes() for name in files.values())
+
+        def use(name: str, data: bytes, fault: str = "") -> None:
+            path.write_bytes(data)
+            given = files | {name: str(path)}
+            run(*node.arguments(**{f"tls_{name}_file": str(path)}), "--check", status=1 if fault else 0, warns=fault)
+            run(HOLDFAST, "--nodes", node.address(), "set", "k", "v", status=2 if fault else 0, warns=fault,
+                **{f"HOLDFAST_{part.upper()}": file for part, file in given.items()})
+            with raises(ValueError, fault) if fault else contextlib.nullcontext():
+                with holdfast.Client(node.address(), **given) as client:
+                    client.set("k", "v")
+
+        use("ca", codecs.BOM_UTF8 + cert + codecs.BOM_UTF8 + ca)
+        use("ca", b"friendlyName: caf\xe9\n" + ca)
+        for name, data in dict(ca=ca, cert=cert, key=key).items():
+            use(name, data.decode().encode("utf-16"), "edited.pem: line 1 has a NUL byte, as in UTF-16")
+        # OpenSSL would skip the second certificate without an error.
+        line = ca.count(b"\n") + 1
+        use("ca", ca + cert.decode().encode("utf-16"), f"line {line} has a NUL byte")
+        use("ca", ca + cert.replace(b"\n", b"\r"), f"line {line} ends with a CR alone")
+        use("ca", ca + b"\n" + codecs.BOM_UTF8 + cert, f"line {line + 1} has a byte order mark")
+        run(HOLDFAST, "cert", "authority", c.dir + "/other")
+        save(c.dir + "/other/ca.key", key.decode(), "utf-16")
+        run(HOLDFAST, "cert", "user", c.dir + "/other", "app", status=8, warns="ca.key: line 1 has a NUL byte")
+
+
+def test_invisible_characters_around_settings_are_rejected() -> None:
     with Cluster(1) as c:
         node = c.nodes[0]
         check = (*node.arguments(), "--check", "--config", c.dir + "/holdfast.conf")
         profile = c.dir + "/client.conf"
-        for odd in "\xa0\u2007\u202f\u200b\ufeff\u3000\u200e":
+        for odd in "\xa0\u2007\u202f\u200b\ufeff\u3000\u200e\u201c":
             code = f"U+{ord(odd):04X}"
             for line in (f"NAME ={odd}x", f"NAME = x{odd} # why", f"NAME = x{odd}# why", f"NAME{odd}= x",
-                         f'NAME = "x"{odd}', f'NAME = {odd}"x"'):
-                save(check[-1], "\n" + line.replace("NAME", "data_dir"))
-                run(*check, status=1, warns=code)
+                         f'NAME = "x"{odd}', f'NAME = {odd}"x"', f" {odd}"):
+                for name in "data_dir", "requirepass":
+                    save(check[-1], "\n" + line.replace("NAME", name))
+                    run(*check, status=1, warns="holdfast.conf:2: the invisible or typographic character " + code)
                 save(profile, "nodes = n1\n" + line.replace("NAME", "user"))
                 run(HOLDFAST, "get", "k", status=2, warns=code, HOLDFAST_PROFILE=profile)
                 with raises(ValueError, code):
                     holdfast.Client(profile=profile)
-        save(check[-1], "\ndata_dir =\xa0x")
-        run(*check, status=1, warns="holdfast.conf:2: data_dir: the value begins or ends with an invisible character")
-        with open(check[-1], "w", encoding="latin-1") as file:
-            file.write("data_dir =\xa0x")
-        run(*check, status=1, warns="U+00A0")
-        save(check[-1], "data_dir = voil\xe0")  # In UTF-8, its last byte is that of a no-break space in Latin-1.
-        run(*check)
+            run(HOLDFASTD, "--check", "--data-dir", f"{c.dir}/d{odd}", status=1, warns=code)
+            run(HOLDFASTD, "--check", status=1, warns=code, HOLDFAST_REQUIREPASS=PASSWORD + odd)
 
-        for user, written in (("\xa0a\xa0", '"\xa0a\xa0"'), ("a\xa0#b", "a\xa0#b # \xa0")):
+        for user, written in (("\xa0a\xa0", '"\xa0a\xa0"'), ("a\xa0#b", "a\xa0#b # \xa0"), ("voilà", "voilà")):
             node.call("ACL", "SETUSER", user, "on", ">pw\xa0", "+@all", "~*")
             save(profile, f"nodes = {node.address()}\nuser = {written}\npassword_file = pw")
             save(c.dir + "/pw", "pw\xa0")
             run(HOLDFAST, "set", "k", "v", HOLDFAST_PROFILE=profile)
             holdfast.Client(profile=profile).close()
-            save(check[-1], f"data_dir = {written}\nrequirepass = password\xa0")
-            run(*check, warns="requirepass begins or ends with a no-break space (U+00A0)")
-
-
-def test_odd_characters_that_cannot_be_rejected_cause_a_warning() -> None:
-    with tempfile.TemporaryDirectory() as directory:
-        check = (HOLDFASTD, "--check")
-        warning = "data_dir begins or ends with "
-        run(*check, "--data-dir", directory + "/d\u200b", warns=warning + "a zero-width character (U+200B)")
-        run(*check, warns=warning + "a no-break space", HOLDFAST_DATA_DIR=directory + "/d\xa0")
-        run(*check, "--config", save(directory + "/conf", "data_dir = \u201cd\u201d"),
-            warns=warning + "a typographic quote")
-        run(*check, "--data-dir", directory + "/a\xa0voil\xe0")
+            save(check[-1], f"data_dir = {written}\nrequirepass = {written}")
+            run(*check)
 
 
 def test_edited_files_of_a_data_directory() -> None:
@@ -170,6 +223,17 @@ def test_a_line_break_after_a_secret_does_not_count() -> None:
         joiner = c.newcomer(2).start(join=node.address(), join_token_file=save(c.dir + "/token", "standing\n"),
                                      requirepass_file=c.dir + "/password")
         wait_for(lambda: joiner.call("GET", "k") == b"v", 30, "a node that has the same secrets in files")
+
+
+def test_a_stored_hash_matches_whichever_line_break_it_includes(node) -> None:
+    forms = [mark + PASSWORD + end for mark in ("", "\ufeff") for end in ("", "\n", "\r\n", "\r")]
+    for stored in *forms, PASSWORD + "\n\n":
+        node.call("ACL", "SETUSER", "app", "on", "resetpass", "#" + hashlib.sha256(stored.encode()).hexdigest())
+        for sent in forms if stored in forms else [stored]:
+            with stranger(node) as w:
+                says(w, ("AUTH", "app", sent), "OK")
+        with stranger(node) as w:
+            says(w, ("AUTH", "app", stored + "x"), "WRONGPASS")
 
 
 def test_nodes_link_with_differently_saved_peer_secrets() -> None:

@@ -23,6 +23,17 @@ def test_text_files_link_both_versions():
             expect(all(node.peers_linked() == 1 for node in c.nodes), "no link with %a", secret)
 
 
+def test_a_password_file_opens_both_versions():
+    for saved, password in ((MARK + MARK + FIRST + b"\r\n", MARK + FIRST), (FIRST.decode().encode("utf-16"), FIRST),
+                            (b"caf\xe9" + FIRST + b"\n", b"caf\xe9" + FIRST)):
+        c = Cluster(2)
+        c.login = (password,)
+        c.settings["requirepass-file"] = Path(c.dir, "password")
+        c.settings["requirepass-file"].write_bytes(saved)
+        with on_release(LAST, c, 1):
+            expect(all(node.call("SET", "k", "v") == "OK" for node in c.nodes), "no login with %a", saved)
+
+
 def test_check_rejects_a_file_that_the_last_release_reads_differently():
     for secret in (b"\xff\xfe" + FIRST, FIRST + b"\rx", FIRST + b"\r" + SECOND, MARK + b" " + FIRST):
         with closing(with_secret(Cluster(2), secret)) as c:
