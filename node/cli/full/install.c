@@ -161,7 +161,9 @@ static enum ctl_exit check_files(const struct install *in)
 
 static enum ctl_exit check(struct install *in)
 {
-    enum ctl_exit status = read_receipt(in);
+    enum ctl_exit status = settings_check_readable(in->layout.settings.text);
+    if (status == CTL_OK)
+        status = read_receipt(in);
     if (status == CTL_OK && !in->is_forced && !has_same_address(in))
         status = network_check_local(in->bundle->node);
     if (status == CTL_OK)

@@ -30,6 +30,18 @@ static const struct settings_edit *edit_for(const struct settings_line *line, co
     return NULL;
 }
 
+enum ctl_exit settings_check_readable(const char *path)
+{
+    struct settings_file file;
+    struct settings_line line;
+    if (!settings_open(&file, path))
+        return errno == ENOENT ? CTL_OK : ctl_say(CTL_INPUT, "cannot read %s: %s", path, file.why);
+    while (settings_next(&file, &line))
+        continue;
+    settings_close(&file);
+    return file.why[0] == '\0' ? CTL_OK : ctl_say(CTL_INPUT, "%s:%u: %s", path, file.line, file.why);
+}
+
 struct path settings_value(const char *path, const char *name)
 {
     struct path value = {""};

@@ -9,6 +9,8 @@ struct settings_edit {
     const char *value; /* NULL: the setting must be absent. */
 };
 
+/* Reports a file that exists but cannot be read to its end. settings_value() would miss settings in such a file. */
+enum ctl_exit settings_check_readable(const char *path);
 /* Returns the value that the file gives to `name`, or "". */
 struct path settings_value(const char *path, const char *name);
 /* Returns the name of the first edit that would change or remove a line of the file, or NULL. */

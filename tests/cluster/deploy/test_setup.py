@@ -227,6 +227,16 @@ def test_the_environment_file() -> None:
         with_file(b"HOLDFAST_SEGMENT_BYTES=1m\nHOLDFAST_LOG_FILE=/tmp/log #1\n", "holdfast setup install cluster/n1.bundle; test -s '/tmp/log #1'")
 
 
+def test_install_rejects_unreadable_settings_before_it_stops_the_node() -> None:
+    with Machines("n1") as m:
+        m.run("holdfast setup create cluster n1")
+        install(m, "n1")
+        for line, fault in (r"# caf\xe9", "line 1 is not valid UTF-8"), (r"log_level = info\xc2\xa0", "U+00A0"):
+            m.on("n1", f"LC_ALL=C sed -i '1s/.*/{line}/' {SETTINGS}")
+            expect_refusal(m, "n1", "n1", fault)
+            m.on("n1", "holdfast set k v")
+
+
 def test_install_with_sigchld_ignored() -> None:
     with Machines("n1") as m:
         m.run("holdfast setup create cluster n1")
