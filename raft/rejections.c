@@ -269,7 +269,7 @@ static int load_dispute(struct replica *r, char error[256])
     r->rejections.peers[0] = (struct peer_answer){.id = le64_get(bytes),
                                                   .identity = le64_get(bytes + 8),
                                                   .incarnation = le64_get(bytes + 16),
-                                                  .code = (unsigned)le64_get(bytes + 24),
+                                                  .code = (enum frame_refusal)le64_get(bytes + 24),
                                                   .disputes = true,
                                                   .is_from_file = true};
     r->rejections.disputed_by = le64_get(bytes);

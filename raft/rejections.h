@@ -30,7 +30,7 @@ struct replica;
 struct peer_answer {
     uint64_t id;                    /* 0: a free slot. */
     bool has_accepted;              /* At some time since startup. */
-    unsigned code;                  /* enum frame_refusal of its standing rejection; 0: none. */
+    enum frame_refusal code;        /* Of its standing rejection; 0: none. */
     uint64_t identity, incarnation; /* The peer's, as sent with the rejection. */
     bool disputes;                  /* The rejection keeps this node from voting, if the peer is trusted. */
     bool is_from_file;              /* The dispute began before this start. */

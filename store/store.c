@@ -138,7 +138,7 @@ uint64_t store_identity(const struct store *s)
     return s->identity.value;
 }
 
-unsigned store_level(const struct store *s)
+enum feature_level store_level(const struct store *s)
 {
     return s->level == 0 ? LEVEL_FIRST : (unsigned)s->level;
 }

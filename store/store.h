@@ -61,7 +61,7 @@ uint64_t store_keys(const struct store *s);          /* Of all databases, those 
 uint64_t store_expired_total(const struct store *s); /* Keys removed by expiry since start. */
 uint64_t store_keys_with_ttl(const struct store *s);
 void store_database(const struct store *s, unsigned database, uint64_t *ret_keys, uint64_t *ret_with_ttl);
-unsigned store_level(const struct store *s);    /* enum feature_level */
+enum feature_level store_level(const struct store *s);
 uint64_t store_identity(const struct store *s); /* The cluster identity; 0 below feature level 3. */
 uint64_t store_sessions(const struct store *s);
 uint64_t store_locks(const struct store *s);     /* Held or waited for. */

@@ -79,7 +79,7 @@ bool frame_kind_known(uint8_t kind);
 enum frame_greeting_kind { FRAME_HELLO = 1, FRAME_WELCOME = 2, FRAME_REFUSED = 3 };
 
 /* Why a HELLO was refused. */
-enum frame_refusal {
+enum frame_refusal : uint16_t {
     FRAME_REFUSED_VERSION = 1,   /* No wire version in common. */
     FRAME_REFUSED_CLUSTER = 2,   /* Of another cluster. */
     FRAME_REFUSED_TO = 3,        /* Meant for another node than the one that answered. */
@@ -94,7 +94,7 @@ enum frame_refusal {
 struct frame_greeting {
     uint16_t kind;
     uint16_t version_min, version_max; /* HELLO: what the dialler speaks; WELCOME: twice the one chosen. */
-    uint16_t code;                     /* REFUSED: enum frame_refusal, or a newer version's. */
+    enum frame_refusal code;           /* Only in REFUSED. A newer version may send other codes. */
     uint8_t cluster_id[FRAME_CLUSTER_ID_BYTES];
     uint64_t from, to;                      /* Node ids. */
     uint64_t start;                         /* Start number of the sender's process. */
@@ -205,15 +205,15 @@ struct frame_wanted {
 };
 size_t frame_wanted_encode(const struct frame_wanted *w, uint8_t buf[FRAME_WANTED_BYTES]);
 int frame_wanted_decode(const uint8_t *payload, size_t len, struct frame_wanted *ret);
-enum frame_wanted_code {
+enum frame_wanted_code : uint64_t {
     FRAME_STATE_COMES = 1, /* It is being made, or under way. */
     FRAME_STATE_BUSY = 2,  /* With one for somebody else. */
     FRAME_STATE_BEHIND = 3,
     FRAME_STATE_NONE = 4, /* Its own is missing, or not to be trusted. */
 };
 struct frame_wanted_answer {
-    uint64_t code;    /* enum frame_wanted_code, or a newer version's. */
-    uint64_t applied; /* Where the state of who answers stands. */
+    enum frame_wanted_code code; /* A newer version may send other codes. */
+    uint64_t applied;            /* Where the state of who answers stands. */
 };
 size_t frame_wanted_answer_encode(const struct frame_wanted_answer *a, uint8_t buf[FRAME_WANTED_BYTES]);
 int frame_wanted_answer_decode(const uint8_t *payload, size_t len, struct frame_wanted_answer *ret);

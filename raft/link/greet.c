@@ -65,7 +65,7 @@ static void conn_refuse(struct link_conn *c, const struct frame_greeting *hello,
     struct frame_greeting g = {.kind = FRAME_REFUSED,
                                .version_min = FRAME_VERSION_MIN,
                                .version_max = FRAME_VERSION_MAX,
-                               .code = (uint16_t)code,
+                               .code = code,
                                .to = hello->from};
     snprintf(g.text, sizeof g.text, "%s", why);
     char name[LINK_NAME_MAX], line[FRAME_GREETING_TEXT_MAX + 64];

@@ -421,7 +421,7 @@ enum command_flag {
 };
 
 /* Row types, as VSET names them. Part of the file format. */
-enum value_type {
+enum value_type : uint8_t {
     VALUE_RAW = 0,
     VALUE_INT = 1,
     VALUE_FLOAT = 2,
@@ -441,7 +441,7 @@ enum value_type {
     VALUE_STREAM = 13,
 };
 /* What a client takes a value for. The numbers stand in encoded SCANs. */
-enum value_kind {
+enum value_kind : int8_t {
     KIND_STRING = 0,
     KIND_OTHER = 1,
     KIND_LIST = 2,

@@ -22,12 +22,12 @@ enum feed_kind {
 
 struct feed_item {
     enum feed_kind kind;
-    uint8_t database;  /* But for MESSAGE: whose keys; CLEARED also FEED_ALL_DATABASES. */
-    bool quiet;        /* CHANGE: separate items notify the subscribers. */
-    uint8_t type;      /* VALUE: enum value_type. */
-    bool is_too_large; /* VALUE: the message is left out. */
-    bool is_shard;     /* MESSAGE: it is for a shard channel. */
-    uint32_t position; /* That of the feed when the item was put. */
+    uint8_t database;     /* But for MESSAGE: whose keys; CLEARED also FEED_ALL_DATABASES. */
+    bool quiet;           /* CHANGE: separate items notify the subscribers. */
+    enum value_type type; /* Of FEED_VALUE. */
+    bool is_too_large;    /* VALUE: the message is left out. */
+    bool is_shard;        /* MESSAGE: it is for a shard channel. */
+    uint32_t position;    /* That of the feed when the item was put. */
     uint64_t revision;
     const char *event; /* CHANGE, TOLD; lives for ever. */
     struct bytes key, message;

@@ -3,7 +3,7 @@
  * would apply in another way waits for its level. docs/operating/upgrading.md has the policy. */
 #pragma once
 
-enum feature_level {
+enum feature_level : unsigned {
     LEVEL_FIRST = 1, /* Version 0.1. */
     /* Version 0.2: other databases than 0, users; ops 22 to 26, 35 and 145, CMD_STAMPED, CMD_NX of EVAL and VINCR. */
     LEVEL_DATABASES = 2,

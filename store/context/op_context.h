@@ -8,7 +8,7 @@
 
 struct op_context {
     /* An op may read these. */
-    unsigned level;         /* enum feature_level */
+    enum feature_level level;
     uint64_t identity;      /* Of the cluster. 0 below feature level 3. */
     uint64_t clock_ms;      /* The replicated clock. In a read, that of the last applied entry. */
     uint64_t now_ms;        /* In a read, an estimate of that clock now. It decides no expiry. Else clock_ms. */

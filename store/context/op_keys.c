@@ -207,7 +207,7 @@ void space_set_expiry(struct op_context *cx, enum space space, struct bytes key,
         work_add(&cx->work, WORK_ROW_CHANGED + (old == NULL ? 0 : old->value_len) / WORK_BYTES_A_UNIT);
     ++*cx->revision;
     if (space_has_keys(space) && old != NULL)
-        notify_value(cx, (enum value_type)old->type, row_bytes(old));
+        notify_value(cx, old->type, row_bytes(old));
     rows_set_expiry_in(cx->rows, space, key.base, key.len, *cx->revision, expiry.ms, expiry.wall_ms);
     if (space_has_keys(space))
         notify_expiry(cx, key, expiry.ms != ROW_NO_EXPIRY);

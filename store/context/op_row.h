@@ -34,7 +34,7 @@ struct op_row {
     void (*run)(struct op_context *cx, const struct command *c);
     uint32_t args_min, args_max;
     uint8_t nums_min;
-    int8_t kind; /* The enum value_kind that args[0] must hold, if anything; ANY_KIND: `run` looks itself. */
+    enum value_kind kind; /* What args[0] must hold, if anything; ANY_KIND: `run` looks itself. */
     uint32_t traits;
     uint8_t nums_expiring;                                            /* nums at least with CMD_EXPIRE. */
     uint64_t (*cost)(struct op_context *cx, const struct command *c); /* cost.h; NULL: as any command. */

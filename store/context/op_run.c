@@ -17,7 +17,7 @@ static void run_bounded(struct op_context *cx, const struct command *c,
 static bool kind_fits(struct op_context *cx, const struct op_row *op, const struct command *c)
 {
     const struct row *row;
-    return op->kind == ANY_KIND || key_find_of_kind(cx, c->args[0], (enum value_kind)op->kind, &row);
+    return op->kind == ANY_KIND || key_find_of_kind(cx, c->args[0], op->kind, &row);
 }
 
 static void run_checked(struct op_context *cx, const struct command *c)

@@ -23,6 +23,11 @@ static inline enum space parts_space(uint64_t id, enum space for_keys)
     return (id & PARTS_OF_JOBS) != 0 ? SPACE_JOBS : for_keys;
 }
 
+enum parts_flag : uint64_t {
+    PARTS_LARGE = 1,        /* Redis would have left its compact encoding by now. */
+    PARTS_NOT_INTEGERS = 2, /* A set has had a member that is not an integer. */
+};
+
 /* The head of a list's or a hash's value. */
 struct parts_head {
     uint64_t id;    /* 0: everything is in this row, behind the head. */
@@ -31,11 +36,7 @@ struct parts_head {
     uint64_t first; /* List: the number of its first part. */
     uint64_t end;   /* List: of its last part. Hash: how many parts it is spread over. */
     uint64_t next;  /* List: the number of the next part made. Hash: the seed of its fields' places. */
-    uint64_t flags; /* enum parts_flag */
-};
-enum parts_flag {
-    PARTS_LARGE = 1,        /* Redis would have left its compact encoding by now. */
-    PARTS_NOT_INTEGERS = 2, /* A set has had a member that is not an integer. */
+    enum parts_flag flags;
 };
 
 struct parts_head parts_head_read(const uint8_t *value);

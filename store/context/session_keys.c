@@ -67,7 +67,7 @@ uint64_t session_keys_owner(struct op_context *cx, const struct row *row)
 {
     if (row == NULL || !row->ephemeral)
         return 0;
-    return indexed_owner(cx, (enum space)row->space, bytes_at(row->key, row->key_len));
+    return indexed_owner(cx, row->space, bytes_at(row->key, row->key_len));
 }
 
 void session_keys_detach(struct op_context *cx, enum space space, struct bytes key)

@@ -31,7 +31,7 @@ struct version version_of_row(const struct op_context *cx, const struct row *row
     bool is_string = value_kind(row->type) == KIND_STRING;
     int64_t left_ms = expiry_left_ms(cx, row);
     return (struct version){.at.revision = row->version,
-                            .type = (enum value_type)row->type,
+                            .type = row->type,
                             .value = is_string ? row_bytes(row) : bytes_of_text(""),
                             .ttl_ms = left_ms < 0 ? 0 : left_ms + (left_ms == 0),
                             .flags = (is_string ? VERSION_HAS_VALUE : 0) | (row->ephemeral ? VERSION_IS_EPHEMERAL : 0)};

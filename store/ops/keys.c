@@ -55,7 +55,7 @@ static void keys_put_like(struct op_context *cx, unsigned database, struct bytes
     space_forget_expiry(cx, cx->keys, to, to_row); /* Here, since the next look-up ends this row's loan. */
     const struct row *row = keys_live_in(cx, database, from);
     if (row != NULL) /* NULL only when reading failed, which the store looks at after the batch. */
-        key_overwrite(cx, to, NULL, (enum value_type)row->type, row_bytes(row), expiry_of_row(row), owner);
+        key_overwrite(cx, to, NULL, row->type, row_bytes(row), expiry_of_row(row), owner);
     if (loses_owner)
         session_keys_detach(cx, cx->keys, to);
     parts_discard(cx, &gone);
@@ -75,7 +75,7 @@ static void keys_copy_parts(struct op_context *cx, struct bytes key)
     memcpy(value, row->value, row->value_len);
     parts_set_id(value, id);
     const struct op_listeners listeners = notify_suspend(cx); /* The change has been reported. */
-    space_put(cx, cx->keys, key, row, (enum value_type)row->type, (struct bytes){.base = value, .len = row->value_len},
+    space_put(cx, cx->keys, key, row, row->type, (struct bytes){.base = value, .len = row->value_len},
               expiry_of_row(row));
     notify_resume(cx, listeners);
 }

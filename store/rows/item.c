@@ -136,7 +136,7 @@ struct item *item_with(const struct place *at, const void *value, size_t value_l
 
 struct item *item_of(const struct row *row)
 {
-    const struct place at = {(enum space)row->space, row->key, row->key_len, row->key_hash};
+    const struct place at = {row->space, row->key, row->key_len, row->key_hash};
     struct item *it = item_with(&at, row->value, row->value_len);
     if (it == NULL)
         return NULL;

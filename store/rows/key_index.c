@@ -111,7 +111,7 @@ static bool build_key(void *ctx, const struct row *row)
         return false;
     b->steps += 1 + row->key_len / KEY_BYTES_A_STEP;
     index->next_hash = row->key_hash + 1;
-    key_indexes_add(b->indexes, &(struct place){(enum space)row->space, row->key, row->key_len, row->key_hash});
+    key_indexes_add(b->indexes, &(struct place){row->space, row->key, row->key_len, row->key_hash});
     return index->state == KEY_INDEX_BUILDING;
 }
 

@@ -153,7 +153,7 @@ int recall_find(struct recall *k, const struct row *key, const struct change **r
         struct spot *s = &p->spots[i];
         if (s->at == 0 || s->hash != key->key_hash)
             continue;
-        int rc = read_spot(k, (enum space)key->space, s);
+        int rc = read_spot(k, key->space, s);
         if (rc != 0)
             return rc;
         if (row_order(&k->row.change.row, key) != 0)

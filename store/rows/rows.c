@@ -287,7 +287,7 @@ static struct item *recall_item(struct rows *r, const struct place *at)
 static int recall_one(void *ctx, const struct change *c)
 {
     struct rows *r = ctx;
-    const struct place at = {(enum space)c->row.space, c->row.key, c->row.key_len, c->row.key_hash};
+    const struct place at = {c->row.space, c->row.key, c->row.key_len, c->row.key_hash};
     return find(r, &at) != NULL || keep_recalled(r, c) != NULL ? 0 : STORE_ENOMEM;
 }
 
@@ -815,7 +815,7 @@ bool rows_all_read(const struct rows *r, enum space space)
 static bool add_read(struct rows *r, struct item *it)
 {
     const struct row *row = &it->change.row;
-    const struct place at = {(enum space)row->space, row->key, row->key_len, row->key_hash};
+    const struct place at = {row->space, row->key, row->key_len, row->key_hash};
     if (all_resident(&r->areas[at.space]) || find(r, &at) != NULL || recall_item(r, &at) != NULL)
         return false;
     r->areas[at.space].resident++;

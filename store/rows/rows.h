@@ -14,7 +14,7 @@
 struct rows;
 
 /* A space has names, a table and a walk of its own. The numbers count in the state hash: append only. */
-enum space {
+enum space : uint8_t {
     SPACE_KEYS = 0,
     SPACE_SESSIONS = 1,
     SPACE_LOCKS = 2,
@@ -62,11 +62,11 @@ struct row {
     uint64_t key_hash; /* rows_hash_in(), 63 bits: the order of SCAN */
     const uint8_t *key;
     uint32_t key_len;
-    uint8_t space;      /* enum space */
-    uint8_t type;       /* enum value_type; 0 in other spaces than that of keys */
-    bool ephemeral : 1; /* The key belongs to a session. */
-    bool patchable : 1; /* The value is hashed in blocks: see struct row_patch. Feature level 4. */
-    bool deleted;       /* A tombstone, which readers never get. Only its key and hash mean anything. */
+    enum space space;
+    enum value_type type; /* 0 in other spaces than that of keys */
+    bool ephemeral : 1;   /* The key belongs to a session. */
+    bool patchable : 1;   /* The value is hashed in blocks: see struct row_patch. Feature level 4. */
+    bool deleted;         /* A tombstone, which readers never get. Only its key and hash mean anything. */
     const uint8_t *value;
     size_t value_len;
     uint64_t version;  /* Revision of the last change. */

@@ -78,7 +78,7 @@ static int put_back(struct rows *r, struct due *d, const uint8_t *at, size_t byt
     memcpy(&n, at, sizeof n);
     const struct row *row = &n.row;
     const uint8_t *key = at + sizeof n, *value = key + row->key_len;
-    enum space space = (enum space)row->space;
+    enum space space = row->space;
     if (!n.existed) {
         rows_delete_in(r, space, key, row->key_len);
         return 0;

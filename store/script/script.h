@@ -28,9 +28,9 @@ enum script_verdict {
 struct script_request {
     const struct bytes *args; /* args[0] is the name. */
     size_t n;
-    unsigned database; /* That the script is in by now. */
-    unsigned level;    /* enum feature_level: which commands there are. */
-    int proto;         /* 3: the reply is to have the shape that it has in RESP3. */
+    unsigned database;        /* That the script is in by now. */
+    enum feature_level level; /* Determines which commands exist. */
+    int proto;                /* 3: the reply is to have the shape that it has in RESP3. */
     size_t value_bytes_max;
     int64_t wall_ms; /* The wall clock for all the script: no other may be looked at. */
     uint64_t chance; /* Fresh for each command, and the only chance there is. */

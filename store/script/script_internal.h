@@ -54,8 +54,8 @@ struct script_run {
     uint64_t jump_work;   /* The quadratic part of the charge for the last compilation. */
     size_t longest_string;
     size_t bytes;
-    bool collects;    /* Garbage is to be collected before memory counts as short. */
-    unsigned level;   /* enum feature_level */
+    bool collects; /* Garbage is to be collected before memory counts as short. */
+    enum feature_level level;
     size_t short_of;  /* What was asked for last, when there was no room; Lua collects then, and asks again. */
     bool lacks_space; /* CMD_NO_SPACE */
     enum script_stop stop;

@@ -7,13 +7,13 @@
 
 #define APPLY_WATCH_FILE "applying"
 
-enum apply_cause { APPLY_KILLED, APPLY_CRASHED, APPLY_NO_MEMORY, APPLY_HUNG }; /* Stored. */
+enum apply_cause : uint32_t { APPLY_KILLED, APPLY_CRASHED, APPLY_NO_MEMORY, APPLY_HUNG }; /* Stored. */
 
 /* An entry that earlier processes did not finish. */
 struct apply_failure {
     struct apply_mark mark;
-    uint32_t n;     /* How many processes; 0: there is no such entry. */
-    uint32_t cause; /* Of the last one: enum apply_cause. */
+    uint32_t n;             /* How many processes; 0: there is no such entry. */
+    enum apply_cause cause; /* Of the last one. */
 };
 
 #define APPLY_FAILURE_TEXT_BYTES (APPLY_MARK_TEXT_BYTES + 64)
