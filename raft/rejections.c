@@ -33,14 +33,18 @@ static int read_file(struct io *io, const char *name, void *bytes, size_t len, c
     return got < 0 ? REPLICA_EIO : 1;
 }
 
-static void write_dispute(struct io *io, const struct peer_answer *a)
+/* A full disk does not stop the node, so every review repeats a failed write. Only the first failure is reported. */
+static void write_dispute(struct replica *r, const struct peer_answer *a)
 {
     uint8_t bytes[DISPUTED_BYTES];
     le64_put(bytes, a->id);
     le64_put(bytes + 8, a->identity);
     le64_put(bytes + 16, a->incarnation);
     le64_put(bytes + 24, a->code);
-    io_replace_file(io, DISPUTED_FILE, NEW_FILE, bytes, sizeof bytes);
+    bool has_failed = io_replace_file(r->io, DISPUTED_FILE, NEW_FILE, bytes, sizeof bytes) != 0;
+    if (has_failed && !r->rejections.write_has_failed)
+        replica_say(r, 0, "cannot write the file " DISPUTED_FILE ", and will retry: %s", io_error());
+    r->rejections.write_has_failed = has_failed;
 }
 
 /* ---- Judging the rejections ---- */
@@ -136,15 +140,19 @@ static void review_disputes(struct replica *r)
 {
     struct rejections *j = &r->rejections;
     const struct peer_answer *dispute = strongest_dispute(r);
-    if (j->disputed_by == (dispute != NULL ? dispute->id : 0))
+    uint64_t by = dispute != NULL ? dispute->id : 0;
+    bool has_changed = j->disputed_by != by;
+    if (!has_changed && !j->write_has_failed)
         return;
-    j->disputed_by = dispute != NULL ? dispute->id : 0;
+    j->disputed_by = by;
     /* A node does not vote while it is disputed, so no quorum waits for these rare fsyncs. */
     io_sync_bans--;
     if (dispute != NULL) {
-        write_dispute(r->io, dispute);
-        report_dispute(r);
+        write_dispute(r, dispute);
+        if (has_changed)
+            report_dispute(r);
     } else {
+        j->write_has_failed = false;
         remove_file(r->io, DISPUTED_FILE);
         replica_say(r, 2, "no peer disputes this data directory any more: this node votes again");
     }
@@ -162,7 +170,8 @@ static void expel(struct replica *r)
     }
     snprintf(text, sizeof text, "rejected by node %" PRIu64 ": %s", by, why);
     io_sync_bans = 0; /* The node exits. */
-    io_replace_file(r->io, TURNED_AWAY_FILE, NEW_FILE, text, strlen(text));
+    if (io_replace_file(r->io, TURNED_AWAY_FILE, NEW_FILE, text, strlen(text)) != 0)
+        replica_say(r, 0, "cannot write the file " TURNED_AWAY_FILE ", so do not restart this node: %s", io_error());
     replica_expel(r,
                   "node %" PRIu64 " rejected this node (ID %" PRIu64
                   "): %s. A node whose disk was lost cannot rejoin under its old ID. Restore the correct data "

@@ -38,10 +38,11 @@ struct peer_answer {
 
 struct rejections {
     struct peer_answer peers[REJECTIONS_PEERS_MAX];
-    bool began_empty;     /* At startup the log held at most the bootstrap entry. */
-    uint64_t disputed_by; /* A peer whose dispute stands; 0: none. */
-    uint64_t expel_ms;    /* When the grace period ends; 0: it is not running. */
-    uint64_t expel_by;    /* The peer whose rejection started it, and the reason that the peer gave. */
+    bool began_empty;      /* At startup the log held at most the bootstrap entry. */
+    uint64_t disputed_by;  /* A peer whose dispute stands; 0: none. */
+    bool write_has_failed; /* The file "disputed" does not hold that dispute yet. */
+    uint64_t expel_ms;     /* When the grace period ends; 0: it is not running. */
+    uint64_t expel_by;     /* The peer whose rejection started it, and the reason that the peer gave. */
     char expel_why[FRAME_GREETING_TEXT_MAX + 1];
 };
 

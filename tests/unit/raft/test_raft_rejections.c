@@ -104,6 +104,21 @@ TEST(a_disputed_node_elects_nobody_even_after_a_restart)
     assert_int_equal(replica_disputed_by(replica(2)), 1);
 }
 
+TEST(a_dispute_is_stored_when_the_disk_has_space_again)
+{
+    begin();
+    struct frame_greeting g = rejection_by_node_1(FRAME_REFUSED_LOST);
+    cut_link(1, 2);
+    cut_link(2, 1);
+    restart_node_2();
+    fakedisk_room(node(2)->disk, 0);
+    keep_rejecting(&g);
+    assert_false(fakedisk_exists(node(2)->disk, "disputed", &(size_t){0}));
+    fakedisk_room(node(2)->disk, UINT64_MAX);
+    restart_node_2();
+    assert_int_equal(replica_disputed_by(replica(2)), 1);
+}
+
 TEST(a_disputed_node_acknowledges_nothing)
 {
     begin_dispute();
