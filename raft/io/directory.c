@@ -44,3 +44,8 @@ bool directory_create_parents(const char *path)
     }
     return true;
 }
+
+bool directory_create(const char *path, mode_t mode)
+{
+    return directory_create_parents(path) && (mkdir(path, mode) == 0 ? directory_sync_parent(path) : errno == EEXIST);
+}

@@ -6,13 +6,11 @@
 #include <arpa/inet.h>
 #include "raft/io/directory.h"
 #include "node/cli/setup/file.h"
-#include "store/base/disk.h"
 #include "store/base/entropy.h"
 #include "store/base/time_text.h"
 #include <errno.h>
 #include <limits.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #define FOLDER_BYTES_MAX 900
@@ -61,14 +59,6 @@ static enum ctl_exit issue(const struct ctl *ctl, const char *file, struct certi
     return status;
 }
 
-static bool make_directory(const char *path)
-{
-    if (mkdir(path, 0755) != 0)
-        return errno == EEXIST;
-    disk_sync_path(path_format("%s/..", path).text); /* This fails if the parent is not readable. */
-    return true;
-}
-
 static void print_rotation(const char *dir)
 {
     printf("To rotate the CA of the directory 'cluster' of 'holdfast setup' to this one, run\n"
@@ -85,7 +75,7 @@ static enum ctl_exit run_authority(struct ctl *ctl)
 {
     const char *folder = ctl->argv[1];
     char name[64];
-    if (!directory_create_parents(folder) || !make_directory(folder))
+    if (!directory_create(folder, 0755))
         return ctl_say(CTL_OUTPUT, "cannot create the directory %s: %s", folder, strerror(errno));
     if (file_exists(path_format("%s/ca.key", folder).text) || file_exists(path_format("%s/ca.crt", folder).text))
         return ctl_say(CTL_INPUT, "%s already contains a CA; use another directory for a new CA", folder);

@@ -154,11 +154,6 @@ static bool remove_spare(const struct file_set *s)
     return is_removed;
 }
 
-static bool create_directory(const char *dir)
-{
-    return directory_create_parents(dir) && (mkdir(dir, 0700) == 0 ? directory_sync_parent(dir) : errno == EEXIST);
-}
-
 /* A copy beneath the mount point would be hidden, and newer than the volume, once the volume is back. */
 static bool is_unmounted(const struct file_set *s, const struct held_file *f)
 {
@@ -192,7 +187,7 @@ bool restore_files_now(struct file_set *s)
     const struct held_file *first = first_lost(s);
     size_t n_restored = 0, n_failures = 0;
     for (struct held_file *f; (f = first_lost(s)) != NULL;) {
-        bool has_directory = create_directory(s->dir);
+        bool has_directory = directory_create(s->dir, 0700);
         if (has_directory && is_unmounted(s, f))
             return false;
         if (has_directory && restore_file(s, f)) {

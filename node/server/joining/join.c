@@ -99,16 +99,8 @@ static int write_join(const char *data_dir, const struct join *join, char error[
     char path[4200], text[JOIN_TEXT_MAX];
     size_t len = join_format(join, text);
     snprintf(path, sizeof path, "%s/" JOIN_FILE, data_dir);
-    if (!directory_create_parents(data_dir))
-        return say(error, "cannot create the parent directories of", data_dir);
-    bool is_new = mkdir(data_dir, 0700) == 0;
-    if (!is_new && errno != EEXIST)
+    if (!directory_create(data_dir, 0700))
         return say(error, "cannot create", data_dir);
-    if (is_new) {
-        char above[4200];
-        snprintf(above, sizeof above, "%s/..", data_dir);
-        disk_sync_path(above); /* One that may not be read cannot be synced. */
-    }
     return file_replace(path, bytes_at(text, len), 0600) ? 0 : say(error, "cannot write", path);
 }
 

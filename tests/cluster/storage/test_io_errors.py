@@ -105,6 +105,21 @@ def test_recover_names_the_error_of_a_failed_sync():
             recover(name, "%s:error=ENOSPC:when=%d" % (name, number), status=EXIT_OUTPUT, says="No space left on device")
 
 
+def test_cert_names_the_error_of_a_failed_sync() -> None:
+    with Cluster(1) as c:
+        into = os.path.join(c.dir, "new")
+
+        def create_ca(*trace: str, **expected: object) -> None:
+            shutil.rmtree(into, ignore_errors=True)
+            run(*strace(c, *trace), HOLDFAST, "cert", "authority", os.path.join(into, "ca"), **expected)
+
+        create_ca("fsync")
+        syncs = [number for name, number, _ in traced_calls(c) if name == "fsync"]
+        expect(len(syncs) > 3, "too few calls were traced: %s", syncs)
+        for number in syncs:
+            create_ca("fsync", "fsync:error=EIO:when=%d" % number, status=EXIT_OUTPUT, says="Input/output error")
+
+
 def test_backup_does_not_take_an_unreadable_backup_for_a_foreign_file():
     with Cluster(1) as c:
         path = os.path.join(c.dir, "backup.db")
