@@ -22,7 +22,7 @@ struct landmarks {
 };
 
 void landmark_encode(uint8_t ret[LANDMARK_BYTES], struct landmark m);
-struct landmark landmark_decode(const uint8_t bytes[LANDMARK_BYTES]);
+[[nodiscard]] struct landmark landmark_decode(const uint8_t bytes[LANDMARK_BYTES]);
 bool landmark_contradicts(struct landmark a, struct landmark b);
 
 /* Those of a data directory whose state ends with `applied`. A missing or corrupt file counts as empty. */

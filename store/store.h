@@ -227,7 +227,7 @@ void store_checkpoint_soon(struct store *s);
 /* The same at the usual pace: the log is to be cut. */
 void store_checkpoint_calmly(struct store *s);
 /* Flush all, checkpoint, and wait for it. For shutdown, snapshots in tests, and the simulator. */
-int store_flush_now(struct store *s);
+[[nodiscard]] int store_flush_now(struct store *s);
 
 /* Durably replaces the state's files by dir/incoming.db, which snapshot_check() accepted. This blocks, and may run on
  * another thread while the loop reads the old state from its open files. Until store_install(), which returns any

@@ -24,4 +24,4 @@ bool store_is_paused(const struct store *s);
 
 /* Makes t continue from the replicated time of scripts, and returns t. */
 struct script_time *store_follow_script_time(const struct store *s, struct script_time *t);
-int store_save_script_time(struct store *s, const struct script_time *t);
+[[nodiscard]] int store_save_script_time(struct store *s, const struct script_time *t);

@@ -11,8 +11,8 @@ bool number_init(void);
 size_t number_write_integer(char text[NUMBER_TEXT_MAX], int64_t n);
 size_t number_write_float(char text[NUMBER_TEXT_MAX], double d);
 /* False when the text is no such number, the whole of it. */
-bool number_read_integer(const char *text, size_t len, int64_t *ret);
-bool number_read_float(const char *text, size_t len, double *ret);
+[[nodiscard]] bool number_read_integer(const char *text, size_t len, int64_t *ret);
+[[nodiscard]] bool number_read_float(const char *text, size_t len, double *ret);
 /* The same for text that nobody said is a number: only what the writers above would have written is one ("+5", "007",
  * "1.50" and "inf" are not). The cluster's CAS reads text without a type by the same rule. */
 bool number_is_integer(const char *text, size_t len, int64_t *ret);

@@ -16,4 +16,4 @@ void table_mark_list(lua_State *L);
 bool table_encode(lua_State *L, int index);
 /* Push what the JSON says, true; or why it cannot be read, false. null becomes the light userdata NULL, which
  * table_encode() takes back; a whole number that 64 bits do not hold becomes the nearest float. */
-bool table_decode(lua_State *L, const char *json, size_t len);
+[[nodiscard]] bool table_decode(lua_State *L, const char *json, size_t len);

@@ -14,4 +14,4 @@ const char *value_encode(lua_State *L, int index);
 
 /* Push the value stored as `type` with these bytes, true; or push the reason and false. JSON's null becomes the
  * light userdata NULL, which value_encode() takes back inside tables. */
-bool value_decode(lua_State *L, const char *type, const char *bytes, size_t len);
+[[nodiscard]] bool value_decode(lua_State *L, const char *type, const char *bytes, size_t len);

@@ -18,8 +18,9 @@ struct addresses {
 };
 
 /* One "host:port", "host", ":port" (this machine) or "[IPv6]:port". False: malformed, *ret is undefined. */
-bool address_parse(const char *text, size_t len, struct address *ret);
+[[nodiscard]] bool address_parse(const char *text, size_t len, struct address *ret);
 /* A list separated by commas or blanks. Returns how many, or -1 with a sentence in error. */
-int addresses_parse(const char *text, struct address ret[CLIENT_NODES_MAX], char *error, size_t error_size);
+[[nodiscard]] int addresses_parse(const char *text, struct address ret[CLIENT_NODES_MAX], char *error,
+                                  size_t error_size);
 bool addresses_contain(const struct addresses *list, const char *name);
 bool addresses_equal(const struct addresses *a, const struct addresses *b);

@@ -50,7 +50,7 @@ void resp_parser_init(struct resp_parser *p, const struct resp_limits *limits);
 void resp_parser_release(struct resp_parser *p);
 /* Look at buf[0..len), which starts at a request's first byte. On RESP_REQUEST *ret_used is its length and
  * the args stay valid until the next call or until buf changes. */
-enum resp_parse resp_parse(struct resp_parser *p, const char *buf, size_t len, size_t *ret_used);
+[[nodiscard]] enum resp_parse resp_parse(struct resp_parser *p, const char *buf, size_t len, size_t *ret_used);
 /* The bytes of the request that was just parsed have moved to buf. Makes its args valid again. */
 void resp_parser_move(struct resp_parser *p, const char *buf);
 

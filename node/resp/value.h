@@ -50,7 +50,8 @@ enum resp_value_status resp_value_scan(struct resp_scan *s, const char *buf, siz
 enum resp_value_status resp_value_build(const struct resp_scan *s, const char *buf, struct resp_value **ret);
 /* Both in one, for a buffer that likely holds all. Read one value from buf[0..len). DONE: *ret (to be freed by the
  * caller) and *ret_used are set. */
-enum resp_value_status resp_value_parse(const char *buf, size_t len, size_t *ret_used, struct resp_value **ret);
+[[nodiscard]] enum resp_value_status resp_value_parse(const char *buf, size_t len, size_t *ret_used,
+                                                      struct resp_value **ret);
 void resp_value_free(struct resp_value *v);
 
 /* The value of a field of a map, or of an array of alternating names and values. Returns NULL if there is no such

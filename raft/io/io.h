@@ -100,4 +100,4 @@ extern thread_local int io_sync_bans;
 /* Reads the first `cap` bytes of a file, or all of a shorter one. Returns the count, or a negative error code. */
 long io_read_file(struct io *io, const char *name, void *ret, size_t cap);
 /* Replaces the file `name` atomically and durably, by writing the file `draft` and renaming it. */
-int io_replace_file(struct io *io, const char *name, const char *draft, const void *bytes, size_t len);
+[[nodiscard]] int io_replace_file(struct io *io, const char *name, const char *draft, const void *bytes, size_t len);

@@ -60,7 +60,7 @@ static inline size_t frame_pad(size_t len)
 
 void frame_header_encode(const struct frame_header *h, uint8_t buf[FRAME_HEADER_BYTES]);
 /* FRAME_EMALFORMED: damaged, or out of step with the sender; FRAME_ETOOBIG. */
-int frame_header_decode(const uint8_t buf[FRAME_HEADER_BYTES], struct frame_header *ret);
+[[nodiscard]] int frame_header_decode(const uint8_t buf[FRAME_HEADER_BYTES], struct frame_header *ret);
 /* Is this a kind that this version knows, or one of the owner's? Others are skipped (a newer peer sent them). */
 bool frame_kind_known(uint8_t kind);
 
@@ -118,7 +118,7 @@ static inline bool frame_identities_differ(uint64_t a, uint64_t b)
 size_t frame_greeting_encode(const struct frame_greeting *g, uint8_t buf[FRAME_GREETING_BYTES_MAX]);
 /* Bytes of the greeting at buf: > 0 when decoded, 0 when more bytes are needed, FRAME_EMALFORMED as soon as what is
  * there cannot become one. The text comes out printable whatever was sent. */
-long frame_greeting_decode(const uint8_t *buf, size_t len, struct frame_greeting *ret);
+[[nodiscard]] long frame_greeting_decode(const uint8_t *buf, size_t len, struct frame_greeting *ret);
 
 /* ---- FRAME_APPEND: {head}{table of n entries}{payloads back to back} ---- */
 #define FRAME_APPEND_HEAD_BYTES 48
@@ -138,8 +138,8 @@ size_t frame_append_encode(const struct raft_append_entries *m, uint64_t round, 
                            uint8_t buf[FRAME_HEAD_MAX]);
 /* ret->entries is NULL and ret->n_entries the count; the entries are in `entries` (room for FRAME_ENTRIES_MAX). All
  * payloads lie back to back from entries[0].offset to the end of the frame. */
-int frame_append_decode(const uint8_t *payload, size_t len, struct raft_append_entries *ret, uint64_t *ret_round,
-                        struct frame_entry *entries);
+[[nodiscard]] int frame_append_decode(const uint8_t *payload, size_t len, struct raft_append_entries *ret,
+                                      uint64_t *ret_round, struct frame_entry *entries);
 
 /* ---- Small messages: APPEND_RESULT, VOTE, VOTE_RESULT, TIMEOUT_NOW ---- */
 #define FRAME_SMALL_BYTES_MAX 48
@@ -148,7 +148,8 @@ int frame_append_decode(const uint8_t *payload, size_t len, struct raft_append_e
 size_t frame_small_encode(const struct raft_message *m, uint64_t round, uint8_t *ret_kind,
                           uint8_t buf[FRAME_SMALL_BYTES_MAX]);
 /* Sets ret->type and its part of the union; server_id and server_address are the caller's to fill in. */
-int frame_small_decode(uint8_t kind, const uint8_t *payload, size_t len, struct raft_message *ret, uint64_t *ret_round);
+[[nodiscard]] int frame_small_decode(uint8_t kind, const uint8_t *payload, size_t len, struct raft_message *ret,
+                                     uint64_t *ret_round);
 
 /* ---- FRAME_PROBE and FRAME_PROBE_ACK ---- */
 #define FRAME_PROBE_BYTES 16
@@ -156,7 +157,7 @@ struct frame_probe {
     uint64_t term, round;
 };
 size_t frame_probe_encode(const struct frame_probe *p, uint8_t buf[FRAME_PROBE_BYTES]);
-int frame_probe_decode(const uint8_t *payload, size_t len, struct frame_probe *ret);
+[[nodiscard]] int frame_probe_decode(const uint8_t *payload, size_t len, struct frame_probe *ret);
 
 /* ---- FRAME_INSTALL: what a snapshot is; its bytes come in chunks ---- */
 #define FRAME_INSTALL_HEAD_BYTES 56
@@ -172,7 +173,7 @@ struct frame_install {
     const uint8_t *conf; /* As raft_configuration_encode() made it; decoded: inside the frame, and checked. */
 };
 size_t frame_install_encode(const struct frame_install *m, uint8_t buf[FRAME_INSTALL_BYTES_MAX]);
-int frame_install_decode(const uint8_t *payload, size_t len, struct frame_install *ret);
+[[nodiscard]] int frame_install_decode(const uint8_t *payload, size_t len, struct frame_install *ret);
 
 /* ---- FRAME_SNAPSHOT_CHUNK {head}{bytes} and FRAME_SNAPSHOT_ACK ---- */
 #define FRAME_CHUNK_HEAD_BYTES 32
@@ -186,7 +187,7 @@ struct frame_chunk {
 };
 /* The head; send it followed by the c->len bytes. */
 size_t frame_chunk_encode(const struct frame_chunk *c, uint8_t buf[FRAME_CHUNK_HEAD_BYTES]);
-int frame_chunk_decode(const uint8_t *payload, size_t len, struct frame_chunk *ret);
+[[nodiscard]] int frame_chunk_decode(const uint8_t *payload, size_t len, struct frame_chunk *ret);
 
 #define FRAME_CHUNK_ACK_BYTES 16
 #define FRAME_SNAPSHOT_REFUSED ((uint64_t)INT64_MAX) /* It cannot be taken now: there is no space for it. */
@@ -195,7 +196,7 @@ struct frame_chunk_ack {
     uint64_t offset; /* Received and kept so far, or FRAME_SNAPSHOT_REFUSED. */
 };
 size_t frame_chunk_ack_encode(const struct frame_chunk_ack *a, uint8_t buf[FRAME_CHUNK_ACK_BYTES]);
-int frame_chunk_ack_decode(const uint8_t *payload, size_t len, struct frame_chunk_ack *ret);
+[[nodiscard]] int frame_chunk_ack_decode(const uint8_t *payload, size_t len, struct frame_chunk_ack *ret);
 
 /* ---- FRAME_STATE_WANTED and FRAME_STATE_ANSWER: a node without its state asks for a snapshot, whoever leads ---- */
 #define FRAME_WANTED_BYTES 16
@@ -204,7 +205,7 @@ struct frame_wanted {
     uint64_t term;  /* and the term of the entry there, which is committed; 0: not known. */
 };
 size_t frame_wanted_encode(const struct frame_wanted *w, uint8_t buf[FRAME_WANTED_BYTES]);
-int frame_wanted_decode(const uint8_t *payload, size_t len, struct frame_wanted *ret);
+[[nodiscard]] int frame_wanted_decode(const uint8_t *payload, size_t len, struct frame_wanted *ret);
 enum frame_wanted_code : uint64_t {
     FRAME_STATE_COMES = 1, /* It is being made, or under way. */
     FRAME_STATE_BUSY = 2,  /* With one for somebody else. */
@@ -216,7 +217,7 @@ struct frame_wanted_answer {
     uint64_t applied;            /* Where the state of who answers stands. */
 };
 size_t frame_wanted_answer_encode(const struct frame_wanted_answer *a, uint8_t buf[FRAME_WANTED_BYTES]);
-int frame_wanted_answer_decode(const uint8_t *payload, size_t len, struct frame_wanted_answer *ret);
+[[nodiscard]] int frame_wanted_answer_decode(const uint8_t *payload, size_t len, struct frame_wanted_answer *ret);
 
 /* ---- Configurations ---- */
 /* May these bytes be given to raft_configuration_decode(), which does not look where it reads? 1 to FRAME_MEMBERS_MAX

@@ -11,7 +11,7 @@
 static void write_note(struct io_job *job)
 {
     struct log *l = log_of_job(job);
-    watermark_set_commit(&l->watermark, l->commit_note.written);
+    (void)watermark_set_commit(&l->watermark, l->commit_note.written);
 }
 
 static void wrote_note(struct io_job *job)

@@ -47,7 +47,7 @@ static uint64_t entries_end(const struct log *l, uint64_t end)
 
 /* Leave a mark that everything is synced, so that damage to the last group can be told from a torn tail. Where the
  * segment is full it becomes a little longer. The sector that holds both may be lost, so the other file tells it,
- * too. */
+ * too. If a write fails, the next startup finds the log as after a crash, which loses nothing. */
 static void mark_end(struct log *l)
 {
     if (l->failed)
@@ -56,10 +56,10 @@ static void mark_end(struct log *l)
     state.segment = l->group.number;
     state.synced = entries_end(l, l->group.offset);
     if (!l->marked)
-        group_commit_mark(&l->group, l->terms.last); /* Failing costs only the mark. */
+        group_commit_mark(&l->group, l->terms.last);
     if (state.synced != l->meta.state.synced || state.segment != l->meta.state.segment || meta_update_is_pending(l))
-        meta_store(&l->meta, &state);
-    watermark_sync(&l->watermark);
+        (void)meta_store(&l->meta, &state);
+    (void)watermark_sync(&l->watermark);
 }
 
 static void rewrite_unapplied(struct log *l);

@@ -103,17 +103,17 @@ uint64_t log_start(const struct log *l);
 /* Drawn by chance for this start, never 0. */
 uint16_t log_lot(const struct log *l);
 /* Others know of this start from now on, or may come to. Durable on return. On error the node must stop. */
-int log_met(struct log *l);
+[[nodiscard]] int log_met(struct log *l);
 /* Which directory this is: drawn by chance when it was made, never 0. */
 uint64_t log_incarnation(const struct log *l);
 /* The cluster identity that this directory belongs to; 0: none is stored. It is stored like a vote. */
 uint64_t log_identity(const struct log *l);
-int log_set_identity(struct log *l, uint64_t identity);
+[[nodiscard]] int log_set_identity(struct log *l, uint64_t identity);
 uint64_t log_term(const struct log *l);
 uint64_t log_vote(const struct log *l);
 /* Before log_met(), the term and vote are durable on return. Afterward they are stored in the background, before any
  * entry that is appended later, and on_vote_durable follows. On error the node must stop. */
-int log_set_vote(struct log *l, uint64_t term, uint64_t vote);
+[[nodiscard]] int log_set_vote(struct log *l, uint64_t term, uint64_t vote);
 bool log_vote_is_durable(const struct log *l);
 /* Records soon, but not durably, that this entry is committed. */
 void log_note_commit(struct log *l, struct log_id commit);

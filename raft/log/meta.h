@@ -53,12 +53,12 @@ struct meta {
 };
 
 /* Make the file with this state. Errors: LOG_EIO, LOG_ENOSPC, with a sentence. */
-int meta_create(struct meta *m, struct io *io, const struct meta_state *state, char error[256]);
+[[nodiscard]] int meta_create(struct meta *m, struct io *io, const struct meta_state *state, char error[256]);
 /* Read the file. Errors: LOG_ENOENT, LOG_EIO, LOG_ECORRUPT, LOG_EVERSION, each but the first with a sentence. */
 int meta_open(struct meta *m, struct io *io, char error[256]);
 /* Set only m->sequence and m->state, from both slots in memory. Errors: LOG_ECORRUPT, LOG_EVERSION, with a sentence. */
-int meta_decode(struct meta *m, const void *slots, char error[256]);
+[[nodiscard]] int meta_decode(struct meta *m, const void *slots, char error[256]);
 /* Store the state in both slots, durable on return. On failure the file may hold the new state or the old one:
  * the node must stop. Errors: LOG_EIO, LOG_ENOSPC; io_error() has the message. */
-int meta_store(struct meta *m, const struct meta_state *state);
+[[nodiscard]] int meta_store(struct meta *m, const struct meta_state *state);
 void meta_close(struct meta *m); /* Also of one that is zeroed or failed to open. */

@@ -92,7 +92,7 @@ void segment_name(char name[SEGMENT_NAME_BYTES], uint64_t number);
 uint32_t segment_header_encode(uint8_t bytes[SEGMENT_HEADER_BYTES], const struct segment_header *h);
 
 /* Overwrites the bytes before `end` with zeros, from `offset` on. Returns 0 or an enum io_err. */
-int segment_wipe(struct io *io, struct io_file *f, uint64_t offset, uint64_t end);
+[[nodiscard]] int segment_wipe(struct io *io, struct io_file *f, uint64_t offset, uint64_t end);
 
 /* Bytes of a record in the file, padding included. */
 static inline uint64_t record_bytes(size_t payload_len)

@@ -34,8 +34,8 @@ int watermark_open(struct watermark *w, struct io *io, uint64_t incarnation);
 void watermark_close(struct watermark *w);
 
 /* Each of these writes one slot, without an fsync. */
-int watermark_set_end(struct watermark *w, struct log_position end, struct log_id last);
-int watermark_set_first_segment(struct watermark *w, uint64_t number);
-int watermark_set_meta_sequence(struct watermark *w, uint64_t sequence);
-int watermark_set_commit(struct watermark *w, struct log_id commit);
-int watermark_sync(struct watermark *w);
+[[nodiscard]] int watermark_set_end(struct watermark *w, struct log_position end, struct log_id last);
+[[nodiscard]] int watermark_set_first_segment(struct watermark *w, uint64_t number);
+[[nodiscard]] int watermark_set_meta_sequence(struct watermark *w, uint64_t sequence);
+[[nodiscard]] int watermark_set_commit(struct watermark *w, struct log_id commit);
+[[nodiscard]] int watermark_sync(struct watermark *w);

@@ -21,5 +21,6 @@ struct tls_secrets {
 /* Takes one secret from each line of `text`, without the blanks around it, and overwrites the text's line ends. With
  * `adds_marked`, each is followed by its form with a UTF-8 byte order mark, which a node of 0.6 offers if its file
  * begins with one. Returns 0, or -1 with a sentence. */
-int tls_secrets_parse(char *text, bool adds_marked, const char *path, char why[TLS_WHY_MAX], struct tls_secrets *ret);
+[[nodiscard]] int tls_secrets_parse(char *text, bool adds_marked, const char *path, char why[TLS_WHY_MAX],
+                                    struct tls_secrets *ret);
 bool tls_secrets_have(const struct tls_secrets *all, const struct tls_secret *secret);

@@ -27,23 +27,23 @@ void disk_close(int fd);
  * that the count is not positive. A rare exception subtracts 1 for its duration, and gives its reason. */
 extern thread_local int disk_sync_bans;
 
-bool disk_sync(int fd, const char *name);      /* fsync */
-bool disk_sync_data(int fd, const char *name); /* fdatasync */
+[[nodiscard]] bool disk_sync(int fd, const char *name);      /* fsync */
+[[nodiscard]] bool disk_sync_data(int fd, const char *name); /* fdatasync */
 /* Syncs a file or a directory. If the path cannot be opened, errno says why and only EIO is reported. */
-bool disk_sync_path(const char *path);
+[[nodiscard]] bool disk_sync_path(const char *path);
 /* Waits until this range is written (len 0: to the end of the file), so that the sync that must still follow is short.
  * One sync of thousands of pages would delay the syncs of the log by 100 ms. */
-bool disk_write_out(int fd, off_t at, off_t len, const char *name);
+[[nodiscard]] bool disk_write_out(int fd, off_t at, off_t len, const char *name);
 
 /* Reads len bytes, or fewer at the end of the file. Returns the count, or -1. */
 ssize_t disk_read(int fd, void *to, size_t len, off_t at, const char *name);
 /* The same for the start of the file at `path`. */
 ssize_t disk_read_file(const char *path, void *ret, size_t cap);
 /* A failed write is not a disk failure by itself: errno says why. */
-bool disk_write(int fd, const void *from, size_t len, off_t at);
+[[nodiscard]] bool disk_write(int fd, const void *from, size_t len, off_t at);
 /* Writes every byte of a file again, in place, and syncs the file. This makes the file durable even if the previous
  * process exited because a sync of it failed. Nobody else may write to the file meanwhile. */
-bool disk_rewrite(const char *path);
+[[nodiscard]] bool disk_rewrite(const char *path);
 
 /* An exhausted quota counts as a full disk. */
 static inline bool is_no_space(int error)

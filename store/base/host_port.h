@@ -8,6 +8,6 @@ struct host_port {
 };
 
 /* Parses "HOST", "HOST:PORT", "[HOST]" or "[HOST]:PORT". A host with a colon needs the brackets. */
-bool host_port_parse(struct bytes text, struct host_port *ret);
+[[nodiscard]] bool host_port_parse(struct bytes text, struct host_port *ret);
 /* Writes "HOST:PORT", with an IPv6 host in brackets. Truncates like snprintf(). */
 void host_port_format(const char *host, unsigned port, char *ret, size_t cap);

@@ -10,7 +10,7 @@ static inline bool utf8_can_encode(uint32_t code)
 }
 
 /* Returns the length of the first character of `text`, which is not empty, or 0 if that is not valid UTF-8. */
-static inline size_t utf8_decode(struct bytes text, uint32_t *ret)
+[[nodiscard]] static inline size_t utf8_decode(struct bytes text, uint32_t *ret)
 {
     static const uint32_t smallest[] = {[2] = 0x80, [3] = 0x800, [4] = 0x10000};
     uint8_t lead = text.base[0];

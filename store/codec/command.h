@@ -526,7 +526,7 @@ void batch_stamp(uint8_t *batch, uint64_t clock_ms);
 void batch_set_change_max(uint8_t *batch, uint64_t bytes);
 #define BATCH_CHANGE_BYTES_MAX (64u << 20) /* The default. */
 /* Errors: COMMAND_EMALFORMED (shorter than a header), COMMAND_EVERSION. */
-int batch_header_decode(const uint8_t *batch, size_t len, struct batch_header *ret);
+[[nodiscard]] int batch_header_decode(const uint8_t *batch, size_t len, struct batch_header *ret);
 
 /* Append one command. args are copied. Returns the offset of the command in the buffer, or -1. */
 long command_add(struct buf *b, enum command_op op, uint32_t flags, const int64_t *nums, uint8_t n_nums,
@@ -555,4 +555,4 @@ const uint8_t *command_first_arg(const uint8_t *at, size_t len, size_t *ret_len)
 /* The stamp of an encoded command that is known to be intact. Empty if it has none. */
 struct bytes command_stamp_at(const uint8_t *at);
 /* Decode the command at `at`. Errors: COMMAND_EMALFORMED, COMMAND_ENOMEM. */
-int command_decode(const uint8_t *at, size_t len, struct command *ret, size_t *ret_used);
+[[nodiscard]] int command_decode(const uint8_t *at, size_t len, struct command *ret, size_t *ret_used);

@@ -27,7 +27,7 @@ struct cron {
 
 /* False: `error` holds the reply, with its code. An expression that matches no date is rejected too. Feature level 4
  * adds "?", "L", "#", "@every" and a prefix with the time zone. Level 6 accepts every form of duration in "@every". */
-bool cron_parse(unsigned level, struct bytes text, struct cron *ret, char error[CRON_ERROR_BYTES]);
+[[nodiscard]] bool cron_parse(unsigned level, struct bytes text, struct cron *ret, char error[CRON_ERROR_BYTES]);
 /* The name after a leading "CRON_TZ=" or "TZ=". It points into the text, and is empty if there is none. */
 struct bytes cron_zone_name(struct bytes text);
 /* Whether a local time that occurs twice gets only one slot. */

@@ -16,6 +16,7 @@ struct sort_options {
 enum sort_options_result { SORT_OPTIONS_OK, SORT_OPTIONS_BAD_SYNTAX, SORT_OPTIONS_BAD_INTEGER };
 
 /* words: those after the key. After an error, *ret holds the options before it. */
-enum sort_options_result sort_options_parse(const struct bytes *words, size_t n, struct sort_options *ret);
+[[nodiscard]] enum sort_options_result sort_options_parse(const struct bytes *words, size_t n,
+                                                          struct sort_options *ret);
 /* Copies the n_gets patterns of GET from words that were parsed without an error. */
 void sort_options_gets(const struct bytes *words, size_t n, struct bytes *ret_patterns);

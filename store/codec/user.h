@@ -59,14 +59,14 @@ struct user_pattern {
 
 /* Also accepts the spellings that are never stored, such as "%rw~". False: the rule, which must not be empty, is no
  * valid pattern. */
-bool user_parse_pattern(struct bytes rule, struct user_pattern *ret);
+[[nodiscard]] bool user_parse_pattern(struct bytes rule, struct user_pattern *ret);
 /* Takes the next pattern that grants any of `access` off a text whose patterns are in the stored order: keys before
  * channels, and both before commands. False: there is none. */
 bool user_next_pattern(struct bytes *text, enum user_access access, struct user_pattern *ret);
 /* Does a pattern that grants any of `access` begin with the prefix? */
 bool user_has_pattern_under(struct bytes rights, enum user_access access, struct bytes prefix);
 
-struct user user_parse(struct bytes text);
+[[nodiscard]] struct user user_parse(struct bytes text);
 /* A row's value is the text, after "@CREATED " unless that is 0, and after "=LENGTH ROTATION" unless that is empty. */
 struct user user_from_value(struct bytes value);
 void user_to_value(const struct user *u, struct buf *ret);

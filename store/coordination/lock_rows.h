@@ -104,4 +104,4 @@ void lock_promote(struct op_context *cx, struct lock *l, struct lock_record *r);
 void lock_remove(struct op_context *cx, struct lock *l, const struct lock_record *r);
 
 /* True when this key of SPACE_WAITS is that of a record. *ret_name points into the key. */
-bool lock_record_key_parse(struct bytes key, struct bytes *ret_name, uint64_t *ret_token);
+[[nodiscard]] bool lock_record_key_parse(struct bytes key, struct bytes *ret_name, uint64_t *ret_token);

@@ -36,7 +36,7 @@ static inline bool is_spread(const struct session *s)
     return s->n_locks > 0 && lock_at(s->locks.base).len == 0;
 }
 
-static inline struct session session_parse(const struct row *row)
+[[nodiscard]] static inline struct session session_parse(const struct row *row)
 {
     const uint8_t *v = row->value, *end = v + row->value_len;
     assert(row->value_len >= AT_NAME && row->value_len >= (size_t)AT_NAME + v[AT_NAME_LEN]);

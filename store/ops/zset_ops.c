@@ -90,7 +90,7 @@ static void zset_op_add(struct op_context *cx, const struct command *c)
     }
     zset_open(cx, c->args[0], key_find_for_write(cx, c->args[0]), &z);
     for (uint32_t i = (uint32_t)c->nums[ZADD_FIRST_SCORE]; i < c->n_args && footprint_may_continue(cx); i += 2) {
-        score_read(c->args[i], &item.score);
+        (void)score_read(c->args[i], &item.score); /* has_valid_pairs() has checked it. */
         item.member = c->args[i + 1];
         results[add_item(&z, c, &item)]++;
     }

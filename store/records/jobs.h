@@ -94,4 +94,4 @@ void jobs_wake_all(struct op_context *cx);
 void jobs_each_waiter(struct op_context *cx, struct job_topic topic, void (*each)(void *ctx, const struct command *c),
                       void *ctx);
 /* The topic in a key of a waiter. */
-struct job_topic jobs_topic_decode(struct bytes encoded);
+[[nodiscard]] struct job_topic jobs_topic_decode(struct bytes encoded);

@@ -40,7 +40,7 @@ int run_read(const char *dir, uint64_t index, struct run *ret);
 void run_release(struct run *r);
 /* Makes a run durable that an earlier process wrote, even if that process failed to sync it. Errors: STORE_EIO,
  * STORE_ENOMEM. */
-int run_sync(const char *dir, const struct run *r);
+[[nodiscard]] int run_sync(const char *dir, const struct run *r);
 void run_remove(const char *dir, const struct run *r);
 /* The indexes that runs in this directory begin at, ascending. *ret is malloc'ed. */
 int run_list(const char *dir, uint64_t **ret, size_t *ret_n);

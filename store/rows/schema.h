@@ -101,6 +101,6 @@ struct schema_saver {
 int schema_saver_init(struct schema_saver *s, sqlite3 *db);
 void schema_saver_release(struct schema_saver *s); /* One that was zeroed only is fine. */
 /* In a transaction of the caller, who says so with schema_saver_forget() if that is not committed. */
-int schema_meta_save(struct schema_saver *s, const struct meta *m);
-int schema_origins_save(struct schema_saver *s, const struct origin *origins, size_t n);
+[[nodiscard]] int schema_meta_save(struct schema_saver *s, const struct meta *m);
+[[nodiscard]] int schema_origins_save(struct schema_saver *s, const struct origin *origins, size_t n);
 void schema_saver_forget(struct schema_saver *s);

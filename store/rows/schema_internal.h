@@ -15,4 +15,4 @@ int schema_bind_name(sqlite3_stmt *stmt, const char *name);
 /* A blob column, borrowed until the next step. */
 const void *schema_column_bytes(sqlite3_stmt *stmt, int at, size_t *ret_len);
 /* Save every value of m, in a transaction of the caller. */
-int schema_meta_save_all(sqlite3 *db, const struct meta *m);
+[[nodiscard]] int schema_meta_save_all(sqlite3 *db, const struct meta *m);

@@ -10,7 +10,7 @@ struct float80 {
 };
 
 /* As strtold() on x86, except that errno is set to ERANGE only if the result is zero or infinite. */
-struct float80 float80_parse(const char *text, char **ret_end);
+[[nodiscard]] struct float80 float80_parse(const char *text, char **ret_end);
 struct float80 float80_add(struct float80 a, struct float80 b);
 struct float80 float80_multiply(struct float80 a, int factor);
 bool float80_is_finite(struct float80 n);

@@ -14,7 +14,7 @@ quad strtof128(const char *text, char **ret_end);
 int strfromf128(char *out, size_t size, const char *format, quad n);
 
 /* As strtof128(), but rounds in a direction such as FE_UPWARD. */
-static inline quad quad_parse_directed(const char *text, int direction)
+[[nodiscard]] static inline quad quad_parse_directed(const char *text, int direction)
 {
     fesetround(direction);
     quad n = strtof128(text, NULL);

@@ -27,9 +27,9 @@ struct zone {
 };
 
 /* Parses a rule such as "CET-1CEST,M3.5.0,M10.5.0/3". False: it is invalid, or has dates in another form than "M". */
-bool zone_parse(const char *rule, struct zone *ret);
+[[nodiscard]] bool zone_parse(const char *rule, struct zone *ret);
 /* The same for feature level 4, which also has fixed dates such as "J79", and daylight saving time all year. */
-bool zone_parse_extended(const char *rule, struct zone *ret);
+[[nodiscard]] bool zone_parse_extended(const char *rule, struct zone *ret);
 /* The text of the rule. Its times are named STD and DST. Returns ret. */
 #define ZONE_RULE_BYTES 128
 const char *zone_format(const struct zone *zone, char ret[ZONE_RULE_BYTES]);
@@ -39,7 +39,7 @@ bool zone_add_listed(struct zone *zone, int64_t until_s, int64_t offset_s);
 /* The single changes as text, such as "1801969200=3600,1804993200=0". Parsing appends them to the zone's list. */
 #define ZONE_LISTED_BYTES (ZONE_LISTED_MAX * 24)
 const char *zone_format_listed(const struct zone *zone, char ret[ZONE_LISTED_BYTES]);
-bool zone_parse_listed(const char *text, struct zone *zone);
+[[nodiscard]] bool zone_parse_listed(const char *text, struct zone *zone);
 
 /* A packed zone has ZONE_NUMS numbers for the rule, and one for each single change. Zeros fill the rest. */
 #define ZONE_NUMS 2

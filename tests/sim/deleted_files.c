@@ -40,7 +40,7 @@ static void tamper(struct fakedisk *disk, const char *name, enum fate fate)
     if (fate == FATE_RENAMED)
         io->ops->rename(io, name, "elsewhere");
     if (fate == FATE_REPLACED)
-        io_replace_file(io, name, "elsewhere", "other", 5);
+        (void)io_replace_file(io, name, "elsewhere", "other", 5);
     else
         fakedisk_remove(disk, name);
 }

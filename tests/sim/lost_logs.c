@@ -51,7 +51,7 @@ static void damage_file(struct fakedisk *disk, const char *name, enum damage how
     if (how == DAMAGE_TRUNCATE)
         fakedisk_truncate(disk, file, offset);
     else if (how == DAMAGE_ZERO)
-        segment_wipe(io, file, offset, len);
+        (void)segment_wipe(io, file, offset, len);
     else
         io->ops->pwritev(file, &(struct iovec){&flipped, 1}, 1, offset);
     io->ops->sync(file);
@@ -75,7 +75,7 @@ static void delete_segments(struct fakedisk *disk)
 static void sync_watermark(struct sim_node *n)
 {
     fakedisk_fail_at(n->disk, UINT64_MAX, FAKEDISK_ERROR);
-    watermark_sync(&peek_log(n->cluster->replica)->watermark);
+    (void)watermark_sync(&peek_log(n->cluster->replica)->watermark);
 }
 
 static void lose_watermark(struct sim_node *n)

@@ -24,7 +24,7 @@ struct moment {
  * of day means 00:00, and a time of day without a day means today. Prints an error and returns CTL_USAGE if the text is
  * invalid, is in the future, or is a local time that a change of the clocks has skipped or repeated. A note on stderr
  * names the zone of a local time, unless its offset is 0. */
-enum ctl_exit moment_parse(const char *option, const char *text, const char *number, struct moment *ret);
+[[nodiscard]] enum ctl_exit moment_parse(const char *option, const char *text, const char *number, struct moment *ret);
 
 /* Formats a time in the local zone, even if the name in TZ has no file of its own. */
 struct time_text moment_local(const char *format, int64_t time_ms);

@@ -110,5 +110,5 @@ bool options_declare(struct command_line *line, const struct option_row *table);
 bool options_peek(struct command_line *line, char **argv, char *ret[2]);
 /* Borrows and reorders argv, which lacks the program's name. If ends_options() returns true for the arguments so far,
  * the rest are arguments too. It may be NULL. */
-bool options_parse(struct command_line *line, char **argv, bool (*ends_options)(int argc, char **argv));
+[[nodiscard]] bool options_parse(struct command_line *line, char **argv, bool (*ends_options)(int argc, char **argv));
 void options_release(struct command_line *line);

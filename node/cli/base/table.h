@@ -25,4 +25,4 @@ bool table_row(struct table *t, enum screen_color color);
 /* Begins a cell, and returns the stream for its text, which must not contain NUL. */
 FILE *table_cell(struct table *t);
 /* Prints and frees the rows, escaped as by text_print(). More rows may follow, and widen the columns if necessary. */
-enum ctl_exit table_flush(struct table *t);
+[[nodiscard]] enum ctl_exit table_flush(struct table *t);

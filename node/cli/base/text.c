@@ -27,10 +27,9 @@ static size_t columns_of(struct bytes character)
 {
     static locale_t utf8;
     uint32_t code = 0;
-    if (character.len == 1 || !text_is_for_terminal() ||
+    if (character.len == 1 || !text_is_for_terminal() || utf8_decode(character, &code) == 0 ||
         (utf8 == NULL && (utf8 = newlocale(LC_CTYPE_MASK, "C.UTF-8", NULL)) == NULL))
         return 1;
-    utf8_decode(character, &code);
     locale_t before = uselocale(utf8);
     int n = wcwidth((wchar_t)code);
     uselocale(before);

@@ -38,7 +38,7 @@ enum pipes_input pipes_wait(struct pipes *p, int timeout_ms);
 /* On PIPES_INPUT, *ret is the next request, which lives until the next call of this function. */
 enum pipes_input pipes_receive(struct pipes *p, int timeout_ms, struct request *ret);
 /* Parses a request that has arrived in parts. *ret replaces the result of pipes_receive(). False: it is invalid. */
-bool pipes_parse(struct pipes *p, const struct buf *whole, struct request *ret);
+[[nodiscard]] bool pipes_parse(struct pipes *p, const struct buf *whole, struct request *ret);
 /* False: nobody will read the bytes. */
 bool pipes_send(struct pipes *p, const void *bytes, size_t len);
 /* As pipes_send(). The head and the first PIPES_PIECE_BYTES of the body enter the pipe atomically, and so does each

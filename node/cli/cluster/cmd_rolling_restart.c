@@ -173,8 +173,11 @@ static void say_progress(const struct restart *r)
 static bool run_command(const struct restart *r, const struct target *t, char why[OPERATOR_COMMAND_WHY_MAX])
 {
     char id[48], address[300], host[300], nodes[32 + CLIENT_NODES_MAX * sizeof t->address] = "HOLDFAST_NODES=";
-    struct address parsed = {0};
-    address_parse(t->address, strlen(t->address), &parsed);
+    struct address parsed;
+    if (!address_parse(t->address, strlen(t->address), &parsed)) {
+        snprintf(why, OPERATOR_COMMAND_WHY_MAX, "its address '%.100s' is not valid", t->address);
+        return false;
+    }
     snprintf(id, sizeof id, "HOLDFAST_NODE_ID=%" PRId64, t->id);
     snprintf(address, sizeof address, "HOLDFAST_NODE_ADDRESS=%s", t->address);
     snprintf(host, sizeof host, "HOLDFAST_NODE_HOST=%s", parsed.host);

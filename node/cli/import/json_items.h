@@ -22,4 +22,4 @@ struct json_items {
 bool json_items_read(struct json_items *r, json_t *line, struct job_item *ret, char error[JOB_ERROR_TEXT_BYTES]);
 void json_items_release(struct json_items *r);
 /* Decodes a JSON string into `to`, which has space for half its length. False: it is not pairs of hex digits. */
-bool json_items_decode_hex(const json_t *hex, char *to, struct bytes *ret);
+[[nodiscard]] bool json_items_decode_hex(const json_t *hex, char *to, struct bytes *ret);

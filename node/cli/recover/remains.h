@@ -38,7 +38,7 @@ bool remains_open(struct remains *r, const char *path, char error[256]);
 void remains_close(struct remains *r);
 bool remains_hold_anything(const struct remains *r);
 /* Uses this intact file as its state from now on. False, with a message: it cannot be read. */
-bool remains_replace_state(struct remains *r, const char *path, char error[256]);
+[[nodiscard]] bool remains_replace_state(struct remains *r, const char *path, char error[256]);
 /* A directory without a state may have no member list. It gets that of the latest state. */
 void remains_share_members(struct remains *all, size_t n);
 /* The last entry that its log had, or an upper bound if the log is damaged. It must have a log. */

@@ -21,7 +21,7 @@ struct skips {
 };
 
 /* Reads "INDEX:N,...". False: the syntax is wrong, or the list is too long. */
-bool skips_parse(const char *text, struct skips *ret);
+[[nodiscard]] bool skips_parse(const char *text, struct skips *ret);
 /* If the entry has commands to skip, points *batch to a copy in `scratch` in which they do nothing. False, with a
  * message: the entry has no such command, or there is no memory. */
 bool skips_edit(struct skips *s, uint64_t index, struct bytes *batch, struct buf *scratch, char error[256]);

@@ -29,7 +29,7 @@ void certificate_release(struct certificate *c);
  * is missing or corrupt. */
 bool certificate_peek(struct certificate *c, const char *path);
 /* The same for a text in PEM format. */
-bool certificate_parse(struct certificate *c, const char *text);
+[[nodiscard]] bool certificate_parse(struct certificate *c, const char *text);
 /* True if a certificate of `c` names one of `authorities` as its issuer. Verifies no signature. */
 bool certificate_is_issued_by(const struct certificate *c, const struct certificate *authorities);
 /* Returns the certificate in PEM format, for the caller to free, or NULL. */

@@ -36,7 +36,7 @@ bool file_differs(const char *path, const char *text);
  * an error. */
 enum ctl_exit file_write(const char *path, const char *text, struct file_access access);
 /* Copies the file to an unused name, and prints that name. */
-enum ctl_exit file_save_copy(const char *path);
+[[nodiscard]] enum ctl_exit file_save_copy(const char *path);
 /* Installs `text`, where the last installation wrote `previous` (NULL: there was none). A file that the operator has
  * changed is kept if `text` equals `previous`, and is otherwise saved first. */
 enum ctl_exit file_update(const char *path, const char *text, const char *previous, struct file_access access);

@@ -5,13 +5,13 @@
 #include "node/cli/setup/node_names.h"
 
 /* Call this before a bundle is overwritten or deleted. If it was edited, this warns and saves a copy. */
-enum ctl_exit hand_edits_save_bundle(const struct inventory *v, const char *name);
+[[nodiscard]] enum ctl_exit hand_edits_save_bundle(const struct inventory *v, const char *name);
 /* The same for the bundle of a user, and also if the user's password file was edited. */
-enum ctl_exit hand_edits_save_user_bundle(const struct inventory *v, const char *user);
+[[nodiscard]] enum ctl_exit hand_edits_save_user_bundle(const struct inventory *v, const char *user);
 /* Call this before `fresh` succeeds the certificate of `m`. If that certificate has more than `fresh` inherits from it,
  * this warns and saves a copy with the key. */
-enum ctl_exit hand_edits_save_certificate(const struct inventory *v, const struct machine *m,
-                                          const struct certificate *fresh);
+[[nodiscard]] enum ctl_exit hand_edits_save_certificate(const struct inventory *v, const struct machine *m,
+                                                        const struct certificate *fresh);
 /* Warns about each file that has changed since the nodes' bundles were made. */
 void hand_edits_warn_about_bundles(const struct inventory *v);
 /* Writes the list of machines, with the fields that the operator has added to it. */

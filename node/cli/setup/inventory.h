@@ -23,12 +23,12 @@ int64_t inventory_next_id(const struct inventory *v);
 /* Finds the machine that `text` names. The port may be left out if the host has only one node. */
 enum ctl_exit inventory_find(struct inventory *v, const char *text, struct machine **ret);
 /* Parses a new address, and checks that its ports are free. `leaving` (may be NULL) gives up its ports first. */
-enum ctl_exit inventory_parse_new(const struct inventory *v, const char *text, const struct machine *leaving,
-                                  struct machine *ret);
+[[nodiscard]] enum ctl_exit inventory_parse_new(const struct inventory *v, const char *text,
+                                                const struct machine *leaving, struct machine *ret);
 /* True if a node other than `m` runs on the host of `m`. */
 bool inventory_shares_host(const struct inventory *v, const struct machine *m);
 enum ctl_exit inventory_add(struct inventory *v, const struct machine *m);
 void inventory_remove(struct inventory *v, struct machine *m);
 
 /* Writes the profile, the bundle for clients, and last the list of machines. */
-enum ctl_exit inventory_save(const struct inventory *v);
+[[nodiscard]] enum ctl_exit inventory_save(const struct inventory *v);

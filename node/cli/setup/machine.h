@@ -38,7 +38,7 @@ struct machines_text {
 };
 
 /* Parses HOST, HOST:PORT, an IPv6 address, or [IPv6]:PORT. Returns NULL, or what is wrong with the text. */
-const char *machine_parse(const char *text, struct machine *ret);
+[[nodiscard]] const char *machine_parse(const char *text, struct machine *ret);
 bool machine_has_ip_address(const struct machine *m);
 bool machine_same_address(const struct machine *a, const struct machine *b);
 /* True if the two nodes would listen on the same port of the same host. */

@@ -21,7 +21,7 @@ struct names_text {
 };
 
 /* Returns false if the text is neither a host name nor an IP address. */
-bool name_parse(const char *text, size_t len, struct name *ret);
+[[nodiscard]] bool name_parse(const char *text, size_t len, struct name *ret);
 /* Returns AF_INET, AF_INET6, or AF_UNSPEC for a host name. */
 int name_family(const char *name);
 

@@ -4,8 +4,9 @@
 #include "node/cli/setup/node_names.h"
 
 /* Gives the batch new certificates and bundles, and saves the inventory. */
-enum ctl_exit publish_batch(const struct ctl *ctl, const struct inventory *v, const struct node_batch *batch);
+[[nodiscard]] enum ctl_exit publish_batch(const struct ctl *ctl, const struct inventory *v,
+                                          const struct node_batch *batch);
 /* Saves the inventory after a removal. Works without the CA's key. */
-enum ctl_exit publish_removal(const struct inventory *v);
+[[nodiscard]] enum ctl_exit publish_removal(const struct inventory *v);
 /* Deletes the bundle of a machine that is no longer listed under that name. */
-enum ctl_exit publish_delete_bundle(const struct inventory *v, const struct machine *m);
+[[nodiscard]] enum ctl_exit publish_delete_bundle(const struct inventory *v, const struct machine *m);

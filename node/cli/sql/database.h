@@ -23,7 +23,7 @@ bool sql_database_open(struct sql_database *d, const char *path);
 bool sql_database_want(struct sql_database *d, enum sql_table_id table);
 /* Takes one cell for each column. Does nothing if the table is not wanted. */
 bool sql_database_insert(struct sql_database *d, enum sql_table_id table, const struct sql_cell *cells);
-bool sql_database_commit(struct sql_database *d, bool wants_indexes);
+[[nodiscard]] bool sql_database_commit(struct sql_database *d, bool wants_indexes);
 void sql_database_close(struct sql_database *d);
 /* Fails the job with SQLite's latest error, which is about storage. Returns false. */
 bool sql_database_fail(struct sql_database *d);

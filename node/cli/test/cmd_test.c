@@ -112,7 +112,7 @@ static int run_once(const struct round_options *o, const char *point)
 {
     struct crashes crashes = {0};
     if (point != NULL)
-        crash_point_parse(point, &crashes.target);
+        (void)crash_point_parse(point, &crashes.target); /* The option parser has checked it. */
     int status = round_run(o, &crashes);
     if (point != NULL && !crashes.was_tested && stop_request_signal() == 0)
         return ctl_say(status != CTL_OK ? status : CTL_NO, "no %s was tested, because the point %s %s", o->event, point,

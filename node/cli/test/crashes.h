@@ -28,7 +28,7 @@ struct crashes {
 };
 
 /* The text has the form "before:queue-complete:3". */
-bool crash_point_parse(const char *text, struct crash_point *ret);
+[[nodiscard]] bool crash_point_parse(const char *text, struct crash_point *ret);
 const char *crash_point_format(const struct crash_point *p, char ret[CRASH_POINT_TEXT_MAX]);
 
 /* Call these before a request goes to the node, and before its reply goes to the worker. True: kill the worker now.

@@ -91,7 +91,7 @@ bool draft_make_directory(struct job *j, char ret[PATH_MAX])
 
 bool draft_publish(struct job *j, struct draft *d, const char *path)
 {
-    replace_keep_access(fileno(d->file), path); /* A backup with another owner is better than no backup. */
+    (void)replace_keep_access(fileno(d->file), path); /* A backup with another owner is better than no backup. */
     if (fflush(d->file) != 0 || fsync(fileno(d->file)) != 0 || rename(d->path, path) != 0)
         return job_fail_errno(j, JOB_OUTPUT, path);
     cleanup_forget_path(d->path);

@@ -21,7 +21,7 @@ bool draft_open_unnamed(struct job *j, struct draft *d);
 /* Makes a private directory in draft_folder(), and returns its absolute path, or "" on failure. */
 bool draft_make_directory(struct job *j, char ret[PATH_MAX]);
 /* Synced, and renamed over what is there, with the owner, group and mode of that file if possible. */
-bool draft_publish(struct job *j, struct draft *d, const char *path);
+[[nodiscard]] bool draft_publish(struct job *j, struct draft *d, const char *path);
 /* Removes it, unless it was published. */
 void draft_close(struct draft *d);
 /* $TMPDIR, else /var/tmp: what goes there may be as large as the state. */

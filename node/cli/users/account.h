@@ -16,7 +16,7 @@ struct account {
 
 /* Sets *ret to the reply of ACL LIST, for the caller to free. */
 enum ctl_exit account_list(const struct ctl *ctl, struct resp_value **ret);
-struct account account_parse(struct bytes line);
+[[nodiscard]] struct account account_parse(struct bytes line);
 struct account account_at(const struct resp_value *list, int64_t i);
 bool account_find(const struct resp_value *list, const char *name, struct account *ret);
 /* The same, and reports a missing user. */

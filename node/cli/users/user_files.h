@@ -35,7 +35,7 @@ enum ctl_exit user_files_stage(const struct user_files *u, const char *name);
 void user_files_discard(const struct user_files *u, const char *name);
 /* Makes the staged password the current one, and writes the bundles. The previous password is saved, because older
  * backups have it. */
-enum ctl_exit user_files_publish(struct user_files *u, const struct ctl *ctl, const char *name);
+[[nodiscard]] enum ctl_exit user_files_publish(struct user_files *u, const struct ctl *ctl, const char *name);
 /* Deletes the user's files from the cluster's directory. Returns true if there were any. */
 bool user_files_delete(const struct user_files *u, const char *name);
 /* If the profile of the cluster's directory logs in as `name`, makes it log in as `successor`. */

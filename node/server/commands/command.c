@@ -344,7 +344,7 @@ static void put_stream_keys(struct call *call, const struct bytes *args, size_t 
 static void put_sort_keys(struct call *call, const struct bytes *args, size_t n)
 {
     struct sort_options o;
-    sort_options_parse(args + 2, n - 2, &o);
+    (void)sort_options_parse(args + 2, n - 2, &o); /* Like Redis, report the keys even if an option is invalid. */
     resp_array(call->out, o.store != NULL ? 2 : 1);
     resp_bulk(call->out, args[1].base, args[1].len);
     if (o.store != NULL)

@@ -42,7 +42,7 @@ struct syntax {
 };
 
 /* Returns false if the text is malformed. NULL means no arguments. Names and tokens point into the text. */
-bool syntax_parse(const char *text, struct syntax *ret);
+[[nodiscard]] bool syntax_parse(const char *text, struct syntax *ret);
 /* The length of a list of arguments. */
 size_t syntax_count(const struct syntax_arg *list);
 /* The name of a type in COMMAND DOCS. */

@@ -23,7 +23,7 @@ struct join {
 /* Returns the length. */
 size_t join_format(const struct join *join, char text[JOIN_TEXT_MAX]);
 /* False: it makes no sense. */
-bool join_parse(const char *text, size_t len, struct join *ret);
+[[nodiscard]] bool join_parse(const char *text, size_t len, struct join *ret);
 /* 1: read; 0: there is no such file; -1: with a sentence. */
 int join_load(const char *data_dir, struct join *ret, char error[256]);
 /* Durable when it returns. 0, or -1 with a sentence. */

@@ -24,4 +24,4 @@ struct account {
 /* Returns the length. */
 size_t account_encode(const struct account *a, uint8_t out[ACCOUNT_BYTES_MAX]);
 /* Of any bytes, into which *ret then points. False: they are no account. What follows one is left to later versions. */
-bool account_decode(struct bytes in, struct account *ret);
+[[nodiscard]] bool account_decode(struct bytes in, struct account *ret);
