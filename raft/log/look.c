@@ -81,7 +81,7 @@ static void note_loss(struct log *l, const struct recovery_names *names)
 
 static int look(struct log *l, char error[256])
 {
-    char why[256];
+    char why[256] = "corrupt: neither a log file nor the file " META_NAME " has a node ID";
     struct recovery_names names;
     int rc = recovery_list(l->io, &names, error);
     if (rc != 0)

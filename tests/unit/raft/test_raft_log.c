@@ -560,6 +560,19 @@ TEST(the_checker_names_the_violated_invariant)
     }
 }
 
+TEST(looking_at_a_log_without_a_node_id_names_the_cause)
+{
+    struct logmodel *m = *state;
+    char error[256];
+    struct log_options whose;
+    struct log *l;
+    m->options.node_id = 0;
+    assert_int_equal(logmodel_open(m), 0);
+    logmodel_close(m);
+    assert_int_equal(log_look(fakedisk_io(m->d), error, &whose, &l), LOG_ECORRUPT);
+    assert_non_null(strstr(error, "node ID"));
+}
+
 int main(void)
 {
     seed = logmodel_seed();
