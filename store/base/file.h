@@ -16,10 +16,10 @@ bool file_read_stream(FILE *stream, size_t bytes_max, struct buf *to);
 /* The functions below pass a failed fsync to the handler of disk.h, if the process has one. */
 
 /* Fsyncs the directory that contains `path`. */
-bool file_sync_parent(const char *path);
+[[nodiscard]] bool file_sync_parent(const char *path);
 /* Renames a file that has been fsynced, and fsyncs the directory of `path`. */
 [[nodiscard]] bool file_rename(const char *draft, const char *path);
 /* Fsyncs the file `draft`, which is open as `fd`, and then calls file_rename(). `fd` stays open. */
-bool file_publish(int fd, const char *draft, const char *path);
+[[nodiscard]] bool file_publish(int fd, const char *draft, const char *path);
 /* Writes PATH.new and publishes it as `path`. Only one process may do that at a time. */
-bool file_replace(const char *path, struct bytes contents, mode_t mode);
+[[nodiscard]] bool file_replace(const char *path, struct bytes contents, mode_t mode);

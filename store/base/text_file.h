@@ -18,7 +18,7 @@
  * nothing from the file. Print it as "PATH: WHY". A NULL path stands for standard input. */
 bool text_file_read(const char *path, size_t bytes_max, struct buf *ret, char why[TEXT_FILE_WHY_MAX]);
 /* The same for bytes that have been read already. Replaces *text, which the caller releases in any case. */
-bool text_file_decode(struct buf *text, char why[TEXT_FILE_WHY_MAX]);
+[[nodiscard]] bool text_file_decode(struct buf *text, char why[TEXT_FILE_WHY_MAX]);
 
 /* Returns "UTF-16" or "UTF-32" if `raw` begins with such a byte order mark, or else NULL. */
 const char *text_file_wide_encoding(struct bytes raw);

@@ -206,8 +206,8 @@ uint64_t user_quota(struct bytes text)
 {
     int64_t bytes = 0;
     for (struct bytes word; user_next_word(&text, &word);)
-        if (user_word_kind(word) == WORD_QUOTA)
-            number_read_int(word.base + strlen(USER_QUOTA), word.len - strlen(USER_QUOTA), &bytes);
+        if (user_word_kind(word) == WORD_QUOTA) /* An invalid number sets no quota. */
+            (void)number_read_int(word.base + strlen(USER_QUOTA), word.len - strlen(USER_QUOTA), &bytes);
     return (uint64_t)bytes;
 }
 

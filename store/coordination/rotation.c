@@ -54,7 +54,7 @@ static struct rotation rotation_of(const struct user *u)
     struct rotation r = {.user = *u, .hosts = u->rotation.len > 0 ? u->rotation : bytes_of_text("")};
     struct bytes deadline;
     if (user_next_word(&r.hosts, &deadline))
-        number_read_int(deadline.base, deadline.len, &r.deadline_ms);
+        (void)number_read_int(deadline.base, deadline.len, &r.deadline_ms); /* This file has written it. */
     user_next_word(&r.hosts, &r.hash);
     r.old_hashes = hashes_before(u, r.hash);
     return r;

@@ -257,7 +257,7 @@ static void session_end(struct op_context *cx, struct bytes key, const struct ro
     uint8_t *locks = op_allocate(cx, s.locks.len);
     if (locks == NULL)
         return;
-    number_read_int(row->key, row->key_len, &id);
+    (void)number_read_int(row->key, row->key_len, &id); /* A session's key is its ID. */
     if (s.locks.len > 0)
         memcpy(locks, s.locks.base, s.locks.len);
     uint8_t name[SESSION_NAME_BYTES_MAX];
@@ -718,7 +718,7 @@ static void session_once(struct op_context *cx, const struct command *c)
 static void put_summary(struct op_context *cx, const struct row *row, const struct session *s)
 {
     int64_t id = 0;
-    number_read_int(row->key, row->key_len, &id);
+    (void)number_read_int(row->key, row->key_len, &id); /* A session's key is its ID. */
     outcome_int_field(cx->out, "id", id);
     outcome_bulk(cx->out, "name", 4);
     outcome_bulk(cx->out, s->name.base, s->name.len);

@@ -97,7 +97,7 @@ static void push_double(lua_State *L, const struct outcome *o)
 {
     double d = NAN;
     rates_charge(L, RATE_NUMERAL);
-    number_read_double(o->bytes, o->len, &d);
+    (void)number_read_double(o->bytes, o->len, &d); /* It rejects "nan", and leaves d unchanged. */
     lua_createtable(L, 0, 1);
     lua_pushnumber(L, d);
     lua_setfield(L, -2, "double");

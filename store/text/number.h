@@ -11,15 +11,15 @@
 
 /* An int64 in its one canonical spelling: no space, plus, leading zero, "-0" or empty text. *ret is untouched on
  * false. */
-bool number_read_int(const void *text, size_t len, int64_t *ret);
+[[nodiscard]] bool number_read_int(const void *text, size_t len, int64_t *ret);
 /* Not terminated; returns its length. */
 size_t number_write_int(char out[NUMBER_INT_BYTES_MAX], int64_t n);
 
 /* Whatever strtold() takes whole, except leading space, NaN, overflow, and what underflows to zero. "inf" is a number
  * here: the caller refuses it where it leads. */
-bool number_read_float80(const void *text, size_t len, struct float80 *ret);
+[[nodiscard]] bool number_read_float80(const void *text, size_t len, struct float80 *ret);
 /* 17 decimals without trailing zeros, never an exponent, no "-0". n must be finite. Returns the length. */
 size_t number_write_float80(char out[NUMBER_FLOAT80_BYTES_MAX], struct float80 n);
 
 /* As number_read_float80(), rounded to double. */
-bool number_read_double(const void *text, size_t len, double *ret);
+[[nodiscard]] bool number_read_double(const void *text, size_t len, double *ret);

@@ -166,7 +166,8 @@ static void write_note(const struct file_set *s, const char *first, size_t n)
     char path[FILE_SET_PATH_BYTES], text[128];
     int len = snprintf(text, sizeof text, "%" PRId64 " %s", (int64_t)clock_wall_ms(), first);
     snprintf(text + len, sizeof text - (size_t)len, n > 1 ? " and %zu more\n" : "\n", n - 1);
-    file_replace(file_set_path(s, "", NOTE_FILE, path), bytes_of_text(text), 0666);
+    /* The note is only a report. The files are restored with or without it. */
+    (void)file_replace(file_set_path(s, "", NOTE_FILE, path), bytes_of_text(text), 0666);
 }
 
 static struct held_file *first_lost(struct file_set *s)

@@ -53,5 +53,5 @@ void bootstrap_remove_permit(const struct config *c)
 {
     char path[PATH_BYTES];
     if (unlink(permit_path(c, path)) == 0)
-        file_sync_parent(path);
+        (void)file_sync_parent(path); /* A failed fsync stops the node: see disk.h. */
 }
