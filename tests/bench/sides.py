@@ -26,7 +26,7 @@ def prepare() -> None:
     """Packages, the driver, and Holdfast unless HOLDFAST_BUILD names a build."""
     steps = [[TOP + "/deploy/install", "build", "bench"]]
     if "HOLDFAST_BUILD" not in os.environ:
-        steps += [["cmake", "-S", TOP, "-B", BUILD], ["cmake", "--build", BUILD, "-j", str(os.cpu_count()), "-t", "holdfastd", "holdfast"]]
+        steps += [["cmake", "-S", TOP, "--preset", "release", "-B", BUILD], ["cmake", "--build", BUILD]]
     steps += [["cc", "-O2", "-Wall", "-D_GNU_SOURCE", "-I", TOP, "-o", DRIVER, *glob.glob(HERE + "/driver*.c"), "-lnghttp2"]]
     for step in steps:
         subprocess.run(step, check=True, stdout=sys.stderr)
