@@ -2,8 +2,8 @@
 # docs/internals/modules.md all come from this list.
 #
 # module(DIRECTORY USES...) names the earlier modules and the libraries whose headers and symbols the directory may use.
-# Every module outside raft/ may also use store/base. The comment above a module describes it in the manual.
-# The subdirectories of store/script are parts of that module.
+# Every module outside raft/ may also use store/base, and raft/ may include only its minmax.h.
+# The comment above a module describes it in the manual. The subdirectories of store/script are parts of that module.
 
 # the base library: bytes, buffers, files, clocks, threads, hash tables, heaps, the work meter
 module(store/base)
