@@ -92,7 +92,7 @@ debian_tree() {
 debian() {
     debian_tree iproute2 curl openssl lua5.{1,3,4} luajit lua-sec python3-{pip,redis} libraft0
     unpack "$tree"
-    in_tree "$builder" cc -shared -x c -o /tmp/other.so - <<<'void _exit(int); __attribute__((constructor)) void f(void) { _exit(99); }'
+    in_tree "$builder" /opt/tools/commands/cc -shared -x c -o /tmp/other.so - <<<'void _exit(int); __attribute__((constructor)) void f(void) { _exit(99); }'
     mv "$builder/tmp/other.so" "$tree/"
     in_tree "$tree" unshare --net /src/tests/package/archive/debian.sh
 }
