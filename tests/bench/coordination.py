@@ -14,7 +14,7 @@ import time
 from typing import NamedTuple
 
 import sides
-from cluster import BUILD, TOP  # sides has put its directory on the path.
+from cluster import BUILD  # sides has put its directory on the path.
 
 WORKERS = os.path.join(BUILD, "bench_workers")
 OURS, ETCD = "Holdfast", "etcd"
@@ -106,7 +106,7 @@ def main() -> None:
     if not works:
         parser.error("no work matches '%s'; the titles are: %s" % (given.work, "; ".join(WORKS)))
     sides.prepare()
-    subprocess.run(["cc", "-O2", "-Wall", "-D_GNU_SOURCE", "-I", TOP, "-o", WORKERS,
+    subprocess.run([*sides.COMPILE, "-o", WORKERS,
                     *glob.glob(sides.HERE + "/workers*.c"), "-lnghttp2"], check=True)
     runs: dict[str, dict[str, list[sides.Figures]]] = {title: collections.defaultdict(list) for title in works}
     for title, work in list(works.items()) * given.rounds:

@@ -14,7 +14,7 @@ RELAY = os.path.join(BUILD, "bench_relay")
 
 
 def build_relay(path: str) -> str:
-    subprocess.run(["cc", "-O2", "-Wall", "-D_GNU_SOURCE", "-o", path, sides.HERE + "/relay.c"], check=True)
+    subprocess.run([*sides.COMPILE, "-o", path, sides.HERE + "/relay.c"], check=True)
     return path
 
 

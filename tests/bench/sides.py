@@ -19,6 +19,7 @@ from cluster import BUILD, IMPATIENT, TOP, Cluster, die_with_parent, free_ports,
 from wire import Wire  # noqa: E402
 
 DRIVER = os.path.join(BUILD, "bench_driver")
+COMPILE = [*os.environ.get("CC", "cc").split(), "-std=gnu23", "-O2", "-Wall", "-D_GNU_SOURCE", "-I", TOP]
 Figures = dict[str, float]
 
 
@@ -27,7 +28,7 @@ def prepare() -> None:
     steps = [[TOP + "/deploy/install", "build", "bench"]]
     if "HOLDFAST_BUILD" not in os.environ:
         steps += [["cmake", "-S", TOP, "--preset", "release", "-B", BUILD], ["cmake", "--build", BUILD]]
-    steps += [["cc", "-O2", "-Wall", "-D_GNU_SOURCE", "-I", TOP, "-o", DRIVER, *glob.glob(HERE + "/driver*.c"), "-lnghttp2"]]
+    steps += [[*COMPILE, "-o", DRIVER, *glob.glob(HERE + "/driver*.c"), "-lnghttp2"]]
     for step in steps:
         subprocess.run(step, check=True, stdout=sys.stderr)
     if subprocess.check_output(["stat", "-f", "-c", "%T", tempfile.gettempdir()], text=True).strip() in ("tmpfs", "ramfs"):

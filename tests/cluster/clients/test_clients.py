@@ -153,7 +153,7 @@ def test_redis_benchmark():
 def test_hiredis():
     with Cluster() as c:
         program = os.path.join(c.dir, "client_hiredis")
-        run(["cc", "-std=c2x", "-Wall", "-o", program, os.path.join(CLIENTS, "client_hiredis.c"), "-lhiredis"])
+        run(["cc", "-std=c23", "-Wall", "-o", program, os.path.join(CLIENTS, "client_hiredis.c"), "-lhiredis"])
         for n in nodes_to_try(c):
             run([program, str(n.port)])
 

@@ -136,7 +136,7 @@ def test_luarocks_slow() -> None:
         expect(tag.encode() in read(c.dir + "/" + run(c, rockspec).split()[-1]), "the rockspec does not name the tag")
         run(c, "git", "tag", "-d", tag, cwd=source)
         spec = run(c, TOP + "/deploy/rockspec", "git+file://" + source).split()[-1]
-        run(c, *luarocks, c.dir + "/installed", "install", spec, "CFLAGS=-fPIC")
+        run(c, *luarocks, c.dir + "/installed", "install", spec, "CC=cc", "CFLAGS=-fPIC")
         shutil.rmtree(source)
         check_client(c, c.dir + "/installed", "5.4")
 
@@ -145,7 +145,7 @@ def test_luarocks_make_for_every_lua_slow() -> None:
     with Cluster(1) as c:
         source = copy_sources(c)
         for version in INTERPRETERS:
-            run(c, "luarocks", "--lua-version", version, "--tree", c.dir + "/made", "make", "lua/holdfast-state-scm-1.rockspec", "CFLAGS=-fPIC", cwd=source)
+            run(c, "luarocks", "--lua-version", version, "--tree", c.dir + "/made", "make", "lua/holdfast-state-scm-1.rockspec", "CC=cc", "CFLAGS=-fPIC", cwd=source)
         shutil.rmtree(source)
         for version in INTERPRETERS:
             check_client(c, c.dir + "/made", version)
