@@ -82,7 +82,10 @@ else()
   add_executable(holdfastd node/server/main.c)
   target_link_libraries(holdfastd hf_node_server)
   cli(holdfast node/cli/full/main.c hf_node_cli_full ${CMAKE_BINARY_DIR})
-  cli(holdfast_client node/cli/main.c hf_node_cli ${CMAKE_BINARY_DIR}/client) # For the package holdfast-client.
+  cli(holdfast_client node/cli/main.c hf_node_cli ${CMAKE_BINARY_DIR}/client)
+  if(NOT HOLDFAST_TESTS) # Only the package holdfast-client needs this program, and its link takes half a minute.
+    set_target_properties(holdfast_client PROPERTIES EXCLUDE_FROM_ALL ON)
+  endif()
 endif()
 
 # The Lua client, in lua/ of the build directory. The target state_core builds the C module for every Lua version whose
