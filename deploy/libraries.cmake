@@ -58,8 +58,8 @@ set(SEE_LIBRARIES "See docs/operating/installing.md#install-from-source")
 if(missing)
   list(JOIN missing " " missing)
   message(FATAL_ERROR "pkg-config does not find these libraries, or finds another version:\n  ${missing}\n"
-    "Install them with their headers, or set PKG_CONFIG_PATH. On Debian, 'deploy/install build test-build' installs "
-    "them. The preset 'client' builds only the CLI and the Lua module, and needs fewer libraries. ${SEE_LIBRARIES}")
+    "Install them with their headers, or set PKG_CONFIG_PATH. On Debian, 'deploy/install build' installs them, "
+    "and 'deploy/install test' those of the tests. The preset 'client' needs fewer libraries. ${SEE_LIBRARIES}")
 endif()
 
 # The main branch of libraft also calls itself 0.22.1, so only the check that a node makes at startup can detect it.
