@@ -3,6 +3,7 @@
 #include "node/client/client_config.h"
 #include "node/settings/settings_file.h"
 #include <stdcountof.h>
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -106,13 +107,16 @@ static bool read_password(struct client_config *c, const char *path, char why[CL
     char fault[SETTINGS_WHY_MAX];
     if (settings_read_secret(path, c->login.password, sizeof c->login.password, fault))
         return true;
-    if (path == c->profile.values[PROFILE_PASSWORD_FILE])
+    if (path != c->profile.values[PROFILE_PASSWORD_FILE])
+        snprintf(why, CLIENT_CONFIG_WHY_MAX, "HOLDFAST_PASSWORD_FILE: %.140s: %s", path, fault);
+    else if (errno == EACCES)
         snprintf(why, CLIENT_CONFIG_WHY_MAX,
                  "%.140s: %s; the client profile %.140s needs this password file, so use sudo, or join the file's "
                  "group, or set HOLDFAST_USER and HOLDFAST_PASSWORD",
                  path, fault, c->profile.path);
     else
-        snprintf(why, CLIENT_CONFIG_WHY_MAX, "HOLDFAST_PASSWORD_FILE: %.140s: %s", path, fault);
+        snprintf(why, CLIENT_CONFIG_WHY_MAX, "%.140s: %s; the client profile %.140s needs this password file", path,
+                 fault, c->profile.path);
     return false;
 }
 

@@ -130,7 +130,8 @@ static int load_file(struct config *config, const char *path, char error[CONFIG_
     struct settings_line line;
     int rc = 0;
     if (!settings_open(&file, path))
-        return config_fail(error, "cannot read config file %.300s: %s", path, file.why);
+        return config_fail(error, "cannot read config file %.250s: %s%s", path, file.why,
+                           errno == EILSEQ ? " (a conversion would change a password: use requirepass_file)" : "");
     config->n_members = 0; /* Lines of members add up, but not to a default. */
     while (rc == 0 && settings_next(&file, &line))
         rc = take_line(&r, &line);

@@ -28,7 +28,7 @@ static bool fail_with(int error, char why[TEXT_FILE_WHY_MAX])
     size_t line = 1;
     for (size_t i = 0; i < before.len; i++)
         line += before.base[i] == '\n';
-    snprintf(why, TEXT_FILE_WHY_MAX, "line %zu %s; save it as UTF-8 text", line, fault);
+    snprintf(why, TEXT_FILE_WHY_MAX, "line %zu %s", line, fault);
     errno = EILSEQ;
     return false;
 }
@@ -36,7 +36,17 @@ static bool fail_with(int error, char why[TEXT_FILE_WHY_MAX])
 static bool fail_at_control(const struct buf *text, size_t at, char why[TEXT_FILE_WHY_MAX])
 {
     return fail_after(bytes_at(text->base, at), why,
-                      "has the control byte 0x%02x, as in UTF-16 without a byte order mark", text->base[at]);
+                      "has the control byte 0x%02x, as in binary data or UTF-16 without a byte order mark",
+                      text->base[at]);
+}
+
+/* Completes the message of a failure. Returns false. */
+static bool advise(char why[TEXT_FILE_WHY_MAX], const char *advice)
+{
+    size_t len = strlen(why);
+    if (errno == EILSEQ)
+        snprintf(why + len, TEXT_FILE_WHY_MAX - len, "; %s", advice);
+    return false;
 }
 
 /* ---- UTF-16 and UTF-32 ---- */
@@ -109,7 +119,7 @@ static void normalize_lines(struct buf *text)
 
 /* ---- Reading ---- */
 
-bool text_file_normalize(struct buf *text, char why[TEXT_FILE_WHY_MAX])
+static bool normalize(struct buf *text, char why[TEXT_FILE_WHY_MAX])
 {
     const char *encoding = text_file_wide_encoding(buf_bytes(text));
     if (encoding != nullptr) {
@@ -127,17 +137,20 @@ bool text_file_normalize(struct buf *text, char why[TEXT_FILE_WHY_MAX])
     return len == text->len || fail_at_control(text, len, why);
 }
 
-/* In UTF-16, a Greek, Cyrillic or Arabic word has no NUL and can be valid UTF-8, but every other byte is one of these.
- * Text does have white space, ESC and the separators 0x1c to 0x1f. */
-static bool is_control(uint32_t code)
+bool text_file_normalize(struct buf *text, char why[TEXT_FILE_WHY_MAX])
 {
-    return code < '\t' || (code > '\r' && code < 0x1b);
+    return normalize(text, why) || advise(why, "save text as UTF-8, but never convert a binary secret");
 }
 
-bool text_file_decode(struct buf *text, char why[TEXT_FILE_WHY_MAX])
+/* In UTF-16, a Greek, Cyrillic, Hebrew or Arabic word has no NUL and can be valid UTF-8, but every other byte is from 3
+ * to 6. DOS ends a file with 0x1a. Separators and the output of terminals use the other control bytes. */
+static bool is_control(uint32_t code)
 {
-    if (!text_file_normalize(text, why))
-        return false;
+    return (code >= 3 && code <= 6) || code == 0x1a;
+}
+
+static bool validate(const struct buf *text, char why[TEXT_FILE_WHY_MAX])
+{
     for (size_t at = 0, len; at < text->len; at += len) {
         uint32_t code;
         if ((len = utf8_decode(bytes_at(text->base + at, text->len - at), &code)) == 0)
@@ -146,6 +159,11 @@ bool text_file_decode(struct buf *text, char why[TEXT_FILE_WHY_MAX])
             return fail_at_control(text, at, why);
     }
     return true;
+}
+
+bool text_file_decode(struct buf *text, char why[TEXT_FILE_WHY_MAX])
+{
+    return (normalize(text, why) && validate(text, why)) || advise(why, "save it as UTF-8 text");
 }
 
 bool text_file_read_with(const char *path, size_t bytes_max, text_file_decoder *decode, struct buf *ret,

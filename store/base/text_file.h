@@ -3,7 +3,7 @@
  * The input is UTF-8, or UTF-16 or UTF-32 with a byte order mark. The result is UTF-8, and its lines end in LF.
  * - CRLF ends a line. So does a CR alone, if the file has no LF.
  * - A byte order mark is removed from the start of every line, because `cat` joins files that have one.
- * - Invalid UTF-8, NUL and most other control characters are errors, so the result is also a C string.
+ * - Invalid UTF-8 and the control bytes 0, 3 to 6 and 0x1a are errors, so the result is also a C string.
  * deploy/python/holdfast/_text_file.py has the same rules. */
 #pragma once
 #include "store/base/buf.h"

@@ -27,9 +27,9 @@ def _decode(data: bytes, is_secret: bool) -> str:
     except UnicodeDecodeError as error:
         raise _not_text(data[:error.start].decode(encoding), f"is not valid {encoding}") from None
     text = "\n".join(line.lstrip("\ufeff").rstrip("\r") for line in text.split("\n" if "\n" in text else "\r"))
-    if control := re.search(r"\x00" if is_secret else r"[\x00-\x08\x0e-\x1a]", text):
-        raise _not_text(text[:control.start()],
-                        f"has the control byte {ord(control[0]):#04x}, as in UTF-16 without a byte order mark")
+    if control := re.search(r"\x00" if is_secret else r"[\x00\x03-\x06\x1a]", text):
+        fault = f"has the control byte {ord(control[0]):#04x}, as in binary data or UTF-16 without a byte order mark"
+        raise _not_text(text[:control.start()], fault)
     return text
 
 

@@ -79,7 +79,7 @@ static int parse_as_text(struct bytes file, const char *path, char why[TLS_WHY_M
     if (buf_append(&text, file.base, file.len) && text_file_normalize(&text, reason))
         rc = tls_secrets_parse(text.text, true, path, why, ret);
     else
-        snprintf(why, TLS_WHY_MAX, "%.120s: %.130s", path, reason);
+        snprintf(why, TLS_WHY_MAX, "peer_secret_file %.80s: %.155s", path, reason);
     if (text.base != NULL)
         explicit_bzero(text.base, text.cap);
     buf_release(&text);

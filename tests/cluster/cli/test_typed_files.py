@@ -41,10 +41,12 @@ def test_lines_are_text_and_payloads_are_bytes(node) -> None:
         payloads = put(f"één{end}{end}日本 😀".encode(encoding))
         expect(payloads == ["één".encode(), "日本 😀".encode()], "%s: %s", encoding, payloads)
     expect(put(b"\xef\xbb\xbf\r\n", warns="no job was put") == [], "jobs were put")
-    expect(put(b"a\tb\x1fc\x1b[0m\n") == [b"a\tb\x1fc\x1b[0m"], "separators and colors must be kept")
+    line = b"a\tb\x01c\x1fd\x1b[m\x0f\x1b]8;;\ae\be"
+    expect(put(line + b"\n") == [line], "separators, colors and links must be kept")
     for data, fault in ((b"a\n" * 2000 + b"caf\xe9\n", "line 2001 is not valid UTF-8"),
                         ("привет\nмир\n".encode("utf-16-le"), "line 2 has the control byte 0x00"),
                         ("привет".encode("utf-16-le"), "line 1 has the control byte 0x04"),
+                        (b"one\r\n\x1a", "line 2 has the control byte 0x1a"),
                         (b"one\r\ntwo\0three\0", "line 2 has the control byte 0x00")):
         put(data, 8, "standard input: " + fault)
     for encoding in ("utf-16-le", "utf-16-be"):
@@ -72,7 +74,7 @@ def test_c_and_python_read_a_damaged_profile_alike() -> None:
                                          for encoding in ("utf-8", "utf-16-le", "utf-16-be", "utf-32-le", "utf-32-be")])
             data = bytearray((mark + "# é\r\n# мир 😀\r\nlast = 1\r\n").encode(encoding))
             if rng.random() < 0.7:
-                data.insert(rng.randrange(len(data)), rng.choice(b"\0\4\xd8\xe9\xff"))
+                data.insert(rng.randrange(len(data)), rng.choice(b"\0\4\7\x1a\xd8\xe9\xff"))
             profile.write_bytes(data)
             done = subprocess.run([HOLDFAST, "get", "k"], capture_output=True, text=True, check=False,
                                   env=os.environ | {"HOLDFAST_PROFILE": str(profile)})
@@ -120,6 +122,15 @@ def test_profiles_and_passwords_in_every_encoding() -> None:
         run(HOLDFAST, "get", "k", status=5, warns="password is not UTF-8", HOLDFAST_PROFILE=profile)
         with raises(holdfast.Denied, "password is not UTF-8"), holdfast.Client(profile=profile) as client:
             client.get("k")
+
+        Path(c.dir, "password").write_bytes(b"binary\0secret")
+        said = subprocess.run([HOLDFAST, "get", "k"], capture_output=True, text=True, check=False,
+                              env=os.environ | {"HOLDFAST_PROFILE": profile}).stderr
+        expect("never convert a binary secret" in said and "sudo" not in said, "%s", said)
+        run(*node.arguments(), "--check", "--peer-secret-file", c.dir + "/password", status=1,
+            warns="never convert a binary secret")
+        Path(profile).write_bytes(b"requirepass = caf\xe9\n")
+        run(HOLDFASTD, "--check", "--config", profile, status=1, warns="a conversion would change a password")
 
         save(profile, "nodes = n1\nuser = \0\0\n")
         fault = "client.conf: line 2 has the control byte 0x00"
