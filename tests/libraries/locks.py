@@ -100,8 +100,10 @@ def fail_leader_while_held(cluster: Cluster, contenders: Contenders, library: Lo
     old: Node = cluster.wait_leader()
     fault(old)
     new = cluster.wait_leader()
-    enough = lock_attempts(new) + 5 * CONTENDERS
-    contenders.wait(lambda: lock_attempts(new) >= enough, "the others have tried the lock on the new leader")
+    # A contender that reconnects during the election may stay with a follower.
+    enough = sum(map(lock_attempts, cluster.up())) + 5 * CONTENDERS
+    contenders.wait(lambda: sum(map(lock_attempts, cluster.up())) >= enough,
+                    "the others have tried the lock under the new leader")
     if key := library.renewed_key:
         ttl_ms = new.call("PTTL", key)
         contenders.wait(lambda: bool(new.call("PTTL", key) > ttl_ms), "the holder has renewed the lock")
