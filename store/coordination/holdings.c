@@ -59,7 +59,7 @@ static void create_tree(struct op_context *cx, struct tree *ret)
 
 static void close_tree(struct op_context *cx, struct tree *t)
 {
-    uint8_t buffer[16];
+    uint8_t buffer[16] = {};
     const struct bytes ref = bytes_at(buffer, sizeof buffer);
     if (t->tree.changed)
         btree_flush(&t->tree);
