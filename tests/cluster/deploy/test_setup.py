@@ -228,12 +228,16 @@ def test_the_environment_file() -> None:
 
 
 def test_install_rejects_unreadable_settings_before_it_stops_the_node() -> None:
+    """A running node writes to its data directory at any time, so the test compares its process ID instead."""
+    snapshot = "find /etc/holdfast -type f -exec cksum {} + | sort && pgrep -x holdfastd"
     with Machines("n1") as m:
         m.run("holdfast setup create cluster n1")
         install(m, "n1")
         for line, fault in (r"# caf\xe9", "line 1 is not valid UTF-8"), (r"log_level = info\xc2\xa0", "U+00A0"):
             m.on("n1", f"LC_ALL=C sed -i '1s/.*/{line}/' {SETTINGS}")
-            expect_refusal(m, "n1", "n1", fault)
+            before = m.on("n1", snapshot)
+            install(m, "n1", status=INPUT, says=fault)
+            expect(m.on("n1", snapshot) == before, "a refused installation changed settings or restarted the node")
             m.on("n1", "holdfast set k v")
 
 
