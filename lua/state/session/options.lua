@@ -18,7 +18,7 @@ local NAMESPACE_BYTES_MAX = floor(check.KEY_BYTES_MAX / 2)
 ---@class holdfast.Options
 ---@field nodes? string|string[] up to 16 `host:port` addresses, comma-separated in a string (default: `HOLDFAST_NODES`, or the [client profile](../guides/connecting.md#client-profiles))
 ---@field namespace? string a prefix for all keys and lock names; `""` for none (default: `HOLDFAST_NAMESPACE`)
----@field raise? boolean raise failures as error objects instead of returning them (default: `HOLDFAST_RAISE`, or false)
+---@field raise? boolean `false` returns a failure as `nil, message, code` instead of raising it (default: `HOLDFAST_RAISE`, or true)
 ---@field timeout? number seconds for one request, including retries but not a requested wait (default: `HOLDFAST_TIMEOUT`, or 5)
 ---@field session_ttl? number seconds without a renewal until the session expires, from 0.1 to 86,400 (default: `HOLDFAST_SESSION_TTL`, or 10)
 ---@field name? string the name that others see for a lock's holder, up to 255 bytes (default: `HOLDFAST_NAME`, or host name and process ID)
@@ -197,7 +197,7 @@ local function apply(conn, settings)
   conn.settings, conn.options = settings, transport_options(settings)
   conn.prefix = (settings.namespace or "") == "" and "" or settings.namespace .. ":"
   conn.timeout_ms = floor((settings.timeout or TIMEOUT_DEFAULT) * 1000)
-  conn.raises, conn.event_loop = settings.raise, event_loop_of(settings.event_loop)
+  conn.raises, conn.event_loop = settings.raise ~= false, event_loop_of(settings.event_loop)
   if conn.event_loop then
     owners.follow_coroutines(conn)
   end
