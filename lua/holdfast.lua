@@ -197,8 +197,7 @@ local function sloth_table(page)
   if sloth_tables[page] then
     return sloth_tables[page]
   end
-  local reporting = setmetatable({ reports = true }, { __index = module_conn })
-  local sloth = api.expose(reporting, "state", pages.bind_sloth(module_conn, functions, page))
+  local sloth = api.expose(module_conn, "state", pages.bind_sloth(module_conn, functions, page))
   for name, value in pairs(module) do
     sloth[name] = name ~= "configure" and sloth[name] or value -- Other Lua states follow only the module's `configure`.
   end

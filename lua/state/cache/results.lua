@@ -114,8 +114,8 @@ local function run(job, lock)
   local got = errors.try(job.fn, lock)
   local reason = got[1] and got[2] and reasons.of(got, job.is_once and "step")
   if not got[1] then
-    job.raised = got -- With `raise = true`, `fail` raises it once the failure is shared and the lock is released.
-    return nil, errors.describe(got)
+    job.raised = got -- `fail` raises it once the failure is shared and the lock is released.
+    return nil, errors.describe(got), "failed"
   elseif reason then
     return nil, reason, "refused"
   elseif got.n == 1 and job.is_once then
@@ -299,7 +299,7 @@ local function load_or_compute(conn, job, lock, flight)
     return nil, nil
   end
   results, message, code = compute(conn, job, lock, entry.has_rest)
-  flight.function_failed = not results and (code == nil or code == "refused" or code == "too_large")
+  flight.function_failed = not results and (code == "failed" or code == "refused" or code == "too_large")
   if flight.function_failed and job.failure_key then
     shared_failures.publish(conn, job.full, lock, message, code)
   end
@@ -398,6 +398,9 @@ local function refresh(conn, job, stale)
     return nil, detail, code
   elseif job.on_refresh_error then
     job.on_refresh_error(detail, code)
+  else
+    raising.warn(format("cannot refresh key '%s', so its stale value is used: %s (%s)", job.full:sub(#conn.prefix + 1),
+      reasons.text(detail), code))
   end
   return stale.results, false
 end
@@ -426,7 +429,6 @@ local function results_of(conn, job)
   return results, ran, code
 end
 
---- Returns a failure. An error of the function has no code, so api.lua cannot raise it for `raise = true`.
 ---@param conn table
 ---@param job table
 ---@param message any
@@ -436,12 +438,8 @@ end
 ---@return holdfast.Code? code
 ---@return any cause
 local function fail(conn, job, message, code)
-  if job.raised and type(job.raised[2]) == "string" then
-    return nil, errors.failed(conn, job.raised), nil
-  elseif job.raised then
+  if job.raised then
     return errors.failure(conn, job.raised)
-  elseif conn.raises and not code then -- The function raised the error in another caller.
-    raising.failure("failed", message)
   end
   return nil, message, code
 end

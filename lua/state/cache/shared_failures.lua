@@ -20,7 +20,7 @@ local shared_failures = { SUFFIX = ":holdfast.failure" }
 ---@param full string the cached key
 ---@param lock holdfast.Lock
 ---@param reason any a message, or whatever the function returned as its reason
----@param code? holdfast.Code nil if the function raised an error
+---@param code? holdfast.Code
 function shared_failures.publish(conn, full, lock, reason, code)
   local text, left_out = serial.encode(compat.pack(reason, code))
   if left_out or #text > BYTES_MAX then
@@ -37,7 +37,7 @@ end
 function shared_failures.between(first, latest)
   local is_new = latest and not (first and integers.text(first[3]) == integers.text(latest[3]))
   local values = latest and is_new and serial.decode(latest[1]) or {}
-  return values[1], values[2]
+  return values[1], values[1] and (values[2] or "failed") -- A client of 0.6 stores no code for an error.
 end
 
 return shared_failures

@@ -130,7 +130,7 @@ local function bind_counters(state, conn)
   ---@param text string|number the text to append
   ---@param separator? string inserted between an existing value and `text` (default: none)
   ---@param fence? holdfast.Fence
-  ---@return integer length
+  ---@return integer? length
   ---@return string? message
   ---@return holdfast.Code? code
   function s.append(key, text, separator, fence)
@@ -139,7 +139,7 @@ local function bind_counters(state, conn)
     local between = separator == nil and "" or check_string("append", separator, 3)
     local ok, length, code = write(check_fence(conn, "append", fence, 4), "VAPPEND", full, tail, between)
     if not ok then
-      return -1, length, code
+      return nil, length, code
     end
     return length
   end

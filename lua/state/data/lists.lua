@@ -144,21 +144,21 @@ end
 ---@param conn table
 ---@param key holdfast.Key
 ---@param full string
----@return integer length
+---@return integer? length
 ---@return string? message
 ---@return holdfast.Code? code
 local function length_by_reading(conn, key, full)
   local ok, answer, code = read(conn, "VGET", full)
   if not ok then
-    return 0, answer, code
+    return nil, answer, code
   elseif not answer then
     return 0
   end
   local list, message, why = decode(answer, key)
   if list == nil then
-    return 0, message, why
+    return nil, message, why
   elseif not is_list(list) then
-    return 0, no_list(key)
+    return nil, no_list(key)
   end
   return #list
 end
@@ -205,7 +205,7 @@ local function bind_lists(state, conn)
   ---@param key holdfast.Key
   ---@param item holdfast.Value
   ---@param options? holdfast.PushOptions
-  ---@return integer length
+  ---@return integer? length
   ---@return string? message
   ---@return holdfast.Code? code
   function s.list_push(key, item, options)
@@ -231,7 +231,7 @@ local function bind_lists(state, conn)
       ok, length, code = push_by_swapping(through, key, full, item)
     end
     if not ok then
-      return -1, length, code
+      return nil, length, code
     end
     return length
   end
@@ -260,8 +260,6 @@ local function bind_lists(state, conn)
     local ok, item, code = pop(check_fence(conn, "list_pop", fence, 3), key, full, from)
     if not ok then
       return nil, item, code
-    elseif item == nil then
-      return nil, "list is empty: " .. key
     end
     return item
   end
@@ -275,7 +273,7 @@ local function bind_lists(state, conn)
   --- print(state.list_length("pending")) --> 2
   --- ```
   ---@param key holdfast.Key
-  ---@return integer length
+  ---@return integer? length
   ---@return string? message
   ---@return holdfast.Code? code
   function s.list_length(key)
@@ -286,7 +284,7 @@ local function bind_lists(state, conn)
     elseif code == "denied" or code == "wrong_type" then
       return length_by_reading(conn, key, full)
     end
-    return 0, length, code
+    return nil, length, code
   end
 end
 

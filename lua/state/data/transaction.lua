@@ -380,7 +380,7 @@ local function run(conn, through, fn, command)
   elseif t.failure then
     return { false, t.failure[1], t.failure[2], n = 3 }
   elseif not results[1] and conn.raises then
-    errors.failed(conn, results)
+    errors.failure(conn, results)
   elseif not results[1] then
     raising.throw(results[2])
   end

@@ -65,13 +65,13 @@ local function bind_ttl(state, conn)
   --- print(state.get_ttl("upload:8")) --> -2
   --- ```
   ---@param key holdfast.Key
-  ---@return number seconds
+  ---@return number? seconds
   ---@return string? message
   ---@return holdfast.Code? code
   function s.get_ttl(key)
     local ok, ms, code = read(conn, "PTTL", check_key(conn, "get_ttl", key))
     if not ok then
-      return -1, ms, code
+      return nil, ms, code
     elseif ms < 0 then
       return ms
     end

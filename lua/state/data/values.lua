@@ -8,7 +8,7 @@ local format, unpack = string.format, compat.unpack
 local tostring, type = tostring, type
 local check_key, check_value, check_ttl, check_set_options = check.key, check.value, check.ttl, check.set_options
 local check_fence, fenced = check.fence, check.fenced
-local read, write, decode, not_found = link.read, link.write, link.decode, link.not_found
+local read, write, decode = link.read, link.write, link.decode
 
 ---@alias holdfast.Key string|number
 ---@alias holdfast.Value string|number|boolean|table
@@ -80,11 +80,11 @@ local function bind_values(state, conn)
   ---@class holdfast.State
   local s = state
 
-  -- -> true; or false, message, code
+  -- -> true; or false, message, "refused" if a condition is not met; or nil, message, code
   local function store(through, key, bytes, kind, words)
     local ok, version, code = write(through, "VSET", key, bytes, "TYPE", kind, unpack(words))
     if not ok then
-      return false, version, code
+      return nil, version, code
     elseif version == nil then
       return false, format(UNMET[words[1]], key:sub(#conn.prefix + 1), words[2]), "refused"
     end
@@ -178,10 +178,8 @@ local function bind_values(state, conn)
       return nil, answer, code
     elseif answer then
       return decode(answer, key)
-    elseif default ~= nil then
-      return default
     end
-    return not_found(key)
+    return default
   end
 
   --- Reads the value of a key and its version. The version increases with every change of the key. Pass it to
@@ -204,7 +202,7 @@ local function bind_values(state, conn)
     if not ok then
       return nil, answer, code
     elseif not answer then
-      return not_found(key)
+      return nil
     end
     local value, message, why = decode(answer, key)
     if value == nil then

@@ -226,7 +226,7 @@ local function bind_versions(state, conn)
     if code then
       return nil, message, code
     elseif not version.type then
-      return link.not_found(name)
+      return nil
     elseif not version.value then
       return nil, format("key '%s' existed at that moment, but its value is not kept (type: %s)", name, version.type), "no_version"
     end

@@ -94,7 +94,7 @@ function job_listing.get(queue, id)
   if not ok then
     return nil, reply, code
   elseif not reply then
-    return nil, "job not found: " .. id
+    return nil
   end
   local job = job_listing.describe(reply)
   job.history = job_listing.history(job_link.fields(reply).history)

@@ -104,7 +104,7 @@ local function schedule_new(conn, full)
     if not ok then
       return nil, reply, code
     elseif not reply then
-      return nil, "schedule not found"
+      return nil
     end
     return describe(conn, reply)
   end

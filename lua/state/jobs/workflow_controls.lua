@@ -113,7 +113,7 @@ local function get(conn, full)
     if not ok then
       return nil, reply, code
     elseif not reply then
-      return nil, "workflow not found: " .. full:sub(#conn.prefix + 1)
+      return nil
     end
     local fields = job_link.fields(reply)
     for _, step in ipairs(fields.steps) do

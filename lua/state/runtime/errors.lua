@@ -117,18 +117,15 @@ local function describe(outcome)
   return FUNCTION_FAILED .. reasons.of_error(outcome[2])
 end
 
----@param message any
----@return boolean
-local function is_description(message)
-  return type(message) == "string" and find(message, FUNCTION_FAILED, 1, true) == 1
-end
-
---- Returns that message. With `raise = true`, raises an error object instead, which has the function's traceback. An
---- error object that the function raised keeps its code.
+--- Fails a call whose function has raised an error. The error object has the function's traceback. An error object that the
+--- function raised keeps its code.
 ---@param conn table
 ---@param outcome holdfast.Outcome
+---@return nil
 ---@return string message
-local function failed(conn, outcome)
+---@return holdfast.Code code
+---@return any cause
+local function failure(conn, outcome)
   if conn.raises and raising.is_error(outcome[2]) then
     raising.throw(outcome[2])
   elseif conn.raises then
@@ -136,23 +133,7 @@ local function failed(conn, outcome)
     err.cause = outcome[2]
     raising.throw(err)
   end
-  return describe(outcome)
-end
-
---- The results of a call whose function has raised an error. A value other than a string is returned too, because the
---- message cannot carry it.
----@param conn table
----@param outcome holdfast.Outcome
----@return nil
----@return string message
----@return nil code
----@return any cause
-local function failure(conn, outcome)
-  local message = failed(conn, outcome)
-  if type(outcome[2]) == "string" then
-    return nil, message
-  end
-  return nil, message, nil, outcome[2]
+  return nil, describe(outcome), "failed", outcome[2]
 end
 
 return {
@@ -162,8 +143,6 @@ return {
   finally = finally,
   try = try,
   describe = describe,
-  is_description = is_description,
-  failed = failed,
   failure = failure,
   raise_pending_interrupt = raise_pending_interrupt,
 }

@@ -29,9 +29,11 @@ local sharing = {}
 local copies = {} ---@type table<table, table> this state's copies of the objects of other states
 local news ---@type any a channel on which other states report what they have done to this state's locks
 
+--- In gopher-lua, a caller that expects more results than a function returns gets the function's variables instead of
+--- nil. `return ...` does not have this fault.
 ---@param ... any
 ---@return any ...
-local function all(...) -- See api.lua.
+local function all(...)
   return ...
 end
 

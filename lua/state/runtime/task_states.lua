@@ -20,7 +20,7 @@ local task_states = {}
 
 ---@param ... any
 ---@return any ...
-local function all(...) -- See api.lua.
+local function all(...) -- See sharing.lua.
   return ...
 end
 

@@ -1,82 +1,43 @@
---- state/session/api.lua - wraps the functions that programs call. The wrapper reports a colon that should be a dot, and with
---- `raise = true` it raises a failure instead of returning it. After `adopt`, it reports a failure that it returns.
---- The library itself calls the unwrapped functions.
+--- state/session/api.lua - wraps the functions that programs call. The library's own functions return a failure as a false value,
+--- a message and a code. The wrapper raises that failure, or with `raise = false` returns it as `nil, message, code`. It also
+--- reports a colon that should be a dot. The library itself calls the unwrapped functions.
 local _ENV = require "state.runtime.standard"()
-local commands = require "state.runtime.commands"
 local compat = require "state.runtime.compat"
-local errors = require "state.runtime.errors"
 local modules = require "state.runtime.modules"
 local raising = require "state.runtime.raising"
-local reasons = require "state.runtime.reasons"
 local sharing = require "state.runtime.sharing"
 
 local next, rawequal, select, type = next, rawequal, select, type
 local format, set_of = string.format, compat.set_of
 
--- The failure value of these functions is not nil or false. For `increment`, that is so only after `adopt`.
-local TRUE_ON_FAILURE = set_of "state.append state.list_push state.list_length state.get_ttl state.ttl state.flag state.increment"
-
--- For these functions, `refused` answers the caller's question and is not a failure.
+-- For these functions, `false, message, "refused"` answers the caller's question and is not a failure.
 local MAY_BE_REFUSED = set_of "state.set state.try_lock semaphore.try_acquire"
 
--- These functions return `nil, message` without a code if there is nothing to return.
-local MAY_FIND_NOTHING = set_of [[state.get state.get_at state.get_with_version state.list_pop state.average state.lock_info
-  election.leader queue.get schedule.get control.get]]
+-- With `raise = false`, a flag still has its default, and a wait for a rate limit that times out is still a denial.
+local KEEPS_RESULT = set_of "state.flag state.rate_limit"
 
 -- These functions work with a colon, because they ignore their first argument or accept anything.
 local COLON_WORKS = set_of [[state.close state.stats state.get_all state.version_rules state.array lock.alive lock.release tx.abort
   semaphore.release election.resign election.leader election.is_leader election.epoch latch.count latch.reset]]
 
+--- Raises or returns the failure of an unwrapped function, and returns any other results as they are.
+---@param conn table
 ---@param label string
----@param value any the first result of a call
----@param code any its third result
----@return boolean
-local function is_failure(label, value, code)
-  return code and raising.is_code(code) and (not value or TRUE_ON_FAILURE[label])
-    and not (code == "refused" and MAY_BE_REFUSED[label])
-end
-
----@param label string
----@param ... any the results of a call
+---@param ... any the results of the function
 ---@return any ...
-local function raise_failure(label, ...)
+local function results(conn, label, ...)
   local value, message, code = ...
-  if is_failure(label, value, code) then
+  local has_failed = code and raising.is_code(code) and (not value or KEEPS_RESULT[label])
+  if not has_failed or value == false and code == "refused" and MAY_BE_REFUSED[label] then
+    return ...
+  elseif conn.raises then
     local err = raising.new(code, message)
     err.resume_version = label == "state.watch" and select(4, ...) or nil
     raising.throw(err)
+  elseif KEEPS_RESULT[label] then
+    return ...
   end
-  return ...
-end
-
---- Also reports an error that the caller's own function has raised, as in `with_lock`. That failure has no code.
----@param label string
----@param ... any the results of a call
----@return any ...
-local function report_failure(label, ...)
-  local value, message, code = ...
-  if is_failure(label, value, code) or value == nil and errors.is_description(message) then
-    raising.warn(format("%s failed: %s (%s)", label, reasons.text(message), code or "failed"))
-  end
-  return ...
-end
-
---- In gopher-lua, a caller that expects more results than a function returns gets the function's variables instead of
---- nil. `return ...` does not have this fault.
----@param ... any
----@return any ...
-local function all(...)
-  return ...
-end
-
----@param ... any the results of a call
----@return any ...
-local function note_absence(...)
-  local value, message, code = ...
-  if value == nil and message ~= nil and code == nil then
-    commands.note_absence(message)
-  end
-  return ...
+  return nil, select(2, ...)
 end
 
 ---@param conn table
@@ -87,16 +48,12 @@ end
 ---@return function
 local function wrap(conn, public, kind, name, fn)
   local label = kind .. "." .. name
-  local needs_dot, pass = not COLON_WORKS[label], MAY_FIND_NOTHING[label] and note_absence or all
+  local needs_dot = not COLON_WORKS[label]
   return function(...)
     if needs_dot and rawequal((...), public) then
       raising.mistake(format("use a dot, not a colon: %s(...) instead of %s:%s(...)", label, kind, name))
-    elseif conn.raises then
-      return raise_failure(label, pass(fn(...)))
-    elseif conn.reports then
-      return report_failure(label, pass(fn(...)))
     end
-    return pass(fn(...))
+    return results(conn, label, fn(...))
   end
 end
 
@@ -116,18 +73,6 @@ local function expose(conn, kind, object, into)
     sharing.protect(conn, kind, public)
   end
   return public
-end
-
---- Does with the results of an unwrapped function what the wrapper would do.
----@param conn table
----@param label string
----@param ... any
----@return any ...
-local function results(conn, label, ...)
-  if conn.raises then
-    return raise_failure(label, ...)
-  end
-  return ...
 end
 
 return { expose = expose, results = results }

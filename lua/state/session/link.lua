@@ -213,10 +213,6 @@ local function decode(answer, key)
   return value
 end
 
-local function not_found(key)
-  return nil, "key not found: " .. key
-end
-
 -- -> true, value, version, VGET's answer; version 0 and no value for a missing key; or false, message, code
 local function read_version(conn, key)
   local ok, answer, code = read(conn, "VGET", key)
@@ -320,7 +316,6 @@ return {
   wait_read = wait_read,
   patiently = patiently,
   decode = decode,
-  not_found = not_found,
   read_version = read_version,
   holds = holds,
   retry_conflicts = retry_conflicts,

@@ -36,7 +36,7 @@ local FUNCTIONS = {
 local SLOTH_FUNCTIONS = {
   ["state.sloth.calls"] = "changed clear compare_and_swap compare_swap delete exists get increment keys set set_with_ttl "
     .. "stats wait",
-  ["state.sloth.manual"] = "compare_and_swap compare_swap get lock",
+  ["state.sloth.manual"] = "compare_and_swap compare_swap get",
 }
 
 local pages = { FUNCTIONS = FUNCTIONS, SLOTH_FUNCTIONS = SLOTH_FUNCTIONS }

@@ -134,7 +134,7 @@ local function bind_writes(sloth, state, conn)
       ok, answer, code = link.write(conn, "VINCR", full, bytes, "TYPE", kind)
     end
     if not ok then
-      return 0, code == "wrong_type" and "key '" .. key .. "' does not contain a number" or answer, code
+      return nil, code == "wrong_type" and "key '" .. key .. "' does not contain a number" or answer, code
     end
     local sum = link.decode(answer, key)
     return integers.whole(sum) or sum
@@ -162,7 +162,7 @@ local function bind_reads(sloth, state, conn)
     if not ok then
       return nil, answer, code
     elseif not answer then
-      return link.not_found(key)
+      return nil, "key not found: " .. key
     end
     return answer[1]
   end

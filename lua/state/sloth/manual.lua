@@ -1,10 +1,9 @@
---- state/sloth/manual.lua - the functions in which `as_state` differs from a client that raises its failures.
+--- state/sloth/manual.lua - the functions in which `as_state` differs from the default client.
 local _ENV = require "state.runtime.standard"()
 local check = require "state.session.check"
 local compat = require "state.runtime.compat"
 local integers = require "state.runtime.integers"
 local link = require "state.session.link"
-local raising = require "state.runtime.raising"
 
 --- Sloth Runner stores a number from a million up, such as a Unix time, as text like "1e+06". Imported keys have that
 --- text, and so have those that `adopt` of version 0.4 has written.
@@ -48,19 +47,6 @@ local function bind(sloth, conn)
   end
 
   sloth.compare_and_swap = sloth.compare_swap
-
-  --- The manual tests this result, so a lock that another client holds is no failure. It does not test the result of the
-  --- form with a holder's name, which therefore raises an error.
-  function sloth.lock(name, options, secs)
-    local ok, lock, code = state.lock(name, options, secs)
-    if not code or type(options) ~= "string" and (code == "timeout" or code == "refused") then
-      if code and raising.is_new_place("lock") then
-        raising.warn("state.lock: " .. lock .. "; a task that ignores this result runs without the lock, so prefer state.with_lock")
-      end
-      return ok, lock
-    end
-    return false, lock, code
-  end
 end
 
 return { bind = bind }

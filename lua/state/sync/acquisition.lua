@@ -103,7 +103,7 @@ end
 
 --- Sets `attempt.lock` as soon as there is a lock, so that the caller can release it after an error.
 ---@param attempt holdfast.LockAttempt
----@return boolean ok
+---@return boolean? ok nil if the session has too many locks
 ---@return holdfast.Lock|string|nil lock or message
 ---@return holdfast.Code? code
 local function request_lock(attempt)
@@ -112,6 +112,8 @@ local function request_lock(attempt)
     local grant, message, code = grants.obtain(attempt)
     if code == "timeout" then
       return not_granted(attempt)
+    elseif code == "refused" and sub(message --[[@as string]], 1, 10) == "LOCKLIMIT " then -- The lock may be free.
+      return nil, message, code
     elseif not grant then
       return false, message, code
     end

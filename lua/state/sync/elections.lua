@@ -13,7 +13,6 @@ local link = require "state.session.link"
 local lock_objects = require "state.sync.lock_objects"
 
 local type = type
-local sub = string.sub
 local check_lock_name, check_string = check.lock_name, check.string
 local read_version, write = link.read_version, link.write
 local acquire, lock_state, holder_name = acquisition.acquire, acquisition.lock_state, acquisition.holder_name
@@ -135,7 +134,7 @@ local function bind_elections(state, conn)
       if holder == nil then
         return nil, message, code
       elseif not holder then
-        return nil, "no leader: " .. sub(full, #conn.prefix + 1)
+        return nil
       end
       local ok, told, why = read_version(conn, id_key(full))
       if not ok then

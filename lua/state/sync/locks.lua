@@ -359,7 +359,7 @@ local function bind_locks(state, conn)
     if holder == nil then
       return nil, waiters, code
     elseif not holder then
-      return nil, "lock not found: " .. name
+      return nil
     end
     return {
       holder = told_name(conn, full, holder),

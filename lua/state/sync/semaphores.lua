@@ -46,7 +46,6 @@ local function bind_semaphores(state, conn)
     local semaphore = {}
 
     -- The server does not queue a request while the lock has a different number of permits, so the client polls.
-    -- The only other refusal of a request that may wait is that the session has too many locks.
     local function take(wait_ms, n, ttl_ms)
       local words = { "PERMITS", format("%d", n), "OF", format("%d", permits) }
       local deadline = core.now_ms() + wait_ms
@@ -55,7 +54,7 @@ local function bind_semaphores(state, conn)
         local left = deadline - core.now_ms()
         local ask = { wait_ms = left > 0 and left or 0, words = words, permits = permits, count = n, ttl_ms = ttl_ms }
         ok, lock, code = acquire(conn, full, ask)
-        local other = code == "refused" and left > 0 and not lock:find("^LOCKLIMIT ")
+        local other = ok == false and code == "refused" and left > 0
         if other then
           loop.pause(conn, left < OTHER_PERMITS_MS and left or OTHER_PERMITS_MS)
         end
