@@ -24,7 +24,7 @@ local records = require "state.cache.records"
 local shared_failures = require "state.cache.shared_failures"
 local threads = require "state.runtime.threads"
 
-local tonumber, tostring, type = tonumber, tostring, type
+local tonumber, type = tonumber, type
 local pack, unpack = compat.pack, compat.unpack
 local format = string.format
 local max = math.max
@@ -108,23 +108,22 @@ local function add_cached_options(job, ttl, options, n)
   end
 end
 
--- Calls the function. Besides a failure, a first result of nil or false leaves nothing to record.
--- -> packed results; or nil, reason, code
+-- Calls the function. -> packed results; or nil, reason, code
 local function run(job, lock)
   local got = errors.try(job.fn, lock)
-  local reason = got[1] and got[2] and reasons.of(got, job.is_once and "step")
   if not got[1] then
     job.raised = got -- `fail` raises it once the failure is shared and the lock is released.
     return nil, errors.describe(got), "failed"
-  elseif reason then
-    return nil, reason, "refused"
-  elseif got.n == 1 and job.is_once then
-    return pack(true)
-  elseif got[2] then
-    return pack(unpack(got, 2, got.n))
   end
-  local what = got.n == 1 and "nothing" or tostring(got[2])
-  return nil, got[3] == nil and "the function returned " .. what or got[3], "refused"
+  local reason = reasons.of(got, not job.is_once)
+  if reason then
+    return nil, not got[2] and got[3] or reason, "refused"
+  elseif job.is_once and got.n == 1 then
+    return pack(true)
+  elseif job.is_once and got[2] == nil then -- Ambiguous: `return response and response.id` means a failure.
+    return nil, "the function returned nil, which cannot be recorded; return true or nothing for a success", "refused"
+  end
+  return pack(unpack(got, 2, got.n))
 end
 
 -- Is there another way to write the record after this refusal? Changes `how` if so. A step of `once` is recorded even
@@ -211,8 +210,8 @@ local function compute(conn, job, lock, replaces_rest)
       cleanups[job] = nil
       note_step_end(job)
     end)
-    if not results then
-      return nil, message, code
+    if not results or not results[1] then -- `cached` stores neither nil nor false.
+      return results, message, code
     elseif job.is_once then
       conn.unrecorded[job.full] = { results = results, ended_ms = core.now_ms() }
     end
@@ -517,7 +516,7 @@ local function bind_results(state, conn)
     if not results then
       return fail(conn, job, message, code)
     end
-    return unpack(results, 1, results.n)
+    return unpack(results, 1, max(results.n, 1))
   end
 
   --- Runs a step unless it has already succeeded, and records its results under a key. Only one client runs `fn`, under

@@ -5,6 +5,7 @@ local check = require "state.session.check"
 local compat = require "state.runtime.compat"
 local integers = require "state.runtime.integers"
 local link = require "state.session.link"
+local reasons = require "state.runtime.reasons"
 
 local select, type = select, type
 local unpack = compat.unpack
@@ -202,8 +203,9 @@ local function bind_changes(state, conn)
     local through = check_fence(conn, "atomic_update", fence, 3)
     local last = {} -- In gopher-lua, an error that fn catches would detach a shared local variable.
     local ok, message, code = change(through, full, function(value)
-      local result = fn(value)
-      if result == nil then
+      local result, reason, why = fn(value)
+      last.reason = reasons.of_results(result, reason, why)
+      if result == nil or last.reason then
         last.value = value
         return nil
       end
@@ -216,6 +218,8 @@ local function bind_changes(state, conn)
     end)
     if not ok then
       return nil, message, code
+    elseif last.reason then
+      return nil, last.reason, "refused"
     end
     return last.value
   end

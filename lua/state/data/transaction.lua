@@ -16,6 +16,7 @@ local job_link = require "state.session.job_link"
 local job_options = require "state.session.job_options"
 local link = require "state.session.link"
 local raising = require "state.runtime.raising"
+local reasons = require "state.runtime.reasons"
 local sharing = require "state.runtime.sharing"
 local version_link = require "state.session.version_link"
 
@@ -57,6 +58,14 @@ local function sum_of(a, b)
   end
   local sum = to_float(a) + to_float(b)
   return sum - sum == 0 and sum or nil
+end
+
+--- The sender of a fenced command would take a text that begins with COMPLETED for the server's error, which means success.
+---@param reason string
+---@param command? string[]
+---@return string
+local function abort_text(reason, command)
+  return command and find(reason, "^COMPLETED ") and "the transaction was aborted: " .. reason or reason
 end
 
 -- A holdfast.Run. With a fenced command, `deltas` maps each key that was only incremented to the sum of its increments.
@@ -347,11 +356,7 @@ local function tx_new(conn, command)
   --- ```
   ---@param message? string the message that `state.transaction` returns
   function tx.abort(message)
-    local text = message == nil and "the transaction was aborted" or tostring(message)
-    if command and find(text, "^COMPLETED ") then -- The caller would take it for the server's error, which means success.
-      text = "the transaction was aborted: " .. text
-    end
-    give_up(text, "refused")
+    give_up(abort_text(message == nil and "the transaction was aborted" or tostring(message), command), "refused")
   end
 
   t.tx = api.expose(conn, "tx", tx)
@@ -363,6 +368,8 @@ end
 local function run(conn, through, fn, command)
   local t = tx_new(conn, command)
   local results = errors.try(fn, t.tx)
+  local reason = results[1] and reasons.of(results, true)
+  t.failure = t.failure or reason and { abort_text(reason, command), "refused" }
   if t.unreachable then
     return { false, t.unreachable[1], t.unreachable[2], n = 3 }
   elseif t.failure or not results[1] then

@@ -348,8 +348,8 @@ local function run_attempt(worker, attempt)
     attempts.set_current(conn, worker.thread, attempt)
     local outcome = errors.try(worker.sources[attempt.queue].handler, job)
     attempts.set_current(conn, worker.thread, worker.outer)
-    local may_complete = not (attempt.ended or attempt.failure or attempt.unconfirmed)
-    reason = reasons.of(outcome, may_complete and "job") or complete_with(attempt, outcome[2])
+    local is_decided = attempt.ended or attempt.failure or attempt.unconfirmed -- As by `return job.alive()`.
+    reason = reasons.of(outcome, is_decided ~= nil) or complete_with(attempt, outcome[2])
     traceback = reason and reasons.traceback(outcome)
   end
   if not attempt.ended then

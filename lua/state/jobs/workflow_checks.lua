@@ -36,7 +36,7 @@ local workflow_checks = {}
 ---@return string? problem
 ---@return string? message
 local function judge_end(hold, outcome)
-  local reason = (hold.is_strict and reasons.of_strict or reasons.of)(outcome)
+  local reason = reasons.of(outcome)
   local fault = not reason and workflow_steps.add_result({}, outcome[2])
   if fault or reason and not hold.exit and (hold.is_strict or bugs.explain(reason)) then
     return "bug", fault or reason

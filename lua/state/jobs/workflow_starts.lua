@@ -90,8 +90,7 @@ end
 ---@param outcome holdfast.Outcome
 ---@return holdfast.WorkflowEnd
 local function finish(hold, outcome)
-  local judge = hold.is_strict and reasons.of_strict or reasons.of
-  local words, reason = { integers.text(workflow_replay.count_reached(hold)) }, judge(outcome, "workflow")
+  local words, reason = { integers.text(workflow_replay.count_reached(hold)) }, reasons.of(outcome)
   local fault, result
   if not reason then
     fault, result = workflow_steps.add_result(words, outcome[2])
@@ -113,7 +112,8 @@ end
 ---@param outcome holdfast.Outcome
 ---@return string? reason
 local function find_replay_error(hold, outcome)
-  local reason = not hold.exit and hold.n_skipped == 0 and (hold.is_strict and reasons.of_strict or reasons.of)(outcome)
+  local has_returned = hold.is_strict and outcome[1] -- workflow_undo.run checks that it has reached every step.
+  local reason = not hold.exit and hold.n_skipped == 0 and not has_returned and reasons.of(outcome, true)
   local is_early = not hold.has_failed_step and workflow_undo.find_unreached(hold)
   return reason and (hold.is_strict or is_early or bugs.explain(reason)) and reason or nil
 end

@@ -377,8 +377,7 @@ local function run_attempt(hold, fields, fn, undoes)
   bugs.note(nil) -- A bug inside a step is an ordinary failure.
   workflow_link.check_held(hold)
   check_stored(attempt)
-  local judge = hold.is_strict and reasons.of_strict or reasons.of
-  local reason = judge(outcome, not (attempt.ended or attempt.failure) and "step") or attempt.failure
+  local reason = reasons.of(outcome, fields.kind ~= "undo") or attempt.failure
   if not attempt.ended and reason then
     if outages.excuse(hold.conn, attempt, "WORKFLOW", hold.full, attempt.position) then
       workflow_link.write(hold, "RELEASE", { "REASON", reason }) -- The step counts as interrupted, not as failed.

@@ -4,14 +4,9 @@
 -- function runs, os.execute is therefore a wrapper that checks each result, whatever the caller does with it.
 --
 -- In Lua 5.1, LuaJIT and gopher-lua, os.execute() returns a number, which is true even if the command has failed. The
--- wrapper notes that number, so that the library can recognize a function that returns it. In gopher-lua it is always 1,
--- which is also an ordinary result, so the wrapper notes the caller too.
--- `return os.execute(...)` is a tail call, which removes the function from the call stack, so the wrapper then finds
--- the same caller as the library does after the function has returned.
--- The same test distinguishes `return state.get(key)` of a missing key from a deliberate `return nil, message`.
+-- wrapper notes that number, so that the library can recognize a function that returns it.
 local _ENV = require "state.runtime.standard"()
 local modules = require "state.runtime.modules"
-local raising = require "state.runtime.raising"
 
 local error, next, rawget, rawset, setmetatable, type = error, next, rawget, rawset, setmetatable, type
 local coroutine, os = coroutine, os -- A host may lack either.
@@ -21,7 +16,6 @@ local EXIT_INTERRUPTED = 128 + SIGINT -- The status of a shell, or of a command 
 
 local watches = setmetatable({}, { __mode = "k" }) -- Weak, because a suspended coroutine may be abandoned.
 local original, wrapper
-local has_warned = false
 
 -- Is this the wait status of such a command? Lua 5.1 and LuaJIT return only that number.
 ---@param status any
@@ -61,48 +55,8 @@ local function check_results(...)
   if (was_interrupted(...) or is_interrupt_status(status)) and mark_interrupted() then
     error("interrupted!", 0)
   end
-  mark("failure", type(status) == "number" and status ~= 0 and { status = status, caller = raising.caller() } or nil)
+  mark("failed_status", type(status) == "number" and status ~= 0 and status or nil)
   return ...
-end
-
---- Notes that a function of the library has found nothing, and returns `nil, message`.
----@param message any
-local function note_absence(message)
-  if next(watches) then
-    mark("absence", { message = message, caller = raising.caller() })
-  end
-end
-
----@param call { caller: debuginfo? }
----@return boolean
-local function was_tail_call(call)
-  return not call.caller or call.caller.func == (raising.caller() or {}).func
-end
-
---- Has the watched function ended with such a call, as in `return state.get(key)`?
----@param watch table
----@param message any the function's second result
----@return boolean
-local function has_returned_absence(watch, message)
-  return watch.absence ~= nil and watch.absence.message == message and was_tail_call(watch.absence)
-end
-
---- Has the watched function returned the status of its last command, which failed?
----@param watch table
----@param result any the function's first result
----@return boolean
-local function has_returned_failure(watch, result)
-  local failure = watch.failure
-  if not failure or result ~= failure.status then
-    return false
-  elseif result ~= 1 or was_tail_call(failure) then
-    return true
-  elseif not has_warned then
-    has_warned = true
-    raising.warn("the function returned 1, which counts as a success, although its last os.execute failed "
-      .. "with that status; to fail with a command, write 'return os.execute(...)'")
-  end
-  return false
 end
 
 local function install()
@@ -129,7 +83,7 @@ local function unwatch(watch)
 end
 
 -- Until `unwatch(watch)`, an interrupted command raises "interrupted!" and sets watch.interrupted.
--- watch.thread is nil in the main thread.
+-- watch.failed_status is the number that the latest command has returned, if it has failed. watch.thread is nil in the main thread.
 local function watch_new()
   local thread, is_main
   if coroutine then
@@ -147,5 +101,4 @@ local function watch_new()
 end
 
 return { watch = watch_new, unwatch = unwatch, was_interrupted = was_interrupted, mark_interrupted = mark_interrupted,
-  check_results = check_results, has_returned_failure = has_returned_failure, note_absence = note_absence,
-  has_returned_absence = has_returned_absence }
+  check_results = check_results }

@@ -1,6 +1,5 @@
 --- state/runtime/reasons.lua - decides whether a user's function has failed, and describes the failure as text.
 local _ENV = require "state.runtime.standard"()
-local commands = require "state.runtime.commands"
 local key_order = require "state.runtime.key_order"
 local raising = require "state.runtime.raising"
 local threads = require "state.runtime.threads"
@@ -120,57 +119,36 @@ local function is_failed_run(result)
     and (type(rawget(result, "exit_code")) == "number" or type(rawget(result, "stderr")) == "string")
 end
 
---- A guess, for a warning. Many records have a `status`, so that counts only in the shape that `execute` returns.
+--- The reason in the results `nil, reason` or `false, reason`. A 0 is none: it is the count in an answer of `average` or
+--- `rate_limit`.
 ---@param result any
----@return boolean
-local function looks_failed(result)
-  local fields = type(result) == "table" and result or {}
-  local status = rawget(fields, "status")
-  for name in next, fields, nil do
-    status = (name == "status" or name == "output" or name == "truncated") and status
+---@param reason any
+---@param code any
+---@return string?
+function reasons.of_results(result, reason, code)
+  if result or reason == nil or reason == 0 then
+    return nil
   end
-  status = rawget(fields, "exit_code") or status
-  return result == false or rawget(fields, "success") == false or type(status) == "number" and status ~= 0 and status < 200
+  return sub(reasons.text(reason) .. (code ~= nil and " (" .. reasons.text(code) .. ")" or ""), 1, TEXT_BYTES_MAX)
 end
 
---- The one rule for jobs, steps, workflows, `once`, `cached` and circuit breakers: see "Failures of your functions" in
---- holdfast.lua. Call it from the function that has called errors.try.
----@param outcome holdfast.Outcome
----@param kind? string|false what the function runs, such as "job", for a warning about a success that looks like a failure
+--- The one rule for whether a user's function has failed: see "Failures of your functions" in holdfast.lua.
+---@param outcome holdfast.Outcome of errors.try
+---@param may_answer? boolean a bare `false` is an answer
 ---@return string? reason nil if the function has not failed; cut to about the length that the server stores
-function reasons.of(outcome, kind)
-  local result, message, code = outcome[2], outcome[3], outcome[4]
-  local is_failure_value = not result or (result == -1 or result == 0) and raising.is_code(code) -- As from list_push.
+function reasons.of(outcome, may_answer)
+  local result = outcome[2]
   if not outcome[1] then
     return sub(reasons.of_error(result), 1, TEXT_BYTES_MAX)
-  elseif is_failure_value and message ~= nil and (code or not commands.has_returned_absence(outcome.watch, message)) then
-    return sub(reasons.text(message) .. (code ~= nil and " (" .. reasons.text(code) .. ")" or ""), 1, TEXT_BYTES_MAX)
   elseif is_failed_run(result) then
     local how = result.exit_code and "exited with " .. reasons.text(result.exit_code) or "has failed"
     local output = type(result.stderr) == "string" and match(sub(result.stderr, -STDERR_BYTES_MAX), "%S.*%S")
     return "the function returned the result of a command that " .. how .. (output and ": " .. output or "")
-  elseif commands.has_returned_failure(outcome.watch, result) then
+  elseif result and result == outcome.watch.failed_status then
     return format("the function returned %d, the status of a failed os.execute", result)
-  elseif kind and looks_failed(result) and (result or kind ~= "step") and raising.is_new_place(kind) then
-    raising.warn(format("the %s counts as done, although its function returned %s; to fail, return nil and a message", kind,
-      result and "the record of a failure" or "false"))
   end
-  return nil
-end
-
---- As `reasons.of`, for a strict run: only an error is a failure.
----@param outcome holdfast.Outcome
----@param kind? string|false
----@return string? reason
-function reasons.of_strict(outcome, kind)
-  local reason = reasons.of(outcome)
-  if not outcome[1] then
-    return reason
-  elseif kind and (reason or outcome[2] and looks_failed(outcome[2])) and raising.is_new_place(kind) then
-    raising.warn(format("the %s counts as done, although it has returned a failure (%s); in a strict run, raise an error to fail, "
-      .. "as with assert", kind, reason or "a record"))
-  end
-  return nil
+  local is_false = result == false and not may_answer
+  return reasons.of_results(result, outcome[3], outcome[4]) or is_false and "the function returned false" or nil
 end
 
 --- The frames of this library, and of its protected calls, would bury those of the user's code. A long path loses its start.

@@ -129,8 +129,7 @@ local function call_and_report(conn, words_for, is_probe, fn, arguments)
   local cleanups = is_probe and threads.on_end(report, report_failure, "call") or {}
   return errors.protect(function()
     local outcome = errors.try(fn, unpack(arguments, 1, arguments.n))
-    local has_succeeded = not reasons.of(outcome) and (outcome.n == 1 or outcome[2])
-    report.verb = has_succeeded and "SUCCESS" or "FAILURE"
+    report.verb = reasons.of(outcome) and "FAILURE" or "SUCCESS"
     if conn.main.handle and (is_probe or report.verb == "FAILURE") then
       write(conn, "BREAKER", words_for(report.verb))
     end
