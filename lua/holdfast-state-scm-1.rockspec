@@ -137,6 +137,7 @@ build.install = {
     ["state.session.version_link"] = "lua/state/session/version_link.lua",
     ["state.sloth.calls"] = "lua/state/sloth/calls.lua",
     ["state.sloth.manual"] = "lua/state/sloth/manual.lua",
+    ["state.sloth.ttls"] = "lua/state/sloth/ttls.lua",
     ["state.sync.acquisition"] = "lua/state/sync/acquisition.lua",
     ["state.sync.elections"] = "lua/state/sync/elections.lua",
     ["state.sync.gates"] = "lua/state/sync/gates.lua",

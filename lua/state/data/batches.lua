@@ -70,11 +70,7 @@ end
 ---@return table conn with the fence, if there is one
 ---@return string ttl_ms "" without a TTL
 local function check_set_many_options(conn, options)
-  if options == nil or type(options) == "number" then
-    options = { ttl = options }
-  elseif type(options) ~= "table" then
-    bad_argument(2, "set_many", expected("ttl (number) or options (table)", options))
-  end
+  options = check.named_ttl("set_many", options, 2)
   check.fields("set_many", options, 2, SET_MANY_OPTIONS)
   local ttl_ms = options.ttl ~= nil and check.ttl("set_many", options.ttl, 2) or ""
   return check.fenced(conn, "set_many", options.lock, 2), ttl_ms
@@ -139,7 +135,7 @@ local function bind_batches(state, conn)
   --- print(state.get("release"), state.get("hosts")[2]) --> v2 web2
   --- ```
   ---@param map table<holdfast.Key, holdfast.Value> the keys and their values
-  ---@param options? number|holdfast.SetManyOptions a table of options, or just `ttl`
+  ---@param options? holdfast.SetManyOptions
   ---@return boolean ok
   ---@return string? message
   ---@return holdfast.Code? code

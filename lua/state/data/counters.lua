@@ -136,8 +136,10 @@ local function bind_counters(state, conn)
   function s.append(key, text, separator, fence)
     local full = check_key(conn, "append", key)
     local tail = check_string("append", text, 2)
-    local between = separator == nil and "" or check_string("append", separator, 3)
-    local ok, length, code = write(check_fence(conn, "append", fence, 4), "VAPPEND", full, tail, between)
+    if separator ~= nil and type(separator) ~= "string" then -- A number may be the count of gsub.
+      bad_argument(3, "append", check.expected("separator (string)", separator))
+    end
+    local ok, length, code = write(check_fence(conn, "append", fence, 4), "VAPPEND", full, tail, separator or "")
     if not ok then
       return nil, length, code
     end

@@ -303,17 +303,24 @@ local function bind_keys(state, conn)
   --- Returns `true` and the number of deleted keys. On failure, returns `false, message, code`, and some keys may
   --- already be deleted.
   ---
+  --- ```text
+  --- state.clear([pattern [, fence]])
+  --- ```
+  ---
   --- ```lua
   --- assert(state.set("tmp:1", "a"))
   --- assert(state.set("tmp:2", "b"))
   --- print(state.clear("tmp:*")) --> true 2
   --- ```
-  ---@param glob? string a pattern as in `state.keys` (default: all keys of the namespace)
-  ---@param fence? holdfast.Fence
+  ---@param ... string|holdfast.Fence a pattern as in `state.keys` (default: all keys of the namespace), then the fence
   ---@return boolean ok
   ---@return integer|string count or message
   ---@return holdfast.Code? code
-  function s.clear(glob, fence)
+  function s.clear(...)
+    local glob, fence = ...
+    if glob == nil and select("#", ...) > 0 then
+      check.bad_argument(1, "clear", "pattern expected, got nil; to delete all keys, call clear() or clear(\"*\")")
+    end
     local pattern = check_glob("clear", glob, 1)
     local through = check_fence(conn, "clear", fence, 2)
     local keys, message, code = matching(conn, pattern)

@@ -191,12 +191,11 @@ local function tx_new(conn, command)
   --- ```
   ---@param key holdfast.Key
   ---@param value holdfast.Value
-  ---@param ttl? number|{ ttl: number? } seconds until the key expires (default: no TTL)
-  function tx.set(key, value, ttl)
+  ---@param options? { ttl: number? } `ttl` is the seconds until the key expires (default: no TTL)
+  function tx.set(key, value, options)
     local full = check_key(conn, "set", key)
     local bytes, kind = check_value("set", value, 2)
-    check.warn_of_count("set", type(value) == "string" and ttl, 3)
-    local seconds = check.option_or_value("set", ttl, 3, "ttl")
+    local seconds = check.option_or_value("set", check.named_ttl("set", options, 3), 3, "ttl")
     if seconds == nil then
       queue(full, value, bytes, kind)
     else

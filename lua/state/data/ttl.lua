@@ -31,7 +31,7 @@ local function bind_ttl(state, conn)
   --- print(state.set_ttl("upload:8", 600)) --> false key not found: upload:8
   --- ```
   ---@param key holdfast.Key
-  ---@param ttl number|{ ttl: number, lock: holdfast.Lock? } seconds from now until the key expires; 0 or less removes the TTL
+  ---@param ttl number|{ ttl: number, lock: holdfast.Lock? } seconds from now until the key expires; 0 removes the TTL
   ---@param fence? holdfast.Fence
   ---@return boolean ok
   ---@return string? message
@@ -40,7 +40,9 @@ local function bind_ttl(state, conn)
     local full = check_key(conn, "set_ttl", key)
     local seconds, through = check.ttl_and_fence(conn, "set_ttl", ttl, fence, 2)
     local ok, done, code
-    if type(seconds) == "number" and seconds <= 0 then
+    if type(seconds) == "number" and seconds < 0 then
+      check.bad_argument(2, "set_ttl", check.invalid("0 or more seconds", seconds) .. "; pass 0 to remove the TTL, or call delete")
+    elseif seconds == 0 then
       ok, done, code = persist(through, full)
     else
       local ms = check_ttl("set_ttl", seconds, 2)

@@ -93,9 +93,6 @@ local function bind_values(state, conn)
 
   --- Stores a value under a key. The key loses its previous TTL unless you give a new one.
   ---
-  --- In `state.set(key, text:gsub(...))`, the count of `gsub` becomes the TTL. The call then writes a warning to standard
-  --- error, once per line of your program. Write `(text:gsub(...))` instead.
-  ---
   --- An ephemeral key is deleted when the client closes or its session expires, for example after a crash. The client
   --- does not write the key again in a new session.
   ---
@@ -110,14 +107,13 @@ local function bind_values(state, conn)
   --- ```
   ---@param key holdfast.Key
   ---@param value holdfast.Value
-  ---@param options? number|holdfast.SetOptions a table of options, or just the TTL in seconds
+  ---@param options? holdfast.SetOptions
   ---@return boolean ok
   ---@return string? message
   ---@return holdfast.Code? code
   function s.set(key, value, options)
     local full = check_key(conn, "set", key)
     local bytes, kind = check_value("set", value, 2)
-    check.warn_of_count("set", type(value) == "string" and options, 3)
     local words = check_set_options("set", options, 3)
     local through = conn
     if type(options) == "table" then

@@ -19,7 +19,6 @@ local TTL_MAX = 100 * 365 * 86400
 local LOCK_NAME_BYTES_MAX = 512
 local WAIT_MAX = 24 * 3600 -- Seconds.
 local SHOWN_BYTES_MAX = 40 -- Of a string in an error message.
-local CALL_BYTES_MAX = 1000 -- Of the source text of a call.
 
 local function bad_argument(n, name, why)
   raise(format("bad argument #%d to '%s' (%s)", n, name, why))
@@ -293,15 +292,28 @@ local function set_condition(options)
   return { "IFVER", integers.text(version_of(options.if_version)) }, nil
 end
 
+--- Checks options that may have a TTL. A number in their place may be the second result of the previous argument, as in
+--- `set(key, text:gsub(...))`, and as a TTL it would delete the key.
+---@param name string the function
+---@param options any
+---@param n integer the argument's position
+---@return table options empty for nil
+local function check_named_ttl(name, options, n)
+  if type(options) == "number" then
+    bad_argument(n, name, format("options (table) expected, got a number; for a TTL, write { ttl = %s }; if the number is a "
+      .. "second result, as of gsub, put that call in parentheses", text_of(options)))
+  elseif options ~= nil and type(options) ~= "table" then
+    bad_argument(n, name, expected("options (table)", options))
+  end
+  return options or {}
+end
+
 -- The third argument of set -> the words of VSET that follow the type.
 local function check_set_options(name, options, n)
   if options == nil then
     return {}
-  elseif type(options) == "number" then
-    options = { ttl = options }
-  elseif type(options) ~= "table" then
-    bad_argument(n, name, expected("ttl (number) or options (table)", options))
   end
+  check_named_ttl(name, options, n)
   check_fields(name, options, n, SET_OPTIONS)
   local words, why = set_condition(options)
   if words and options.ttl ~= nil then
@@ -315,30 +327,6 @@ local function check_set_options(name, options, n)
     words[#words + 1] = "-"
   end
   return words
-end
-
---- Warns if a bare TTL is the second result of a function, as in `set(key, text:gsub(...))`: the caller's source then
---- shows one argument less. If the source does not show the call, only a TTL of `set` up to 2 s is suspect.
----@param name string the function
----@param ttl any
----@param n integer the position of the TTL
-local function warn_of_count(name, ttl, n)
-  local frame = type(ttl) == "number" and raising.is_new_place(name) and raising.caller()
-  if not frame then
-    return
-  end
-  local file = io and io.open and io.open((gsub(frame.source, "^@", "")))
-  local source = file and file:seek("set") and file:read("*a") or frame.source -- A pipe cannot seek, and is left alone.
-  if file then
-    file:close()
-  end
-  local code = sub(gsub(source, "[^\n]*\n", "", frame.currentline - 1), 1, CALL_BYTES_MAX):gsub("\\.", "")
-  local call = code:gsub("([\"'])[^\n]-%1", ""):match("^[^\n]-[.:]" .. name .. "%s*(%b())")
-  local arguments = call and sub(call, 2, -2):gsub("%b()", "()"):gsub("%b{}", "")
-  if call and arguments:find("^" .. ("[^,]*,"):rep(n - 2) .. "[^,]*%)%s*$") or not call and name == "set" and ttl <= 2 then
-    raising.warn(format("%s: the TTL of %s s may be a second result, such as the count of gsub; write (text:gsub(...)) in "
-      .. "parentheses, or { ttl = %s } if you mean a TTL", name, tostring(ttl), tostring(ttl)))
-  end
 end
 
 local function check_delta(name, delta, n)
@@ -401,7 +389,7 @@ return {
   fenced = fenced,
   fence = check_fence,
   set_options = check_set_options,
-  warn_of_count = warn_of_count,
+  named_ttl = check_named_ttl,
   delta = check_delta,
   integer = check_integer,
   version = version_of,

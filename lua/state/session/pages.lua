@@ -35,8 +35,8 @@ local FUNCTIONS = {
 -- The functions that `adopt` and `as_state` replace.
 local SLOTH_FUNCTIONS = {
   ["state.sloth.calls"] = "changed clear compare_and_swap compare_swap delete exists get increment keys set set_with_ttl "
-    .. "stats wait",
-  ["state.sloth.manual"] = "compare_and_swap compare_swap get",
+    .. "stats try_lock wait",
+  ["state.sloth.manual"] = "compare_and_swap compare_swap get set try_lock",
 }
 
 local pages = { FUNCTIONS = FUNCTIONS, SLOTH_FUNCTIONS = SLOTH_FUNCTIONS }

@@ -9,6 +9,7 @@ local compat = require "state.runtime.compat"
 local integers = require "state.runtime.integers"
 local link = require "state.session.link"
 local raising = require "state.runtime.raising"
+local ttls = require "state.sloth.ttls"
 
 local COUNT_MAX = 59 -- A TTL up to this number may be the second result of gsub.
 local SPECIAL = "^$*+?.()[]-\\" -- In a glob or in a Lua pattern.
@@ -140,12 +141,12 @@ local function bind_writes(sloth, state, conn)
     return integers.whole(sum) or sum
   end
 
-  function sloth.clear(pattern, fence)
-    if pattern ~= nil then
+  function sloth.clear(...)
+    if select("#", ...) > 0 then
       check.bad_argument(1, "clear", "Sloth Runner ignores this argument and deletes all keys; call state.clear() for "
         .. "that, or require(\"holdfast\").clear(pattern) to delete only some")
     end
-    local ok, message, code = state.clear(nil, own_options(fence))
+    local ok, message, code = state.clear()
     if not ok then
       return false, message, code
     end
@@ -262,6 +263,7 @@ local function bind(sloth, conn)
   bind_writes(sloth, conn.functions, conn)
   bind_reads(sloth, conn.functions, conn)
   bind_comparisons(sloth, conn.functions, conn)
+  ttls.bind_try_lock(sloth, conn)
 end
 
 return { bind = bind }

@@ -4,6 +4,7 @@ local check = require "state.session.check"
 local compat = require "state.runtime.compat"
 local integers = require "state.runtime.integers"
 local link = require "state.session.link"
+local ttls = require "state.sloth.ttls"
 
 --- Sloth Runner stores a number from a million up, such as a Unix time, as text like "1e+06". Imported keys have that
 --- text, and so have those that `adopt` of version 0.4 has written.
@@ -47,6 +48,12 @@ local function bind(sloth, conn)
   end
 
   sloth.compare_and_swap = sloth.compare_swap
+
+  function sloth.set(key, value, ttl)
+    return state.set(key, value, ttls.as_options(ttl))
+  end
+
+  ttls.bind_try_lock(sloth, conn)
 end
 
 return { bind = bind }

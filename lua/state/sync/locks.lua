@@ -51,14 +51,14 @@ local function add_owner(name, options, n, ask)
 end
 
 -- The second argument of lock and try_lock -> what to ask for: { wait_ms =, ttl_ms =, words = }. A number alone means
--- the field `alone`. `wait` and `timeout` are one.
-local function check_lock_options(name, options, n, alone, wait_default)
+-- `wait`. `wait` and `timeout` are one.
+local function check_lock_options(name, options, n, wait_default)
   if options == nil then
     options = {}
   elseif type(options) == "number" then
-    options = { [alone] = options }
+    options = { wait = options }
   elseif type(options) ~= "table" then
-    bad_argument(n, name, expected(alone .. " (number) or options (table)", options))
+    bad_argument(n, name, expected("wait (number) or options (table)", options))
   end
   check_fields(name, options, n, LOCK_OPTIONS)
   local ask = { words = {}, reentrant = options.reentrant, shared = options.shared }
@@ -117,7 +117,7 @@ local function check_with_lock(second, third, fourth)
     fn = fourth
     ask = { words = {}, wait_ms = 0, ttl_ms = check_ttl("with_lock", check.option_or_value("with_lock", third, 3, "ttl"), 3), holder = second }
   else
-    ask = check_lock_options("with_lock", third, 3, "timeout", check.WAIT_DEFAULT)
+    ask = check_lock_options("with_lock", third, 3, check.WAIT_DEFAULT)
   end
   if type(fn) ~= "function" then
     bad_argument(type(second) == "string" and 4 or 2, "with_lock", expected("function", fn))
@@ -144,14 +144,13 @@ local function bind_locks(state, conn)
   --- end
   --- ```
   ---@param name holdfast.Key
-  ---@param options? number|holdfast.LockOptions a table of options, or just `ttl`
+  ---@param options? holdfast.LockOptions
   ---@return boolean ok
   ---@return holdfast.Lock|string lock or message
   ---@return holdfast.Code? code
   function s.try_lock(name, options)
     local full = check_lock_name(conn, "try_lock", name)
-    check.warn_of_count("try_lock", options, 2)
-    local ask = check_lock_options("try_lock", options, 2, "ttl", 0)
+    local ask = check_lock_options("try_lock", check.named_ttl("try_lock", options, 2), 2, 0)
     return acquire(conn, full, ask)
   end
 
@@ -190,8 +189,10 @@ local function bind_locks(state, conn)
     local ask
     if type(options) == "string" then
       ask = { words = {}, wait_ms = 0, ttl_ms = check_ttl("lock", check.option_or_value("lock", secs, 3, "ttl"), 3), holder = options }
+    elseif secs ~= nil then
+      bad_argument(2, "lock", check.expected("holder (string)", options) .. "; without a holder, pass { wait = seconds, ttl = seconds }")
     else
-      ask = check_lock_options("lock", options, 2, "timeout", check.WAIT_DEFAULT)
+      ask = check_lock_options("lock", options, 2, check.WAIT_DEFAULT)
     end
     return acquire(conn, full, ask)
   end
@@ -219,7 +220,7 @@ local function bind_locks(state, conn)
   ---@return holdfast.Code? code
   function s.hold(name, options)
     local full = check_lock_name(conn, "hold", name)
-    local ask = check_lock_options("hold", options, 2, "timeout", check.WAIT_DEFAULT)
+    local ask = check_lock_options("hold", options, 2, check.WAIT_DEFAULT)
     local ok, lock, code = acquire(conn, full, ask)
     if not ok then
       return nil, lock, code
