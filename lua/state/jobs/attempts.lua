@@ -44,8 +44,9 @@ local MAIN_THREAD = {}
 ---@field is_worker boolean `queue.work` runs the attempt, so its last request waits for the end of an outage
 ---@field stop? holdfast.Stop that of the worker, once its handler has started
 ---@field taker? holdfast.Taker that of the worker
+---@field on_error? fun(message: string) that of the worker
 ---@field ended? "done"|"failed"|"released"|"lost"|"unknown"
----@field failure? string why decoding the payload, `job.complete` or a workflow has failed
+---@field failure? string why decoding the payload, `job.complete` or a workflow has failed, or the reason of `job.fail`
 ---@field unconfirmed? string why the latest `job.alive` or `job.progress` got no reply
 ---@field on_failure? fun(reason: string) ends the attempt in place of an ordinary failure
 ---@field mismatch? string why the job was left to a worker with other code
@@ -87,10 +88,12 @@ function attempts.back_off(conn, n_failures)
 end
 
 --- A full quota lasts until someone acts, so a worker must not wait for it in silence.
+---@param attempt holdfast.Attempt?
 ---@param message any of the first failure
-function attempts.warn_of_quota(message)
+function attempts.report_quota(attempt, message)
   if type(message) == "string" and message:find("MISCONF quota", 1, true) then
-    raising.warn("a worker waits until its write is accepted: " .. message)
+    local report = attempt and attempt.on_error or raising.warn
+    report("a write waits until it is accepted: " .. message)
   end
 end
 
@@ -99,6 +102,8 @@ end
 local function label(attempt)
   return format("job '%s' of queue '%s'", attempt.id, sub(attempt.queue, #attempt.conn.prefix + 1))
 end
+
+attempts.label = label
 
 ---@param attempt holdfast.Attempt
 ---@param how "done"|"failed"|"released"|"lost"|"unknown"
@@ -152,7 +157,7 @@ end
 ---@return holdfast.Code? code
 local function resend_through_outages(attempt, send, reply, code)
   local ok, n_sends, n_failures, is_in_doubt = false, 1, 0, code == "unknown"
-  attempts.warn_of_quota(reply)
+  attempts.report_quota(attempt, reply)
   while is_temporary(code) and n_sends < SENDS_MAX and attempt.owner.handle do
     n_failures = n_failures + 1
     attempts.back_off(attempt.conn, n_failures)

@@ -128,6 +128,7 @@ local function functions_of(attempt)
       forbid_completion(attempt, text)
       return false, reply, code
     end
+    attempt.failure = text
     return true, reply
   end
 
@@ -274,13 +275,19 @@ local function add_functions(job, name)
   return api.expose(meta.attempt.conn, "job", functions_of(meta.attempt), job)[name]
 end
 
+---@param job holdfast.Job
+---@return string
+local function describe(job)
+  return attempts.label(getmetatable(job).attempt)
+end
+
 ---@param attempt holdfast.Attempt
 ---@return holdfast.Job
 local function job_new(attempt)
   local fields = attempt.fields
   local job = { id = attempt.id, payload = attempt.payload, attempt = fields.attempt, attempts = fields.attempts,
     token = fields.token, timeout = job_link.seconds(fields.timeout), group = fields.group, batch = fields.batch }
-  setmetatable(job, { __name = "holdfast.Job", __index = add_functions, attempt = attempt })
+  setmetatable(job, { __name = "holdfast.Job", __index = add_functions, __tostring = describe, attempt = attempt })
   if modules.ARE_PER_STATE then -- Otherwise another goroutine could be the first to use the job.
     add_functions(job, "id")
   end

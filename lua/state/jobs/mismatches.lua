@@ -8,15 +8,13 @@ local core = require "state.transport"
 local attempts = require "state.jobs.attempts"
 local integers = require "state.runtime.integers"
 local job_link = require "state.session.job_link"
-local raising = require "state.runtime.raising"
 
-local format, max, min = string.format, math.max, math.min
+local max, min = math.max, math.min
 
 local DELAY_FIRST_MS, DELAY_PER_RUN_MS, DELAY_MAX_MS = 200, 20, 30000
 local REMEMBERED_MAX = 10000
 local NO_DEADLINE_MS = 50 * 365 * 86400 * 1000 -- The server delays the job of such a run by 100 years.
 local PAUSE_FACTOR = 4 -- Checks of long queues take at most a fifth of the time.
-local WARNINGS_MAX = 10
 
 ---@class holdfast.Mismatch
 ---@field queue string
@@ -150,9 +148,8 @@ end
 
 --- Lists the jobs for the worker's caller.
 ---@param left holdfast.Mismatches
----@param warns boolean also write them to standard error
 ---@return holdfast.Mismatch[]? jobs nil if there is none
-function mismatches.report(left, warns)
+function mismatches.list(left)
   local jobs = {}
   for _, job in pairs(left.jobs) do
     jobs[#jobs + 1] = job
@@ -160,10 +157,6 @@ function mismatches.report(left, warns)
   table.sort(jobs, function(a, b)
     return key_of(a.queue, a.id) < key_of(b.queue, b.id)
   end)
-  for i = 1, warns and min(#jobs, WARNINGS_MAX) or 0 do
-    raising.warn(format("job '%s' of queue '%s' waits for a worker with other code (%d of %d such jobs): %s", jobs[i].id,
-      jobs[i].queue, i, #jobs, jobs[i].message))
-  end
   return jobs[1] and jobs or nil
 end
 

@@ -16,13 +16,14 @@ local loop = require "state.session.loop"
 local mismatches = require "state.jobs.mismatches"
 local outages = require "state.jobs.outages"
 local owners = require "state.session.owners"
+local raising = require "state.runtime.raising"
 local reasons = require "state.runtime.reasons"
 local shutdown = require "state.loops.shutdown"
 local stopping = require "state.jobs.stopping"
 local threads = require "state.runtime.threads"
 
 local ipairs, next, tostring, type = ipairs, next, tostring, type
-local max, min = math.max, math.min
+local format, max, min = string.format, math.max, math.min
 local INFINITY, WAIT_MS_MAX = compat.INFINITY, job_link.WAIT_MS_MAX
 
 local SESSION_JOBS_MAX = 1000 -- The server allows 1,024.
@@ -35,7 +36,7 @@ local CLOSED = "the client was closed"
 ---@field until_empty? boolean return when no queue has a waiting, delayed or active job, except jobs that [wait for other code](../guides/workflow-operations.md#change-the-code)
 ---@field limit? integer return after this many attempts
 ---@field idle? number return after this many seconds without a job that matches the code
----@field on_error? fun(message: string, job: holdfast.Job?) called after a failed or lost attempt, and without a job in an outage
+---@field on_error? fun(message: string, job: holdfast.Job?) called after a failed or lost attempt, and without a job in an outage (default: a line on standard error)
 ---@field drain? number seconds that a job may continue after SIGTERM or a stop (default: 25 in `state.work`; in `queue.work`, no limit and no signal handler)
 ---@field signals? boolean `false` installs no handler for SIGTERM, even with `drain`
 ---@field stop_when? fun(): any drain once this returns true; it is polled, so it must be quick and must not call the client
@@ -63,6 +64,7 @@ local CLOSED = "the client was closed"
 ---@field seat holdfast.Seat? only in an event loop
 ---@field should_pause? fun(): boolean interrupts a wait for a job; nil if nothing can
 ---@field options holdfast.WorkOptions
+---@field on_error fun(message: string, job: holdfast.Job?) the option, or its default
 ---@field counts holdfast.WorkCounts
 ---@field thread holdfast.Task?
 ---@field outer holdfast.Attempt? the attempt whose handler has called `queue.work`
@@ -249,9 +251,7 @@ local function next_attempt(worker)
       return nil, message, code == "unknown" and "unavailable" or code
     elseif has_failed and (not worker.owner or worker.owner.handle) then
       n_failures = n_failures + 1
-      if options.on_error then
-        options.on_error(message --[[@as string]])
-      end
+      worker.on_error(message --[[@as string]])
       attempts.back_off(worker.client, n_failures)
     end
     left_ms = deadline and max(deadline - core.now_ms(), 0) or INFINITY
@@ -341,7 +341,7 @@ local function run_attempt(worker, attempt)
   worker.next = nil
   worker.n_left = worker.n_left - 1
   attempt.n_unserved = conn.n_unserved
-  attempt.stop, attempt.taker = worker.stop, worker.taker
+  attempt.stop, attempt.taker, attempt.on_error = worker.stop, worker.taker, worker.on_error
   stopping.watch(worker.stop, attempt.owner, attempt.queue, attempt)
   local job, reason, traceback = job_objects.new(attempt), attempt.failure, nil
   if not reason then
@@ -358,8 +358,8 @@ local function run_attempt(worker, attempt)
   stopping.watch(worker.stop, attempt.owner, attempt.queue)
   local how = attempt.ended == "unknown" and "lost" or attempt.ended --[[@as string]]
   worker.attempt, worker.counts[how] = nil, worker.counts[how] + 1
-  if worker.options.on_error and (reason or how == "lost") and not attempt.is_suspended then
-    worker.options.on_error(reason or "the worker has lost the job", job)
+  if (reason or how == "lost") and not attempt.is_suspended then
+    worker.on_error(reason or "the worker has lost the job", job)
   end
 end
 
@@ -429,7 +429,7 @@ local function run(worker)
     attempts.release_unknown(worker.conn, worker.queues[#worker.queues].full)
   end
   worker.counts.stopped = stopping.has_begun(worker.stop) or nil
-  worker.counts.mismatched = mismatches.report(worker.left, not worker.options.on_error)
+  worker.counts.mismatched = mismatches.list(worker.left)
   return worker.counts, nil, nil
 end
 
@@ -459,6 +459,21 @@ local function close(worker)
   end)
 end
 
+--- The default of the option `on_error`.
+---@param worker holdfast.Worker
+---@return fun(message: string, job: holdfast.Job?)
+local function error_printer(worker)
+  local names = {}
+  for i, queue in ipairs(worker.queues) do
+    names[i] = "'" .. queue.full:sub(#worker.client.prefix + 1) .. "'"
+  end
+  local waiting = format("the worker of queue%s %s keeps trying", names[2] and "s" or "", table.concat(names, ", "))
+  return function(message, job)
+    local subject = job and format("%s, attempt %d of %d", tostring(job), job.attempt, job.attempts) or waiting
+    raising.warn(subject .. ": " .. message)
+  end
+end
+
 ---@param sources holdfast.Source[]
 ---@param options holdfast.WorkOptions
 ---@param stop holdfast.Stop
@@ -471,7 +486,7 @@ local function worker_new(sources, options, stop)
   for i, source in ipairs(sources) do
     worker.queues[i], worker.sources[source.queue.full] = source.queue, source
   end
-  worker.taker = taker_new(worker)
+  worker.taker, worker.on_error = taker_new(worker), options.on_error or error_printer(worker)
   if not worker.outer then
     running[worker] = true
     worker.seat = loop.yields(conn) and isolation.join(conn, worker.thread, stop) or nil

@@ -102,7 +102,7 @@ end
 function workflow_link.persist(hold, send)
   local ok, reply, code = send()
   local n_failures = 0
-  attempts.warn_of_quota(not ok and reply)
+  attempts.report_quota(hold.job, not ok and reply)
   while not ok and job_link.is_temporary(code) and hold.owner.handle do
     n_failures = n_failures + 1
     attempts.back_off(hold.conn, n_failures)

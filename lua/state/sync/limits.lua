@@ -9,6 +9,7 @@ local integers = require "state.runtime.integers"
 local link = require "state.session.link"
 local loop = require "state.session.loop"
 local shutdown = require "state.loops.shutdown"
+local raising = require "state.runtime.raising"
 local reasons = require "state.runtime.reasons"
 local threads = require "state.runtime.threads"
 
@@ -115,6 +116,16 @@ local function report_failure(report)
   report_abandoned(report.conn, report.failure)
 end
 
+--- The function has run, so its caller gets its results even if the report fails.
+---@param conn table
+---@param words string[] the arguments of BREAKER
+local function send_report(conn, words)
+  local ok, message, code = write(conn, "BREAKER", words)
+  if not ok then
+    raising.warn(format("cannot report a call to circuit breaker '%s': %s (%s)", words[1]:sub(#conn.prefix + 1), message, code))
+  end
+end
+
 --- Calls a function that the breaker has allowed, and reports the outcome. A closed breaker needs no report of a
 --- success. An abandoned call says nothing about the service, so it is reported only if it is a probe. The breaker can
 --- end a probe only with a success or a failure.
@@ -131,7 +142,7 @@ local function call_and_report(conn, words_for, is_probe, fn, arguments)
     local outcome = errors.try(fn, unpack(arguments, 1, arguments.n))
     report.verb = reasons.of(outcome) and "FAILURE" or "SUCCESS"
     if conn.main.handle and (is_probe or report.verb == "FAILURE") then
-      write(conn, "BREAKER", words_for(report.verb))
+      send_report(conn, words_for(report.verb))
     end
     cleanups[report] = nil
     return outcome
