@@ -60,6 +60,7 @@ build.install = {
     ["state.data.versions"] = "lua/state/data/versions.lua",
     ["state.data.waiting"] = "lua/state/data/waiting.lua",
     ["state.data.watching"] = "lua/state/data/watching.lua",
+    ["state.jobs.absent_results"] = "lua/state/jobs/absent_results.lua",
     ["state.jobs.attempts"] = "lua/state/jobs/attempts.lua",
     ["state.jobs.isolation"] = "lua/state/jobs/isolation.lua",
     ["state.jobs.job_batches"] = "lua/state/jobs/job_batches.lua",

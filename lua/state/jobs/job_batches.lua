@@ -1,5 +1,6 @@
 --- state/jobs/job_batches.lua - the object that `queue.batch` returns.
 local _ENV = require "state.runtime.standard"()
+local absent_results = require "state.jobs.absent_results"
 local api = require "state.session.api"
 local check = require "state.session.check"
 local job_link = require "state.session.job_link"
@@ -13,7 +14,7 @@ local FINISHED = check.set_of "done dead canceled"
 ---@field done integer completed jobs
 ---@field failed integer dead jobs
 ---@field canceled integer canceled jobs
----@field results? table<string, any> from `batch.wait`: the results of the completed jobs, by job ID
+---@field results? table<string, any> from `batch.wait`: the results by job ID; reading that of a job that is not done raises an error
 ---@field errors? table<string, string> from `batch.wait`: the last errors of the dead jobs, by job ID
 ---@field missing? integer from `batch.wait`: finished jobs that had been removed, so that their results are unknown
 
@@ -31,10 +32,10 @@ end
 ---@return string? message
 ---@return holdfast.Code? code
 local function add_results(queue, name, counts)
-  local n_unread = counts.total
+  local n_unread, outcomes = counts.total, {}
   counts.results, counts.errors = {}, {}
   local ok, message, code = job_listing.each(queue, "BATCH", name, nil, function(job)
-    counts.results[job.id] = job.result
+    counts.results[job.id], outcomes[job.id] = rawget(job, "result"), { state = job.state, error = job.error }
     counts.errors[job.id] = job.state == "dead" and job.error or nil
     n_unread = n_unread - (FINISHED[job.state] and 1 or 0)
   end)
@@ -42,6 +43,13 @@ local function add_results(queue, name, counts)
     return nil, message, code
   end
   counts.missing = math.max(n_unread, 0)
+  absent_results.guard(queue.conn, counts.results, function(id)
+    if outcomes[id] and outcomes[id].state ~= "done" then
+      return absent_results.explain("job '" .. id .. "'", outcomes[id])
+    elseif not outcomes[id] and type(id) == "string" and counts.missing > 0 then
+      return "not_found", "the result of job '" .. id .. "' is unknown, because finished jobs of the batch have been removed"
+    end
+  end)
   return counts
 end
 

@@ -1,5 +1,6 @@
 --- state/jobs/job_listing.lua - describes jobs and queues, and reads jobs and their errors page by page.
 local _ENV = require "state.runtime.standard"()
+local absent_results = require "state.jobs.absent_results"
 local compat = require "state.runtime.compat"
 local integers = require "state.runtime.integers"
 local job_link = require "state.session.job_link"
@@ -15,7 +16,7 @@ local job_listing = { PAGE_MAX = PAGE_MAX }
 ---@field id string the job's ID
 ---@field state string `"waiting"`, `"delayed"`, `"active"`, `"done"`, `"dead"` or `"canceled"`
 ---@field payload any the value that was put
----@field result any the result of a job that is done
+---@field result any the result of a job that is done; reading it in any other state raises an error
 ---@field error? string the reason of the latest failure
 ---@field progress? number|string the latest progress
 ---@field attempt integer the number of attempts that have begun
@@ -32,11 +33,12 @@ local job_listing = { PAGE_MAX = PAGE_MAX }
 ---@field finished_at? number when the job finished
 ---@field history? table[] only from `queue.get`: the latest failed attempts, from the oldest
 
+---@param conn table
 ---@param reply any[] of QUEUE GET
 ---@return holdfast.JobInfo
-function job_listing.describe(reply)
+function job_listing.describe(conn, reply)
   local job = job_link.fields(reply)
-  return {
+  return absent_results.guard_result(conn, "job '" .. job.id .. "'", {
     id = job.id,
     state = job.state,
     payload = value(job.payload or "", job.type),
@@ -55,7 +57,7 @@ function job_listing.describe(reply)
     created_at = seconds(job["created-at"]) or 0,
     started_at = seconds(job["started-at"]),
     finished_at = seconds(job["finished-at"]),
-  }
+  })
 end
 
 ---@param reply any[] an entry of a job's history
@@ -96,7 +98,7 @@ function job_listing.get(queue, id)
   elseif not reply then
     return nil
   end
-  local job = job_listing.describe(reply)
+  local job = job_listing.describe(queue.conn, reply)
   job.history = job_listing.history(job_link.fields(reply).history)
   return job
 end
@@ -148,7 +150,7 @@ function job_listing.each(queue, by, name, limit, visit)
       return false, page, code
     end
     for _, reply in ipairs(page[2]) do
-      visit(job_listing.describe(reply))
+      visit(job_listing.describe(queue.conn, reply))
     end
     cursor, n_left = page[1], n_left - #page[2]
   until cursor == "0" or n_left <= 0

@@ -157,7 +157,7 @@ local function add_producing(object, q)
     if not reply then
       return nil, message, code
     end
-    return job_listing.describe(reply)
+    return job_listing.describe(q.conn, reply)
   end
 
   --- Creates a handle for the jobs that were put with this `batch` option.

@@ -1,5 +1,6 @@
 --- state/jobs/workflow_controls.lua - inspects, signals and manages the runs of workflows from outside.
 local _ENV = require "state.runtime.standard"()
+local absent_results = require "state.jobs.absent_results"
 local api = require "state.session.api"
 local check = require "state.session.check"
 local compat = require "state.runtime.compat"
@@ -62,7 +63,7 @@ end
 ---@class holdfast.RunInfo
 ---@field name string the run's name, without the namespace
 ---@field state string `"pending"`, `"running"`, `"idle"`, `"stopped"`, `"done"`, `"failed"` or `"canceled"`
----@field result any the result of a run that is done
+---@field result any the result of a run that is done; reading it in any other state raises an error
 ---@field error? string why the run has failed, stopped or lost its worker
 ---@field worker? string the name of the session that holds the run
 ---@field starts integer how often a worker has received the run
@@ -92,13 +93,27 @@ local function describe(conn, run)
   for i, name in ipairs(run.locks or {}) do
     locks[i] = name:sub(#conn.prefix + 1)
   end
-  return { name = run.name:sub(#conn.prefix + 1), state = run.state, result = value(run.result, run["result-type"]),
+  local info = { name = run.name:sub(#conn.prefix + 1), state = run.state, result = value(run.result, run["result-type"]),
     error = run.error, worker = run.worker, user = run.user, starts = run.starts, step = run.step and describe_step(run.step),
     signals = run.signals, created_at = seconds(run["created-at"]) or 0, changed_at = seconds(run["changed-at"]) or 0,
     finished_at = seconds(run["finished-at"]), input = value(run.input, run["input-type"]), ending = run.ending,
     bug = run.bug == 1, strict = run.strict == 1, deadline_in = seconds(run["deadline-in"]), locks = locks,
     awaited_lock = awaited and awaited:sub(#conn.prefix + 1),
     parent = run.parent and run.parent:sub(#conn.prefix + 1), history = run.history and job_listing.history(run.history) }
+  return absent_results.guard_result(conn, "workflow '" .. info.name .. "'", info)
+end
+
+--- A listing has no results, not even of the runs that are done.
+---@param conn table
+---@param reply any[]
+---@return holdfast.RunInfo
+local function describe_listed(conn, reply)
+  local info = describe(conn, job_link.fields(reply))
+  return info.state ~= "done" and info or absent_results.guard(conn, info, function(name)
+    if name == "result" then
+      return "refused", "a listing has no results; read the result of workflow '" .. info.name .. "' with control.get"
+    end
+  end)
 end
 
 ---@param conn table
@@ -385,7 +400,7 @@ local function bind_controls(state, conn)
     end
     local start = conn.prefix .. check.string("workflows", prefix or "", 1)
     return list(conn, { "PREFIX", start, run_state and "STATE", run_state }, function(reply)
-      return describe(conn, job_link.fields(reply))
+      return describe_listed(conn, reply)
     end)
   end
 end
