@@ -4,6 +4,8 @@
 -- JSON cannot express is wrapped: { ["holdfast.result"] = its serialization }. Further results are in a second key,
 -- together with a copy of the first key's bytes. They count only while that copy matches, because any client may
 -- overwrite or delete the first key without knowing of the second.
+--
+-- A step of `once` whose results cannot be stored whole is recorded as { ["holdfast.unstored"] = the reason }, as in Python.
 local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local compat = require "state.runtime.compat"
@@ -11,11 +13,11 @@ local link = require "state.session.link"
 local serial = require "state.cache.serial"
 
 local next, rawget, type = next, rawget, type
-local char, gsub, sub = string.char, string.gsub, string.sub
+local char, format, gsub, sub = string.char, string.format, string.gsub, string.sub
 local move, pack, unpack = compat.move, compat.pack, compat.unpack
 local read, write = link.read, link.write
 
-local WRAPPER = "holdfast.result"
+local WRAPPER, UNSTORED = "holdfast.result", "holdfast.unstored"
 local REST_SUFFIX = ":holdfast.results"
 
 -- JSON strings are UTF-8, so the wrapper holds each byte as the code point of the same number.
@@ -37,29 +39,31 @@ else
 end
 return redis.call('VSET', KEYS[1], unpack(ARGV, 3))]]
 
-local function is_wrapper(value)
-  return type(value) == "table" and type(rawget(value, WRAPPER)) == "string" and next(value, (next(value))) == nil
+--- Is the value a table whose only field is this one, with a string?
+---@param value any
+---@param mark string
+---@return boolean
+local function is_marked(value, mark)
+  return type(value) == "table" and type(rawget(value, mark)) == "string" and next(value, (next(value))) == nil
 end
 
 -- -> bytes, type, and what was left out, if anything
 local function encode_first(value)
   local bytes, kind = core.encode(value)
-  if bytes and not is_wrapper(value) then
+  if bytes and not is_marked(value, WRAPPER) and not is_marked(value, UNSTORED) then
     return bytes, kind, nil
   end
   local text, left_out = serial.encode(pack(value))
   bytes, kind = core.encode({ [WRAPPER] = gsub(text, "[\128-\255]", TO_UTF8) })
-  if not bytes or text == "n" then
-    return "true", "bool", left_out or "a value that is too large"
-  end
-  return bytes, kind, left_out
+  return bytes or "", kind, left_out or not bytes and "a value that is too large" or nil
 end
 
 ---@class holdfast.Record
 ---@field bytes string of the key
 ---@field kind string the key's type
 ---@field rest string? bytes of the second key
----@field left_out string? the first thing that could not be stored, such as "a function"
+---@field left_out string? the first thing that could not be stored, such as "a function"; the record must not be written then
+---@field is_unstored boolean? the record only says that the step has run
 
 -- `results` are packed, and the first is neither nil nor false. -> holdfast.Record
 local function encode(results)
@@ -75,14 +79,24 @@ local function encode(results)
   return record
 end
 
+---@param reason string
+---@return holdfast.Record
+local function unstored(reason)
+  local bytes, kind = core.encode({ [UNSTORED] = reason })
+  return { bytes = bytes, kind = kind, is_unstored = true }
+end
+
 -- `first` and `rest` are replies of VGET. -> true, packed results; or false, message, code
 local function decode(key, first, rest)
   local value, message, code = link.decode(first, key)
   if value == nil then
     return false, message, code
+  elseif is_marked(value, UNSTORED) then
+    return false, format("the function of key '%s' has run, but its result was not stored (%s); make it return a value that can "
+      .. "be stored, and delete the key to run it again", key, value[UNSTORED]), "wrong_type"
   end
   local results = pack(value)
-  local unwrapped = is_wrapper(value) and serial.decode((gsub(value[WRAPPER], "[\194\195].", FROM_UTF8)))
+  local unwrapped = is_marked(value, WRAPPER) and serial.decode((gsub(value[WRAPPER], "[\194\195].", FROM_UTF8)))
   if unwrapped and unwrapped[1] then
     results[1] = unwrapped[1]
   end
@@ -171,4 +185,4 @@ local function matches(conn, full, record)
   return true, row and row[1] == record.bytes and row[2] == record.kind
 end
 
-return { encode = encode, load = load, store = store, matches = matches }
+return { encode = encode, unstored = unstored, load = load, store = store, matches = matches }

@@ -41,7 +41,6 @@ local RECORD_TIMEOUT_DEFAULT = { once = 300, cached = 30 } -- Seconds.
 local RETRY_PAUSE_MS = 200 -- Upper bound of the random pause between two attempts to write a record.
 local OUTAGE_MS_MIN = 1000 -- A call that got its lock sooner has met a dead node at most, not an outage.
 local GRACE_MS = 3000 -- After an outage, how long a former holder gets to record its step.
-local DONE = records.encode(pack(true))
 
 local function check_seconds(name, seconds, n)
   local ms, why = wait_milliseconds(seconds)
@@ -127,15 +126,16 @@ local function run(job, lock)
 end
 
 -- Is there another way to write the record after this refusal? Changes `how` if so. A step of `once` is recorded even
--- without the lock, without its further results, or without any result. Further results need permission to run scripts.
+-- without the lock, or without its results. Further results need permission to run scripts.
 local function fall_back(job, how, code)
   local record = how.record
   if code == "lost" and job.is_once and not how.unfenced then
     how.unfenced, how.if_absent = true, true
-  elseif (record.rest or how.replaces_rest) and (job.is_once or code == "denied") then
-    how.record, how.replaces_rest = { bytes = record.bytes, kind = record.kind }, false
-  elseif code == "too_large" and job.is_once and record ~= DONE then
-    how.record = DONE
+  elseif code == "denied" and how.replaces_rest and not record.rest then
+    how.replaces_rest = false
+  elseif job.is_once and not record.is_unstored and (code == "too_large" or record.rest or how.replaces_rest) then
+    local reason = code == "too_large" and "it is too large" or format("writing its further results has failed with %s", code)
+    how.record, how.replaces_rest = records.unstored(reason), false
   else
     return false
   end
@@ -219,6 +219,8 @@ local function compute(conn, job, lock, replaces_rest)
   local record = records.encode(results)
   if record.left_out and not job.is_once then
     return nil, format("the function returned %s, which cannot be stored", record.left_out), "refused"
+  elseif record.left_out then
+    record = records.unstored("it contains " .. record.left_out)
   end
   local if_absent = job.is_once and not job.wrote_own_key -- What the step wrote itself is not another worker's record.
   ok, message, code = store(conn, job, lock, { record = record, replaces_rest = replaces_rest, if_absent = if_absent })
