@@ -135,11 +135,6 @@ local task_states = modules.ARE_PER_STATE and require "state.runtime.task_states
 local is_deferred = task_states and not os.getenv("HOLDFAST_TRANSPORT")
 local transport = is_deferred and { name = "bridge", null = require("state.transport.json_marks").NULL } or core
 
----@param client holdfast.State
-local function close_client(client)
-  client.close()
-end
-
 ---@class holdfast.State
 local module = {}
 
@@ -166,7 +161,12 @@ module._TRANSPORT = transport.name
 function module.connect(options)
   local conn = client_options.conn_new(client_options.check("connect", options))
   conn.main.handle = client_options.open("connect", conn.settings)
-  -- `local s <close> = state.connect{}` works too.
+  local function close_client(_, err) -- For `local client <close> = state.connect()`.
+    local ok, message, code = conn.functions.close()
+    if not ok then
+      api.fail_at_block_end(conn, err, code, message)
+    end
+  end
   local client = setmetatable(api.expose(conn, "state", pages.bind(conn)), { __name = "holdfast.State", __close = close_client })
   client.null = transport.null
   if task_states then

@@ -75,4 +75,17 @@ local function expose(conn, kind, object, into)
   return public
 end
 
-return { expose = expose, results = results }
+--- Reports a failure at the end of the block of a `<close>` variable, which has no results. The failure must not replace an
+--- error that is leaving the block.
+---@param conn table
+---@param err any that error
+---@param code holdfast.Code
+---@param message string
+local function fail_at_block_end(conn, err, code, message)
+  if err == nil and conn.raises then
+    raising.failure(code, message)
+  end
+  raising.warn(message)
+end
+
+return { expose = expose, results = results, fail_at_block_end = fail_at_block_end }

@@ -113,7 +113,8 @@ local function bind_client(state, conn)
   --- Closes the connection and the session, which releases all locks of the client and deletes its ephemeral keys. A
   --- client from `state.connect` raises an error if you use it afterwards. The default client reconnects at its next call.
   ---
-  --- Returns nothing. Writes a warning for each lock that the calling coroutine's session has lost. A lock with an `owner`
+  --- Returns `true`. After closing, the call fails with `lost` if the calling coroutine has lost a lock that it has not
+  --- released, unless `lock.alive` or `lock.on_lost` has reported that. A lock with an `owner`
   --- is neither released nor checked. The end of a program or a coroutine reports no loss, so release your locks first.
   ---
   --- ```lua
@@ -122,10 +123,17 @@ local function bind_client(state, conn)
   --- client.close()
   --- print(state.is_locked("deploy")) --> false
   --- ```
+  ---@return boolean ok
+  ---@return string? message
+  ---@return holdfast.Code? code
   function s.close()
-    holds.end_all(conn)
+    local losses = holds.end_all(conn)
     owners.close(conn)
     conn.closed = conn.closed or not conn.reopens
+    if losses then
+      return false, losses, "lost"
+    end
+    return true
   end
 end
 

@@ -9,7 +9,6 @@ local compat = require "state.runtime.compat"
 local errors = require "state.runtime.errors"
 local integers = require "state.runtime.integers"
 local owners = require "state.session.owners"
-local raising = require "state.runtime.raising"
 local threads = require "state.runtime.threads"
 
 local ipairs, next = ipairs, next
@@ -264,13 +263,12 @@ function holds.unreleased(conn, full, owner_name)
   return found
 end
 
---- Finds the caller's latest hold of a lock, held or lost. A program that knows of a loss does not mean that hold, so
---- such a hold is returned separately.
+--- Finds the caller's latest hold of a lock, held or lost. A program that knows of a loss means that hold only if it
+--- has no other.
 ---@param conn table
 ---@param full string
 ---@param holder? string the holder's name in `lock(name, holder, secs)`
----@return holdfast.Hold? latest
----@return holdfast.Hold? reported
+---@return holdfast.Hold?
 function holds.find_latest(conn, full, holder)
   local owner = owners.find(conn)
   local held = owner and owner.held[full]
@@ -283,7 +281,7 @@ function holds.find_latest(conn, full, holder)
       latest = lost
     end
   end
-  return latest, reported
+  return latest or reported
 end
 
 --- A forked child has dropped its parent's session without losing it.
@@ -324,7 +322,7 @@ function holds.is_alive(hold)
   return not hold.over and (hold.named ~= nil or handle ~= nil and handle:alive(hold.session)) and not lease_has_expired(hold)
 end
 
---- Only the cluster knows of LOCK BREAK. The request serves only a warning, so it gets little time, and its failure is ignored.
+--- Only the cluster knows of LOCK BREAK. The client is closing, so the request gets little time, and its failure is ignored.
 ---@param owner? holdfast.Owner
 ---@return table<string, true> names the session's locks that the cluster no longer has; none if it does not reply
 local function find_broken(owner)
@@ -347,19 +345,21 @@ end
 
 --- Ends the holds of the caller's session, before the client closes.
 ---@param conn table
+---@return string? message names the locks that were lost without the program's knowledge
 function holds.end_all(conn)
-  local owner, all = owners.find(conn), holds.unreleased(conn)
+  local owner, all, losses = owners.find(conn), holds.unreleased(conn), {}
   local broken = find_broken(owner)
   for _, held in next, owner and owner.held or {}, nil do
     compat.move(held, 1, #held, #all + 1, all)
   end
   for _, hold in ipairs(all) do
     local is_held = holds.is_alive(hold) and not broken[hold.full]
-    if not (hold.has_ended or is_held or holds.is_inherited(hold)) then
-      raising.warn(holds.LOST:format(hold.lock.name))
+    if not (hold.has_ended or hold.is_reported or is_held or holds.is_inherited(hold)) then
+      losses[#losses + 1] = holds.LOST:format(hold.lock.name)
     end
     hold.has_ended = true
   end
+  return losses[1] and table.concat(losses, "; ")
 end
 
 --- Finds a lock that the running task has acquired, and still relies on.

@@ -263,17 +263,13 @@ local function bind_locks(state, conn)
     elseif options ~= nil and type(options) ~= "string" then
       bad_argument(2, "unlock", expected("holder (string) or options (table)", options))
     end
-    local owner, latest, reported = owners.find(conn), holds.find_latest(conn, full, options)
-    local is_in_doubt = owner and not owner.held[full] and owner.doubts[full]
-    local hold = latest or is_in_doubt and reported
+    local owner, hold = owners.find(conn), holds.find_latest(conn, full, options)
     if hold then
       return lock_objects.release(hold.lock)
-    elseif owner and is_in_doubt then
+    elseif owner and not owner.held[full] and owner.doubts[full] then
       return owners.using(owner, function()
         return holds.give_back(owner, full)
       end)
-    elseif reported then
-      lock_objects.leave_and_report(reported.lock)
     end
     return false, holds.NOT_HELD
   end

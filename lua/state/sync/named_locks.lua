@@ -5,7 +5,6 @@
 local _ENV = require "state.runtime.standard"()
 local holds = require "state.session.holds"
 local link = require "state.session.link"
-local raising = require "state.runtime.raising"
 
 ---@class holdfast.NamedLease
 ---@field token integer
@@ -46,8 +45,8 @@ function named_locks.give_up(lease)
   end
 end
 
---- Frees the lock if this owner holds it, whoever has acquired it. Any client may have done so before, and that is no
---- loss. The reply is the same as after a loss, so a lock that is gone gets only a warning.
+--- Frees the lock if this owner holds it, whoever has acquired it. The call fails if a lock that this client has
+--- acquired is gone, because the program may have relied on it until now.
 ---@param conn table
 ---@param full string
 ---@param name string
@@ -67,9 +66,8 @@ function named_locks.unlock(conn, full, name)
     named_locks.give_up(hold.named)
   end
   if gone then
-    raising.warn(("lock '%s' was lost, or another client has released it"):format(gone.lock.name))
-  end
-  if released == 0 then
+    return false, ("lock '%s' was lost, or another client has released it"):format(gone.lock.name), "lost"
+  elseif released == 0 then
     return false, named_locks.NOT_HELD
   end
   return true
