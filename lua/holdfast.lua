@@ -1,8 +1,8 @@
 --- holdfast.lua - `require "holdfast"`, or `require "state"`: the Lua client of a Holdfast cluster.
 --
 --     local state = require "state"
---     assert(state.set("last_version", "v1.2.3"))
---     local n = assert(state.increment("workers_completed"))
+--     state.set("last_version", "v1.2.3")
+--     local n = state.increment("workers_completed")
 --
 -- Each function is documented where it is defined, in state/. tests/docs/lua_page.py generates the Lua reference
 -- from those annotations and from the sections below.
@@ -11,50 +11,42 @@
 --
 -- ### Errors
 --
--- Invalid arguments raise an error such as `bad argument #1 to 'get' (...)`, and nothing is written.
+-- A failure raises an error, and an answer is returned. A missing key, a failed comparison, an unmet condition of `set`, a
+-- busy `try_lock` and a denied rate limit are answers. An outage, a lost lock and a wait that times out are failures.
 --
--- Network and cluster errors are returned as three values: a failure value, a message and an error code. The failure
--- value is `nil` or `false`, so `assert` works, except in `append`, `list_push`, `list_length`, `get_ttl` and `flag`.
--- Some functions also return `nil` or `false` as an ordinary result. Check the code to distinguish the two cases. A
--- missing key, for example, has a message but no code. Decide by the code, because messages can change.
+-- The error is an object with the fields `code`, `message` and `traceback`, and `tostring` describes it. Catch it with
+-- `pcall`, and decide by its [code](#error-codes), because messages can change. An error from `watch` also has the field
+-- `resume_version`. Invalid arguments raise a string such as `bad argument #1 to 'get' (...)`, and nothing is written.
 --
--- If your own function raises an error, `transaction`, `atomic_update`, `wait` and `watch` propagate the error.
--- `with_lock`, `once` and `cached` release their lock and return `nil, "Function execution failed: ..."` without a
--- code. If the error is not a string, it is also the fourth result. Ctrl-C is never turned into a result: these three functions release the lock and raise the interrupt again.
--- Lua's limit on nested protected calls lets them nest about 60 levels deep.
+-- If your own function raises an error in `with_lock`, `once`, `cached`, `transaction` or `circuit.call`, the call cleans up and
+-- raises an object with the code `failed`. Its `cause` is the value that you raised, and its `traceback` shows where. An error
+-- object and Ctrl-C pass through these functions unchanged. Lua lets them nest about 60 levels deep.
+--
+-- A failure that has no caller, such as that of a job, goes to your handler, or else to standard error.
+--
+-- ### Returning failures
+--
+-- A server that continues in an outage can set the option `raise = false`, or `HOLDFAST_RAISE=0`. Every failure is then
+-- returned as `nil, message, code`. Test the code, because `nil` is also a missing key. The fourth result after `failed` is
+-- the `cause`.
+--
+-- `state.flag` returns its default in place of that `nil`, and a `rate_limit` whose wait times out returns `false`. Invalid
+-- arguments, the iterator of `scan` and an error of your function in a `transaction` still raise.
 --
 -- ### Failures of your functions
 --
--- A strict workflow or its step fails only by raising an error. Jobs, other steps and workflows, `once`, `cached` and circuit
--- breakers use one rule, in every Lua. Your function has failed if it:
+-- One rule applies to jobs, workflows, steps, undo steps, `once`, `cached`, transactions and circuit breakers, in every Lua. Your
+-- function has failed if it:
 --
 -- - raises an error;
--- - returns `nil, message` or `false, message`, or the results of a failed call of this module;
--- - returns the results of a failed `os.execute`;
--- - returns a table with `success = false` and an `exit_code` or `stderr`, as Sloth Runner's `exec.run` does for a failed command.
+-- - returns `nil, reason` or `false, reason`;
+-- - returns the results of a failed `os.execute`, or of a failed `exec.run` in Sloth Runner;
+-- - returns a bare `false`. Only in a step, in `cached` and in a transaction is that an answer for the caller.
 --
--- In gopher-lua, every failed command has the status 1, which is also an ordinary result. It is a failure only in
--- `return os.execute(...)`. For a status in a variable, write `return status == 0, "the command failed"`.
+-- Any other result is a success, including `nil` and a table with a field such as `success` or `status`.
 --
--- A `nil` or `false` without a message completes a job, a step or a workflow. So does `return state.get(key)` for a missing
--- key, and likewise any call that finds nothing and returns no code. `once`, `cached` and circuit breakers need a true result,
--- so always give a message when you mean a failure.
---
--- A job or a workflow that returns a bare `false` writes a warning to standard error, once per line of your program. A step
--- does not, because it may answer a question. All three warn if they return any other table with `success = false`, or with
--- an `exit_code` or `status` that is not 0 and is below 200.
---
--- ### Raising failures
---
--- With `state.configure({ raise = true })` or `HOLDFAST_RAISE=1`, a call raises every failure that it would have
--- returned with a code. A script that checks no results then stops at its first failure. Results without a code, such
--- as a missing key, are still returned. So is `refused` from `try_lock`, `try_acquire` and a conditional `set`, unless your
--- function returns all three results to `with_lock`, which then raises them.
---
--- The error is an object with the fields `code`, `message` and `traceback`, and `tostring` describes it. If your function
--- raises an error in `with_lock`, `once`, `cached` or `transaction`, the code is `failed`, `cause` is the value that
--- you raised, and `traceback` shows where. An error object passes through these functions unchanged. An error from
--- `watch` has the field `resume_version`. Invalid arguments still raise a string.
+-- In Lua 5.1, LuaJIT and gopher-lua, `os.execute` returns a number. A function has failed there if it returns the same number as
+-- its last command, and that command has failed.
 --
 -- ### Sessions and retries
 --
@@ -225,12 +217,10 @@ end
 
 --- Takes over the global `state` and `require "state"` from a host that has a module of that name, such as Sloth Runner.
 --- Tasks and goroutines then use the cluster too. The functions follow Sloth Runner's manual: values keep their types,
---- and defaults and TTLs take effect. Failures [are raised](#raising-failures), because the call sets `raise = true` for
---- the default client, which is also that of `require "holdfast"`.
+--- and defaults and TTLs take effect. The call sets `raise = true` for the default client, which is also that of
+--- `require "holdfast"`.
 ---
---- The functions are those of this module, with three differences. `get` returns only `nil` for a missing key. `lock`
---- returns `false` and a message if another client keeps the lock, except in the form with a holder name. It then also
---- writes a warning to standard error, once per line of your program. `get` and
+--- The functions are those of this module, with two differences. `set` and `try_lock` accept a bare number as the TTL. `get` and
 --- `compare_swap` read Sloth Runner's text for a large number, such as `1e+06`, as that number.
 ---
 --- Returns the table that both names now refer to.
@@ -248,14 +238,13 @@ end
 
 --- Takes over both names as [`state.as_state`](#stateas_state) does, but for tasks that depend on the text that Sloth
 --- Runner's own module returns. Its nine functions have [these results](#results-after-adopt), and all other functions are
---- those of this module. A failure is returned, and is also reported on standard error. A task that does not check for
---- failures therefore continues with a wrong result, so prefer `as_state`. `require "holdfast"` is not changed.
+--- those of this module. Failures raise errors, as usual. `require "holdfast"` is not changed.
 ---
 --- Returns the table that both names now refer to.
 ---
 --- ```lua
 --- local adopted = require("holdfast").adopt()
---- assert(adopted.set("w_1", true))
+--- adopted.set("w_1", true)
 --- print(adopted.get("w_1") == "true", adopted.keys("w_").w_1) --> true true
 --- ```
 ---@return holdfast.State adopted
