@@ -66,6 +66,17 @@ function check.raises(text, fn, ...)
   end
 end
 
+--- The call raises an error object with this code. -> the object
+function check.fails(code, fn, ...)
+  local ok, err = runtime.pcall(fn, ...)
+  if ok then
+    error(string.format("returned %s, want the error %s", show(err), code), 2)
+  elseif type(err) ~= "table" or err.code ~= code then
+    error(string.format("raised %s, want an object with the code %s", tostring(err), code), 2)
+  end
+  return err
+end
+
 --- The value, as text, contains `part` (plain text, not a pattern).
 function check.contains(value, part)
   if not tostring(value):find(part, 1, true) then

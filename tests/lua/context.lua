@@ -25,7 +25,7 @@ function context.tests()
 end
 
 -- A client whose calls outlast a stall of the machine. A client that a test opens is closed when the test ends.
-function context.connect(options)
+function context.connect_plain(options)
   options = options or {}
   options.timeout = options.timeout or 60
   local client = require("state").connect(options)
@@ -33,6 +33,13 @@ function context.connect(options)
     table.insert(current.clients, client)
   end
   return client
+end
+
+-- The same, but the client returns its failures as `nil, message, code`, unless the options set `raise`.
+function context.connect(options)
+  options = options or {}
+  options.raise = options.raise or false
+  return context.connect_plain(options)
 end
 
 -- Calls fn(...), and then closes the clients that it opened. -> the first two results of fn

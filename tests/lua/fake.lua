@@ -1,6 +1,7 @@
 --- fake.lua - a client over a cluster that lives in a table, to see what goes over the wire and what failures become.
 -- local state, wire = fake.new([environment variables]): wire.calls are the commands so far, each as one text;
 -- wire.answer(words) may return an answer (true, reply; or false, message, code) instead of the table's.
+-- HOLDFAST_RAISE is 0 unless it is given, so the client returns its failures.
 local runtime = require "runtime"
 
 local real = require "state.transport"
@@ -155,7 +156,7 @@ function fake.new(environment)
     sleep = function(ms) wire.now_ms = wire.now_ms + ms end,
   }, { __index = real })
   local libraries = { os = setmetatable({ getenv = function(name)
-    return environment and environment[name]
+    return environment and environment[name] or name == "HOLDFAST_RAISE" and "0" or nil
   end }, { __index = os }) }
   local allowed = { package = { loaded = setmetatable(libraries, { __index = package.loaded }) } }
   -- The real transport decodes values, so the client must share its big integers.

@@ -14,7 +14,7 @@ function programs.spawn(context, namespace, source)
   local path = os.tmpname()
   local file = assert(io.open(path, "w"))
   file:write('print(require("runtime").pid()) io.stdout:flush() ',
-    'local state = require("state").connect({ timeout = 60 }) ', source)
+    'local state = require("state").connect({ timeout = 60, raise = false }) ', source)
   file:close()
   local pipe = programs.open(string.format("HOLDFAST_NAMESPACE='%s' %s %s", namespace, context.lua, path))
   local pid = pipe:read("*l")
