@@ -144,7 +144,7 @@ module._TRANSPORT = transport.name
 ---
 --- ```lua
 --- local client = state.connect({ namespace = "billing", timeout = 30 })
---- assert(client.set("currency", "EUR")) -- Writes the key billing:currency.
+--- client.set("currency", "EUR") -- Writes the key billing:currency.
 --- print(client.get("currency")) --> EUR
 --- client.close()
 --- ```

@@ -458,7 +458,7 @@ end
 ---@field record_timeout? number seconds to retry storing the result in an outage (default: 30)
 ---@field stale? number seconds after `ttl` for which the old result is served while one caller refreshes it (default: 0)
 ---@field share_failure? boolean waiters return the failure of the caller that ran the function (default: true if `stale` is given)
----@field on_refresh_error? fun(message: any, code: holdfast.Code?) called when a refresh fails and the stale result is returned
+---@field on_refresh_error? fun(message: any, code: holdfast.Code?) called when a refresh fails and the stale result is returned (default: a line on standard error)
 
 local function bind_results(state, conn)
   ---@class holdfast.State
@@ -467,17 +467,15 @@ local function bind_results(state, conn)
   --- Returns a cached result, and computes it first if the key is missing. Only one client runs `fn`, under a lock with
   --- the key's name. Other clients wait for its result. Delete the key to invalidate the result.
   ---
-  --- Nothing is stored if `fn` [fails](#failures-of-your-functions), if its first result is nil or false, if a result
-  --- contains a function, a thread or a userdata, or if the lock is lost. The next waiter then runs `fn`, unless the
-  --- waiters use `share_failure`.
+  --- Nothing is stored if `fn` [fails](#failures-of-your-functions), if its first result is nil or false, or if the lock is
+  --- lost. The next waiter then runs `fn`, unless the waiters use `share_failure`.
   ---
   --- With the option `stale`, the key lives for `ttl + stale` seconds. After `ttl`, one caller runs `fn` again while
   --- the other callers get the old result at once. If that refresh fails, its caller gets the old result too. See
   --- [Caching](../guides/caching.md).
   ---
-  --- Returns all results of `fn`. On failure, returns `nil, message, code`. If `fn` returns `nil, reason` or
-  --- `false, reason`, the message is that reason and the code is `refused`. If `fn` raises an error, returns
-  --- `nil, "Function execution failed: ..."` without a code.
+  --- Returns all results of `fn`. Fails with `failed` if `fn` raises an error. Fails with `refused` if `fn` returns a
+  --- failure, or a result that contains a function, a thread or a userdata.
   ---
   --- ```text
   --- state.cached(key, fn, options)
@@ -489,8 +487,8 @@ local function bind_results(state, conn)
   ---   print("computing")
   ---   return { rows = 3 }
   --- end
-  --- print(assert(state.cached("report", build_report, { ttl = 3600 })).rows)
-  --- print(assert(state.cached("report", build_report, { ttl = 3600 })).rows)
+  --- print(state.cached("report", build_report, { ttl = 3600 }).rows)
+  --- print(state.cached("report", build_report, { ttl = 3600 }).rows)
   --- --> computing
   --- --> 3
   --- --> 3
@@ -525,14 +523,14 @@ local function bind_results(state, conn)
   --- a lock with the key's name. Other clients wait and receive the recorded results. Delete the key to run the step
   --- again.
   ---
-  --- If `fn` [fails](#failures-of-your-functions), or its first result is nil or false, nothing is recorded and the next
-  --- caller runs the step. A step also runs again if its worker dies or loses its session before the record is written,
-  --- so make steps idempotent. A function that returns nothing counts as returning `true`. Functions, threads and
-  --- userdata are recorded as nil. A first result that cannot be stored is recorded as `true`.
+  --- If `fn` [fails](#failures-of-your-functions), nothing is recorded and the next caller runs the step. A step also runs
+  --- again if its worker dies or loses its session before the record is written, so make steps idempotent. A function that
+  --- returns nothing counts as returning `true`. If the results [cannot be stored](#what-is-recorded), the step is recorded
+  --- without them.
   ---
-  --- Returns the first result of `fn`, whether this call ran the step, and any further results. On failure, returns
-  --- `nil, message, code`. If `fn` returns `nil, reason` or `false, reason`, the message is that reason and the code is
-  --- `refused`. If `fn` raises an error, returns `nil, "Function execution failed: ..."` without a code.
+  --- Returns the first result of `fn`, whether this call ran the step, and any further results. Fails with `failed` if `fn`
+  --- raises an error, and with `refused` if it returns a failure or an explicit `nil`. Fails with `wrong_type` if the step
+  --- was recorded without its results.
   ---
   --- ```lua
   --- local function migrate()

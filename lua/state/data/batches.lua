@@ -89,12 +89,11 @@ local function bind_batches(state, conn)
   --- Atomically reads up to 1,000 keys, with up to 48 MiB of values. Redis lists, hashes, sets, sorted sets,
   --- streams, rate limits and circuit breakers count as missing.
   ---
-  --- Returns a table that maps each existing key to its value. On failure, returns `nil, message, code`. The code is
-  --- `too_large` beyond a limit.
+  --- Returns a table that maps each existing key to its value. Fails with `too_large` beyond a limit.
   ---
   --- ```lua
-  --- assert(state.set_many({ host = "db1", port = 5432 }))
-  --- local values = assert(state.get_many({ "host", "port", "user" }))
+  --- state.set_many({ host = "db1", port = 5432 })
+  --- local values = state.get_many({ "host", "port", "user" })
   --- print(values.host, values.port, values.user) --> db1 5432 nil
   --- ```
   ---@param keys holdfast.Key[] the keys to read
@@ -128,10 +127,10 @@ local function bind_batches(state, conn)
   --- keys and values together must fit into one [request](limits.md#requests-and-values) (default: 16 MiB). The user
   --- needs permission for `EVAL`.
   ---
-  --- Returns `true`. On failure, returns `false, message, code`. The code is `too_large` beyond a limit.
+  --- Returns `true`. Fails with `too_large` beyond a limit.
   ---
   --- ```lua
-  --- assert(state.set_many({ release = "v2", hosts = { "web1", "web2" } }, { ttl = 3600 }))
+  --- state.set_many({ release = "v2", hosts = { "web1", "web2" } }, { ttl = 3600 })
   --- print(state.get("release"), state.get("hosts")[2]) --> v2 web2
   --- ```
   ---@param map table<holdfast.Key, holdfast.Value> the keys and their values

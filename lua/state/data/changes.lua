@@ -81,7 +81,7 @@ local function bind_changes(state, conn)
   --- checks that the key is missing. You must pass `new` even when it is nil, so that a forgotten argument cannot
   --- delete a key. `options` accepts `ttl` and `lock`, as in `state.set`.
   ---
-  --- Returns `true` if the value matched, and `false` if it did not. On failure, returns `false, message, code`.
+  --- Returns `true` if the value matched, and `false` if it did not.
   ---
   --- ```text
   --- state.compare_swap(key, old, new [, options])
@@ -145,8 +145,7 @@ local function bind_changes(state, conn)
 
   --- Stores a value if it differs from the stored value or the key is missing. The key keeps its TTL.
   ---
-  --- Returns `true` if the value was stored, and `false` if it was already there. On failure, returns
-  --- `false, message, code`.
+  --- Returns `true` if the value was stored, and `false` if it was already there.
   ---
   --- ```lua
   --- print(state.changed("checksum:nginx.conf", "9f2c")) --> true
@@ -178,7 +177,7 @@ local function bind_changes(state, conn)
   --- Atomically replaces the value of a key with a value that you compute from it. If another client changes the key
   --- in between, `fn` runs again, so `fn` must have no side effects. The key keeps its TTL.
   ---
-  --- Returns the new value, or the current value if `fn` returned nil. On failure, returns `nil, message, code`.
+  --- Returns the new value, or the current value if `fn` returned nil.
   ---
   --- ```lua
   --- local function add_host(hosts)
@@ -186,7 +185,7 @@ local function bind_changes(state, conn)
   ---   table.insert(hosts, "web1")
   ---   return hosts
   --- end
-  --- local hosts = assert(state.atomic_update("hosts", add_host))
+  --- local hosts = state.atomic_update("hosts", add_host)
   --- print(#hosts, hosts[1]) --> 1 web1
   --- ```
   ---@param key holdfast.Key

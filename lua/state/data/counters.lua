@@ -66,8 +66,8 @@ local function bind_counters(state, conn)
   --- Where Lua has no integers, a number beyond 2^53 raises an error, because it may have been rounded. Pass such a
   --- `delta` as a big integer or as a string of digits.
   ---
-  --- Returns the new number. On failure, returns `nil, message, code`. The code is `wrong_type` if the value is not a
-  --- number, and `refused` if the result would overflow.
+  --- Returns the new number. Fails with `wrong_type` if the value is not a number, and `refused` if the result would
+  --- overflow.
   ---
   --- ```lua
   --- print(state.increment("builds")) --> 1
@@ -95,10 +95,10 @@ local function bind_counters(state, conn)
 
   --- Atomically subtracts from a number. The rules of `state.increment` apply.
   ---
-  --- Returns the new number. On failure, returns `nil, message, code`.
+  --- Returns the new number.
   ---
   --- ```lua
-  --- assert(state.set("stock", 10))
+  --- state.set("stock", 10)
   --- print(state.decrement("stock", 3)) --> 7
   --- ```
   ---@param key holdfast.Key
@@ -119,7 +119,7 @@ local function bind_counters(state, conn)
   --- Atomically appends text to a value. A missing key counts as an empty string. The result is always a string, and
   --- the key keeps its TTL.
   ---
-  --- Returns the new length in bytes. On failure, returns `-1, message, code`.
+  --- Returns the new length in bytes.
   ---
   --- ```lua
   --- print(state.append("steps", "build", ",")) --> 5
@@ -149,8 +149,7 @@ local function bind_counters(state, conn)
   --- Atomically adds a sample to a running mean. The key is a Redis hash with the fields `count` and `sum`, so
   --- `state.get` cannot read it.
   ---
-  --- Returns the mean and the number of samples, or `nil, 0` if there are no samples. On failure, returns
-  --- `nil, message, code`.
+  --- Returns the mean and the number of samples, or `nil, 0` if there are no samples.
   ---
   --- ```lua
   --- print(state.average("build_seconds", 10)) --> 10.0 1

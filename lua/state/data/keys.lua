@@ -204,12 +204,12 @@ local function bind_keys(state, conn)
   --- Lists the keys that match a glob pattern. `*` matches any bytes, `?` matches one byte, `[a-z]` matches one byte
   --- of a set, and a backslash escapes the next character. Matching is case-sensitive.
   ---
-  --- Returns a sorted array of keys. On failure, returns `nil, message, code`.
+  --- Returns a sorted array of keys.
   ---
   --- ```lua
-  --- assert(state.set("host:web1", "up"))
-  --- assert(state.set("host:db1", "down"))
-  --- print(table.concat(assert(state.keys("host:*")), " ")) --> host:db1 host:web1
+  --- state.set("host:web1", "up")
+  --- state.set("host:db1", "down")
+  --- print(table.concat(state.keys("host:*"), " ")) --> host:db1 host:web1
   --- ```
   ---@param glob? string the pattern (default: all keys)
   ---@return string[]? keys
@@ -230,11 +230,11 @@ local function bind_keys(state, conn)
   --- or about 4 MiB. Each batch is atomic, but the call as a whole is not. Redis
   --- lists, hashes, sets, sorted sets, streams, rate limits and circuit breakers are skipped.
   ---
-  --- Returns a table that maps each key to its value. On failure, returns `nil, message, code`.
+  --- Returns a table that maps each key to its value.
   ---
   --- ```lua
-  --- assert(state.set("host:web1", "up"))
-  --- for key, value in pairs(assert(state.list("host:"))) do
+  --- state.set("host:web1", "up")
+  --- for key, value in pairs(state.list("host:")) do
   ---   print(key, value) --> host:web1 up
   --- end
   --- ```
@@ -261,11 +261,11 @@ local function bind_keys(state, conn)
   --- - The loop is not a snapshot. Values are read ahead in batches, so a value may predate a write of the loop itself.
   --- - Lua 5.1 cannot yield inside an iterator, so the requests of a `for` loop block an event loop there.
   ---
-  --- Returns an iterator. **The iterator raises an error object on failure**, even without `raise = true`, because a
-  --- `for` loop would take `nil` for the end. After a failed request, calling the iterator again continues the scan.
+  --- Returns an iterator. The iterator raises a failure even with `raise = false`, because a `for` loop would take `nil`
+  --- for the end. After a failed request, calling the iterator again continues the scan.
   ---
   --- ```lua
-  --- assert(state.set_many({ ["load:web1"] = 3, ["load:web2"] = 4, other = 100 }))
+  --- state.set_many({ ["load:web1"] = 3, ["load:web2"] = 4, other = 100 })
   --- local total = 0
   --- for _, load in state.scan("load:") do
   ---   total = total + load
@@ -284,10 +284,10 @@ local function bind_keys(state, conn)
 
   --- Alias: use `state.list()`.
   ---
-  --- Returns a table that maps each key to its value. On failure, returns `nil, message, code`.
+  --- Returns a table that maps each key to its value.
   ---
   --- ```lua
-  --- assert(state.set("theme", "dark"))
+  --- state.set("theme", "dark")
   --- print(state.get_all().theme) --> dark
   --- ```
   ---@return table<string, any>? map
@@ -300,16 +300,16 @@ local function bind_keys(state, conn)
   --- Deletes the keys that match a glob pattern. The client deletes in batches of up to 512 keys. Each batch is atomic,
   --- but the call as a whole is not. A key that is created during the call may remain.
   ---
-  --- Returns `true` and the number of deleted keys. On failure, returns `false, message, code`, and some keys may
-  --- already be deleted.
+  --- Returns `true` and the number of deleted keys. After a failure, some keys may already be deleted. A pattern of `nil`
+  --- is an invalid argument.
   ---
   --- ```text
   --- state.clear([pattern [, fence]])
   --- ```
   ---
   --- ```lua
-  --- assert(state.set("tmp:1", "a"))
-  --- assert(state.set("tmp:2", "b"))
+  --- state.set("tmp:1", "a")
+  --- state.set("tmp:2", "b")
   --- print(state.clear("tmp:*")) --> true 2
   --- ```
   ---@param ... string|holdfast.Fence a pattern as in `state.keys` (default: all keys of the namespace), then the fence

@@ -196,7 +196,7 @@ local function bind_lists(state, conn)
   --- With `redis_list = true`, a missing key becomes a Redis list, and a JSON array is a failure. Use this option if
   --- other clients wait for the items with `BLPOP`.
   ---
-  --- Returns the new length. On failure, returns `-1, message, code`.
+  --- Returns the new length.
   ---
   --- ```lua
   --- print(state.list_push("pending", "build")) --> 1
@@ -238,11 +238,10 @@ local function bind_lists(state, conn)
 
   --- Atomically removes an item from one end of a list. The call does not wait for an item. The key keeps its TTL.
   ---
-  --- Returns the item. If the list is empty or missing, returns `nil, "list is empty: KEY"` without a code. On
-  --- failure, returns `nil, message, code`.
+  --- Returns the item. If the list is empty or missing, returns `nil`.
   ---
   --- ```lua
-  --- assert(state.set("pending", { "build", "test", "deploy" }))
+  --- state.set("pending", { "build", "test", "deploy" })
   --- print(state.list_pop("pending")) --> deploy
   --- print(state.list_pop("pending", "head")) --> build
   --- ```
@@ -266,10 +265,10 @@ local function bind_lists(state, conn)
 
   --- Counts the items of a list.
   ---
-  --- Returns the length, which is 0 for a missing key. On failure, returns `0, message, code`.
+  --- Returns the length, which is 0 for a missing key.
   ---
   --- ```lua
-  --- assert(state.set("pending", { "build", "test" }))
+  --- state.set("pending", { "build", "test" })
   --- print(state.list_length("pending")) --> 2
   --- ```
   ---@param key holdfast.Key

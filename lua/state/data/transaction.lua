@@ -184,10 +184,10 @@ local function tx_new(conn, command)
   --- Returns nothing.
   ---
   --- ```lua
-  --- assert(state.transaction(function(tx)
+  --- state.transaction(function(tx)
   ---   tx.set("release", "v2")
   ---   tx.set("release_banner", "v2 is out", { ttl = 3600 })
-  --- end))
+  --- end)
   --- ```
   ---@param key holdfast.Key
   ---@param value holdfast.Value
@@ -208,10 +208,10 @@ local function tx_new(conn, command)
   --- Returns nothing.
   ---
   --- ```lua
-  --- assert(state.transaction(function(tx)
+  --- state.transaction(function(tx)
   ---   tx.set("published", tx.get("draft", ""))
   ---   tx.delete("draft")
-  --- end))
+  --- end)
   --- ```
   ---@param key holdfast.Key
   function tx.delete(key)
@@ -224,7 +224,9 @@ local function tx_new(conn, command)
   --- Returns nothing.
   ---
   --- ```lua
-  --- assert(state.keep_versions("release") and state.set("release", "v1") and state.set("release", "v2"))
+  --- state.keep_versions("release")
+  --- state.set("release", "v1")
+  --- state.set("release", "v2")
   --- print(state.transaction(function(tx)
   ---   tx.revert("release")
   ---   return tx.get("release")
@@ -303,10 +305,10 @@ local function tx_new(conn, command)
   ---
   --- ```lua
   --- local deploys = state.queue("deploys")
-  --- assert(state.transaction(function(tx)
+  --- state.transaction(function(tx)
   ---   tx.set("version", "v2")
   ---   tx.put(deploys, { version = "v2" })
-  --- end))
+  --- end)
   --- print(deploys.counts().waiting) --> 1
   --- ```
   ---@param target holdfast.Queue a queue object of the same client
@@ -326,10 +328,10 @@ local function tx_new(conn, command)
   ---
   --- ```lua
   --- local fulfill = state.define_workflow("fulfill")
-  --- assert(state.transaction(function(tx)
+  --- state.transaction(function(tx)
   ---   tx.set("order:8", "paid")
   ---   tx.start(fulfill, 8, { items = 2 })
-  --- end))
+  --- end)
   --- print(fulfill.run(8).get().state) --> idle
   --- ```
   ---@param workflow holdfast.Definition a defined workflow of the same client
@@ -344,16 +346,17 @@ local function tx_new(conn, command)
     add_job(meta.queue, meta.create_command(meta, 2, id, input, options))
   end
 
-  --- Ends the transaction without writing anything. `state.transaction` then returns `false, message, "refused"`.
+  --- Ends the transaction without writing anything. `state.transaction` then fails with `refused`.
   ---
   --- Returns no result, because the call exits your function.
   ---
   --- ```lua
-  --- print(state.transaction(function(tx)
+  --- local _, err = pcall(state.transaction, function(tx)
   ---   tx.abort("out of stock")
-  --- end)) --> false out of stock refused
+  --- end)
+  --- print(err.code, err.message) --> refused out of stock
   --- ```
-  ---@param message? string the message that `state.transaction` returns
+  ---@param message? string the message of that failure
   function tx.abort(message)
     give_up(abort_text(message == nil and "the transaction was aborted" or tostring(message), command), "refused")
   end
@@ -430,12 +433,12 @@ local function bind_transaction(state, conn)
   --- Transactions are optimistic. If another client has changed a key that `fn` read, `fn` runs again, until the
   --- client's `timeout` expires. `fn` must therefore have no side effects. The reads of one run may come from
   --- different moments, so the client validates them before it passes on a result, an abort or an error. If `fn`
-  --- raises an error, nothing is written and the error propagates to the caller.
+  --- [fails](#failures-of-your-functions), nothing is written and the transaction fails.
   ---
-  --- Returns `true` and the results of `fn`. On failure, returns `false, message, code`.
+  --- Returns `true` and the results of `fn`.
   ---
   --- ```lua
-  --- assert(state.set("account:a", 100))
+  --- state.set("account:a", 100)
   --- local ok, balance = state.transaction(function(tx)
   ---   if tx.get("account:a", 0) < 10 then
   ---     tx.abort("insufficient funds")

@@ -22,11 +22,10 @@ local function bind_ttl(state, conn)
 
   --- Sets or removes the TTL of an existing key.
   ---
-  --- Returns `true`. For a missing key, returns `false, "key not found: KEY"` without a code. On failure, returns
-  --- `false, message, code`.
+  --- Returns `true`. For a missing key, returns `false` and a message.
   ---
   --- ```lua
-  --- assert(state.set("upload:7", "partial"))
+  --- state.set("upload:7", "partial")
   --- print(state.set_ttl("upload:7", 600)) --> true
   --- print(state.set_ttl("upload:8", 600)) --> false key not found: upload:8
   --- ```
@@ -58,11 +57,10 @@ local function bind_ttl(state, conn)
 
   --- Reads the remaining TTL of a key.
   ---
-  --- Returns the seconds left as a float, -1 if the key has no TTL, or -2 if the key is missing. On failure, returns
-  --- `-1, message, code`.
+  --- Returns the seconds left as a float, -1 if the key has no TTL, or -2 if the key is missing.
   ---
   --- ```lua
-  --- assert(state.set("upload:7", "partial", { ttl = 600 }))
+  --- state.set("upload:7", "partial", { ttl = 600 })
   --- print(state.get_ttl("upload:7") > 0) --> true
   --- print(state.get_ttl("upload:8")) --> -2
   --- ```

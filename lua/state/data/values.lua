@@ -25,7 +25,7 @@ local read, write, decode = link.read, link.write, link.decode
 ---| "not_found" # There is no such job, batch, workflow or schedule.
 ---| "no_version" # The state of the key at that moment is not kept. The key may or may not have existed.
 ---| "queue_full" # The queue has `max_jobs` unfinished jobs. Nothing was written.
----| "failed" # A workflow, a step or a command of `execute` has failed. With `raise = true`, also: your function raised an error.
+---| "failed" # Your function has raised an error, or a job, a workflow, a step or a command of `execute` has failed.
 ---| "stopped" # A step of the workflow was interrupted, and a person must retry or skip it. From a wait in a timer: the nginx worker is exiting.
 ---| "canceled" # The workflow was canceled.
 ---| "steps_changed" # The workflow's function does not match the recorded steps. Nothing was lost.
@@ -96,11 +96,11 @@ local function bind_values(state, conn)
   --- An ephemeral key is deleted when the client closes or its session expires, for example after a crash. The client
   --- does not write the key again in a new session.
   ---
-  --- Returns `true`. On failure, returns `false, message, code`. The code is `refused` if a condition is not met.
+  --- Returns `true`, or `false, message, "refused"` if a condition is not met.
   ---
   --- ```lua
-  --- assert(state.set("config", { retries = 3 }))
-  --- assert(state.set("login:ada", "active", { ttl = 3600 }))
+  --- state.set("config", { retries = 3 })
+  --- state.set("login:ada", "active", { ttl = 3600 })
   ---
   --- local ok, _, code = state.set("config", {}, { if_absent = true })
   --- print(ok, code) --> false refused
@@ -128,7 +128,7 @@ local function bind_values(state, conn)
 
   --- Alias: use `state.set(key, value, { ttl = seconds })`.
   ---
-  --- Returns `true`. On failure, returns `false, message, code`.
+  --- Returns `true`.
   ---
   --- ```lua
   --- print(state.set_with_ttl("login:ada", "active", 3600)) --> true
@@ -149,19 +149,13 @@ local function bind_values(state, conn)
 
   --- Reads the value of a key. A stored `false` is a value, so the default does not replace it.
   ---
-  --- Returns the value. For a missing key, returns `default`, or `nil, "key not found: KEY"` without a code if you
-  --- gave no default. On failure, returns `nil, message, code`, even if you gave a default.
+  --- Returns the value, or `default` if the key is missing.
   ---
   --- ```lua
-  --- assert(state.set("config", { retries = 3 }))
+  --- state.set("config", { retries = 3 })
   --- print(state.get("config").retries) --> 3
   --- print(state.get("theme", "dark")) --> dark
-  ---
-  --- local value, message, code = state.get("theme")
-  --- if code then
-  ---   error(message) -- The read failed, so the key may or may not exist.
-  --- end
-  --- print(value, message) --> nil key not found: theme
+  --- print(state.get("theme")) --> nil
   --- ```
   ---@param key holdfast.Key
   ---@param default? any the result for a missing key
@@ -181,12 +175,11 @@ local function bind_values(state, conn)
   --- Reads the value of a key and its version. The version increases with every change of the key. Pass it to
   --- `state.set` as `if_version` to write only if the key is unchanged.
   ---
-  --- Returns the value and the version. For a missing key, returns `nil, "key not found: KEY"` without a code. On
-  --- failure, returns `nil, message, code`.
+  --- Returns the value and the version. For a missing key, returns `nil`.
   ---
   --- ```lua
-  --- assert(state.set("replicas", 3))
-  --- local replicas, version = assert(state.get_with_version("replicas"))
+  --- state.set("replicas", 3)
+  --- local replicas, version = state.get_with_version("replicas")
   --- print(state.set("replicas", replicas + 1, { if_version = version })) --> true
   --- ```
   ---@param key holdfast.Key
@@ -209,10 +202,10 @@ local function bind_values(state, conn)
 
   --- Deletes a key. Deleting a missing key is not an error.
   ---
-  --- Returns `true` and whether the key existed. On failure, returns `false, message, code`.
+  --- Returns `true` and whether the key existed.
   ---
   --- ```lua
-  --- assert(state.set("draft", "text"))
+  --- state.set("draft", "text")
   --- print(state.delete("draft")) --> true true
   --- print(state.delete("draft")) --> true false
   --- ```
@@ -232,10 +225,10 @@ local function bind_values(state, conn)
 
   --- Checks whether a key exists.
   ---
-  --- Returns `true` or `false`. On failure, returns `false, message, code`.
+  --- Returns `true` or `false`.
   ---
   --- ```lua
-  --- assert(state.set("maintenance", false))
+  --- state.set("maintenance", false)
   --- print(state.exists("maintenance")) --> true
   --- ```
   ---@param key holdfast.Key
@@ -257,21 +250,22 @@ local function bind_values(state, conn)
   --- ```
   s.has = s.exists
 
-  --- Reads a feature flag. Unlike `state.get`, this function also returns the default when the read fails.
+  --- Reads a feature flag.
   ---
   --- If `default` is a boolean or nil, the stored value is converted to a boolean. `true`, `yes`, `on`, `enabled` and
   --- `1` mean true. `false`, `no`, `off`, `disabled` and `0` mean false. Case and surrounding spaces are ignored. Any
   --- other value is a failure with the code `wrong_type`. With a default of another type, the value is not converted.
   ---
-  --- Returns the value, or `default` if the key is missing. On failure, returns `default, message, code`.
+  --- Returns the value, or `default` if the key is missing. With `raise = false`, a failure returns
+  --- `default, message, code`.
   ---
   --- ```lua
-  --- assert(state.set("flags:new_layout", "on"))
+  --- state.set("flags:new_layout", "on")
   --- print(state.flag("flags:new_layout", false)) --> true
   --- print(state.flag("flags:page_size", 20)) --> 20
   --- ```
   ---@param name holdfast.Key
-  ---@param default? any the result if the key is missing or cannot be read
+  ---@param default? any the result if the key is missing
   ---@return any value
   ---@return string? message
   ---@return holdfast.Code? code

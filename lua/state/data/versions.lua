@@ -108,7 +108,7 @@ local function bind_versions(state, conn)
 
   --- Keeps versions of the keys with a prefix from now on. If the prefix has a rule, an omitted option keeps its value.
   ---
-  --- Returns `true`. On failure, returns `false, message, code`.
+  --- Returns `true`.
   ---
   --- ```lua
   --- print(state.keep_versions("config:", { last = 50, max_age = 30 * 86400 })) --> true
@@ -129,7 +129,7 @@ local function bind_versions(state, conn)
 
   --- Removes a rule, and deletes the versions that no other rule covers.
   ---
-  --- Returns `true` and whether the rule existed. On failure, returns `false, message, code`.
+  --- Returns `true` and whether the rule existed.
   ---
   --- ```lua
   --- print(state.stop_versions("config:")) --> true false
@@ -148,10 +148,10 @@ local function bind_versions(state, conn)
 
   --- Lists the rules whose prefix is inside the client's namespace.
   ---
-  --- Returns an array with a table for each rule. On failure, returns `nil, message, code`.
+  --- Returns an array with a table for each rule.
   ---
   --- ```lua
-  --- assert(state.keep_versions("config:"))
+  --- state.keep_versions("config:")
   --- print(state.version_rules()[1].last) --> 100
   --- ```
   ---@return holdfast.VersionRule[]? rules
@@ -173,11 +173,13 @@ local function bind_versions(state, conn)
 
   --- Lists the versions of a key, newest first. A version is the state of the key after one write.
   ---
-  --- Returns an array with a table for each version. On failure, returns `nil, message, code`.
+  --- Returns an array with a table for each version.
   ---
   --- ```lua
-  --- assert(state.keep_versions("color") and state.set("color", "red") and state.delete("color"))
-  --- local versions = assert(state.versions("color"))
+  --- state.keep_versions("color")
+  --- state.set("color", "red")
+  --- state.delete("color")
+  --- local versions = state.versions("color")
   --- print(versions[1].event, versions[2].value) --> del red
   --- ```
   ---@param key holdfast.Key
@@ -206,13 +208,15 @@ local function bind_versions(state, conn)
 
   --- Reads the value that a key had at a moment.
   ---
-  --- Returns the value, or `nil, "key not found: KEY"` without a code if the key did not exist then. On failure, returns
-  --- `nil, message, code`. The code is `no_version` if the value is not kept.
+  --- Returns the value, or `nil` if the key did not exist then. Fails with `no_version` if the value is not kept.
   ---
   --- ```lua
-  --- assert(state.keep_versions("color") and state.set("color", "red") and state.set("color", "blue"))
+  --- state.keep_versions("color")
+  --- state.set("color", "red")
+  --- state.set("color", "blue")
   --- print(state.get_at("color", { revision = state.versions("color")[2].revision })) --> red
-  --- print((select(3, state.get_at("color", { ago = 3600 })))) --> no_version
+  --- local _, err = pcall(state.get_at, "color", { ago = 3600 })
+  --- print(err.code) --> no_version
   --- ```
   ---@param key holdfast.Key
   ---@param moment holdfast.Moment a table with one of these fields
@@ -236,11 +240,13 @@ local function bind_versions(state, conn)
   --- Gives a key the state that it had at a moment, which may delete the key. Without a moment, the key gets its last
   --- state that differs from the current one, so a second revert undoes the first.
   ---
-  --- Returns the change. On failure, returns `nil, message, code`. The code is `no_version` if that state is not known. It is
-  --- `refused` if `if_version` does not hold, the value is not kept or was ephemeral, or the key is a collection.
+  --- Returns the change. Fails with `no_version` if that state is not known. It is `refused` if `if_version` does not hold,
+  --- the value is not kept or was ephemeral, or the key is a collection.
   ---
   --- ```lua
-  --- assert(state.keep_versions("color") and state.set("color", "red") and state.set("color", "blue"))
+  --- state.keep_versions("color")
+  --- state.set("color", "red")
+  --- state.set("color", "blue")
   --- print(state.revert("color").old, state.get("color")) --> blue red
   --- ```
   ---@param key holdfast.Key
@@ -262,17 +268,18 @@ local function bind_versions(state, conn)
 
   --- Atomically gives all keys with a prefix the state that they had at a moment. Keys that were created since are deleted.
   ---
-  --- Returns a table. On failure, returns `nil, message, code`. The code is `refused` if `if_unchanged` does not hold, or
-  --- if a key has a `problem`. A dry run ignores `if_unchanged` and `skip`. Keys that a second revert could not bring back,
-  --- such as ephemeral keys, have a `problem` but are always skipped.
+  --- Returns a table. Fails with `refused` if `if_unchanged` does not hold, or if a key has a `problem`. A dry run ignores
+  --- `if_unchanged` and `skip`. Keys that a second revert could not bring back, such as ephemeral keys, have a `problem`
+  --- but are always skipped.
   ---
   --- ```lua
-  --- assert(state.keep_versions("config:") and state.set("config:a", 1))
+  --- state.keep_versions("config:")
+  --- state.set("config:a", 1)
   --- local good = state.versions("config:a")[1].revision
-  --- assert(state.set_many({ ["config:a"] = 2, ["config:b"] = 3 }))
-  --- local plan = assert(state.revert_prefix("config:", { revision = good, dry_run = true }))
+  --- state.set_many({ ["config:a"] = 2, ["config:b"] = 3 })
+  --- local plan = state.revert_prefix("config:", { revision = good, dry_run = true })
   --- print(plan.changes[2].key, plan.changes[2].action) --> config:b delete
-  --- assert(state.revert_prefix("config:", { revision = good, if_unchanged = plan.revision }))
+  --- state.revert_prefix("config:", { revision = good, if_unchanged = plan.revision })
   --- ```
   ---@param prefix string the start of the keys; `""` is the whole namespace
   ---@param options holdfast.RevertPrefixOptions one of `revision`, `time` and `ago` as in `state.get_at`, and these options
@@ -296,10 +303,12 @@ local function bind_versions(state, conn)
 
   --- Deletes the versions of a key, for example after a secret has leaked. The key keeps its current value.
   ---
-  --- Returns the number of deleted versions. On failure, returns `nil, message, code`.
+  --- Returns the number of deleted versions.
   ---
   --- ```lua
-  --- assert(state.keep_versions("token") and state.set("token", "leaked") and state.set("token", "new"))
+  --- state.keep_versions("token")
+  --- state.set("token", "leaked")
+  --- state.set("token", "new")
   --- print(state.erase_versions("token")) --> 2
   --- ```
   ---@param key holdfast.Key

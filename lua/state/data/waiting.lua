@@ -62,12 +62,13 @@ local function bind_waiting(state, conn)
   --- runs in your process, once for each version that the
   --- client reads. It is never called for a missing key.
   ---
-  --- Returns the value. On failure, returns `nil, message, code`. The code is `timeout` if the wait timed out.
+  --- Returns the value. Fails with `timeout` if the wait timed out.
   ---
   --- ```lua
-  --- assert(state.set("workers_ready", 5))
+  --- state.set("workers_ready", 5)
   --- print(state.wait("workers_ready", function(n) return n >= 3 end, 60)) --> 5
-  --- print(select(3, state.wait("release", "done", { wait = 0.1 }))) --> timeout
+  --- local _, err = pcall(state.wait, "release", "done", { wait = 0.1 })
+  --- print(err.code) --> timeout
   --- ```
   ---@param key holdfast.Key
   ---@param value_or_predicate holdfast.Value|fun(value: any): any the value to wait for, or a predicate
@@ -108,7 +109,7 @@ local function bind_waiting(state, conn)
 
   --- Pauses the caller. With an event loop, other coroutines run meanwhile.
   ---
-  --- Returns nothing, or `nil, message, "stopped"` in a [timer of an nginx worker that is exiting](../guides/nginx.md#reloads).
+  --- Returns nothing. Fails with `stopped` in a [timer of an nginx worker that is exiting](../guides/nginx.md#reloads).
   --- The call sends no request.
   ---
   --- ```lua

@@ -279,20 +279,20 @@ local function bind_watching(state, conn)
   --- If the cluster is unreachable when the call begins, the call fails. Later outages only delay the changes. The
   --- code is `unavailable` if the timeout expires during an outage.
   ---
-  --- Returns the version to pass as `from` to resume the watch. On failure, returns `nil, message, code`, followed by
-  --- that version if it is known. The code `refused` means that the watch cannot resume, so you must read the keys
-  --- again. This happens if the history since `from` has been discarded, if the cluster has not reached that version,
-  --- or if the cluster has been replaced.
+  --- Returns the version to pass as `from` to resume the watch. An error has that version in `resume_version`, if it is
+  --- known. The code `refused` means that the watch cannot resume, so you must read the keys again. This happens if the
+  --- history since `from` has been discarded, if the cluster has not reached that version, or if the cluster has been
+  --- replaced.
   ---
   --- ```lua
-  --- local start = assert(state.stats()).revision
-  --- assert(state.set("config:retries", 3))
-  --- assert(state.delete("config:retries"))
+  --- local start = state.stats().revision
+  --- state.set("config:retries", 3)
+  --- state.delete("config:retries")
   ---
-  --- assert(state.watch("config:", function(change)
+  --- state.watch("config:", function(change)
   ---   print(change.event, change.key, change.value)
   ---   return change.event ~= "del" -- false ends the watch.
-  --- end, { from = start, wait = 60, values = true }))
+  --- end, { from = start, wait = 60, values = true })
   --- --> set config:retries 3
   --- --> del config:retries nil
   --- ```

@@ -64,14 +64,13 @@ local function batch_new(queue, name)
   --- `results` and `errors` are complete if `missing` is 0. Retention spares the jobs of a batch
   --- that is [pending or has just finished](commands/queues.md#queue-batch).
   ---
-  --- Returns a table. On failure, returns `nil, message, code`. The code is `timeout` if the wait timed out, and
-  --- `not_found` if the queue has no such batch.
+  --- Returns a table. Fails with `timeout` if the wait timed out, and `not_found` if the queue has no such batch.
   ---
   --- ```lua
   --- local squares = state.queue("squares")
-  --- local ids = assert(squares.put_many({ 2, 3 }, { batch = "small" }))
-  --- assert(squares.work(function(job) return job.payload * job.payload end, { until_empty = true }))
-  --- local outcome = assert(squares.batch("small").wait(600))
+  --- local ids = squares.put_many({ 2, 3 }, { batch = "small" })
+  --- squares.work(function(job) return job.payload * job.payload end, { until_empty = true })
+  --- local outcome = squares.batch("small").wait(600)
   --- print(outcome.done, outcome.missing, outcome.results[ids[2]]) --> 2 0 9
   --- ```
   ---@param timeout? number|{ wait: number? } seconds to wait; 0 checks once (default: 30)
@@ -89,11 +88,11 @@ local function batch_new(queue, name)
 
   --- Counts the jobs of the batch, without waiting.
   ---
-  --- Returns the table of `batch.wait` without `results`, `errors` and `missing`. On failure, returns `nil, message, code`.
+  --- Returns the table of `batch.wait` without `results`, `errors` and `missing`.
   ---
   --- ```lua
   --- local scans = state.queue("scans")
-  --- assert(scans.put_many({ "web1", "web2" }, { batch = "nightly" }))
+  --- scans.put_many({ "web1", "web2" }, { batch = "nightly" })
   --- print(scans.batch("nightly").counts().pending) --> 2
   --- ```
   ---@return table? counts

@@ -82,17 +82,17 @@ local function functions_of(attempt)
   ---
   --- Pass `take_next` only in the last call of your function: the next job's attempt and its timeout begin at once.
   ---
-  --- Returns `true`. On failure, returns `false, message, code`. The code is `lost` if the worker no longer holds the job.
-  --- After `unknown`, the job is either done or will run again; repeat the call to find out. After any other code, the
-  --- worker still holds the job, and `queue.work` fails the attempt when your function returns.
+  --- Returns `true`. Fails with `lost` if the worker no longer holds the job. After `unknown`, the job is either done or
+  --- will run again; repeat the call to find out. After any other code, the worker still holds the job, and `queue.work`
+  --- fails the attempt when your function returns.
   ---
   --- ```lua
   --- local invoices = state.queue("invoices")
-  --- assert(invoices.put({ amount = 40 }))
-  --- local job = assert(invoices.take())
-  --- assert(job.complete("sent", function(tx)
+  --- invoices.put({ amount = 40 })
+  --- local job = invoices.take()
+  --- job.complete("sent", function(tx)
   ---   tx.increment("revenue", job.payload.amount)
-  --- end))
+  --- end)
   --- print(state.get("revenue")) --> 40
   --- ```
   ---@param result? holdfast.Value up to 256 KiB when encoded
@@ -111,8 +111,8 @@ local function functions_of(attempt)
   ---
   --- ```lua
   --- local mail = state.queue("mail")
-  --- assert(mail.put("nobody"))
-  --- local job = assert(mail.take())
+  --- mail.put("nobody")
+  --- local job = mail.take()
   --- print(job.fail("invalid address", { dead = true })) --> true dead
   --- ```
   ---@param reason any a table is shown by its `__tostring`, or by its fields; the first 4,096 bytes are stored
@@ -138,8 +138,8 @@ local function functions_of(attempt)
   ---
   --- ```lua
   --- local backups = state.queue("backups")
-  --- assert(backups.put("db1"))
-  --- assert(backups.take().release())
+  --- backups.put("db1")
+  --- backups.take().release()
   --- print(backups.take().attempt) --> 1
   --- ```
   ---@param options? { delay: number? } `delay` is the number of seconds until a worker can take the job again
@@ -156,12 +156,12 @@ local function functions_of(attempt)
 
   --- Records the progress of this attempt, for `queue.get` and the web UI. The call does not extend the timeout.
   ---
-  --- Returns `true`. On failure, returns `false, message, code`. The code is `lost` if the worker no longer holds the job.
+  --- Returns `true`. Fails with `lost` if the worker no longer holds the job.
   ---
   --- ```lua
   --- local videos = state.queue("videos")
-  --- local id = assert(videos.put("intro.mov"))
-  --- assert(videos.take().progress(40))
+  --- local id = videos.put("intro.mov")
+  --- videos.take().progress(40)
   --- print(videos.get(id).progress) --> 40
   --- ```
   ---@param progress number|string such as a percentage; up to 256 bytes
@@ -185,13 +185,13 @@ local function functions_of(attempt)
   --- times out, the session expires, or the worker's `drain` time is over. Call this function between the steps of a long
   --- job to stop early.
   ---
-  --- Returns `true` or `false`. On failure, returns `false, message, code`.
+  --- Returns `true` or `false`.
   ---
   --- ```lua
   --- local exports = state.queue("exports")
-  --- assert(exports.put("2026-12"))
-  --- local job = assert(exports.take())
-  --- assert(exports.cancel(job.id))
+  --- exports.put("2026-12")
+  --- local job = exports.take()
+  --- exports.cancel(job.id)
   --- print(job.alive()) --> false
   --- ```
   ---@return boolean is_held
@@ -221,13 +221,13 @@ local function functions_of(attempt)
   ---
   --- ```lua
   --- local imports = state.queue("imports")
-  --- assert(imports.put("users.csv"))
-  --- local counts = assert(imports.work(function(job)
+  --- imports.put("users.csv")
+  --- local counts = imports.work(function(job)
   ---   state.stop_workers()
   ---   if job.stopping() then
   ---     return job.release()
   ---   end
-  --- end))
+  --- end)
   --- print(counts.released) --> 1
   --- ```
   ---@return boolean is_stopping
@@ -239,15 +239,15 @@ local function functions_of(attempt)
   --- process dies. The command receives the variables of [`holdfast queue work`](cli/queues.md#holdfast-queue-work), except for
   --- the payload. The call does not end the attempt.
   ---
-  --- Returns the results of [`lock.execute`](#lockexecute), which has the same arguments. The code is `timeout` if the
+  --- Returns the results of [`lock.execute`](#lockexecute), which has the same arguments. Fails with `timeout` if the
   --- command was stopped because of the job's timeout.
   ---
   --- ```lua
   --- local words = state.queue("words")
-  --- local id = assert(words.put("hello"))
-  --- assert(words.work(function(job)
+  --- local id = words.put("hello")
+  --- words.work(function(job)
   ---   return job.execute({ "tr", "a-z", "A-Z" }, { input = job.payload, output = true })
-  --- end, { until_empty = true }))
+  --- end, { until_empty = true })
   --- print(words.get(id).result.output) --> HELLO
   --- ```
   ---@param command string|string[] a command for `/bin/sh`, or an array of arguments

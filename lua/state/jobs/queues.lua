@@ -97,8 +97,7 @@ local function add_producing(object, q)
   --- Adds a job. With the option `id`, the call is idempotent until retention removes the finished job. The
   --- options `unique` and `replace` [debounce](../guides/job-flow-control.md#debounce) a job.
   ---
-  --- Returns the job's ID, and whether the job is new. On failure, returns `nil, message, code`. The code is `queue_full`
-  --- if the queue has `max_jobs` unfinished jobs.
+  --- Returns the job's ID, and whether the job is new. Fails with `queue_full` if the queue has `max_jobs` unfinished jobs.
   ---
   --- ```lua
   --- local deploys = state.queue("deploys")
@@ -118,11 +117,11 @@ local function add_producing(object, q)
   --- 1,000 jobs and 1 MiB. Each chunk is atomic, but the whole list is not. For jobs with IDs or groups of their own, call
   --- `tx.put` in a transaction.
   ---
-  --- Returns an array of the IDs. On failure, returns `nil, message, code` and the IDs of the jobs that were put. After
-  --- `unknown`, the next chunk may have been put too.
+  --- Returns an array of the IDs. An error has the IDs of the jobs that were put in `ids`. After `unknown`, the next chunk
+  --- may have been put too.
   ---
   --- ```lua
-  --- local ids = assert(state.queue("thumbnails").put_many({ "a.jpg", "b.jpg" }, { batch = "album-7" }))
+  --- local ids = state.queue("thumbnails").put_many({ "a.jpg", "b.jpg" }, { batch = "album-7" })
   --- print(#ids) --> 2
   --- ```
   ---@param payloads holdfast.Value[] an array of any length
@@ -137,13 +136,13 @@ local function add_producing(object, q)
 
   --- Waits until a job is done, dead or canceled.
   ---
-  --- Returns the job as `queue.get` does, without `history`; check its `state`. On failure, returns `nil, message, code`.
-  --- The code is `timeout` if the wait timed out, and `not_found` if there is no such job.
+  --- Returns the job as `queue.get` does, without `history`, whatever its `state` is. Fails with `timeout` if the wait timed out,
+  --- and `not_found` if there is no such job.
   ---
   --- ```lua
   --- local builds = state.queue("builds")
-  --- local id = assert(builds.put("main"))
-  --- assert(builds.take().complete("passed"))
+  --- local id = builds.put("main")
+  --- builds.take().complete("passed")
   --- print(builds.wait(id, 60).result) --> passed
   --- ```
   ---@param id holdfast.Key
@@ -166,7 +165,7 @@ local function add_producing(object, q)
   ---
   --- ```lua
   --- local rollouts = state.queue("rollouts")
-  --- assert(rollouts.put("web1", { batch = "release-7" }))
+  --- rollouts.put("web1", { batch = "release-7" })
   --- print(rollouts.batch("release-7").counts().total) --> 1
   --- ```
   ---@param name holdfast.Key
@@ -189,15 +188,15 @@ local function add_working(object, q)
   --- returns a result that cannot be stored. `fn` can also end the attempt itself, with
   --- `job.complete`, `job.fail` or `job.release`. Ctrl-C releases the job and raises the interrupt again.
   ---
-  --- Returns a table of counts. On a permanent failure such as `denied`, or if `idle` ends during an outage, returns
-  --- `nil, message, code`. The code is `refused` at the first job of a defined workflow's queue, which needs `state.work`.
+  --- Returns a table of counts. The call itself fails only for a permanent cause such as `denied`, or if `idle` ends during
+  --- an outage. Fails with `refused` at the first job of a defined workflow's queue, which needs `state.work`.
   ---
   --- ```lua
   --- local greetings = state.queue("greetings")
-  --- assert(greetings.put("Ada"))
-  --- local counts = assert(greetings.work(function(job)
+  --- greetings.put("Ada")
+  --- local counts = greetings.work(function(job)
   ---   print("hello " .. job.payload) --> hello Ada
-  --- end, { until_empty = true }))
+  --- end, { until_empty = true })
   --- print(counts.done) --> 1
   --- ```
   ---@param fn fun(job: holdfast.Job): ... does the work; it may run more than once for a job
@@ -215,15 +214,16 @@ local function add_working(object, q)
   --- Waits for a job and takes it. You must end the attempt with `job.complete`, `job.fail` or `job.release`. Otherwise
   --- the client holds the job until it closes or the attempt times out. Any coroutine may end the attempt.
   ---
-  --- Returns a job object. On failure, returns `nil, message, code`. The code is `timeout` if there was no job in time,
-  --- and `refused` if the job belongs to a defined workflow.
+  --- Returns a job object. Fails with `timeout` if there was no job in time, and `refused` if the job belongs to a defined
+  --- workflow.
   ---
   --- ```lua
   --- local reports = state.queue("reports")
-  --- assert(reports.put("monthly"))
-  --- local job = assert(reports.take(10))
+  --- reports.put("monthly")
+  --- local job = reports.take(10)
   --- print(job.payload, job.complete()) --> monthly true
-  --- print(reports.take(0)) --> nil timeout waiting for a job in queue 'reports' timeout
+  --- local _, err = pcall(reports.take, 0)
+  --- print(err.code) --> timeout
   --- ```
   ---@param timeout? number|{ wait: number? } seconds to wait; 0 does not wait (default: 30)
   ---@return table? job
@@ -242,11 +242,11 @@ local function add_reading(object, q)
 
   --- Counts the jobs in each state. All counts of a queue that does not exist are 0.
   ---
-  --- Returns a table. On failure, returns `nil, message, code`.
+  --- Returns a table.
   ---
   --- ```lua
   --- local uploads = state.queue("uploads")
-  --- assert(uploads.put("a.zip"))
+  --- uploads.put("a.zip")
   --- print(uploads.counts().waiting) --> 1
   --- ```
   ---@return holdfast.QueueCounts? counts
@@ -264,12 +264,11 @@ local function add_reading(object, q)
   --- `outcome` (`"failed"`, `"timeout"` or `"lost"`), `worker`, `started_at`, `ended_at` and `error`. The last three
   --- entries also have the `traceback`, if the worker sent one.
   ---
-  --- Returns a table. For a missing job, returns `nil, "job not found: ID"` without a code. On failure, returns
-  --- `nil, message, code`.
+  --- Returns a table. For a missing job, returns `nil`.
   ---
   --- ```lua
   --- local reminders = state.queue("reminders")
-  --- local id = assert(reminders.put("call Ada", { delay = 3600 }))
+  --- local id = reminders.put("call Ada", { delay = 3600 })
   --- print(reminders.get(id).state) --> delayed
   --- ```
   ---@param id holdfast.Key
@@ -283,13 +282,13 @@ local function add_reading(object, q)
   --- Lists the jobs in one state, from the oldest or the next due. `queue.jobs("dead")` is the dead-letter list. The client
   --- reads up to 1,000 jobs at a time, so a longer list is not a snapshot.
   ---
-  --- Returns an array of jobs as `queue.get` returns them, without `history`. On failure, returns `nil, message, code`.
+  --- Returns an array of jobs as `queue.get` returns them, without `history`.
   ---
   --- ```lua
   --- local payments = state.queue("payments", { attempts = 1 })
-  --- assert(payments.put(1042))
-  --- assert(payments.take().fail("card declined"))
-  --- for _, job in ipairs(assert(payments.jobs("dead"))) do
+  --- payments.put(1042)
+  --- payments.take().fail("card declined")
+  --- for _, job in ipairs(payments.jobs("dead")) do
   ---   print(job.payload, job.error) --> 1042 card declined
   --- end
   --- ```
@@ -313,15 +312,15 @@ local function add_reading(object, q)
   --- Counts the last errors of the jobs in one state by their cause. Errors that differ only in IDs, addresses or quoted
   --- texts have the same cause.
   ---
-  --- Returns an array of tables, from the most frequent cause. On failure, returns `nil, message, code`.
+  --- Returns an array of tables, from the most frequent cause.
   ---
   --- ```lua
   --- local hooks = state.queue("hooks", { attempts = 1 })
-  --- assert(hooks.put_many({ "web1", "web2" }))
-  --- assert(hooks.work(function(job)
+  --- hooks.put_many({ "web1", "web2" })
+  --- hooks.work(function(job)
   ---   return nil, "HTTP 503 from " .. job.payload
-  --- end, { until_empty = true }))
-  --- for _, entry in ipairs(assert(hooks.errors())) do
+  --- end, { until_empty = true })
+  --- for _, entry in ipairs(hooks.errors()) do
   ---   print(entry.count, entry.cause) --> 2 HTTP 503 from *
   --- end
   --- ```
@@ -342,12 +341,12 @@ local function add_managing(object, q)
 
   --- Gives a dead or canceled job all its attempts again, or ends the delay of a delayed job.
   ---
-  --- Returns `true`, or `false` if the job is waiting, active or done. On failure, returns `false, message, code`. The code
-  --- is `not_found` if there is no such job, and `refused` if `queue.retry_many` would skip the job.
+  --- Returns `true`, or `false` if the job is waiting, active or done. Fails with `not_found` if there is no such job, and
+  --- `refused` if `queue.retry_many` would skip the job.
   ---
   --- ```lua
   --- local imports = state.queue("imports")
-  --- local id = assert(imports.put("users.csv", { delay = 3600 }))
+  --- local id = imports.put("users.csv", { delay = 3600 })
   --- print(imports.retry(id), imports.get(id).state) --> true waiting
   --- ```
   ---@param id holdfast.Key
@@ -362,12 +361,12 @@ local function add_managing(object, q)
   --- is waiting or delayed, or if the job would overlap another job of a schedule that forbids that. The call is not
   --- atomic.
   ---
-  --- Returns a table. On failure, returns `nil, message, code`, and some jobs may have been retried.
+  --- Returns a table. After a failure, some jobs may have been retried.
   ---
   --- ```lua
   --- local sms = state.queue("sms", { attempts = 1 })
-  --- assert(sms.put_many({ "HTTP 503", "HTTP 404" }))
-  --- assert(sms.work(function(job) return nil, job.payload end, { until_empty = true }))
+  --- sms.put_many({ "HTTP 503", "HTTP 404" })
+  --- sms.work(function(job) return nil, job.payload end, { until_empty = true })
   --- print(sms.retry_many({ error = "*503*", limit = 500 }).retried) --> 1
   --- ```
   ---@param options? holdfast.RetryManyOptions
@@ -386,7 +385,7 @@ local function add_managing(object, q)
   ---
   --- ```lua
   --- local alarms = state.queue("alarms")
-  --- local id = assert(alarms.put("wake up", { delay = 3600 }))
+  --- local id = alarms.put("wake up", { delay = 3600 })
   --- print(alarms.cancel(id)) --> true
   --- ```
   ---@param id holdfast.Key
@@ -399,13 +398,12 @@ local function add_managing(object, q)
 
   --- Removes a finished job, so that its ID can be used again.
   ---
-  --- Returns `true`. On failure, returns `false, message, code`. The code is `not_found` if there is no such job, and
-  --- `refused` if the job has not finished.
+  --- Returns `true`. Fails with `not_found` if there is no such job, and `refused` if the job has not finished.
   ---
   --- ```lua
   --- local drafts = state.queue("drafts")
-  --- local id = assert(drafts.put("text"))
-  --- assert(drafts.cancel(id))
+  --- local id = drafts.put("text")
+  --- drafts.cancel(id)
   --- print(drafts.remove(id)) --> true
   --- ```
   ---@param id holdfast.Key
@@ -418,11 +416,11 @@ local function add_managing(object, q)
 
   --- Stops handing out jobs, to all workers. Active jobs continue, and jobs can still be put.
   ---
-  --- Returns `true`, also if the queue was paused already. On failure, returns `false, message, code`.
+  --- Returns `true`, also if the queue was paused already.
   ---
   --- ```lua
   --- local migrations = state.queue("migrations")
-  --- assert(migrations.pause())
+  --- migrations.pause()
   --- print(migrations.counts().paused) --> true
   --- ```
   ---@return boolean ok
@@ -434,7 +432,7 @@ local function add_managing(object, q)
 
   --- Resumes a paused queue.
   ---
-  --- Returns `true`, also if the queue was not paused. On failure, returns `false, message, code`.
+  --- Returns `true`, also if the queue was not paused.
   ---
   --- ```lua
   --- print(state.queue("newsletters").resume()) --> true
@@ -450,12 +448,12 @@ local function add_managing(object, q)
   --- that has workers keeps its settings. The call first closes this client's idle worker sessions, which would
   --- count as workers.
   ---
-  --- Returns `true`, also if the queue did not exist. On failure, returns `false, message, code`. The code is `refused` if
-  --- the queue has unfinished jobs and `force` is not set.
+  --- Returns `true`, also if the queue did not exist. Fails with `refused` if the queue has unfinished jobs and `force` is
+  --- not set.
   ---
   --- ```lua
   --- local scratch = state.queue("scratch")
-  --- assert(scratch.put("test"))
+  --- scratch.put("test")
   --- print(scratch.delete({ force = true })) --> true
   --- ```
   ---@param options? { force: boolean? } with `force = true`, unfinished jobs are deleted too
@@ -483,7 +481,7 @@ local function bind_queues(state, conn)
   ---
   --- ```lua
   --- local deploys = state.queue("deploys", { attempts = 5, backoff = { 1, 300 }, timeout = 600 })
-  --- assert(deploys.put({ version = "v1.2.3" }))
+  --- deploys.put({ version = "v1.2.3" })
   --- print(deploys.take().attempts) --> 5
   --- ```
   ---@param name holdfast.Key up to 512 bytes

@@ -89,11 +89,10 @@ local function schedule_new(conn, full)
 
   --- Reads the schedule's definition, its next and last slot, and its counts.
   ---
-  --- Returns a table with the fields listed above, or `nil, message` if there is no such schedule. On failure, returns
-  --- `nil, message, code`.
+  --- Returns a table with the fields listed above, or `nil` if there is no such schedule.
   ---
   --- ```lua
-  --- local weekly = assert(state.schedule("weekly", "0 9 * * mon", { queue = "newsletters" }))
+  --- local weekly = state.schedule("weekly", "0 9 * * mon", { queue = "newsletters" })
   --- print(os.date("!%A %H:%M", weekly.get().next_at)) --> Monday 09:00
   --- ```
   ---@return table? info
@@ -112,12 +111,12 @@ local function schedule_new(conn, full)
   --- Puts a job now, with the schedule's payload and options, but without its delay. The slots do not move, and a paused
   --- schedule stays paused.
   ---
-  --- Returns the job's ID. On failure, returns `nil, message, code`. The code is `not_found` if there is no such schedule,
-  --- and `refused` if the schedule has `overlap = false` and an unfinished job.
+  --- Returns the job's ID. Fails with `not_found` if there is no such schedule, and `refused` if the schedule has
+  --- `overlap = false` and an unfinished job.
   ---
   --- ```lua
-  --- local audit = assert(state.schedule("audit", "@yearly", { queue = "audits", payload = "all" }))
-  --- print(state.queue("audits").get(assert(audit.run())).payload) --> all
+  --- local audit = state.schedule("audit", "@yearly", { queue = "audits", payload = "all" })
+  --- print(state.queue("audits").get(audit.run()).payload) --> all
   --- ```
   ---@return string? id
   ---@return string? message
@@ -132,11 +131,11 @@ local function schedule_new(conn, full)
 
   --- Stops the schedule from putting jobs. It stays paused when a host defines it again.
   ---
-  --- Returns `true`. On failure, returns `false, message, code`. The code is `not_found` if there is no such schedule.
+  --- Returns `true`. Fails with `not_found` if there is no such schedule.
   ---
   --- ```lua
-  --- local backup = assert(state.schedule("backup", "@daily", { queue = "backups" }))
-  --- assert(backup.pause())
+  --- local backup = state.schedule("backup", "@daily", { queue = "backups" })
+  --- backup.pause()
   --- print(backup.get().paused) --> true
   --- ```
   ---@return boolean ok
@@ -148,12 +147,12 @@ local function schedule_new(conn, full)
 
   --- Continues with the next slot in the future. Slots that passed during the pause get no job.
   ---
-  --- Returns `true`. On failure, returns `false, message, code`. The code is `not_found` if there is no such schedule.
+  --- Returns `true`. Fails with `not_found` if there is no such schedule.
   ---
   --- ```lua
-  --- local digest = assert(state.schedule("digest", "@daily", { queue = "digests" }))
-  --- assert(digest.pause())
-  --- assert(digest.resume())
+  --- local digest = state.schedule("digest", "@daily", { queue = "digests" })
+  --- digest.pause()
+  --- digest.resume()
   --- print(digest.get().paused) --> false
   --- ```
   ---@return boolean ok
@@ -165,12 +164,12 @@ local function schedule_new(conn, full)
 
   --- Deletes the schedule. Jobs that it has put stay in their queue.
   ---
-  --- Returns `true`, also if there is no such schedule. On failure, returns `false, message, code`.
+  --- Returns `true`, also if there is no such schedule.
   ---
   --- ```lua
-  --- assert(state.schedule("trial", "@monthly", { queue = "trials" }))
-  --- assert(state.schedule("trial").delete())
-  --- print(state.schedule("trial").get()) --> nil schedule not found
+  --- state.schedule("trial", "@monthly", { queue = "trials" })
+  --- state.schedule("trial").delete()
+  --- print(state.schedule("trial").get()) --> nil
   --- ```
   ---@return boolean ok
   ---@return string? message
@@ -243,8 +242,8 @@ local function bind_schedules(state, conn)
   --- clocks are slightly early or late call in the same period. If the elected host crashes, no other host runs the task in
   --- that period; use `state.schedule` if that matters.
   ---
-  --- Returns `true` for the first caller in each period, and `false` for the others. On failure, returns
-  --- `false, message, code`. After `unknown`, this call may have claimed the period.
+  --- Returns `true` for the first caller in each period, and `false` for the others. After `unknown`, this call may have
+  --- claimed the period.
   ---
   --- ```lua
   --- print(state.due("annual-report", 365 * 86400)) --> true
@@ -276,7 +275,7 @@ local function bind_schedules(state, conn)
   --- Reads the [cluster's Unix time](../concepts/time.md#the-clusters-unix-time), on which schedules run. It follows the
   --- wall clocks of a majority of the nodes, and can step back when they do.
   ---
-  --- Returns seconds since the Unix epoch, with a fraction. On failure, returns `nil, message, code`.
+  --- Returns seconds since the Unix epoch, with a fraction.
   ---
   --- ```lua
   --- print(math.abs(state.now() - os.time()) < 60) --> true
@@ -297,11 +296,11 @@ local function bind_schedules(state, conn)
   --- unchanged definition changes nothing, so every host can make the call at startup. With only a name, the call sends no
   --- request, and returns the object of a schedule that was defined elsewhere.
   ---
-  --- Returns a schedule object. On failure, returns `nil, message, code`. An invalid expression or zone raises an error.
+  --- Returns a schedule object. An invalid expression or zone raises an error.
   ---
   --- ```lua
   --- local options = { queue = "reports", payload = { kind = "sales" } }
-  --- local nightly = assert(state.schedule("nightly", "30 2 * * *", options))
+  --- local nightly = state.schedule("nightly", "30 2 * * *", options)
   --- print(os.date("!%H:%M", nightly.get().next_at)) --> 02:30
   --- ```
   ---@param name holdfast.Key up to 200 bytes
@@ -323,10 +322,10 @@ local function bind_schedules(state, conn)
 
   --- Lists the schedules of this namespace in the order of their names.
   ---
-  --- Returns an array of tables as `schedule.get` returns them, without payloads. On failure, returns `nil, message, code`.
+  --- Returns an array of tables as `schedule.get` returns them, without payloads.
   ---
   --- ```lua
-  --- assert(state.schedule("billing:invoices", "@monthly", { queue = "invoices" }))
+  --- state.schedule("billing:invoices", "@monthly", { queue = "invoices" })
   --- print(state.schedules("billing:")[1].cron) --> @monthly
   --- ```
   ---@param prefix? holdfast.Key list only the names that begin with it

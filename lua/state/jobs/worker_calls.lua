@@ -89,11 +89,12 @@ local function bind_workers(state, conn)
   ---
   --- ```lua
   --- local texts, calls = state.queue("texts"), state.queue("calls")
-  --- assert(texts.put("Ada") and calls.put("Alan"))
-  --- local counts = assert(state.work({
+  --- texts.put("Ada")
+  --- calls.put("Alan")
+  --- local counts = state.work({
   ---   { texts, function(job) print("texting " .. job.payload) end },
   ---   { calls, function(job) print("calling " .. job.payload) end },
-  --- }, { until_empty = true }))
+  --- }, { until_empty = true })
   --- print(counts.done)
   --- --> texting Ada
   --- --> calling Alan
@@ -118,10 +119,10 @@ local function bind_workers(state, conn)
   ---
   --- ```lua
   --- local chores = state.queue("chores")
-  --- assert(chores.put_many({ "dishes", "laundry" }))
-  --- local counts = assert(chores.work(function()
+  --- chores.put_many({ "dishes", "laundry" })
+  --- local counts = chores.work(function()
   ---   state.stop_workers()
-  --- end))
+  --- end)
   --- print(counts.done, counts.stopped) --> 1 true
   --- ```
   ---@param options? { release: boolean? } `release` also returns the running jobs

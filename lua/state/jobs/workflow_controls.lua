@@ -185,8 +185,7 @@ local function add_observing(object, conn, full)
   --- exist yet is kept for a day. A signal whose `id` the run has received before is ignored, so a sender can safely
   --- repeat it.
   ---
-  --- Returns `true`. On failure, returns `false, message, code`. The code is `refused` if the run is done or canceled, or
-  --- has 1,000 unconsumed signals.
+  --- Returns `true`. Fails with `refused` if the run is done or canceled, or has 1,000 unconsumed signals.
   ---
   --- ```lua
   --- print(state.workflow_control("release:1").signal("approved", { by = "alice" })) --> true
@@ -204,12 +203,11 @@ local function add_observing(object, conn, full)
 
   --- Reads the run with its steps. A run of more than 1,000 steps or 4 MiB is read in several requests.
   ---
-  --- Returns a table. For a missing run, returns `nil, "workflow not found: NAME"` without a code. On failure, returns
-  --- `nil, message, code`.
+  --- Returns a table. For a missing run, returns `nil`.
   ---
   --- ```lua
-  --- assert(state.workflow("release:2", function(w) w.step("count", function() return 42 end) end))
-  --- local run = assert(state.workflow_control("release:2").get())
+  --- state.workflow("release:2", function(w) w.step("count", function() return 42 end) end)
+  --- local run = state.workflow_control("release:2").get()
   --- print(run.state, run.steps[1].result) --> done 42
   --- ```
   ---@return holdfast.RunInfo? run
@@ -221,11 +219,11 @@ local function add_observing(object, conn, full)
 
   --- Waits until the run is done, failed, canceled or stopped.
   ---
-  --- Returns the run without its steps; check its `state`. On failure, returns `nil, message, code`. The code is `timeout`
-  --- if the wait timed out, and `not_found` if there is no such run.
+  --- Returns the run without its steps, whatever its `state` is. Fails with `timeout` if the wait timed out, and `not_found` if
+  --- there is no such run.
   ---
   --- ```lua
-  --- assert(state.workflow("release:3", function() return "shipped" end))
+  --- state.workflow("release:3", function() return "shipped" end)
   --- print(state.workflow_control("release:3").wait(60).result) --> shipped
   --- ```
   ---@param timeout? number|{ wait: number? } seconds to wait; 0 checks once (default: 30)
@@ -252,11 +250,11 @@ local function add_managing(object, conn, full)
   --- Lets a stopped run continue, by trying its failed step again. The run's job returns to its queue. Under the
   --- [older rules](lua/workflows.md#older-rules), it also retries a failed or canceled run.
   ---
-  --- Returns `true`, or `false` if there is nothing to retry. On failure, returns `false, message, code`. The code is
-  --- `not_found` if there is no such run or step, and `refused` if a strict run is final or has lost a lock.
+  --- Returns `true`, or `false` if there is nothing to retry. Fails with `not_found` if there is no such run or step, and
+  --- `refused` if a strict run is final or has lost a lock.
   ---
   --- ```lua
-  --- state.workflow("release:4", function() error("disk full") end)
+  --- pcall(state.workflow, "release:4", function() error("disk full") end)
   --- print(state.workflow_control("release:4").retry()) --> true
   --- ```
   ---@param options? { from_step: integer? } only under the older rules: the step at `from_step` and all later ones are executed again
@@ -277,8 +275,8 @@ local function add_managing(object, conn, full)
   --- local function release(w)
   ---   return w.step("build", function() error("no compiler") end)
   --- end
-  --- state.workflow("release:5", release)
-  --- assert(state.workflow_control("release:5").skip("built by hand"))
+  --- pcall(state.workflow, "release:5", release)
+  --- state.workflow_control("release:5").skip("built by hand")
   --- print(state.workflow("release:5", release)) --> built by hand
   --- ```
   ---@param result? holdfast.Value the workflow receives it as the step's result
@@ -297,7 +295,7 @@ local function add_managing(object, conn, full)
   ---
   --- ```lua
   --- local control = state.workflow_control("release:6")
-  --- assert(control.signal("approved"))
+  --- control.signal("approved")
   --- print(control.cancel()) --> true
   --- ```
   ---@param options? { force: boolean? } with `force = true`, nothing is awaited and no undo step runs
@@ -311,11 +309,11 @@ local function add_managing(object, conn, full)
   --- Deletes the run. Afterward, the same name starts a new run, which repeats all steps. Deleting an
   --- unfinished run also cancels its job.
   ---
-  --- Returns `true`, also if the run did not exist. On failure, returns `false, message, code`. The code is `refused` if the
-  --- run has started and not finished, unless `force` is set.
+  --- Returns `true`, also if the run did not exist. Fails with `refused` if the run has started and not finished, unless
+  --- `force` is set.
   ---
   --- ```lua
-  --- assert(state.workflow("release:7", function() end))
+  --- state.workflow("release:7", function() end)
   --- print(state.workflow_control("release:7").delete()) --> true
   --- ```
   ---@param options? { force: boolean? } with `force = true`, an unfinished run is deleted too
@@ -370,7 +368,7 @@ local function bind_controls(state, conn)
   ---
   --- ```lua
   --- local control = state.workflow_control("release:8")
-  --- print(control.get()) --> nil workflow not found: release:8
+  --- print(control.get()) --> nil
   --- ```
   ---@param name holdfast.Key the name of the run
   ---@return holdfast.WorkflowControl
@@ -380,12 +378,11 @@ local function bind_controls(state, conn)
 
   --- Lists runs in the order of their names. The client reads up to 1,000 runs at a time, so a longer list is not a snapshot.
   ---
-  --- Returns an array of runs as `control.get` returns them, without results and steps. On failure, returns
-  --- `nil, message, code`.
+  --- Returns an array of runs as `control.get` returns them, without results and steps.
   ---
   --- ```lua
-  --- state.workflow("backup:db1", function() error("disk full", 0) end)
-  --- for _, run in ipairs(assert(state.workflows("backup:", "failed"))) do
+  --- pcall(state.workflow, "backup:db1", function() error("disk full", 0) end)
+  --- for _, run in ipairs(state.workflows("backup:", "failed")) do
   ---   print(run.name, run.error) --> backup:db1 disk full
   --- end
   --- ```

@@ -121,8 +121,7 @@ local function definition_new(conn, meta, queue)
   --- Creates the run `NAME:ID` with its input, and leaves it to a worker. The call is idempotent by ID: while that run is
   --- kept, the call changes nothing, whatever the input is.
   ---
-  --- Returns the [control object](#managing-workflows) of the run, and whether the run is new. On failure, returns
-  --- `nil, message, code`.
+  --- Returns the [control object](#managing-workflows) of the run, and whether the run is new.
   ---
   --- ```lua
   --- local export = state.define_workflow("export")
@@ -168,12 +167,12 @@ local function definition_new(conn, meta, queue)
   --- new code. It executes no step and writes nothing: a write outside the steps fails with the code `refused`. The replay ends
   --- at the first unfinished step, so later code is not checked.
   ---
-  --- Returns an array of findings, which is empty if all is well. On failure, returns `nil, message, code`.
+  --- Returns an array of findings, which is empty if all is well.
   ---
   --- ```lua
   --- local invoice = state.define_workflow("invoice", function(_, order) return order.cutsomer.name end)
-  --- assert(invoice.start(7, { customer = { name = "Ada" } }))
-  --- for _, finding in ipairs(assert(invoice.check())) do
+  --- invoice.start(7, { customer = { name = "Ada" } })
+  --- for _, finding in ipairs(invoice.check()) do
   ---   print(finding.name, finding.problem) --> invoice:7 bug
   --- end
   --- ```
@@ -201,7 +200,7 @@ local function bind_definitions(state, conn)
   --- order. A sleep, a wait, a backoff or a map frees the worker. Pass `strict = true`, or
   --- else the [older rules](#older-rules) apply.
   ---
-  --- A *bug* stops the run and undoes nothing. A bug is any error outside the steps, or a result of a step or of `fn` that cannot
+  --- A *bug* stops the run and undoes nothing. A bug is any failure of `fn` outside its steps, or a result of a step or of `fn` that cannot
   --- be stored. Each worker retries such runs when it starts.
   ---
   --- Each run is a job of the queue `name`, which the field `queue` gives you. A job that `queue.put` or a schedule adds to
@@ -213,8 +212,8 @@ local function bind_definitions(state, conn)
   --- local greet = state.define_workflow("greet", function(w, input)
   ---   return w.step("compose", function() return "hello " .. input.name end)
   --- end, { strict = true })
-  --- local run = assert(greet.start("ada", { name = "Ada" }))
-  --- assert(state.work({ greet }, { until_empty = true }))
+  --- local run = greet.start("ada", { name = "Ada" })
+  --- state.work({ greet }, { until_empty = true })
   --- print(run.wait().result) --> hello Ada
   --- ```
   ---@param name holdfast.Key up to 480 bytes

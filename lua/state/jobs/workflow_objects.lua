@@ -140,7 +140,7 @@ local function add_steps(hold, object)
   local w = object
 
   --- Calls `fn` and records its first result, unless the step has finished in an earlier start. An attempt fails if `fn`
-  --- raises an error. `fn` runs **at least once**: it runs again if the worker dies before the result is recorded.
+  --- [fails](#failures-of-your-functions). `fn` runs **at least once**: it runs again if the worker dies before the result is recorded.
   ---
   --- In a strict run, a short step needs one commit instead of two, because it is recorded together with its result. It
   --- appears as running only after about a second, or when `fn` reads `step.attempt` or calls a function of `step`. An
@@ -154,13 +154,13 @@ local function add_steps(hold, object)
   --- With `on_failure = "undo"`, the run fails instead. With `on_failure = "return"`, the call returns `nil, message, "failed"`.
   ---
   --- ```lua
-  --- assert(state.workflow("deploy:v1", function(w)
+  --- state.workflow("deploy:v1", function(w)
   ---   local image = w.step("build", function(step)
   ---     assert(step.attempt > 1, "the registry is down")
   ---     return "app:v1"
   ---   end, { attempts = 3, backoff = 0.01, timeout = 600 })
   ---   print(image) --> app:v1
-  --- end))
+  --- end)
   --- ```
   ---@param name holdfast.Key up to 255 bytes; in a defined workflow, steps of the same name need the option `key`
   ---@param fn fun(step: holdfast.Step): ... does the work; its result may have 256 KiB when encoded
@@ -195,9 +195,9 @@ local function add_steps(hold, object)
   --- Returns nothing.
   ---
   --- ```lua
-  --- assert(state.workflow("deploy:v2", function(w)
+  --- state.workflow("deploy:v2", function(w)
   ---   w.sleep("soak", 0.02)
-  --- end))
+  --- end)
   --- ```
   ---@param name holdfast.Key up to 255 bytes
   ---@param seconds number from 0 to 100 years
@@ -214,10 +214,10 @@ local function add_steps(hold, object)
   --- `on_failure = "return"`, the call then returns `nil, message, "timeout"`, so test the message.
   ---
   --- ```lua
-  --- assert(state.workflow_control("deploy:v3").signal("approved", "alice"))
-  --- assert(state.workflow("deploy:v3", function(w)
+  --- state.workflow_control("deploy:v3").signal("approved", "alice")
+  --- state.workflow("deploy:v3", function(w)
   ---   print(w.wait("approved", 86400)) --> alice
-  --- end))
+  --- end)
   --- ```
   ---@param signal holdfast.Key the name of the signal, up to 255 bytes
   ---@param timeout? number|{ wait: number? } seconds to wait, from 0 to 100 years; a table may also have the `options` (default: no limit)
@@ -252,11 +252,11 @@ local function add_steps(hold, object)
   --- Returns a table, or `nil` if the wait has timed out or the cluster has not recorded the signal's sender.
   ---
   --- ```lua
-  --- assert(state.workflow_control("deploy:v4").signal("approved"))
-  --- assert(state.workflow("deploy:v4", function(w)
+  --- state.workflow_control("deploy:v4").signal("approved")
+  --- state.workflow("deploy:v4", function(w)
   ---   w.wait("approved")
   ---   print(w.sender("approved").user) --> default
-  --- end))
+  --- end)
   --- ```
   ---@param signal holdfast.Key the name of the signal
   ---@return holdfast.RunEvent? sender
@@ -296,9 +296,9 @@ local function add_structure(hold, object)
   ---   local doubled = w.map("double", doublings, numbers, { parallel = 2 })
   ---   return doubled[1] + doubled[2] + doubled[3]
   --- end, { strict = true })
-  --- local run = assert(sum.start("small", { 1, 2, 3 }))
+  --- local run = sum.start("small", { 1, 2, 3 })
   --- local function double(job) return 2 * job.payload end
-  --- assert(state.work({ sum, { doublings, double } }, { until_empty = true }))
+  --- state.work({ sum, { doublings, double } }, { until_empty = true })
   --- print(run.get().result) --> 12
   --- ```
   ---@param name holdfast.Key up to 255 bytes; maps of the same name need the option `key`
@@ -345,16 +345,17 @@ local function add_structure(hold, object)
   --- Returns nothing.
   ---
   --- ```lua
-  --- print(select(3, state.workflow("order:1044", function(w)
+  --- local _, err = pcall(state.workflow, "order:1044", function(w)
   ---   w.on_undo("unreserve", function() print("unreserved") end)
   ---   w.step("reserve", function() end)
   ---   w.fail("card declined")
-  --- end)))
+  --- end)
+  --- print(err.code)
   --- --> unreserved
   --- --> failed
   --- ```
   ---@param name holdfast.Key up to 255 bytes; undo steps of the same name need the option `key`
-  ---@param fn fun(step: holdfast.Step): ... as for `w.step`
+  ---@param fn fun(step: holdfast.Step): ... as for `w.step`, except that a bare `false` is a failure
   ---@param options? table those of `w.step` except `on_failure`
   function w.on_undo(name, fn, options)
     local text = job_options.id("on_undo", name, "step name")
@@ -372,8 +373,8 @@ local function add_structure(hold, object)
   --- local refund = state.define_workflow("refund", function(w)
   ---   w.fail("too late")
   --- end, { strict = true })
-  --- local run = assert(refund.start(1))
-  --- assert(state.work({ refund }, { until_empty = true }))
+  --- local run = refund.start(1)
+  --- state.work({ refund }, { until_empty = true })
   --- print(run.get().state, run.get().error) --> failed too late
   --- ```
   ---@param reason any as for `step.fail`
@@ -389,11 +390,11 @@ local function add_structure(hold, object)
   --- Returns `false` if the run passed this point under code without the call, and otherwise `true`.
   ---
   --- ```lua
-  --- assert(state.workflow("deploy:v5", function(w)
+  --- state.workflow("deploy:v5", function(w)
   ---   if w.patched("smoke-test") then
   ---     w.step("smoke", function() print("smoke test") end) --> smoke test
   ---   end
-  --- end))
+  --- end)
   --- ```
   ---@param name holdfast.Key names the change; up to 255 bytes
   ---@param options? { optional: boolean? } `optional` lets code without the call continue the runs that take the new path from now on
@@ -428,10 +429,10 @@ local function add_locks(hold, object)
   --- Returns a table that fences a write, as the option `lock`. A timeout is reported as by `w.wait`.
   ---
   --- ```lua
-  --- assert(state.workflow("deploy:v6", function(w)
+  --- state.workflow("deploy:v6", function(w)
   ---   local lock = w.lock("production")
   ---   w.step("switch", function() return state.set("live", "v6", { lock = lock }) end)
-  --- end))
+  --- end)
   --- print(state.get("live"), (state.is_locked("production"))) --> v6 false
   --- ```
   ---@param name holdfast.Key up to 255 bytes with the namespace; locking a name for the second time needs the option `key`
@@ -463,10 +464,10 @@ local function add_locks(hold, object)
   --- Returns `true`. The call raises an error if the run does not hold the lock.
   ---
   --- ```lua
-  --- assert(state.workflow("deploy:v7", function(w)
+  --- state.workflow("deploy:v7", function(w)
   ---   w.lock("staging")
   ---   print(w.unlock("staging")) --> true
-  --- end))
+  --- end)
   --- ```
   ---@param name holdfast.Key
   ---@return boolean ok
@@ -483,7 +484,7 @@ local function workflow_new(hold)
   add_steps(hold, w)
   add_structure(hold, w)
   add_locks(hold, w)
-  -- With `raise = true`, `on_failure = "return"` must still return.
+  -- `on_failure = "return"` must return, whatever the client's option is.
   return api.expose({ raises = false }, "w", w)
 end
 

@@ -233,14 +233,14 @@ local function step_new(attempt)
   --- saved, so a worker that has lost the run stops here.
   ---
   --- ```lua
-  --- assert(state.workflow("copy:users", function(w)
+  --- state.workflow("copy:users", function(w)
   ---   w.step("copy", function(step)
   ---     for page = (step.checkpoint() or 0) + 1, 2 do
   ---       print("copying page " .. page)
   ---       step.checkpoint(page)
   ---     end
   ---   end)
-  --- end))
+  --- end)
   --- --> copying page 1
   --- --> copying page 2
   --- ```
@@ -260,16 +260,16 @@ local function step_new(attempt)
   --- writes take effect exactly once. The rules of [`job.complete`](#jobcomplete) apply to it. After this call, the results
   --- of the step's function are ignored.
   ---
-  --- Returns `true`. If the transaction fails, returns `false, message, code`, and the attempt fails when the step's
-  --- function returns. The call raises an error if the worker has lost the run.
+  --- Returns `true`. If the transaction fails, the call fails, and so does the attempt. The call raises an error if the
+  --- worker has lost the run.
   ---
   --- ```lua
   --- for _ = 1, 2 do
-  ---   assert(state.workflow("order:1042", function(w)
+  ---   state.workflow("order:1042", function(w)
   ---     w.step("count", function(step)
   ---       step.complete("counted", function(tx) tx.increment("orders_counted") end)
   ---     end)
-  ---   end))
+  ---   end)
   --- end
   --- print(state.get("orders_counted")) --> 1
   --- ```
@@ -300,11 +300,12 @@ local function step_new(attempt)
   --- Returns nothing. The call raises an error if the worker has lost the run.
   ---
   --- ```lua
-  --- print(select(3, state.workflow("order:1043", function(w)
+  --- local _, err = pcall(state.workflow, "order:1043", function(w)
   ---   w.step("charge", function(step)
   ---     step.fail("card declined", { final = true })
   ---   end, { attempts = 5 })
-  --- end))) --> failed
+  --- end)
+  --- print(err.code) --> failed
   --- ```
   ---@param reason any a table is stored with its contents; the first 4,096 bytes are stored
   ---@param options? holdfast.StepFailOptions
@@ -326,11 +327,11 @@ local function step_new(attempt)
   --- command was stopped because of the run. The step then counts as interrupted, so `if_interrupted` applies.
   ---
   --- ```lua
-  --- print(assert(state.workflow("build:v3", function(w)
+  --- print(state.workflow("build:v3", function(w)
   ---   return w.step("compile", function(step)
   ---     return step.execute('printf "%s" "$HOLDFAST_STEP"', { output = true })
   ---   end).output
-  --- end))) --> compile
+  --- end)) --> compile
   --- ```
   ---@param command string|string[] a command for `/bin/sh`, or an array of arguments
   ---@param options? table as in `lock.execute`

@@ -264,9 +264,9 @@ local function bind_workflows(state, conn)
   --- handler ignores the results. After `failed`, `stopped` and `canceled`, the job becomes dead until you retry the workflow.
   --- Call `job.complete` to complete the job anyway. After `steps_changed`, the job waits for a worker with matching code.
   ---
-  --- Returns the recorded first result of `fn`, or `true` if that is `nil`. On failure, returns `nil, message, code`. The code
-  --- is `failed`, `stopped` or `canceled` for a run in that state, `steps_changed` if `fn` does not match the recorded steps,
-  --- `timeout` after `wait`, `lost` if the worker has lost the run's job, and `suspended` with the option `suspend`.
+  --- Returns the recorded first result of `fn`, or `true` if that is `nil`. Fails with `failed`, `stopped` or `canceled`
+  --- for a run in that state, `steps_changed` if `fn` does not match the recorded steps, `timeout` after `wait`, `lost` if
+  --- the worker has lost the run's job, and `suspended` with the option `suspend`.
   ---
   --- ```lua
   --- local function deploy(w)

@@ -40,10 +40,10 @@ local function bind_client(state, conn)
 
   --- Reads statistics about the cluster.
   ---
-  --- Returns a table. On failure, returns `nil, message, code`.
+  --- Returns a table.
   ---
   --- ```lua
-  --- local stats = assert(state.stats())
+  --- local stats = state.stats()
   --- print(stats.backend, type(stats.revision)) --> holdfast number
   --- ```
   ---@return holdfast.Stats? stats
@@ -81,10 +81,10 @@ local function bind_client(state, conn)
   --- Returns nothing. Invalid options raise an error.
   ---
   --- ```lua
-  --- state.configure({ raise = true, timeout = 30, name = "deploy-web1" })
-  --- state.set("color", "red")
-  --- local _, err = pcall(state.increment, "color")
-  --- print(err.code) --> wrong_type
+  --- state.configure({ timeout = 30, name = "deploy-web1" })
+  --- state.with_lock("deploy", function()
+  ---   print(state.lock_info("deploy").holder) --> deploy-web1
+  --- end)
   --- ```
   ---@param options holdfast.Options
   function s.configure(options)
@@ -97,7 +97,7 @@ local function bind_client(state, conn)
   --- Returns a number or a big integer. Text that is not an integer of 64 bits raises an error.
   ---
   --- ```lua
-  --- assert(state.set("id", state.integer("9007199254740993")))
+  --- state.set("id", state.integer("9007199254740993"))
   --- print(tostring(state.increment("id"))) --> 9007199254740994
   --- ```
   ---@param text string decimal digits, with an optional minus sign
@@ -119,7 +119,7 @@ local function bind_client(state, conn)
   ---
   --- ```lua
   --- local client = state.connect()
-  --- assert(client.lock("deploy"))
+  --- client.lock("deploy")
   --- client.close()
   --- print(state.is_locked("deploy")) --> false
   --- ```

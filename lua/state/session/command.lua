@@ -174,9 +174,8 @@ local function bind_command(state, conn)
   --- The client looks up each command name once with `COMMAND INFO`. For a user without that permission, the client
   --- knows only the common reads, sends every other command as a write, and does not check the namespace of keys.
   ---
-  --- Returns the reply: a string, an integer, an array, or nil. A nil inside an array is `false`, and a map is an array
-  --- of alternating names and values. On failure, returns `nil, message, code`. The code is `command_error` for an
-  --- error reply that has no other code.
+  --- Returns the reply: a string, an integer, an array, or nil. A nil inside an array is `false`, and a map is an array of
+  --- alternating names and values. Fails with `command_error` for an error reply that has no other code.
   ---
   --- Use this function for sets, sorted sets and streams, for which `state.get` fails with `wrong_type`. Replies have
   --- the form of RESP2. A set is an array of members. A score is a string with all its digits, or `"inf"` or `"-inf"`.
@@ -190,8 +189,9 @@ local function bind_command(state, conn)
   --- local host = state.key("host:web1")
   --- print(state.command("HSET", host, "cores", 8, "load", 0.25)) --> 2
   --- print(state.command("HGET", host, "load")) --> 0.25
-  --- print((select(3, state.command("HGET", host)))) --> command_error
-  --- assert(state.command("ZADD", state.key("due"), 1.5, "job:7", 9, "job:2"))
+  --- local _, err = pcall(state.command, "HGET", host)
+  --- print(err.code) --> command_error
+  --- state.command("ZADD", state.key("due"), 1.5, "job:7", 9, "job:2")
   --- print(table.concat(state.command("ZPOPMIN", state.key("due")), " ")) --> job:7 1.5
   --- ```
   ---@param name string the name of the command; a subcommand is the next argument
@@ -210,7 +210,7 @@ local function bind_command(state, conn)
   --- Returns the name under which the cluster stores the key. The call sends no request.
   ---
   --- ```lua
-  --- assert(state.set("greeting", "hello"))
+  --- state.set("greeting", "hello")
   --- print(state.command("STRLEN", state.key("greeting"))) --> 5
   --- ```
   ---@param key holdfast.Key

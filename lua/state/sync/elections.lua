@@ -40,9 +40,9 @@ local function bind_elections(state, conn)
   ---
   --- ```lua
   --- local election = state.election("scheduler", "worker-1")
-  --- assert(election.campaign(60))
+  --- election.campaign(60)
   --- print((election.leader())) --> worker-1
-  --- assert(election.resign())
+  --- election.resign()
   --- ```
   ---@param name holdfast.Key
   ---@param id? string the name that others see for this candidate (default: host name and process ID)
@@ -57,11 +57,10 @@ local function bind_elections(state, conn)
     --- Waits until this candidate is the leader. Candidates win in the order in which they campaigned. If this
     --- candidate is already the leader, the call returns immediately.
     ---
-    --- Returns `true` and a lock object for fencing the leader's writes. On failure, returns `false, message, code`.
-    --- The code is `timeout` if the wait timed out.
+    --- Returns `true` and a lock object for fencing the leader's writes. Fails with `timeout` if the wait timed out.
     ---
     --- ```lua
-    --- local _, leadership = assert(state.election("scheduler").campaign(60))
+    --- local _, leadership = state.election("scheduler").campaign(60)
     --- print(state.set("schedule", { "backup" }, { lock = leadership })) --> true
     --- ```
     ---@param timeout? number|{ wait: number? } seconds to wait (default: 30)
@@ -102,7 +101,7 @@ local function bind_elections(state, conn)
     ---
     --- ```lua
     --- local election = state.election("scheduler")
-    --- assert(election.campaign())
+    --- election.campaign()
     --- print(election.resign()) --> true
     --- ```
     ---@return boolean ok
@@ -120,11 +119,10 @@ local function bind_elections(state, conn)
     --- Reads the current leader from the cluster. A client can call this function without campaigning. Until a new
     --- leader has stored its `id`, the call reports the name of the leader's session instead.
     ---
-    --- Returns the leader's `id` and epoch. If there is no leader, returns `nil, "no leader: NAME"` without a code. On
-    --- failure, returns `nil, message, code`.
+    --- Returns the leader's `id` and epoch. If there is no leader, returns `nil`.
     ---
     --- ```lua
-    --- print(state.election("scheduler").leader()) --> nil no leader: scheduler
+    --- print(state.election("scheduler").leader()) --> nil
     --- ```
     ---@return string? id
     ---@return integer|string|nil epoch or message
@@ -151,7 +149,7 @@ local function bind_elections(state, conn)
     ---
     --- ```lua
     --- local election = state.election("scheduler")
-    --- assert(election.campaign())
+    --- election.campaign()
     --- print(election.is_leader()) --> true
     --- ```
     ---@return boolean is_leader
@@ -166,7 +164,7 @@ local function bind_elections(state, conn)
     ---
     --- ```lua
     --- local election = state.election("scheduler")
-    --- local _, leadership = assert(election.campaign())
+    --- local _, leadership = election.campaign()
     --- print(election.epoch() == leadership.token) --> true
     --- ```
     ---@return integer? epoch

@@ -141,8 +141,8 @@ local function bind_gates(state, conn)
   ---
   --- ```lua
   --- local shards = state.latch("shards_done", 2)
-  --- assert(shards.count_down()) -- Each worker counts down once.
-  --- assert(shards.count_down())
+  --- shards.count_down() -- Each worker counts down once.
+  --- shards.count_down()
   --- print(shards.await(60)) --> true
   --- ```
   ---@param name holdfast.Key
@@ -166,7 +166,7 @@ local function bind_gates(state, conn)
 
     --- Atomically lowers the count. The count never drops below zero.
     ---
-    --- Returns the remaining count. On failure, returns `nil, message, code`.
+    --- Returns the remaining count.
     ---
     --- ```lua
     --- print(state.latch("shards_done", 5).count_down(2)) --> 3
@@ -188,10 +188,11 @@ local function bind_gates(state, conn)
 
     --- Waits until the latch is open.
     ---
-    --- Returns `true`. On failure, returns `false, message, code`. The code is `timeout` if the wait timed out.
+    --- Returns `true`. Fails with `timeout` if the wait timed out.
     ---
     --- ```lua
-    --- print(select(3, state.latch("shards_done", 5).await({ wait = 0.1 }))) --> timeout
+    --- local _, err = pcall(state.latch("shards_done", 5).await, { wait = 0.1 })
+  --- print(err.code) --> timeout
     --- ```
     ---@param timeout? number|{ wait: number? } seconds to wait; 0 checks once (default: 30)
     ---@return boolean ok
@@ -217,7 +218,7 @@ local function bind_gates(state, conn)
 
     --- Reads the count.
     ---
-    --- Returns the remaining count. On failure, returns `nil, message, code`.
+    --- Returns the remaining count.
     ---
     --- ```lua
     --- print(state.latch("shards_done", 5).count()) --> 5
@@ -235,12 +236,12 @@ local function bind_gates(state, conn)
 
     --- Deletes the keys of the latch, which restores the initial count. Clients that are waiting continue to wait.
     ---
-    --- Returns `true`. On failure, returns `false, message, code`.
+    --- Returns `true`.
     ---
     --- ```lua
     --- local shards = state.latch("shards_done", 5)
-    --- assert(shards.count_down())
-    --- assert(shards.reset())
+    --- shards.count_down()
+    --- shards.reset()
     --- print(shards.count()) --> 5
     --- ```
     ---@return boolean ok
@@ -264,7 +265,8 @@ local function bind_gates(state, conn)
   ---
   --- ```lua
   --- local phase = state.barrier("phase", 3)
-  --- print(phase.await(0.1)) --> false timeout waiting for barrier 'phase' timeout
+  --- local _, err = pcall(phase.await, 0.1)
+  --- print(err.code) --> timeout
   --- -- The other two workers did not arrive.
   --- ```
   ---@param name holdfast.Key
@@ -279,8 +281,7 @@ local function bind_gates(state, conn)
     --- Waits until `n` clients are waiting. A client that times out no longer counts. A client that dies while it waits
     --- counts until its session expires.
     ---
-    --- Returns `true` and whether this client arrived last. On failure, returns `false, message, code`. The code is
-    --- `timeout` if the wait timed out.
+    --- Returns `true` and whether this client arrived last. Fails with `timeout` if the wait timed out.
     ---
     --- ```lua
     --- local ok, was_last = state.barrier("phase", 1).await(60)

@@ -218,20 +218,16 @@ local function bind_limits(state, conn)
   --- allows `burst` calls at once, so one period can contain up to `limit + burst` calls. All clients must use the same
   --- algorithm for a key.
   ---
-  --- Returns whether the call is allowed, the number of calls that remain, and the seconds to wait before a retry (0 if
-  --- the call is allowed). On failure, returns `nil, message, code`. The code is `too_large` if `cost` exceeds the limit,
-  --- so that no wait could allow the call.
+  --- Returns whether the call is allowed, the number of calls that remain, and the seconds to wait before a retry (0 if the
+  --- call is allowed). Fails with `too_large` if `cost` exceeds the limit, so that no wait could allow the call.
   ---
   --- With the option `wait`, the function reserves the next free slot and sleeps until its time. Waiters are served in
   --- arrival order, and no later call overtakes them. The slot of an interrupted waiter stays unused. If no slot is
-  --- free in time, the function fails at once: it returns `false, message, "timeout"` and the seconds to wait.
+  --- free in time, the function fails at once with `timeout`, and the error has `retry_after`.
   ---
   --- ```lua
   --- for _ = 1, 3 do
   ---   local allowed, remaining, retry_after = state.rate_limit("api", 2, 3600)
-  ---   if allowed == nil then
-  ---     error(remaining) -- On failure, the second result is the message.
-  ---   end
   ---   print(allowed, remaining, retry_after > 0)
   --- end
   --- --> true 1 false
@@ -324,16 +320,14 @@ local function bind_limits(state, conn)
     ---@class holdfast.Circuit
     local circuit = {}
 
-    --- Calls a function if the breaker allows it, and reports the outcome. The call has failed if `fn`
-    --- [fails](#failures-of-your-functions), or if its first result is nil or false. A function that returns nothing has
-    --- succeeded.
+    --- Calls a function if the breaker allows it, and reports whether the function has
+    --- [failed](#failures-of-your-functions).
     ---
     --- If Ctrl-C or `coroutine.close` ends `fn`, a probe is reported as failed, and any other call does not count. If
     --- the cluster cannot take the report, you still get the results of `fn`, and a probe expires after `cooldown`.
     ---
-    --- Returns the results of `fn`. If the breaker denies the call, returns `nil, message, "refused"` and the seconds
-    --- to wait before a retry. If `fn` raises an error, returns `nil, "Function execution failed: ..."` without a code.
-    --- If the breaker cannot be checked, returns `nil, message, code` and does not call `fn`.
+    --- Returns the results of `fn`. If the breaker denies the call, fails with `refused`, and the error has the seconds to
+    --- wait in `retry_after`. If the breaker cannot be checked, the call fails without calling `fn`.
     ---
     --- ```text
     --- circuit.call(fn, ...)
@@ -345,7 +339,8 @@ local function bind_limits(state, conn)
     --- end
     --- local circuit = state.circuit("payments", { failures = 1 })
     --- print(circuit.call(charge, 25)) --> nil cannot charge 25
-    --- print((select(3, circuit.call(charge, 25)))) --> refused
+    --- local _, err = pcall(circuit.call, charge, 25)
+  --- print(err.code, err.retry_after > 0) --> refused true
     --- ```
     ---@param fn function the call to protect
     ---@param ... any the arguments of `fn`
@@ -371,8 +366,7 @@ local function bind_limits(state, conn)
     --- Checks whether a call is allowed. In the half-open state, an allowed call reserves a probe until you report its
     --- outcome or `cooldown` seconds pass.
     ---
-    --- Returns whether the call is allowed, the state, and the seconds to wait before a retry. On failure, returns
-    --- `nil, message, code`.
+    --- Returns whether the call is allowed, the state, and the seconds to wait before a retry.
     ---
     --- ```lua
     --- print(state.circuit("payments").allow()) --> true closed 0.0
@@ -391,7 +385,7 @@ local function bind_limits(state, conn)
 
     --- Reports a successful call. A successful probe closes the breaker.
     ---
-    --- Returns the new state and a reason, as `circuit.state` does. On failure, returns `nil, message, code`.
+    --- Returns the new state and a reason, as `circuit.state` does.
     ---
     --- ```lua
     --- print(state.circuit("payments").success()) --> closed ok
@@ -406,7 +400,7 @@ local function bind_limits(state, conn)
 
     --- Reports a failed call, which may open the breaker.
     ---
-    --- Returns the new state and a reason, as `circuit.state` does. On failure, returns `nil, message, code`.
+    --- Returns the new state and a reason, as `circuit.state` does.
     ---
     --- ```lua
     --- local circuit = state.circuit("payments", { failures = 2, window = 600 })
@@ -423,10 +417,9 @@ local function bind_limits(state, conn)
 
     --- Reads the state of the breaker without reserving a probe.
     ---
-    --- Returns the state and a reason. The reason is `"ok"` (closed), `"cooldown"` (open), `"probe"` (a probe is
-    --- available) or `"probes out"` (all probes are reserved). A call that changes the state returns the reason
-    --- `"failures"`, `"probe failed"`, `"probe succeeded"` or `"reset"` instead. On failure, returns
-    --- `nil, message, code`.
+    --- Returns the state and a reason. The reason is `"ok"` (closed), `"cooldown"` (open), `"probe"` (a probe is available)
+    --- or `"probes out"` (all probes are reserved). A call that changes the state returns the reason `"failures"`,
+    --- `"probe failed"`, `"probe succeeded"` or `"reset"` instead.
     ---
     --- ```lua
     --- print(state.circuit("payments").state()) --> closed ok
@@ -441,11 +434,11 @@ local function bind_limits(state, conn)
 
     --- Closes the breaker and clears its failure count.
     ---
-    --- Returns `"closed", "reset"`. On failure, returns `nil, message, code`.
+    --- Returns `"closed", "reset"`.
     ---
     --- ```lua
     --- local circuit = state.circuit("payments", { failures = 1 })
-    --- assert(circuit.failure())
+    --- circuit.failure()
     --- print(circuit.reset()) --> closed reset
     --- ```
     ---@param fence? holdfast.Fence

@@ -1,6 +1,6 @@
 --- state/sync/lock_objects.lua - the object that a program gets for a lock, and the requests that release and extend a lock.
 --
--- With `raise = true` the object's own functions raise, so the library uses `release(lock)` of this file.
+-- The object's own functions raise their failures, so the library uses `release(lock)` of this file.
 local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local api = require "state.session.api"
@@ -366,9 +366,9 @@ local function functions_of(hold)
   --- Returns `true` or `false`.
   ---
   --- ```lua
-  --- local lock = assert(state.hold("deploy"))
+  --- local lock = state.hold("deploy")
   --- print(lock.alive()) --> true
-  --- assert(lock.release())
+  --- lock.release()
   --- print(lock.alive()) --> false
   --- ```
   ---@return boolean alive
@@ -390,12 +390,13 @@ local function functions_of(hold)
   --- A lock with an `owner` is freed no matter how often the owner has entered it. If that release fails, call the
   --- function again, or the lock lasts until its lease expires.
   ---
-  --- Returns `true`. On failure, returns `false, message, code`. The code is `lost` if the lock was no longer held.
+  --- Returns `true`. Fails with `lost` if the lock was no longer held.
   ---
   --- ```lua
-  --- local lock = assert(state.hold("deploy"))
+  --- local lock = state.hold("deploy")
   --- print(lock.release()) --> true
-  --- print(lock.release()) --> false lock not held by this session lost
+  --- local _, err = pcall(lock.release)
+  --- print(err.code) --> lost
   --- ```
   ---@return boolean ok
   ---@return string? message
@@ -407,11 +408,11 @@ local function functions_of(hold)
   --- Extends the lease, so that it lasts at least `seconds` from now. The fencing token stays the same. The call never
   --- shortens a lease. For a lock without a lease, it only asks the cluster whether the lock is still held.
   ---
-  --- Returns `true`. On failure, returns `false, message, code`. The code is `lost` if the lock was no longer held.
-  --- After any other failure, the old lease still applies.
+  --- Returns `true`. Fails with `lost` if the lock was no longer held. After any other failure, the old lease still
+  --- applies.
   ---
   --- ```lua
-  --- local lock = assert(state.hold("deploy", { ttl = 60 }))
+  --- local lock = state.hold("deploy", { ttl = 60 })
   --- print(lock.extend(600)) --> true
   --- print(state.lock_info("deploy").ttl > 60) --> true
   --- ```
@@ -429,16 +430,16 @@ local function functions_of(hold)
   --- Processes that it leaves behind are stopped. The function needs the `holdfast` program. The
   --- section [Stopping a command](#stopping-a-command) lists the guarantees.
   ---
-  --- Returns a table. On failure, returns `nil, message, code`, and that table if there is an exit status. The code is
-  --- `lost` if the lock was lost or about to expire. The code is `failed` if the command could not be run or its status is
-  --- not 0; the message then ends with the last 2 KiB of its standard error.
+  --- Returns a table. Fails with `lost` if the lock was lost or about to expire. Fails with `failed` if the command could
+  --- not be run or its status is not 0; the message then ends with the last 2 KiB of its standard error. If there is an
+  --- exit status, the error has the table in `result`.
   ---
   --- ```lua
-  --- local lock = assert(state.hold("deploy"))
-  --- local result = assert(lock.execute({ "printf", "%s", "v2" }, { output = true }))
+  --- local lock = state.hold("deploy")
+  --- local result = lock.execute({ "printf", "%s", "v2" }, { output = true })
   --- print(result.status, result.output) --> 0 v2
-  --- local _, message, code = lock.execute("exit 3")
-  --- print(code, message) --> failed the command exited with status 3
+  --- local _, err = pcall(lock.execute, "exit 3")
+  --- print(err.code, err.result.status) --> failed 3
   --- ```
   ---@param command string|string[] up to 100,000 bytes
   ---@param options? holdfast.ExecuteOptions
@@ -456,11 +457,11 @@ local function functions_of(hold)
   --- Returns nothing.
   ---
   --- ```lua
-  --- local lock = assert(state.hold("deploy", { ttl = 600 }))
+  --- local lock = state.hold("deploy", { ttl = 600 })
   --- lock.on_lost(function(lost)
   ---   io.stderr:write("lost the lock ", lost.name, "\n")
   --- end)
-  --- assert(lock.release()) -- A successful release does not call the function.
+  --- lock.release() -- A successful release does not call the function.
   --- ```
   ---@param fn fun(lock: holdfast.Lock) receives the lock
   function lock.on_lost(fn)

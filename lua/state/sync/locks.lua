@@ -131,16 +131,13 @@ local function bind_locks(state, conn)
 
   --- Acquires a lock if it is free. The call does not wait unless you pass the option `wait`.
   ---
-  --- Returns `true` and a lock object. On failure, returns `false, message, code`. The code is `refused` if the lock
-  --- is not free.
+  --- Returns `true` and a lock object, or `false, message, "refused"` if the lock is not free.
   ---
   --- ```lua
-  --- local ok, lock, code = state.try_lock("backup")
-  --- if ok then
+  --- local is_acquired, lock = state.try_lock("backup")
+  --- if is_acquired then
   ---   print("backing up") --> backing up
-  ---   assert(lock.release())
-  --- elseif code ~= "refused" then
-  ---   error(lock) -- On failure, the second result is the message.
+  ---   lock.release()
   --- end
   --- ```
   ---@param name holdfast.Key
@@ -164,18 +161,17 @@ local function bind_locks(state, conn)
   --- waiter delays the next one by at most its `session_ttl`. So an owner that has waited must notice its grant within
   --- that time, and within 10 s, or it queues again.
   ---
-  --- Returns `true` and a lock object. On failure, returns `false, message, code`. The code is `timeout` if the wait
-  --- timed out, and `refused` if `wait` is 0 and the lock is not free. A wait for a lock that the caller itself holds
-  --- fails at once with `timeout`.
+  --- Returns `true` and a lock object. Fails with `timeout` if the wait timed out, and `refused` if `wait` is 0 and the
+  --- lock is not free. A wait for a lock that the caller itself holds fails at once with `timeout`.
   ---
   --- ```text
   --- state.lock(name [, options])
   --- ```
   ---
   --- ```lua
-  --- local _, lock = assert(state.lock("deploy", { wait = 10 }))
+  --- local _, lock = state.lock("deploy", { wait = 10 })
   --- print(state.set("deployed", "v2", { lock = lock })) --> true
-  --- assert(lock.release())
+  --- lock.release()
   --- ```
   ---@param name holdfast.Key
   ---@param options? number|holdfast.LockOptions a table of options, or just `wait`
@@ -201,15 +197,15 @@ local function bind_locks(state, conn)
   --- variable to release the lock at the end of the block, even after an error. With the option `owner`, the end of
   --- the block leaves only this entry, as in `state.with_lock`.
   ---
-  --- If the lock was lost, the end of the block writes a warning to standard error. With `raise = true` it raises `lost`
-  --- instead, unless another error is leaving the block. A lock that you have already released is not reported.
+  --- If the lock was lost, the end of the block raises `lost`. If another error is leaving the block, or with
+  --- `raise = false`, it writes the loss to standard error instead. A lock that you have already released is not reported.
   ---
-  --- Returns a lock object. On failure, returns `nil, message, code`.
+  --- Returns a lock object.
   ---
   --- ```lua
   --- do
-  ---   local lock <close> = assert(state.hold("deploy", { wait = 10 }))
-  ---   assert(state.set("deployed", "v2", { lock = lock }))
+  ---   local lock <close> = state.hold("deploy", { wait = 10 })
+  ---   state.set("deployed", "v2", { lock = lock })
   --- end
   --- print(state.is_locked("deploy")) --> false
   --- ```
@@ -232,22 +228,19 @@ local function bind_locks(state, conn)
   --- the locks of the calling coroutine. A lock that has an owner is released only with the option `owner`. Any client
   --- can do that, and the lock is freed no matter how often the owner has entered it.
   ---
-  --- Returns `true`. If the client or the owner holds no such lock, returns `false` and a message without a code. On
-  --- failure, returns `false, message, code`, as `lock.release` does.
+  --- Returns `true`, or `false` and a message if the client or the owner holds no such lock. Fails as `lock.release` does.
   ---
-  --- If this client had acquired the lock and has lost it, the code is `lost`. With `owner`, the call writes a warning
-  --- instead, because another client may have released the lock on purpose. The call may also just warn if `lock.alive`,
-  --- `lock.extend` or `lock.on_lost` has already reported the loss. The client remembers its latest 1,000 unreleased
-  --- locks that are lost or have an owner.
+  --- The code is `lost` if this client had acquired the lock and no longer has it, even if another client has released it
+  --- for the same owner. The client remembers its latest 1,000 unreleased locks that are lost or have an owner.
   ---
   --- ```text
   --- state.unlock(name [, options])
   --- ```
   ---
   --- ```lua
-  --- assert(state.lock("deploy"))
+  --- state.lock("deploy")
   --- print(state.unlock("deploy")) --> true
-  --- assert(state.lock("deploy", { owner = "run-42", ttl = 600 }))
+  --- state.lock("deploy", { owner = "run-42", ttl = 600 })
   --- print(state.unlock("deploy", { owner = "run-42" })) --> true
   --- ```
   ---@param name holdfast.Key
@@ -279,17 +272,14 @@ local function bind_locks(state, conn)
   --- been lost. With the option `owner`, the call leaves only its own entry: it frees a lock that it has acquired, and
   --- keeps a lock that the owner held before.
   ---
-  --- Returns the results of `fn`. On failure, returns `nil, message, code`. The code is `timeout` if the wait timed
-  --- out, and `lost` if the lock was lost before `fn` returned. If `fn` raises an error, returns
-  --- `nil, "Function execution failed: ..."` without a code, and writes a warning if the lock was lost. A function
-  --- that returns nothing makes `assert` fail, so use [`raise = true`](#raising-failures) to stop at a failure.
+  --- Returns the results of `fn`. Fails with `timeout` if the wait timed out, with `lost` if the lock was lost before `fn`
+  --- returned, and with `failed` if `fn` raises an error.
   ---
   --- ```text
   --- state.with_lock(name, fn [, options])
   --- ```
   ---
   --- ```lua
-  --- state.configure({ raise = true })
   --- state.with_lock("deploy", function(lock)
   ---   state.set("deployed", "v2", { lock = lock })
   --- end, { wait = 60 })
@@ -311,13 +301,12 @@ local function bind_locks(state, conn)
 
   --- Checks whether any client holds a lock. If the lock has several holders, the call reports the first.
   ---
-  --- Returns `true`, the holder's name and the fencing token, or `false` if the lock is free. The holder's name is
-  --- the option `name` of its client, or the host name and the process ID. On failure, returns
-  --- `false, message, code`.
+  --- Returns `true`, the holder's name and the fencing token, or `false` if the lock is free. The holder's name is the
+  --- option `name` of its client, or the host name and the process ID.
   ---
   --- ```lua
   --- print(state.is_locked("deploy")) --> false
-  --- local lock = assert(state.hold("deploy"))
+  --- local lock = state.hold("deploy")
   --- local locked, _, token = state.is_locked("deploy")
   --- print(locked, token == lock.token) --> true true
   --- ```
@@ -338,12 +327,11 @@ local function bind_locks(state, conn)
 
   --- Describes a lock and its first holder.
   ---
-  --- Returns a table. If the lock is free, returns `nil, "lock not found: NAME"` without a code. On failure, returns
-  --- `nil, message, code`.
+  --- Returns a table. If the lock is free, returns `nil`.
   ---
   --- ```lua
-  --- local lock = assert(state.hold("deploy"))
-  --- local info = assert(state.lock_info("deploy"))
+  --- local lock = state.hold("deploy")
+  --- local info = state.lock_info("deploy")
   --- print(info.token == lock.token, info.ttl, info.waiters) --> true -1 0
   --- ```
   ---@param name holdfast.Key

@@ -32,9 +32,9 @@ local function bind_semaphores(state, conn)
   ---
   --- ```lua
   --- local downloads = state.semaphore("downloads", 3)
-  --- assert(downloads.acquire())
+  --- downloads.acquire()
   --- print("downloading") --> downloading
-  --- assert(downloads.release())
+  --- downloads.release()
   --- ```
   ---@param name holdfast.Key
   ---@param permits integer the total number of permits, from 1 to 1,000,000
@@ -64,11 +64,10 @@ local function bind_semaphores(state, conn)
 
     --- Waits for permits and acquires them.
     ---
-    --- Returns `true` and a lock object for the permits. On failure, returns `false, message, code`. The code is
-    --- `timeout` if the wait timed out.
+    --- Returns `true` and a lock object for the permits. Fails with `timeout` if the wait timed out.
     ---
     --- ```lua
-    --- local _, permits = assert(state.semaphore("cpus", 8).acquire(10, 4))
+    --- local _, permits = state.semaphore("cpus", 8).acquire(10, 4)
     --- print(permits.release()) --> true
     --- ```
     ---@param timeout? number|{ wait: number?, ttl: number? } seconds to wait (default: 30); `ttl` makes the permits a lease
@@ -85,12 +84,11 @@ local function bind_semaphores(state, conn)
 
     --- Acquires permits if they are free, without waiting.
     ---
-    --- Returns `true` and a lock object for the permits. On failure, returns `false, message, code`. The code is
-    --- `refused` if the permits are not free.
+    --- Returns `true` and a lock object for the permits, or `false, message, "refused"` if the permits are not free.
     ---
     --- ```lua
     --- local cpus = state.semaphore("cpus", 8)
-    --- assert(cpus.try_acquire(6))
+    --- cpus.try_acquire(6)
     --- local ok, _, code = cpus.try_acquire(6)
     --- print(ok, code) --> false refused
     --- ```
@@ -108,7 +106,7 @@ local function bind_semaphores(state, conn)
     ---
     --- ```lua
     --- local cpus = state.semaphore("cpus", 8)
-    --- assert(cpus.acquire(10, 4))
+    --- cpus.acquire(10, 4)
     --- print(cpus.release()) --> true
     --- ```
     ---@return boolean ok
