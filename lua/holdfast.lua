@@ -15,8 +15,8 @@
 -- busy `try_lock` and a denied rate limit are answers. An outage, a lost lock and a wait that times out are failures.
 --
 -- The error is an object with the fields `code`, `message` and `traceback`, and `tostring` describes it. Catch it with
--- `pcall`, and decide by its [code](#error-codes), because messages can change. An error from `watch` also has the field
--- `resume_version`. Invalid arguments raise a string such as `bad argument #1 to 'get' (...)`, and nothing is written.
+-- `pcall`, and decide by its [code](#error-codes), because messages can change. Some functions add a field, such as
+-- `retry_after`. Invalid arguments raise a string such as `bad argument #1 to 'get' (...)`, and nothing is written.
 --
 -- If your own function raises an error in `with_lock`, `once`, `cached`, `transaction` or `circuit.call`, the call cleans up and
 -- raises an object with the code `failed`. Its `cause` is the value that you raised, and its `traceback` shows where. An error
@@ -27,8 +27,8 @@
 -- ### Returning failures
 --
 -- A server that continues in an outage can set the option `raise = false`, or `HOLDFAST_RAISE=0`. Every failure is then
--- returned as `nil, message, code`. Test the code, because `nil` is also a missing key. The fourth result after `failed` is
--- the `cause`.
+-- returned as `nil, message, code`. Test the code, because `nil` is also a missing key. The fourth result is the field
+-- that the function would have added to the error, or the `cause`.
 --
 -- `state.flag` returns its default in place of that `nil`, and a `rate_limit` whose wait times out returns `false`. Invalid
 -- arguments, the iterator of `scan` and an error of your function in a `transaction` still raise.

@@ -469,8 +469,7 @@ local function error_printer(worker)
   end
   local waiting = format("the worker of queue%s %s keeps trying", names[2] and "s" or "", table.concat(names, ", "))
   return function(message, job)
-    local subject = job and format("%s, attempt %d of %d", tostring(job), job.attempt, job.attempts) or waiting
-    raising.warn(subject .. ": " .. message)
+    raising.warn(format("%s: %s", job and format("%s, attempt %d", tostring(job), job.attempt) or waiting, message))
   end
 end
 

@@ -16,6 +16,10 @@ local MAY_BE_REFUSED = set_of "state.set state.try_lock semaphore.try_acquire"
 -- With `raise = false`, a flag still has its default, and a wait for a rate limit that times out is still a denial.
 local KEEPS_RESULT = set_of "state.flag state.rate_limit"
 
+-- The field of the error that has the fourth result of a failure.
+local DETAIL_FIELDS = { ["state.watch"] = "resume_version", ["queue.put_many"] = "ids", ["state.rate_limit"] = "retry_after",
+  ["circuit.call"] = "retry_after", ["lock.execute"] = "result", ["job.execute"] = "result", ["step.execute"] = "result" }
+
 -- These functions work with a colon, because they ignore their first argument or accept anything.
 local COLON_WORKS = set_of [[state.close state.stats state.get_all state.version_rules state.array lock.alive lock.release tx.abort
   semaphore.release election.resign election.leader election.is_leader election.epoch latch.count latch.reset]]
@@ -32,7 +36,9 @@ local function results(conn, label, ...)
     return ...
   elseif conn.raises then
     local err = raising.new(code, message)
-    err.resume_version = label == "state.watch" and select(4, ...) or nil
+    if DETAIL_FIELDS[label] then
+      err[DETAIL_FIELDS[label]] = select(4, ...)
+    end
     raising.throw(err)
   elseif KEEPS_RESULT[label] then
     return ...
