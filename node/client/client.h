@@ -128,7 +128,8 @@ int64_t client_sent_ms(const struct client *c);
 /* Call this after a write that got no reply, and then send that write again: the retry has the same serial number, so
  * the cluster runs it at most once in this session. */
 void client_repeat_write(struct client *c);
-/* If the cluster has no room for a session, a write is sent without one, and may end as CLIENT_EUNKNOWN. */
+/* If the cluster rejects a session, or the user may not use one, a write is sent without one, and may end as
+ * CLIENT_EUNKNOWN. */
 void client_make_session_optional(struct client *c);
 /* The id of the session, for comparing: 0 when there is none (yet, or any more). */
 uint64_t client_session(const struct client *c);

@@ -72,6 +72,11 @@ void client_make_session_optional(struct client *c)
     c->own_session.is_optional = true;
 }
 
+static bool lacks_permission(const struct call *call, int rc)
+{
+    return rc == CLIENT_EDENIED && call->lacks_permission;
+}
+
 /* An opening whose answer is lost leaves a session behind that nobody renews. So it may be sent again like a read.
  * Also returns 0 if an optional session was rejected. */
 static int open_session(struct client *c, int64_t deadline_ms)
@@ -85,10 +90,11 @@ static int open_session(struct client *c, int64_t deadline_ms)
     call_begin(c, 0, NULL);
     session_encode_open(c);
     int rc = run_encoded(c, &call);
-    if (rc == 0 && !(c->session->is_optional &&
-                     (leader_conn_reply_is(reply, "OVERLOADED") || leader_conn_reply_is(reply, "MISCONF"))))
+    if (c->session->is_optional && (rc == 0 ? reply->type != RESP_INT : lacks_permission(&call, rc)))
+        rc = 0;
+    else if (rc == 0)
         rc = session_adopt(c, reply, call.sent_ms);
-    if (rc == CLIENT_EDENIED && call.lacks_permission) /* The reply names a command that the caller has not sent. */
+    if (lacks_permission(&call, rc)) /* The reply names a command that the caller has not sent. */
         snprintf(c->message, sizeof c->message,
                  "%s: NOPERM this user may not write, lock or run jobs, because it may not open a session; "
                  "an administrator can grant that with 'holdfast user change'",
@@ -266,6 +272,12 @@ static bool wait_was_revoked(struct client *c, const struct call *call)
     return is_valid;
 }
 
+static int run_without_session(struct client *c, struct call *call, const struct client_request *request)
+{
+    call->is_once = false;
+    return call_many(c, call, request);
+}
+
 int call_once(struct client *c, struct call *call, const struct client_request *request)
 {
     call->is_once = true;
@@ -274,12 +286,12 @@ int call_once(struct client *c, struct call *call, const struct client_request *
         int64_t lookup_ms = c->lookup_ms;
         rc = c->session->id == 0 ? open_session(c, call->deadline_ms - call->wait_ms) : 0;
         call->deadline_ms += c->lookup_ms - lookup_ms;
-        if (rc == 0 && c->session->id == 0 && c->session->is_optional) {
-            call->is_once = false;
-            return call_many(c, call, request);
-        }
+        if (rc == 0 && c->session->id == 0 && c->session->is_optional)
+            return run_without_session(c, call, request);
         if (rc == 0)
             rc = run_once(c, call, request);
+        if (c->session->is_optional && lacks_permission(call, rc)) /* The user may lack only that for ONCE. */
+            return run_without_session(c, call, request);
         if (rc != 0 && wait_was_revoked(c, call))
             rc = run_once(c, call, request);
         if (rc != 0 || !leader_conn_reply_is(call->replies[0], "SESSIONEXPIRED"))
