@@ -9,9 +9,6 @@
 #include <stdio.h>
 #include <string.h>
 
-/* The session holds nothing but the replies to writes, so it can be long enough to outlast any failover. */
-#define WRITE_SESSION_TTL_MS 60000
-
 /* Returns the first given option that the verb, or else the command, does not accept. */
 static const char *find_foreign_option(const struct ctl_command *command, const struct ctl_verb *verb,
                                        const struct command_line *o)
@@ -48,21 +45,18 @@ static void suggest_correction(const struct ctl_command *command, const struct c
         suggest_command(command->name, o->argv[1]);
 }
 
-static bool writes_once(const struct ctl_command *command, const struct command_line *o)
+/* ONCE accepts the writes of all commands for keys, locks and jobs. Those of administration it rejects. */
+static bool writes_once(const struct ctl_command *command)
 {
-    for (const struct option_slot *slot = o->slots; slot < o->slots + o->n_slots; slot++)
-        if (slot->is_given && slot->row->writes_once)
-            return true;
-    return command->writes_once;
+    return command->group <= GROUP_JOBS && !command->has_no_session;
 }
 
 static enum ctl_exit run_with_client(const struct ctl_command *command, struct ctl *ctl)
 {
-    unsigned session_ttl_ms = writes_once(command, ctl->options) ? WRITE_SESSION_TTL_MS : 0;
-    int rc = open_client(ctl->options, command->timeout_ms, session_ttl_ms, &ctl->client);
-    if (rc == 0) /* An administrator must be able to clean up while all sessions are in use. */
-        client_make_session_optional(ctl->client);
-    enum ctl_exit status = rc == 0 ? command->run(ctl) : ctl_failed(ctl, rc);
+    enum ctl_exit status = CTL_OK;
+    ctl->client = writes_once(command) ? ctl_open_writer(ctl, &status) : ctl_open(ctl, 0, command->timeout_ms, &status);
+    if (ctl->client != nullptr)
+        status = command->run(ctl);
     client_close(ctl->client);
     return status;
 }

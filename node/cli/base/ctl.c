@@ -9,6 +9,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+/* The session holds nothing but the replies to writes, so it can be long enough to outlast any failover. */
+constexpr unsigned WRITE_SESSION_TTL_MS = 60000;
+
 enum ctl_exit ctl_unknown_verb(const char *command, const char *word)
 {
     return ctl_say(CTL_USAGE, "unknown subcommand '%s %s'; see 'holdfast help %s'", command, word, command);
@@ -130,7 +133,7 @@ unsigned extended_timeout_ms(const struct command_line *o)
     return effective_timeout_ms(o, UINT_MAX);
 }
 
-int open_client(const struct command_line *o, unsigned timeout_ms, unsigned session_ttl_ms, struct client **ret)
+static int open_client(const struct command_line *o, unsigned timeout_ms, unsigned session_ttl_ms, struct client **ret)
 {
     struct client_options client_options = {.nodes = o->nodes,
                                             .user = o->user,
@@ -157,6 +160,16 @@ struct client *ctl_open(const struct ctl *ctl, unsigned session_ttl_ms, unsigned
     *ret_status = ctl_failed(&failing, rc);
     client_close(failing.client);
     return NULL;
+}
+
+/* The session is optional, so that a user who may not open one can write, and so that an administrator can clean up
+ * while all sessions are in use or the disk is full. */
+struct client *ctl_open_writer(const struct ctl *ctl, enum ctl_exit *ret_status)
+{
+    struct client *client = ctl_open(ctl, WRITE_SESSION_TTL_MS, ctl->command->timeout_ms, ret_status);
+    if (client != nullptr)
+        client_make_session_optional(client);
+    return client;
 }
 
 const struct ctl_verb *verb_at(const struct ctl_command *command, size_t i)

@@ -44,6 +44,8 @@ struct ctl {
 /* A client of one's own, for commands that run without one; 0: no session; 0: the default time. NULL: why was told on
  * stderr. */
 struct client *ctl_open(const struct ctl *ctl, unsigned session_ttl_ms, unsigned timeout_ms, enum ctl_exit *ret_status);
+/* The same for a client that retries its writes, and has each applied exactly once. Its first write opens a session. */
+struct client *ctl_open_writer(const struct ctl *ctl, enum ctl_exit *ret_status);
 /* Tell it on stderr; returns the status. */
 [[gnu::format(printf, 2, 3)]] enum ctl_exit ctl_say(enum ctl_exit status, const char *format, ...);
 /* A client's error as an exit status, told on stderr. */
@@ -108,7 +110,7 @@ struct ctl_command {
     unsigned timeout_ms; /* 0: the client's default */
     bool has_json;       /* The command and its verbs accept --output. */
     bool is_local;       /* It opens its own clients, if it needs any. */
-    bool writes_once;    /* Its client has a session, so that writes can be retried during a failover. */
+    bool has_no_session; /* It only reads, or ONCE rejects its writes. See ctl_open_writer(). */
     enum ctl_exit (*run)(struct ctl *ctl);
     const struct ctl_action *action; /* For action_run(); see action.h. */
     /* Optional. Replaces ctl_request_ask() in the actions of the command and its verbs. */
@@ -132,7 +134,6 @@ const char *ctl_next_line(const char *line);
 unsigned effective_timeout_ms(const struct command_line *o, unsigned timeout_ms);
 /* For struct client_options: only --timeout limits the wait for a name lookup. */
 unsigned extended_timeout_ms(const struct command_line *o);
-int open_client(const struct command_line *o, unsigned timeout_ms, unsigned session_ttl_ms, struct client **ret);
 
 /* Runs the verb that ctl->argv[0] names, after checking its options and the number of its arguments. */
 enum ctl_exit ctl_run_verb(struct ctl *ctl);

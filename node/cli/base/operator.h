@@ -2,7 +2,7 @@
 #pragma once
 #include "node/cli/base/ctl.h"
 
-/* Names the client's later connections user@host. ctl_call() does this for a write, and open_client() for a client with
+/* Names the client's later connections user@host. ctl_call() does this for a write, and ctl_open() for a client with
  * a session. Other clients are spared the lookup of the account and the round trip. */
 void operator_sign(struct client *client);
 /* Have a node note what is about to be done, where the commands would not tell. One that cannot is no obstacle. */

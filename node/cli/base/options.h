@@ -26,7 +26,6 @@ struct option_row {
     const char *expected;               /* Describes a valid value in errors (default: from the kind and range). */
     const char *value_of;               /* --NAME is short for --VALUE_OF NAME. */
     const char *only_one;               /* Of the options that have this text, one may be given, and only once. */
-    bool writes_once;                   /* The option has the effect of `writes_once` in struct ctl_command. */
 };
 
 // clang-format off

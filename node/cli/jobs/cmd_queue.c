@@ -29,7 +29,7 @@ static const struct ctl_verb delete_verb = {
                     "holdfast queue delete --prefix billing:"}};
 
 const struct ctl_command queue_command = {
-    .name = "queue", .group = GROUP_JOBS, .run = job_run_verb, .args_min = 1, .args_max = INT_MAX, .writes_once = true,
+    .name = "queue", .group = GROUP_JOBS, .run = job_run_verb, .args_min = 1, .args_max = INT_MAX,
     .has_json = true, .send = job_call_send,
     .verbs = VERBS(&queue_put_verb, &queue_work_verb, &list_verb, &queue_show_verb, &queue_jobs_verb,
                    &queue_errors_verb, &queue_wait_verb, &queue_retry_verb, &queue_cancel_verb, &queue_remove_verb,

@@ -200,7 +200,7 @@ static const struct ctl_verb now_verb = {
 
 const struct ctl_command schedule_command = {
     .name = "schedule", .group = GROUP_JOBS, .run = job_run_verb, .args_min = 1, .args_max = INT_MAX,
-    .writes_once = true, .has_json = true, .send = job_call_send,
+    .has_json = true, .send = job_call_send,
     .verbs = VERBS(&set_verb, &list_verb, &show_verb, &run_verb, &pause_verb, &resume_verb, &delete_verb, &due_verb,
                    &now_verb),
     .help = {

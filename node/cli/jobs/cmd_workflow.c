@@ -366,7 +366,7 @@ static const struct ctl_verb delete_verb = {
 
 const struct ctl_command workflow_command = {
     .name = "workflow", .group = GROUP_JOBS, .run = job_run_verb, .args_min = 1, .args_max = INT_MAX,
-    .writes_once = true, .has_json = true, .send = job_call_send,
+    .has_json = true, .send = job_call_send,
     .verbs = VERBS(&workflow_start_verb, &signal_verb, &list_verb, &workflow_show_verb, &wait_verb, &cancel_verb,
                    &workflow_retry_verb, &skip_verb, &delete_verb),
     .help = {

@@ -12,9 +12,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* The session holds nothing but the reply, so it can be long enough to outlast any failover. */
-#define SESSION_TTL_MS 60000
-
 /* ---- The reply. The client speaks RESP2, so it has only strings, errors, integers, arrays and nil. ---- */
 
 static void print_lines(const struct resp_value *v)
@@ -96,9 +93,8 @@ static enum ctl_exit route_and_send(struct ctl *ctl, const struct client_request
 {
     enum route_kind kind = ROUTE_UNKNOWN;
     enum ctl_exit status = route_check(request);
-    if (status != CTL_OK || (ctl->client = ctl_open(ctl, SESSION_TTL_MS, 0, &status)) == NULL)
+    if (status != CTL_OK || (ctl->client = ctl_open_writer(ctl, &status)) == NULL)
         return status;
-    client_make_session_optional(ctl->client);
     status = route_find(ctl, request, &kind);
     if (status == CTL_OK && (kind == ROUTE_ADMIN || kind == ROUTE_UNKNOWN)) {
         client_close(ctl->client);

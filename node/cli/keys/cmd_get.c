@@ -224,6 +224,7 @@ static enum ctl_exit cmd_get(struct ctl *ctl)
 // clang-format off
 const struct ctl_command get_command = {
     .name = "get", .usage = "KEY\n--prefix TEXT", .group = GROUP_KEYS, .run = cmd_get, .args_max = 1, .has_json = true,
+    .has_no_session = true,
     .options = OPTIONS(
         {"prefix", "TEXT", .help = "Print all keys that start with TEXT, with their values."},
         {"at", "MOMENT",

@@ -219,8 +219,8 @@ const struct ctl_command set_command = {
         OPTION_IF_VALUE,
         OPTION_IF_TYPE("the value of --type, or raw"),
         {"with-version", .help = "Print the key's new version instead of 'OK'."},
-        {"nx", .help = "Like --if-absent, but with exit status 1, and without a retry during a failover."},
-        {"xx", .help = "Like --if-present, with the same differences."},
+        {"nx", .help = "Like --if-absent, but with exit status 1."},
+        {"xx", .help = "Like --if-present, but with exit status 1."},
         OPTION_FENCED, OPTION_DATABASE, OPTION_NAMESPACE),
     .help = {
         .summary = "Set a key to a value",
@@ -228,8 +228,7 @@ const struct ctl_command set_command = {
                    "--keep-ttl, the key does not expire, and an existing TTL is removed.\n"
                    "Values are stored as text. Without --type, the Lua module infers the type from the text: it "
                    "reads 2.1 as a number and 1.10 as a string.\n"
-                   "An --if option makes the command an atomic compare-and-set. With such an option or --fenced, the "
-                   "write is retried during a failover, and applied exactly once. With an --if option or "
+                   "An --if option makes the command an atomic compare-and-set. With such an option or "
                    "--with-version, the JSON output has the new 'version'.",
         .examples = "holdfast set greeting hello\n"
                     "holdfast set cache:report ready --ttl 10m --if-absent\n"
@@ -253,12 +252,13 @@ const struct ctl_command incr_command = {
         .examples = "holdfast incr builds\n"
                     "holdfast incr stock -5",
         .exits = "0\tThe key was incremented.\n"
-                 "4\tThe outcome is unknown. The increment was applied once or not at all.\n"
+                 "4\tThe cluster did not reply until the timeout. The increment was applied once or not at all.\n"
                  "5\tThe cluster rejected the write, for example because the value is not an integer.\n"
                  EXIT_FENCED}};
 
 const struct ctl_command keys_command = {
     .name = "keys", .usage = "[PATTERN]", .group = GROUP_KEYS, .run = cmd_keys, .args_max = 1, .has_json = true,
+    .has_no_session = true,
     .options = OPTIONS({"raw", .help = "Write control characters to a file or pipe unchanged, instead of as '\\xNN'."},
                        OPTION_DATABASE, OPTION_NAMESPACE),
     .help = {
@@ -288,8 +288,7 @@ const struct ctl_command del_command = {
                    "a script it does not ask, but requires --yes if the selection could be every key. With --fenced, "
                    "the deletion stops at the first batch after the lock is lost.\n"
                    "An --if option needs a single KEY that holds a string. The comparison and the deletion are "
-                   "atomic, and happen exactly once through a failover. --if-version and --if-type need the "
-                   "permission to run EVAL.",
+                   "atomic. --if-version and --if-type need the permission to run EVAL.",
         .examples = "holdfast del builds stock\n"
                     "holdfast del release --if-value v2\n"
                     "holdfast del --prefix cache: --dry-run",

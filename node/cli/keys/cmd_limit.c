@@ -96,7 +96,7 @@ const struct ctl_command limit_command = {
          .help = "Allow N requests per window (required)."},
         {"per", "TIME", OPTION_DURATION,
          .help = "Set the length of the window (default: 1 s)."},
-        {"wait", "TIME", OPTION_DURATION_OR_ZERO, .writes_once = true,
+        {"wait", "TIME", OPTION_DURATION_OR_ZERO,
          .help = "Wait at most TIME for a free slot, in arrival order (default: 0). If no slot is free in time, "
                  "exit at once."},
         OPTION_DATABASE, OPTION_NAMESPACE),

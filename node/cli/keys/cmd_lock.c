@@ -9,7 +9,6 @@
 
 #define BREAK_BATCH_MAX 500
 #define OWNER_BYTES_MAX 255
-#define WRITE_SESSION_TTL_MS 60000
 
 /* ---- Locks acquired, extended and released ---- */
 
@@ -158,13 +157,12 @@ static bool has_command_begun(int argc, char **argv)
     return argc == 3 && !is_verb(argv[1]);
 }
 
-/* A session makes the retry of an owner's write safe. */
 static enum ctl_exit run_verb(struct ctl *ctl, const struct ctl_verb *verb)
 {
     if (verb->run == lock_acquire) /* It opens its own clients. */
         return ctl_run_verb(ctl);
     enum ctl_exit status = CTL_OK;
-    ctl->client = ctl_open(ctl, option_given(ctl->options, "owner") ? WRITE_SESSION_TTL_MS : 0, 0, &status);
+    ctl->client = ctl_open_writer(ctl, &status);
     if (ctl->client != NULL)
         status = ctl_run_verb(ctl);
     client_close(ctl->client);

@@ -216,7 +216,7 @@ static enum ctl_exit cmd_revert(struct ctl *ctl)
 // clang-format off
 const struct ctl_command revert_command = {
     .name = "revert", .usage = "KEY [--to MOMENT]\n--prefix TEXT --to MOMENT [--skip]", .group = GROUP_KEYS,
-    .run = cmd_revert, .args_max = 1, .has_json = true, .writes_once = true,
+    .run = cmd_revert, .args_max = 1, .has_json = true,
     .options = OPTIONS(
         {"to", "MOMENT", .help = "Restore the state of MOMENT (default: the last state that differs)."},
         {"prefix", "TEXT", .help = "Revert all keys that start with TEXT, atomically."},

@@ -104,7 +104,7 @@ static const struct ctl_verb kill_verb = {
 
 const struct ctl_command session_command = {
     .name = "session", .group = GROUP_COORDINATION, .run = ctl_run_verb, .args_min = 1, .args_max = 2,
-    .has_json = true,
+    .has_json = true, .has_no_session = true,
     .verbs = VERBS(&list_verb, &info_verb, &close_verb, &kill_verb),
     .help = {
         .summary = "List, inspect and close client sessions",

@@ -3,7 +3,7 @@
 #include "node/cli/base/ctl.h"
 
 // clang-format off
-#define CONDITION_ROW .only_one = "condition", .writes_once = true
+#define CONDITION_ROW .only_one = "condition"
 #define OPTIONS_IF_STATE \
     {"if-absent", CONDITION_ROW, .help = "Write only if the key does not exist."}, \
     {"if-present", CONDITION_ROW, .help = "Write only if the key exists."}, \

@@ -3,7 +3,7 @@
 #include "node/cli/base/ctl.h"
 
 // clang-format off
-#define OPTION_FENCED {"fenced", .writes_once = true, \
+#define OPTION_FENCED {"fenced", \
     .help = "Write only while the innermost enclosing 'holdfast lock' holds its lock. The check and the write are " \
             "atomic."}
 #define EXIT_FENCED "122\tWith --fenced, the lock was lost, so the write was rejected."

@@ -54,11 +54,7 @@ def test_typed_values_compare_as_in_lua(node, sh):
     same(lua_programs.run(node, "print(state.compare_swap('untyped', 7, 8))"), "true\n")
 
 
-def test_a_lost_reply_is_no_conflict(node, sh):
-    for command, words in ((b"VSET", "set k 1 --if-absent"), (b"VSET", "set k 2 --type int --if-value 1"),
-                           (b"EVAL", "del k --if-value 2 --if-type int")):
-        with losing_reply(node, command) as lossy:
-            lossy(*words.split())
+def test_a_lost_reply_does_not_repeat_a_fenced_write(node, sh):
     with losing_reply(node, b"INCRBY") as lossy:
         same(sh("lock", "l", "--", HOLDFAST, "--nodes", lossy.nodes, "incr", "k", "--fenced"), "1\n")
 

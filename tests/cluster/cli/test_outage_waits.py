@@ -55,7 +55,7 @@ def test_waiting_outlasts_a_cluster_that_is_down_and_then_has_no_leader():
 def test_a_wait_for_an_absent_cluster_ends_in_time():
     with contextlib.closing(Cluster(1)) as c:
         run(HOLDFAST, "lock", "l", "--wait", "500ms", "--timeout", "100ms", "--", "true", status=123, says=NOTICE, HOLDFAST_NODES=c.addresses())
-        lua.run(c, "assert(select(3, state.connect { timeout = 0.1 }.lock('l', { wait = 0.5 })) == 'unavailable')")
+        lua.run(c, "assert(select(3, state.connect { timeout = 0.1, raise = false }.lock('l', { wait = 0.5 })) == 'unavailable')")
 
 
 def test_waiting_does_not_hide_a_wrong_password_or_ca():

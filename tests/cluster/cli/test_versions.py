@@ -177,7 +177,7 @@ def test_every_write_names_its_client(node: SharedNode, sh: Shell) -> None:
     same(column(sh, "client", "n:k")[0], f"Jo_Doe@{socket.gethostname()}")
     node.call("ACL", "SETUSER", "nameless", "on", ">hush", "~*", "+@all", "-client")
     holdfast(node, "set", "n:k", 8, env={"HOLDFAST_USER": "nameless", "HOLDFAST_PASSWORD": "hush"})
-    same(sh("versions", "list", "n:k").splitlines()[1].split()[-3].split(":")[0], "127.0.0.1")
+    same(sh("versions", "list", "n:k").splitlines()[1].split()[-3].split(":")[0], socket.gethostname())  # The session.
 
 
 def test_revert_is_an_ordinary_write(node: SharedNode, sh: Shell) -> None:
