@@ -5,11 +5,11 @@
 
 local state = require("holdfast").connect({ timeout = 30 })
 
--- Replace this function with your computation. To report a failure, return nil and a reason.
+-- Replace this function with your computation. If it fails, nothing is stored.
 local function build_report()
   print("computing the report")
   return { rows = 3, columns = { "name", "size" } }
 end
 
-local report = assert(state.cached("report:sizes", 3600, build_report, { timeout = 60 }))
+local report = state.cached("report:sizes", 3600, build_report, { wait = 60 })
 print(string.format("the report has %d rows and %d columns", report.rows, #report.columns))

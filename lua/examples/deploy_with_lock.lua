@@ -13,24 +13,18 @@ local ROLL_OUT = 'echo "rolling out $VERSION with fencing token $HOLDFAST_TOKEN"
 
 local function deploy(lock)
   -- A version that another client stored with SET, such as 2.1, is read as a number.
-  if tostring(assert(state.get("deploy:version", "none"))) == version then
+  if tostring(state.get("deploy:version", "none")) == version then
     return version .. " is already deployed"
   end
   -- The command is stopped if the lock is lost or this process dies.
-  assert(lock.execute(ROLL_OUT, { env = { VERSION = version } }))
+  lock.execute(ROLL_OUT, { env = { VERSION = version } })
 
   -- The cluster rejects these writes if the lock was lost, for example during a long pause.
-  assert(state.transaction(function(tx)
+  state.transaction(function(tx)
     tx.set("deploy:version", version)
     tx.increment("deploy:count")
-  end, { lock = lock }))
+  end, { lock = lock })
   return "deployed " .. version
 end
 
-local result, message, code = state.with_lock("deploy", deploy, { wait = 60 })
-if not result then
-  local reason = code == "timeout" and "another deployment is still running" or message
-  io.stderr:write("cannot deploy ", version, ": ", reason, "\n")
-  os.exit(1)
-end
-print(result)
+print(state.with_lock("deploy", deploy, { wait = 60 }))

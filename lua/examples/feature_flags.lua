@@ -7,37 +7,31 @@
 
 local state = require("holdfast").connect({ timeout = 30 })
 
--- state.flag returns the default if the read fails. A service could log the message and continue.
-local function flag(name, default)
-  local value, message, code = state.flag("flags:" .. name, default)
-  assert(not code, message)
-  return value
-end
-
 local commands = {}
 
 function commands.show()
-  local new_layout, page_size = flag("new_layout", false), flag("page_size", 20)
+  local new_layout = state.flag("flags:new_layout", false)
+  local page_size = state.flag("flags:page_size", 20)
   print(string.format("%s layout, %s rows per page", new_layout and "new" or "old", page_size))
   return new_layout
 end
 
 function commands.enable()
-  assert(state.transaction(function(tx)
+  state.transaction(function(tx)
     tx.set("flags:new_layout", true)
     tx.set("flags:page_size", 50)
-  end))
+  end)
   print("enabled the new layout")
 end
 
 function commands.follow()
   io.stdout:setvbuf("no")
   -- Read the revision before the flags, so that the watch cannot miss a change in between.
-  local revision = assert(state.stats()).revision
+  local revision = state.stats().revision
   if not commands.show() then
-    assert(state.watch("flags:", function()
+    state.watch("flags:", function()
       return not commands.show() -- false ends the watch.
-    end, { from = revision, timeout = 60 }))
+    end, { from = revision, wait = 60 })
   end
 end
 

@@ -13,9 +13,9 @@ local function apply(name)
 end
 
 for _, name in ipairs({ "001-create-users", "002-add-email" }) do
-  local applied_at, ran = assert(state.once("migration:" .. name, function()
+  local applied_at, ran = state.once("migration:" .. name, function()
     return apply(name)
-  end))
+  end)
   local worker = ran and "this worker" or "an earlier worker"
   print(string.format("%s was applied by %s at %s", name, worker, applied_at))
 end

@@ -1,7 +1,7 @@
 -- Deploys to 20 hosts under a lock: a canary, an approval, and five hosts at a time. A failure or a cancel rolls them back.
 -- Usage: lua rollout.lua [VERSION PREVIOUS]; without arguments, it is one more worker.
 -- Approve with: holdfast workflow signal deploy:VERSION approved
-local state = require("holdfast").connect({ timeout = 30, raise = true })
+local state = require("holdfast").connect({ timeout = 30 })
 local INSTALL = os.getenv("INSTALL") or "echo" -- Called with a host and a version. It can run twice.
 local installs = state.queue("installs", { attempts = 5, timeout = 600 })
 

@@ -2,7 +2,7 @@
 --   holdfast test --skip-time --crash --worker 'lua rollout_test.lua rollout.lua' -- lua rollout_test.lua
 local directory = assert(os.getenv("HOLDFAST_TEST_DIR"), "run this program with `holdfast test`") .. "/"
 local holdfast = require "holdfast"
-local state = holdfast.connect({ raise = true })
+local state = holdfast.connect()
 
 --- A mock host is a file with its version.
 ---@param host string
@@ -56,7 +56,7 @@ end
 
 -- Only the canary gets v2 until the approval, which comes in the last hour of the day.
 local deploy = state.define_workflow("deploy")
-local run = assert(deploy.start("v2", { version = "v2", previous = "v1" }))
+local run = deploy.start("v2", { version = "v2", previous = "v1" })
 assert(os.execute("holdfast test advance 23h"))
 expect_hosts(1, "v2")
 run.signal("approved")
@@ -64,7 +64,7 @@ assert(run.wait().state == "done")
 expect_hosts(20, "v2")
 
 -- One host rejects v3, so all hosts return to v2.
-run = assert(deploy.start("v3", { version = "v3", previous = "v2" }))
+run = deploy.start("v3", { version = "v3", previous = "v2" })
 run.signal("approved")
 assert(run.wait().state == "failed")
 expect_hosts(20, "v2")
