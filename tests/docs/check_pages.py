@@ -22,7 +22,6 @@ REFERENCE = re.compile(r"(?<!tests/)(?<!commands/)\b(?:docs|doc/holdfast)/([\w/-
 PROGRAM = re.compile(r"^```(?:lua|python)\n(.*?)^```", re.DOTALL | re.MULTILINE)
 # Outside the reference, a program must not match these patterns. Examples may use os.execute to simulate a fault.
 UNSAFE_FORMS = {
-    r'\A(?!.*raise = true).*local state = require "state"': "configure raise = true",
     r"\A(?!.*strict ?= ?[tT]rue).*define_workflow": "define the workflow as strict",
     r"\A(?!.*(lock ?= ?lock|\.token)).*[.:](with_)?lock\(.*\.(set|increment|delete)\(": "fence the write",
     r'os\.(execute|system)\("(?!kill |holdfast test )|subprocess\.': "run the command with execute",
@@ -94,6 +93,8 @@ class Manual:
         width_max = TABLE_WIDTH_MAX if kind == "prose" and line.lstrip().startswith("|") else WIDTH_MAX
         if len(line) > width_max and not line.startswith("<!--"):
             yield f"the line has {len(line)} columns (limit: {width_max})"
+        if kind == "code" and "raise = true" in line:
+            yield "leave out raise = true, which is the default"
         if kind == "open" and line.strip() == "```":
             yield "the code block names no language"
         if kind == "prose" and line.lstrip().startswith("|") and not line.endswith("|"):
