@@ -1,6 +1,7 @@
 /* dispatch.c - dispatches a command line, and turns errors into exit statuses. */
 #include "node/cli/dispatch.h"
 #include "node/cli/base/namespace.h"
+#include "node/cli/base/variables.h"
 #include "node/cli/cluster/cmd_status.h"
 #include "node/cli/help.h"
 #include "node/cli/suggest.h"
@@ -61,7 +62,7 @@ static enum ctl_exit run_with_client(const struct ctl_command *command, struct c
     return status;
 }
 
-static enum ctl_exit run_command(const struct command_line *o, const struct server_code *server)
+static enum ctl_exit run_command(struct command_line *o, const struct server_code *server)
 {
     const struct ctl_command *command = find_command(o->argv[0]);
     if (command == NULL)
@@ -70,6 +71,8 @@ static enum ctl_exit run_command(const struct command_line *o, const struct serv
         print_command_help(command, o->argv[1]);
         return CTL_OK;
     }
+    if (!command->help.is_offline && variables_read(o) != CTL_OK)
+        return CTL_USAGE;
     struct ctl ctl = {.command = command,
                       .options = o,
                       .timeout_ms = effective_timeout_ms(o, command->timeout_ms),
@@ -79,17 +82,15 @@ static enum ctl_exit run_command(const struct command_line *o, const struct serv
                       .action = command->action};
     enum ctl_exit status = CTL_USAGE;
     status_note_users = user_note_differences;
-    if (check_usage(command, o)) {
-        if (ctl_accepts(command, find_verb(command, o->argv[1]), "namespace"))
-            namespace_select(o);
+    bool has_namespace = ctl_accepts(command, find_verb(command, o->argv[1]), "namespace");
+    if (check_usage(command, o) && (!has_namespace || namespace_select(o) == CTL_OK))
         status = command->is_local ? command->run(&ctl) : run_with_client(command, &ctl);
-    }
     if (status == CTL_USAGE)
         suggest_correction(command, o);
     return status;
 }
 
-static enum ctl_exit run(const struct command_line *o, const struct server_code *server)
+static enum ctl_exit run(struct command_line *o, const struct server_code *server)
 {
     if (option_given(o, "version")) {
         puts("holdfast " HOLDFAST_VERSION);

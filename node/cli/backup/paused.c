@@ -1,4 +1,5 @@
 #include "node/cli/backup/paused.h"
+#include "node/cli/base/namespace.h"
 #include "store/base/escape.h"
 #include <stdlib.h>
 
@@ -21,7 +22,7 @@ void paused_add(struct paused *p, bool is_schedule, struct bytes name)
 
 static void print_command(const char *kind, const struct buf *names)
 {
-    fprintf(stderr, "  holdfast %s resume --all", kind);
+    fprintf(stderr, "  holdfast %s resume --all%s", kind, namespace_opt_out());
     if (names->len > 0)
         fprintf(stderr, " --except --%.*s", (int)names->len, names->text);
     fputc('\n', stderr);

@@ -11,6 +11,7 @@
 
 /* The session holds nothing but the replies to writes, so it can be long enough to outlast any failover. */
 constexpr unsigned WRITE_SESSION_TTL_MS = 60000;
+constexpr int64_t SESSION_TTL_MS_DEFAULT = 10000;
 
 enum ctl_exit ctl_unknown_verb(const char *command, const char *word)
 {
@@ -121,16 +122,31 @@ enum ctl_exit ctl_surprised(void)
     return ctl_say(CTL_PROTOCOL, "unexpected reply; check that --nodes lists Holdfast nodes of a compatible version");
 }
 
+static unsigned clamped_ms(int64_t ms)
+{
+    return ms < UINT_MAX ? (unsigned)ms : UINT_MAX;
+}
+
+unsigned default_timeout_ms(const struct command_line *o)
+{
+    return o->default_timeout_ms != 0 ? clamped_ms(o->default_timeout_ms) : CLIENT_TIMEOUT_MS_DEFAULT;
+}
+
 unsigned effective_timeout_ms(const struct command_line *o, unsigned timeout_ms)
 {
     if (o->timeout_ms != 0)
-        return o->timeout_ms < UINT_MAX ? (unsigned)o->timeout_ms : UINT_MAX;
-    return timeout_ms != 0 ? timeout_ms : CLIENT_TIMEOUT_MS_DEFAULT;
+        return clamped_ms(o->timeout_ms);
+    return timeout_ms != 0 ? timeout_ms : default_timeout_ms(o);
 }
 
 unsigned extended_timeout_ms(const struct command_line *o)
 {
-    return effective_timeout_ms(o, UINT_MAX);
+    return effective_timeout_ms(o, o->default_timeout_ms != 0 ? 0 : UINT_MAX);
+}
+
+int64_t effective_ttl_ms(const struct command_line *o)
+{
+    return option_number(o, "ttl", o->default_ttl_ms != 0 ? o->default_ttl_ms : SESSION_TTL_MS_DEFAULT);
 }
 
 static int open_client(const struct command_line *o, unsigned timeout_ms, unsigned session_ttl_ms, struct client **ret)
@@ -141,6 +157,7 @@ static int open_client(const struct command_line *o, unsigned timeout_ms, unsign
                                             .timeout_ms = effective_timeout_ms(o, timeout_ms),
                                             .extended_timeout_ms = extended_timeout_ms(o),
                                             .session_ttl_ms = session_ttl_ms,
+                                            .session_name = o->session_name,
                                             .is_extra = true};
     int rc = client_open(&client_options, ret);
     if (rc == 0 && session_ttl_ms != 0)

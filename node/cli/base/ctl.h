@@ -130,9 +130,13 @@ bool ctl_accepts(const struct ctl_command *command, const struct ctl_verb *verb,
 void print_usage(FILE *to, const struct ctl_command *command, const struct ctl_verb *verb);
 /* Returns NULL after the last line. */
 const char *ctl_next_line(const char *line);
-/* Returns --timeout if it was given, or else timeout_ms, or else the client's default. */
+/* Returns HOLDFAST_TIMEOUT, or else the client's default. */
+unsigned default_timeout_ms(const struct command_line *o);
+/* Returns --timeout if it was given, or else timeout_ms, or else default_timeout_ms(). */
 unsigned effective_timeout_ms(const struct command_line *o, unsigned timeout_ms);
-/* For struct client_options: only --timeout limits the wait for a name lookup. */
+/* Returns --ttl if it was given, or else HOLDFAST_SESSION_TTL, or else 10 s. */
+int64_t effective_ttl_ms(const struct command_line *o);
+/* For struct client_options: only --timeout and HOLDFAST_TIMEOUT limit the wait for a name lookup. */
 unsigned extended_timeout_ms(const struct command_line *o);
 
 /* Runs the verb that ctl->argv[0] names, after checking its options and the number of its arguments. */

@@ -1,12 +1,14 @@
 /* namespace.c - converts between the names that the user types and the full names in the cluster. */
 #include "node/cli/base/namespace.h"
 #include "store/base/buf.h"
+#include "store/base/escape.h"
 #include <stdlib.h>
 #include <string.h>
 
 #define NAMESPACE_BYTES_MAX 32768 /* As in the Lua client. */
 
-static const char *prefix = "";
+static const char *selected = "", *prefix = "";
+static bool is_from_variable;
 static struct {
     char **all;
     size_t n, cap;
@@ -32,17 +34,22 @@ bool namespace_is_valid(const char *name)
     return strlen(name) <= NAMESPACE_BYTES_MAX;
 }
 
-/* Scripts for versions up to 0.4 pass full names while the variable is set, so it cannot be the default. */
-void namespace_select(const struct command_line *o)
+static const char *variable(const char *name)
 {
-    const char *name = option_text(o, "namespace"), *variable = getenv("HOLDFAST_NAMESPACE");
-    if (name != NULL && name[0] != '\0')
-        prefix = join(name, ":");
-    if (name == NULL && variable != NULL && variable[0] != '\0')
-        ctl_say(CTL_OK,
-                "warning: HOLDFAST_NAMESPACE is '%s', but this command ignores it; add --namespace "
-                "\"$HOLDFAST_NAMESPACE\" to use it, or --namespace '' to use none",
-                variable);
+    const char *value = getenv(name);
+    return value != nullptr ? value : "";
+}
+
+enum ctl_exit namespace_select(const struct command_line *o)
+{
+    is_from_variable = !option_given(o, "namespace");
+    selected = is_from_variable ? variable("HOLDFAST_NAMESPACE") : option_text(o, "namespace");
+    if (!namespace_is_valid(selected))
+        return ctl_say(CTL_USAGE, "HOLDFAST_NAMESPACE has %zu bytes (limit: %d)", strlen(selected),
+                       NAMESPACE_BYTES_MAX);
+    if (selected[0] != '\0')
+        prefix = join(selected, ":");
+    return CTL_OK;
 }
 
 const char *namespace_prefix(void)
@@ -50,25 +57,70 @@ const char *namespace_prefix(void)
     return prefix;
 }
 
+/* A parent process has passed this full name. */
+static bool is_inherited(const char *name)
+{
+    return strcmp(name, variable("HOLDFAST_LOCK")) == 0 || strcmp(name, variable("HOLDFAST_JOB_QUEUE")) == 0 ||
+           strcmp(name, variable("HOLDFAST_WORKFLOW")) == 0;
+}
+
+static bool looks_full(const char *name)
+{
+    return is_from_variable && prefix[0] != '\0' && bytes_begin(bytes_of_text(name), prefix);
+}
+
+/* A name that starts with the namespace may be a full one, as messages and other tools print it. A second prefix would
+ * then select another key or lock without any error. With --namespace, the user has said which is meant. */
 char *namespace_key(const char *key)
 {
-    return join(prefix, key);
+    if (!looks_full(key))
+        return join(prefix, key);
+    if (is_inherited(key))
+        return join("", key);
+    exit(ctl_say(CTL_USAGE,
+                 "'%s' is ambiguous, because HOLDFAST_NAMESPACE is '%s'; if it is a full name, omit '%s' or add "
+                 "--namespace ''; if you mean '%s%s', add --namespace '%s'",
+                 key, selected, prefix, prefix, key, selected));
 }
 
 char *namespace_name(const char *name)
 {
-    return join(name[0] != '\0' ? prefix : "", name);
+    return name[0] != '\0' ? namespace_key(name) : join("", name);
+}
+
+/* A workflow may be named like its namespace. Its runs are then NAMESPACE:ID, and their full names have a second colon. */
+char *namespace_run(const char *name)
+{
+    bool is_short = looks_full(name) && !is_inherited(name) && strchr(name + strlen(prefix), ':') == nullptr;
+    return is_short ? join(prefix, name) : namespace_name(name);
 }
 
 char *namespace_pattern(const char *text, const char *glob)
 {
     struct buf result = {0};
+    if (text[0] == '\0' && looks_full(glob))
+        glob = namespace_strip_text(namespace_key(glob));
     for (const char *c = namespace_key(text); *c != '\0'; c++) {
         if (strchr("*?[]\\", *c) != NULL)
             buf_append(&result, "\\", 1);
         buf_append(&result, c, 1);
     }
     return finish(&result, glob);
+}
+
+const char *namespace_opt_out(void)
+{
+    return variable("HOLDFAST_NAMESPACE")[0] != '\0' ? " --namespace=" : "";
+}
+
+void namespace_print_option(FILE *to, const char *full)
+{
+    if (namespace_strip_text(full) == full) {
+        fputs(namespace_opt_out(), to);
+        return;
+    }
+    fputs(" --namespace ", to);
+    escape_print_shell_word(to, selected);
 }
 
 struct bytes namespace_strip(struct bytes full)

@@ -21,7 +21,8 @@ const struct option_row global_options[] = {
     {"user", "NAME", .letter = 'u',
      .help = "Log in as NAME (default: HOLDFAST_USER, or the default user). The password comes from the environment."},
     {"timeout", "TIME", OPTION_DURATION, .letter = 't',
-     .help = "Give up after TIME, including retries (default: 5 s, unless the command's help gives another value)."},
+     .help = "Give up after TIME, including retries (default: HOLDFAST_TIMEOUT or 5 s, unless the command's help "
+             "gives another value)."},
     {"help", .letter = 'h', .help = "Show the help."},
     {"version", .letter = 'V', .help = "Show the version."},
     {NULL},

@@ -72,6 +72,8 @@ struct command_line {
     const char *nodes, *user, *database;
     int64_t timeout_ms;
     bool json;
+    int64_t default_timeout_ms, default_ttl_ms; /* These three come from variables.h. */
+    const char *session_name;
 
     const char *unknown_option; /* The word that made parsing fail, with its dashes and value; or NULL. */
     char unknown_letter;        /* The letter in that word, or 0 if the option is a long one. */

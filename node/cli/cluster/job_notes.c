@@ -1,6 +1,7 @@
 /* job_notes.c - `INFO jobs` is cheap, but counts the jobs of all users. So it only selects the listings to fetch. All
  * numbers and names come from the LIST commands, which return what the user may read. */
 #include "node/cli/cluster/job_notes.h"
+#include "node/cli/base/namespace.h"
 #include "node/cli/base/view.h"
 #include "node/client/fields.h"
 #include <inttypes.h>
@@ -179,10 +180,11 @@ static void add_note(struct report *r, const struct kind *kind, const struct tal
     report_find(r, FINDING_NOTE, "%" PRId64 " %s%s", t->n_things, t->n_things == 1 ? kind->one : kind->many, where);
     const char *remark = kind->remark != NULL ? kind->remark : "";
     if (is_named)
-        report_advise(r, "%s 'holdfast %s %s%s'%s", kind->advice, kind->cli, t->name, kind->cli_options, remark);
+        report_advise(r, "%s 'holdfast %s %s%s%s'%s", kind->advice, kind->cli, t->name, kind->cli_options,
+                      namespace_opt_out(), remark);
     else
-        report_advise(r, "run 'holdfast %s', then 'holdfast %s NAME%s'%s", listings[kind->listing].cli, kind->cli,
-                      kind->cli_options, remark);
+        report_advise(r, "run 'holdfast %s%s', then 'holdfast %s NAME%s%s'%s", listings[kind->listing].cli,
+                      namespace_opt_out(), kind->cli, kind->cli_options, namespace_opt_out(), remark);
 }
 
 /* `part` is one of the ",name=" in the field `jobs`. */

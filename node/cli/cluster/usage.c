@@ -1,5 +1,6 @@
 /* usage.c - the node decides which users the caller may see. Each node reports only its own connections. */
 #include "node/cli/cluster/usage.h"
+#include "node/cli/base/namespace.h"
 #include "node/cli/base/json.h"
 #include "node/cli/base/view.h"
 #include "node/client/channel.h"
@@ -168,7 +169,7 @@ void usage_note_locks(const struct ctl *ctl, const char *rules)
             ctl_say(CTL_OK, "locks that start with '%s' and are still held: %" PRId64, prefix, list->n);
             fputs("If no other user needs them, run: holdfast lock break --prefix ", stderr);
             escape_print_shell_word(stderr, prefix);
-            fputc('\n', stderr);
+            fprintf(stderr, "%s\n", namespace_opt_out());
         }
         resp_value_free(list);
     }

@@ -1,6 +1,7 @@
 /* cmd_queue_work.c - `holdfast queue work`: takes a job, runs a command for it, reports the outcome, and again.
  * With --parallel, each worker is a process with its own guard and session, because the supervisor treats all
  * descendants of its process as one command. */
+#include "node/cli/base/variables.h"
 #include "node/cli/bridge/host.h"
 #include "node/client/channel.h"
 #include "node/cli/jobs/attempt.h"
@@ -15,7 +16,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#define TTL_MS_DEFAULT 10000
 #define TTL_MS_MIN 100
 #define TTL_MS_MAX (24 * 3600 * 1000)
 #define WATCH_PAUSE_MS 100 /* A shorter command needs no request to learn of a cancellation. */
@@ -137,14 +137,15 @@ static enum ctl_exit run_worker(struct job_worker *w, int number)
 static enum ctl_exit check_arguments(const struct ctl *ctl)
 {
     const struct command_line *o = ctl->options;
-    int64_t ttl_ms = option_number(o, "ttl", TTL_MS_DEFAULT), parallel = option_number(o, "parallel", 1);
+    int64_t ttl_ms = effective_ttl_ms(o), parallel = option_number(o, "parallel", 1);
     int n_queues = o->n_before - 2;
     if (n_queues < 1 || o->n_before == o->argc)
         return ctl_say(CTL_USAGE, "expected QUEUE, then '--' and the command; see 'holdfast help queue work'");
     if (n_queues > QUEUE_TAKE_ANY_MAX)
         return ctl_say(CTL_USAGE, "%d queues are too many for one worker (limit: %d)", n_queues, QUEUE_TAKE_ANY_MAX);
     if (ttl_ms < TTL_MS_MIN || ttl_ms > TTL_MS_MAX)
-        return ctl_say(CTL_USAGE, "--ttl of %" PRId64 " ms is out of range: expected 100ms to 1d", ttl_ms);
+        return ctl_say(CTL_USAGE, "%s of %" PRId64 " ms is out of range: expected 100ms to 1d",
+                       option_given(o, "ttl") ? "--ttl" : "HOLDFAST_SESSION_TTL", ttl_ms);
     if (parallel > POOL_MAX)
         return ctl_say(CTL_USAGE, "--parallel of %" PRId64 " is too high (limit: %d)", parallel, POOL_MAX);
     int error = child_find_program(o->argv[o->n_before]);
@@ -163,7 +164,8 @@ static enum ctl_exit cmd_queue_work(struct ctl *ctl)
         .ctl = ctl, .queues = ctl->argv + 1, .n_queues = o->n_before - 2, .command = o->argv + o->n_before};
     for (int i = 1; i < w.n_queues; i++)
         w.queues[i] = namespace_name(w.queues[i]);
-    w.ttl_ms = option_number(o, "ttl", TTL_MS_DEFAULT);
+    w.ttl_ms = effective_ttl_ms(o);
+    variables_pass_on(o);
     w.grace_ms = option_number(o, "grace", deadline_default_grace_ms(w.ttl_ms));
     w.drain_ms = option_number(o, "drain", 0);
     w.n_left = option_number(o, "stop-after", INT64_MAX);
@@ -186,7 +188,7 @@ const struct ctl_verb queue_work_verb = {
     .run = cmd_queue_work,
     .options = OPTIONS(
         OPTION_TTL("Set the session's TTL, from 100ms to 1d. The job of a worker that has vanished returns after "
-                   "this time (default: 10 s)."),
+                   "this time (default: HOLDFAST_SESSION_TTL, or 10 s)."),
         {"until-empty",
          .help = "Exit when no QUEUE has a waiting, delayed or active job (default: wait for more jobs)."},
         {"stop-after", "N", OPTION_INTEGER, 1, INT64_MAX,
@@ -203,7 +205,8 @@ const struct ctl_verb queue_work_verb = {
     .help = {
         .summary = "Run a command for each job",
         .details = "Takes jobs from QUEUE, and runs COMMAND for each, without a shell. Up to 64 queues are served in "
-                   "rotation. COMMAND receives the payload on standard input, and these variables:\n"
+                   "rotation. COMMAND inherits --namespace. It receives the payload on standard input, and these "
+                   "variables:\n"
                    "HOLDFAST_JOB_QUEUE\tThe name of the job's queue, with its namespace.\n"
                    "HOLDFAST_JOB_ID\tThe job's ID.\n"
                    "HOLDFAST_JOB_TOKEN\tThe fencing token of this attempt.\n"

@@ -14,8 +14,9 @@
 
 enum ctl_exit job_run_verb(struct ctl *ctl)
 {
+    bool names_run = strcmp(ctl->command->name, "workflow") == 0 && strcmp(ctl->argv[0], "start") != 0;
     if (ctl->argc > 1)
-        ctl->argv[1] = namespace_name(ctl->argv[1]);
+        ctl->argv[1] = names_run ? namespace_run(ctl->argv[1]) : namespace_name(ctl->argv[1]);
     return ctl_run_verb(ctl);
 }
 
@@ -87,7 +88,8 @@ enum ctl_exit job_call_wait_for(struct ctl_request *r, const char *kind, const c
 {
     const struct ctl *ctl = r->ctl;
     struct outage outage = {limit_ms >= 0 ? channel_now_ms() + limit_ms : INT64_MAX};
-    client_set_timeout(ctl->client, CLIENT_TIMEOUT_MS_DEFAULT); /* --timeout limits the wait, not each request. */
+    client_set_timeout(ctl->client,
+                       default_timeout_ms(ctl->options)); /* --timeout limits the wait, not each request. */
     int rc = wait_once(r, 0, ret);
     while (outage_should_retry(&outage, ctl->client, rc) || (rc == 0 && (*ret)->type == RESP_NIL)) {
         int64_t left_ms = outage.deadline_ms - channel_now_ms();

@@ -10,18 +10,13 @@
 #define INPUT_SHOWN_MAX 2000
 
 /* Prints a command that can be pasted into a shell. `argument` may be NULL. */
-static void suggest(const struct ctl *ctl, const char *command, const char *name, const char *argument,
-                    const char *effect)
+static void suggest(const char *command, const char *name, const char *argument, const char *effect)
 {
     const char *short_name = namespace_strip_text(name);
     bool looks_like_option = short_name[0] == '-' || (argument != NULL && argument[0] == '-');
-    printf("  %s:\n    holdfast %s ", effect, command);
-    if (short_name != name) {
-        fputs("--namespace ", stdout);
-        text_print_shell_word(option_text(ctl->options, "namespace"));
-        putchar(' ');
-    }
-    fputs(looks_like_option ? "-- " : "", stdout);
+    printf("  %s:\n    holdfast %s", effect, command);
+    namespace_print_option(stdout, name);
+    fputs(looks_like_option ? " -- " : " ", stdout);
     text_print_shell_word(short_name);
     if (argument != NULL) {
         putchar(' ');
@@ -31,12 +26,12 @@ static void suggest(const struct ctl *ctl, const char *command, const char *name
 }
 
 /* No record says which steps have reversed which others, so any position could lose work or repeat it. */
-static void suggest_rewind(const struct ctl *ctl, const char *name)
+static void suggest_rewind(const char *name)
 {
     puts("With --from-step N, the steps before N count as done, even if their work was\n"
          "reversed later. Step N and all later steps are executed again, with their\n"
          "writes and all items of their maps, even if they had succeeded.");
-    suggest(ctl, "workflow retry --from-step N", name, NULL,
+    suggest("workflow retry --from-step N", name, NULL,
             "Choose the first step whose work is missing, and check that the later ones can be repeated");
 }
 
@@ -61,8 +56,7 @@ void workflow_print_restart(const struct ctl *ctl, const char *name, FILE *to)
     bool is_shown =
         input != NULL && input->len <= INPUT_SHOWN_MAX && strlen(text) == input->len && strcmp(text, "-") != 0;
     fputs("  To do its work again, start a new run:\n    holdfast workflow start", to);
-    if (workflow != view_text(run, "queue"))
-        print_words(to, " --namespace ", option_text(ctl->options, "namespace"));
+    namespace_print_option(to, view_text(run, "queue"));
     if (job != NULL && view_int(job, "priority") != 0)
         fprintf(to, " --priority %" PRId64, view_int(job, "priority"));
     if (job != NULL && view_field(job, "group") != NULL)
@@ -81,20 +75,20 @@ void workflow_print_restart(const struct ctl *ctl, const char *name, FILE *to)
 
 /* ---- Runs that need a decision ---- */
 
-static void advise_on_undone(const struct ctl *ctl, const char *name, const struct workflow_survey *survey)
+static void advise_on_undone(const char *name, const struct workflow_survey *survey)
 {
     if (survey->n_undo_left > 0)
         printf("Undo steps that have not succeeded: %" PRId64 ". Do their work by hand before a retry.\n",
                survey->n_undo_left);
     if (!survey->has_early_work) {
-        suggest(ctl, "workflow retry", name, NULL,
+        suggest("workflow retry", name, NULL,
                 "It has been undone. To execute all steps again, including any that no undo step reverses");
         return;
     }
     printf("It has been undone, but it has steps that perhaps no undo step has reversed.\n"
            "It can be retried from step %" PRId64 " or an earlier step.\n",
            survey->first_undo);
-    suggest_rewind(ctl, name);
+    suggest_rewind(name);
 }
 
 static void ask_about_step(const char *noun, const struct resp_value *step)
@@ -105,7 +99,7 @@ static void ask_about_step(const char *noun, const struct resp_value *step)
            workflow_in_state(step, "failed") ? "has failed" : "was interrupted");
 }
 
-static void advise_on_bug(const struct ctl *ctl, const char *name, const struct resp_value *run)
+static void advise_on_bug(const char *name, const struct resp_value *run)
 {
     const struct resp_value *step = view_field(run, "step");
     printf("\nA bug in the code has stopped the run. It keeps its recorded steps and its locks.\n"
@@ -118,11 +112,11 @@ static void advise_on_bug(const struct ctl *ctl, const char *name, const struct 
         workflow_print_step_name(stdout, step);
         puts("' has no recorded result, so it is executed again.");
     }
-    suggest(ctl, "workflow retry", name, NULL, "If the corrected code is running already");
+    suggest("workflow retry", name, NULL, "If the corrected code is running already");
 }
 
 /* A strict run has lost a lock. */
-static void advise_on_gap(const struct ctl *ctl, const char *name, const struct resp_value *run)
+static void advise_on_gap(const char *name, const struct resp_value *run)
 {
     if (view_field(run, "ending") == NULL) {
         puts("\nThe run is strict and has lost a lock, so it cannot continue.");
@@ -133,7 +127,7 @@ static void advise_on_gap(const struct ctl *ctl, const char *name, const struct 
     if (workflow_in_state(step, "mapping") && !workflow_is_kind(step, "undo"))
         puts("That includes the undo steps of its child runs, whose work you must reverse by hand.");
     else
-        suggest(ctl, "workflow skip", name, NULL, "To omit the next undo step, once you have done what it should do");
+        suggest("workflow skip", name, NULL, "To omit the next undo step, once you have done what it should do");
 }
 
 static void advise_on_stop(const struct ctl *ctl, const char *name, const struct resp_value *run)
@@ -146,25 +140,25 @@ static void advise_on_stop(const struct ctl *ctl, const char *name, const struct
     struct workflow_survey survey = workflow_survey(ctl, run);
     if (survey.is_undone) {
         puts("\nThe run needs a decision.");
-        advise_on_undone(ctl, name, &survey);
+        advise_on_undone(name, &survey);
     } else if (workflow_has_bug(run)) {
-        advise_on_bug(ctl, name, run);
+        advise_on_bug(name, run);
     } else if (workflow_is_strict(run) && taken != NULL && (!is_ending || taken->n > 0)) {
-        advise_on_gap(ctl, name, run);
+        advise_on_gap(name, run);
     } else if (has_failed || (is_interrupted && (is_undo || !is_ending))) {
         ask_about_step(is_undo ? "Undo step" : "Step", step);
-        suggest(ctl, "workflow retry", name, NULL,
+        suggest("workflow retry", name, NULL,
                 view_field(step, "map") != NULL ? "To repeat the failed items" : "To execute the step again");
-        suggest(ctl, "workflow skip", name, NULL,
+        suggest("workflow skip", name, NULL,
                 "To continue after the step, once its work is complete (add its RESULT if the code uses one)");
     } else {
         puts("\nThe run needs a decision. Check the cause that its error gives, and then choose:");
-        suggest(ctl, "workflow retry", name, NULL, is_ending ? "To continue with its undo steps" : "To resume it");
+        suggest("workflow retry", name, NULL, is_ending ? "To continue with its undo steps" : "To resume it");
     }
     if (is_ending)
-        suggest(ctl, "workflow cancel --force", name, NULL, "To end the run without its remaining undo steps");
+        suggest("workflow cancel --force", name, NULL, "To end the run without its remaining undo steps");
     else
-        suggest(ctl, "workflow cancel", name, NULL,
+        suggest("workflow cancel", name, NULL,
                 survey.n_undo_left > 0 ? "To give up the run, and execute its undo steps" : "To give up the run");
     if (workflow_has_bug(run) && !is_ending && survey.n_undo_left > 0)
         puts("If the bug is outside the steps, the undo steps need the corrected code too.");
@@ -176,28 +170,27 @@ static void advise_on_failure(const struct ctl *ctl, const char *name, const str
     puts(workflow_is_final(run) ? "\nThe run is strict and has ended, so it never continues."
                                 : "\nThe run has failed, and does not continue by itself.");
     if (view_field(run, "parent") != NULL) {
-        suggest(ctl, "workflow show", view_text(run, "parent"), NULL,
-                "Its parent decides whether it runs again. To see it");
+        suggest("workflow show", view_text(run, "parent"), NULL, "Its parent decides whether it runs again. To see it");
     } else if (workflow_is_final(run)) {
         workflow_print_restart(ctl, name, stdout);
     } else if (survey.is_undone) {
-        advise_on_undone(ctl, name, &survey);
+        advise_on_undone(name, &survey);
     } else if (workflow_has_passed_failure(run, &survey)) {
         printf("It continued after the failure of step %" PRId64 ", and may have reversed earlier steps.\n"
                "A plain retry keeps that failure.\n",
                survey.last_failed);
-        suggest_rewind(ctl, name);
+        suggest_rewind(name);
     } else {
         if (workflow_is_kind(view_field(run, "step"), "map"))
             puts("A retry repeats the items that are not done. A child run that has been undone\n"
                  "starts over, so check that its undo steps have reversed all its work.");
-        suggest(ctl, "workflow retry", name, NULL, "To resume it after fixing the cause");
+        suggest("workflow retry", name, NULL, "To resume it after fixing the cause");
     }
 }
 
 /* ---- Runs without a worker ---- */
 
-static void advise_on_lost_job(const struct ctl *ctl, const char *name, const struct resp_value *run)
+static void advise_on_lost_job(const char *name, const struct resp_value *run)
 {
     if (view_int(run, "defined") == 0) {
         puts("\nNothing will resume the run: its job is done or gone.\n"
@@ -205,7 +198,7 @@ static void advise_on_lost_job(const struct ctl *ctl, const char *name, const st
         return;
     }
     puts("\nNothing will resume the run: its job is gone.");
-    suggest(ctl, "workflow retry", name, NULL, "To add a job");
+    suggest("workflow retry", name, NULL, "To add a job");
 }
 
 static void advise_on_idle(const struct ctl *ctl, const char *name, const struct resp_value *run)
@@ -216,33 +209,33 @@ static void advise_on_idle(const struct ctl *ctl, const char *name, const struct
         break;
     case RESUMER_PAUSED:
         puts("\nThe run has no worker, and its queue is paused.");
-        suggest(ctl, "queue resume", view_text(run, "queue"), NULL, "To resume the queue");
+        suggest("queue resume", view_text(run, "queue"), NULL, "To resume the queue");
         break;
     case RESUMER_PROGRAM:
         puts("\nThe run has no worker. It resumes when a program starts it again.");
         break;
     case RESUMER_DEAD_JOB:
         puts("\nNothing will resume the run: its job is dead or canceled.");
-        suggest(ctl, "queue retry", view_text(run, "queue"), view_text(run, "job"), "To retry the job");
+        suggest("queue retry", view_text(run, "queue"), view_text(run, "job"), "To retry the job");
         break;
     case RESUMER_LOST_JOB:
-        advise_on_lost_job(ctl, name, run);
+        advise_on_lost_job(name, run);
         break;
     }
 }
 
-static void advise_on_code(const struct ctl *ctl, const char *name, const struct resp_value *run)
+static void advise_on_code(const char *name, const struct resp_value *run)
 {
     puts("\nThe code of the last worker does not match the recorded steps.\n"
          "The run continues when a worker with matching code receives it.");
     if (view_field(run, "ending") != NULL) {
-        suggest(ctl, "workflow cancel --force", name, NULL,
+        suggest("workflow cancel --force", name, NULL,
                 "If there will be none, to end the run without its remaining undo steps");
     } else if (workflow_is_strict(run)) {
-        suggest(ctl, "workflow cancel", name, NULL, "If there will be none, to give up the run");
+        suggest("workflow cancel", name, NULL, "If there will be none, to give up the run");
     } else if (view_int(run, "step-count") > 0) {
         puts("If there will be none, retry the run from a step. That discards later undo steps.");
-        suggest_rewind(ctl, name);
+        suggest_rewind(name);
     }
 }
 
@@ -261,7 +254,7 @@ static void advise_on_children(const struct ctl *ctl, const char *name, const ch
         if (strcmp(view_text(child, "parent"), name) != 0 ||
             (!is_stopped && !is_deadlocked && !workflow_in_state(view_field(child, "step"), "waiting")))
             continue;
-        suggest(ctl, "workflow show", view_text(child, "name"), NULL,
+        suggest("workflow show", view_text(child, "name"), NULL,
                 is_stopped      ? "A child run needs a decision. To see it"
                 : is_deadlocked ? "A child run is in a deadlock. To see it"
                                 : "A child run waits for a signal. To see it");
@@ -283,10 +276,9 @@ static void advise_on_map(const struct ctl *ctl, const char *name, const struct 
         printf("Failed items: %" PRId64 ". If the map allows fewer, it fails when its open items have ended.\n",
                view_int(map, "failed"));
     if (queue->type == RESP_NIL)
-        suggest(ctl, "workflow retry", name, NULL,
-                "That queue was deleted. To create it, and fail the items that it had");
+        suggest("workflow retry", name, NULL, "That queue was deleted. To create it, and fail the items that it had");
     else if (view_int(queue, "paused") != 0)
-        suggest(ctl, "queue resume", argv[2], NULL, "That queue is paused. To resume it");
+        suggest("queue resume", argv[2], NULL, "That queue is paused. To resume it");
     resp_value_free(queue);
     advise_on_children(ctl, name, argv[2], true);
     advise_on_children(ctl, name, argv[2], false);
@@ -311,11 +303,11 @@ static void advise_on_awaited_lock(const struct ctl *ctl, const struct resp_valu
     if (view_int(run, "deadlock") != 0) {
         puts("This is a deadlock: the holder waits for this run, directly or through other\n"
              "runs. Cancel one of them, and take locks in the same order everywhere.");
-        suggest(ctl, "workflow cancel", view_text(run, "name"), NULL, "To cancel this run");
+        suggest("workflow cancel", view_text(run, "name"), NULL, "To cancel this run");
     }
     if (holder != NULL && view_int(holder, "session") == 0 && view_int(holder, "left") < 0)
-        suggest(ctl, "workflow show", view_text(holder, "name"), NULL, "To see that run");
-    suggest(ctl, "lock info", view_text(run, "awaited-lock"), NULL, "To see all holders and waiters");
+        suggest("workflow show", view_text(holder, "name"), NULL, "To see that run");
+    suggest("lock info", view_text(run, "awaited-lock"), NULL, "To see all holders and waiters");
     resp_value_free(lock);
 }
 
@@ -353,11 +345,11 @@ void workflow_advise(const struct ctl *ctl, const struct resp_value *run)
     if (is_live && view_field(run, "awaited-lock") != NULL)
         advise_on_awaited_lock(ctl, run);
     if (workflow_needs_code(run))
-        advise_on_code(ctl, name, run);
+        advise_on_code(name, run);
     if (is_live && workflow_in_state(step, "mapping") && view_field(step, "map") != NULL)
         advise_on_map(ctl, name, view_field(step, "map"));
     if (is_live && workflow_in_state(step, "waiting")) {
         puts("\nThe run is waiting for a signal.");
-        suggest(ctl, "workflow signal", name, view_text(step, "name"), "To send it");
+        suggest("workflow signal", name, view_text(step, "name"), "To send it");
     }
 }

@@ -1,5 +1,6 @@
 /* cmd_call.c - `holdfast call`: sends any command of the server, and prints its reply. route.h decides how to send it. */
 #include "node/cli/base/json.h"
+#include "node/cli/base/namespace.h"
 #include "node/cli/base/operator.h"
 #include "node/cli/base/patience.h"
 #include "node/cli/base/payload.h"
@@ -95,7 +96,9 @@ static enum ctl_exit route_and_send(struct ctl *ctl, const struct client_request
     enum ctl_exit status = route_check(request);
     if (status != CTL_OK || (ctl->client = ctl_open_writer(ctl, &status)) == NULL)
         return status;
-    status = route_find(ctl, request, &kind);
+    status = route_check_names(ctl, request);
+    if (status == CTL_OK)
+        status = route_find(ctl, request, &kind);
     if (status == CTL_OK && (kind == ROUTE_ADMIN || kind == ROUTE_UNKNOWN)) {
         client_close(ctl->client);
         if ((ctl->client = ctl_open(ctl, 0, 0, &status)) != NULL)
@@ -127,22 +130,6 @@ static enum ctl_exit add_input(const struct ctl *ctl, struct buf *input, const c
     return CTL_OK;
 }
 
-/* An argument that starts with the namespace shows that the caller knows to pass full names. */
-static void warn_of_namespace(const struct ctl *ctl)
-{
-    const char *name = getenv("HOLDFAST_NAMESPACE");
-    size_t len = name != NULL ? strlen(name) : 0;
-    if (len == 0 || ctl->argc == 1)
-        return;
-    for (int i = 1; i < ctl->argc; i++)
-        if (strncmp(ctl->argv[i], name, len) == 0 && ctl->argv[i][len] == ':')
-            return;
-    ctl_say(CTL_OK,
-            "warning: HOLDFAST_NAMESPACE is '%s', but 'call' sends its arguments unchanged; start keys and names with "
-            "'%s:', or unset the variable",
-            name, name);
-}
-
 /* Other commands accept options at the end, so such an argument is probably a mistake. */
 static void warn_of_late_option(const struct ctl *ctl)
 {
@@ -164,7 +151,6 @@ static enum ctl_exit cmd_call(struct ctl *ctl)
     const char **argv = calloc((size_t)argc + 1, sizeof *argv);
     size_t *lens = calloc((size_t)argc + 1, sizeof *lens);
     enum ctl_exit status = CTL_OK;
-    warn_of_namespace(ctl);
     warn_of_late_option(ctl);
     if (argv == NULL || lens == NULL) {
         status = ctl_failed(ctl, CLIENT_ENOMEM);
@@ -199,11 +185,15 @@ const struct ctl_command call_command = {
         {"stdin", "[WORD]", .help = "Read the last argument from standard input, byte for byte. With --stdin=WORD, "
                                     "the input replaces the first ARGUMENT that equals WORD."},
         {"raw", .help = "Do not print a newline after a reply that is a string."},
-        OPTION_DATABASE),
+        OPTION_DATABASE,
+        {"namespace", "NAME", .is_valid = namespace_is_valid, .expected = "at most 32768 bytes",
+         .help = "Reject keys and names that do not start with 'NAME:'; '' accepts all (default: "
+                 "HOLDFAST_NAMESPACE)."}),
     .help = {
         .summary = "Send any server command, and print the reply",
         .details = "Options must come before COMMAND. Everything after COMMAND is sent unchanged, even if it starts "
-                   "with '-', and no namespace is added to keys.\n"
+                   "with '-', so give keys and names with their namespace. Commands without them, such as 'SCAN' and "
+                   "'FLUSHDB', see the whole database.\n"
                    "A read is retried on other nodes. A write or a script is retried too, and is applied exactly "
                    "once. An administrative command such as 'CONFIG SET' runs on one node, which --nodes can select, "
                    "and is never retried once it was sent. The same holds for every command of a user who may not "

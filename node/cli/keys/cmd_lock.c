@@ -299,15 +299,16 @@ const struct ctl_command lock_command = {
     .args_min = 1, .args_max = INT_MAX, .is_local = true, .has_json = true, .ends_options = has_command_begun,
     .verbs = VERBS(&acquire_verb, &extend_verb, &release_verb, &list_verb, &info_verb, &break_verb),
     .options = OPTIONS(
-        OPTION_TTL("Set the session's TTL, from 100ms to 1d (default: 10 s). With --owner, set the lease (required)."),
+        OPTION_TTL("Set the session's TTL, from 100ms to 1d (default: HOLDFAST_SESSION_TTL, or 10 s). With --owner, "
+                   "set the lease (required)."),
         OPTION_OWNER("Acquire the lock for OWNER, or enter it if OWNER holds it (default: for this process)."),
         OPTIONS_OF_REQUEST),
     .help = {
         .summary = "Run a command under a lock, or manage locks",
         .details = "Acquires the lock NAME, runs COMMAND, and releases the lock when COMMAND exits. COMMAND "
                    "receives the lock's full name, with any namespace, in HOLDFAST_LOCK and its fencing token in "
-                   "HOLDFAST_TOKEN. HOLDFAST_LOCK_PREFIX has the namespace and its colon, or is empty. COMMAND does "
-                   "not inherit --namespace. Signals are forwarded to COMMAND, so closing the terminal sends it "
+                   "HOLDFAST_TOKEN. HOLDFAST_LOCK_PREFIX has the namespace and its colon, or is empty. COMMAND "
+                   "inherits --namespace. Signals are forwarded to COMMAND, so closing the terminal sends it "
                    "SIGHUP unless you use nohup. If holdfast is terminated while it waits for the lock, it leaves the "
                    "wait queue.\n"
                    "The lock belongs to a session that holdfast renews in the background. If the session cannot be "

@@ -62,8 +62,8 @@ static enum ctl_exit cmd_wait(struct ctl *ctl)
 {
     struct command_line own = *ctl->options;
     int64_t wait_ms = option_number(&own, "timeout", WAIT_MS_DEFAULT);
-    if (own.timeout_ms > CLIENT_TIMEOUT_MS_DEFAULT)
-        own.timeout_ms = CLIENT_TIMEOUT_MS_DEFAULT; /* A silent node is given up long before a long wait is over. */
+    if (own.timeout_ms > default_timeout_ms(&own))
+        own.timeout_ms = default_timeout_ms(&own); /* A silent node is given up long before a long wait is over. */
     ctl->argv[0] = namespace_key(ctl->argv[0]);
     struct ctl asking = *ctl;
     enum ctl_exit status;

@@ -3,6 +3,7 @@
  * empty answer a read finds a node that hears. */
 #include "node/client/channel.h"
 #include "node/cli/base/outage.h"
+#include "node/cli/base/variables.h"
 #include "node/cli/base/json.h"
 #include "node/cli/base/namespace.h"
 #include "node/cli/base/show.h"
@@ -237,11 +238,12 @@ static enum ctl_exit cmd_watch(struct ctl *ctl)
     bool lists = option_given(o, "initial");
     if (lists && w.from != 0)
         return ctl_say(CTL_USAGE, "--initial and --from cannot be combined");
+    variables_pass_on(o);
     enum ctl_exit status = w.command != NULL ? prepare_command(&w) : CTL_OK;
     if (status != CTL_OK || (ctl->client = ctl_open(ctl, 0, 0, &status)) == NULL)
         return status;
-    if (ctl->timeout_ms > CLIENT_TIMEOUT_MS_DEFAULT) /* --timeout limits the watch, not each request. */
-        client_set_timeout(ctl->client, CLIENT_TIMEOUT_MS_DEFAULT);
+    if (ctl->timeout_ms > default_timeout_ms(o)) /* --timeout limits the watch, not each request. */
+        client_set_timeout(ctl->client, default_timeout_ms(o));
     if (lists)
         status = list_keys(&w);
     if (status == CTL_OK)

@@ -1,28 +1,12 @@
 /* fence.c - wraps a request in GUARD. HOLDFAST_LOCK is a full name, so --namespace does not apply to it. */
 #include "node/cli/keys/fence.h"
 #include "node/client/leader_conn.h"
-#include "store/base/bytes.h"
 #include <stdlib.h>
 #include <string.h>
 
 #define GUARD_ARGC 3
 
-/* A --namespace is deliberate, and namespace_select() has warned of a HOLDFAST_NAMESPACE. The prefix may be left from an
- * outer lock, if a client library has set HOLDFAST_LOCK. */
-static void warn_if_outside(const struct ctl *ctl, const char *lock, const char *key)
-{
-    const char *prefix = getenv("HOLDFAST_LOCK_PREFIX"), *variable = getenv("HOLDFAST_NAMESPACE");
-    if (key == NULL || prefix == NULL || option_given(ctl->options, "namespace") ||
-        (variable != NULL && *variable != '\0'))
-        return;
-    if (bytes_begin(bytes_of_text(lock), prefix) && !bytes_begin(bytes_of_text(key), prefix))
-        ctl_say(CTL_OK,
-                "warning: '%s' is outside the namespace of lock '%s'; add --namespace '%.*s' to use that namespace, or "
-                "--namespace '' to use none",
-                key, lock, (int)strlen(prefix) - 1, prefix);
-}
-
-enum ctl_exit fence_check(const struct ctl *ctl, const char *key)
+enum ctl_exit fence_check(const struct ctl *ctl)
 {
     const char *lock = getenv("HOLDFAST_LOCK"), *token = getenv("HOLDFAST_TOKEN");
     if (!option_given(ctl->options, "fenced"))
@@ -32,7 +16,6 @@ enum ctl_exit fence_check(const struct ctl *ctl, const char *key)
                                   "lock NAME -- COMMAND'");
     if (!options_integer(token, 1, INT64_MAX, &(int64_t){0}))
         return ctl_say(CTL_USAGE, "invalid value '%s' for HOLDFAST_TOKEN: expected a positive integer", token);
-    warn_if_outside(ctl, lock, key);
     return CTL_OK;
 }
 

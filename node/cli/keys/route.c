@@ -1,6 +1,7 @@
 /* route.c - COMMAND INFO supplies the flags, so commands of newer servers work too. The tables have only what COMMAND
  * INFO does not report. lua/state/session/routes.lua does the same for the Lua client. */
 #include "node/cli/keys/route.h"
+#include "node/cli/base/namespace.h"
 #include <math.h>
 #include <stdcountof.h>
 #include <stdlib.h>
@@ -108,6 +109,68 @@ enum ctl_exit route_check(const struct client_request *request)
         return ctl_say(CTL_USAGE, "the session '-' would end as soon as 'call' exits; give an ID from SESSION OPEN, or "
                                   "use 'holdfast lock', 'holdfast ephemeral' or 'holdfast queue work'");
     return CTL_OK;
+}
+
+/* ---- Names outside the namespace ---- */
+
+static enum ctl_exit check_name(const char *name, size_t len)
+{
+    if (bytes_begin(bytes_at(name, len), namespace_prefix()))
+        return CTL_OK;
+    return ctl_say(CTL_USAGE, "'call' does not add the namespace to '%.*s'; write '%s%.*s', or add --namespace ''",
+                   (int)len, name, namespace_prefix(), (int)len, name);
+}
+
+/* Returns the position of a name or prefix that COMMAND GETKEYS does not report, or 0. */
+static int name_position(const struct client_request *r)
+{
+    if (r->argc > 1 && is_command(r, "history vlist"))
+        return 1;
+    bool has_name = is_command(r, "lock queue workflow schedule versions") &&
+                    !is_command(r, "lock|list queue|list queue|takeany workflow|list workflow|counts schedule|list "
+                                   "versions|rules");
+    return r->argc > 2 && has_name ? 2 : 0;
+}
+
+/* A command without keys gets an error reply. Without the permission to ask, some argument must have the namespace. */
+static enum ctl_exit check_keys(const struct ctl *ctl, const struct client_request *r)
+{
+    const char **argv = calloc((size_t)r->argc + 2, sizeof *argv);
+    size_t *lens = calloc((size_t)r->argc + 2, sizeof *lens);
+    struct resp_value *keys = nullptr;
+    bool has_prefix = false;
+    int rc = argv != nullptr && lens != nullptr ? 0 : CLIENT_ENOMEM;
+    for (int i = 0; rc == 0 && i < r->argc + 2; i++) {
+        argv[i] = i == 0 ? "COMMAND" : i == 1 ? "GETKEYS" : r->argv[i - 2];
+        lens[i] = i < 2 ? strlen(argv[i]) : r->lens[i - 2];
+        has_prefix |= bytes_begin(bytes_at(argv[i], lens[i]), namespace_prefix());
+    }
+    if (rc == 0)
+        rc = client_call(ctl->client, false, r->argc + 2, argv, lens, &keys);
+    free(argv);
+    free(lens);
+    if (rc == CLIENT_EDENIED && has_prefix)
+        return CTL_OK;
+    if (rc == CLIENT_EDENIED)
+        ctl_say(CTL_REFUSED, "cannot check that the keys start with '%s'; --namespace '' omits the check",
+                namespace_prefix());
+    enum ctl_exit status = rc == 0 ? CTL_OK : ctl_failed(ctl, rc);
+    for (int64_t i = 0; status == CTL_OK && keys->type == RESP_ARRAY && i < keys->n; i++)
+        status = check_name(keys->parts[i].bytes, keys->parts[i].len);
+    resp_value_free(keys);
+    return status;
+}
+
+enum ctl_exit route_check_names(const struct ctl *ctl, const struct client_request *request)
+{
+    struct client_request r = innermost(request);
+    int at = name_position(&r), guard = request->argc - r.argc - 3;
+    if (namespace_prefix()[0] == '\0' || r.argc == 1)
+        return CTL_OK;
+    if (guard >= 0 && has_word(request, guard, "guard") &&
+        check_name(request->argv[guard + 1], request->lens[guard + 1]) != CTL_OK)
+        return CTL_USAGE;
+    return at != 0 ? check_name(r.argv[at], r.lens[at]) : check_keys(ctl, &r);
 }
 
 /* ---- Waiting ---- */

@@ -12,6 +12,8 @@ enum route_kind {
 
 /* Rejects a command whose effect would end with this process's connection or session. */
 enum ctl_exit route_check(const struct client_request *request);
+/* Rejects a key or name outside the namespace, as state.command does in Lua. A failure has been reported. */
+enum ctl_exit route_check_names(const struct ctl *ctl, const struct client_request *request);
 /* Asks the cluster about the command. A failure has been reported. */
 enum ctl_exit route_find(const struct ctl *ctl, const struct client_request *request, enum route_kind *ret);
 /* How long the server may delay its reply on purpose. */

@@ -47,6 +47,7 @@ static void advise(const struct ctl *ctl, const char *name)
         fprintf(stderr, "holdfast: to see the versions that are kept, run: holdfast versions list %s",
                 option_given(ctl->options, "prefix") ? "--prefix " : "");
     escape_print_shell_word(stderr, name);
+    fputs(namespace_opt_out(), stderr);
     if (ctl->options->database != NULL)
         fprintf(stderr, " --database %s", ctl->options->database);
     fputc('\n', stderr);

@@ -3,6 +3,7 @@
  * request. A signal during the wait for the hold ends the session, which leaves the wait queue. */
 #include "node/cli/process/hold.h"
 #include "node/client/channel.h"
+#include "node/cli/base/variables.h"
 #include "node/cli/process/guard.h"
 #include "node/cli/process/stop_request.h"
 #include "node/cli/process/supervisor.h"
@@ -122,14 +123,16 @@ static int run_held(struct hold *h, struct client *asker, char **command)
 
 enum ctl_exit hold_run(struct ctl *ctl, struct hold *h, char **command)
 {
-    int64_t ttl_ms = option_number(ctl->options, "ttl", TTL_MS_DEFAULT);
+    int64_t ttl_ms = effective_ttl_ms(ctl->options);
     int64_t wait_ms = option_number(ctl->options, "wait", WAIT_MS_DEFAULT);
     if (ttl_ms < TTL_MS_MIN || (ttl_ms > TTL_MS_MAX && !has_lease(h)))
-        return ctl_say(CTL_USAGE, "--ttl of %" PRId64 " ms is out of range: expected %s", ttl_ms,
+        return ctl_say(CTL_USAGE, "%s of %" PRId64 " ms is out of range: expected %s",
+                       option_given(ctl->options, "ttl") ? "--ttl" : "HOLDFAST_SESSION_TTL", ttl_ms,
                        has_lease(h) ? "at least 100ms" : "100ms to 1d");
     if (wait_ms > WAIT_MS_MAX)
         return ctl_say(CTL_USAGE, "--wait of %" PRId64 " ms is too long (limit: %d ms, about 24 days)", wait_ms,
                        WAIT_MS_MAX);
+    variables_pass_on(ctl->options);
     if (!guard_begin())
         return ctl_say(CTL_LOCK_FAILED, "cannot create a process: %s", strerror(errno));
     enum ctl_exit status = CTL_LOCK_FAILED;

@@ -4,7 +4,7 @@
 #include "node/cli/process/holdwatch.h"
 
 // clang-format off
-#define OPTION_HOLD_TTL OPTION_TTL("Set the session's TTL, from 100ms to 1d (default: 10 s).")
+#define OPTION_HOLD_TTL OPTION_TTL("Set the session's TTL, from 100ms to 1d (default: HOLDFAST_SESSION_TTL, or 10 s).")
 // clang-format on
 
 /* What the cluster has replied about a hold. */

@@ -32,11 +32,8 @@ def test_arguments_and_output(node):
     same(call(nodes, "INCR", "l", status=REFUSED, says=b"WRONGTYPE"), b"")
     call(nodes, "NOSUCH", status=REFUSED, says=b"unknown command")
     call(nodes, "--stdin=@", "SET", "k", "v", status=USAGE, says=b"'@'")
-    cli.holdfast(node, "call", "GET", "k", env=dict(HOLDFAST_NAMESPACE="app"), says="HOLDFAST_NAMESPACE")
-    same(cli.holdfast(node, "call", "INCR", "app:n", env=dict(HOLDFAST_NAMESPACE="app")), "1\n")
     call(nodes, "ECHO", "--fenced", says=b"'--fenced' comes after COMMAND")
     same(cli.holdfast(node, "call", "--", "ECHO", "--fenced"), "--fenced\n")
-    cli.holdfast(node, "call", "--namespace", "app", "GET", "k", status=USAGE)
 
 
 def test_the_error_of_a_script_is_its_result(node):

@@ -1,7 +1,6 @@
 """Compare-and-set and fenced writes from the shell."""
-import cli
 import lua_programs
-from cluster import HOLDFAST, expect
+from cluster import HOLDFAST
 from job_shell import NO, REFUSED, USAGE, losing_reply, same
 
 CONFLICT, LOST = 10, 122
@@ -85,21 +84,3 @@ def test_fenced_writes(node, sh):
     same(sh("keys", "--database", 3), "app:p1\n")
     sh.env.update(HOLDFAST_TOKEN="x")
     fenced("incr k", status=USAGE, error="HOLDFAST_TOKEN")
-
-
-def test_a_fenced_write_outside_the_namespace_of_its_lock_warns(node):
-    def warnings(lock, words, **env):
-        said = cli.holdfast(node, "lock", *lock.split(), "--", HOLDFAST, *words.split(), "--fenced", env=env)
-        return [line for line in said.splitlines() if "warning" in line]
-
-    inside = "deploy --namespace app"
-    cli.holdfast(node, "versions", "keep", "k")
-    for words in "set k 1", "incr k", "set k 3 --if-value 2", "revert k", "del k j", "del --prefix k", "del --match k*":
-        node.call("MSET", "k2", 1, "app:k2", 1)
-        (warning,) = warnings(inside, words)
-        expect("lock 'app:deploy'; add --namespace 'app'" in warning, "%s: %s", words, warning)
-    same(node.call("KEYS", "*k*"), [b"app:k2"])
-    for words in "set app:k 1", "del --prefix app:", "set k 1 --namespace app", "set k 1 --namespace=":
-        same(warnings(inside, words), [])
-    same(warnings("deploy:prod", "set k 1", HOLDFAST_LOCK_PREFIX="deploy:"), [])
-    same(len(warnings(inside, "set k 1", HOLDFAST_NAMESPACE="app")), 1)

@@ -78,7 +78,17 @@ def test_a_lost_reply_neither_fails_nor_repeats_a_write(node: SharedNode) -> Non
     prepare_runs(node)
     for line, word, output in WRITES:
         with losing_reply(node, word.encode()) as lossy:
-            printed = lossy(*[] if line.startswith("call") else ["--namespace=app"], *shlex.split(line)).strip()
+            printed = lossy("--namespace=app", *shlex.split(line)).strip()
+        expect(output in (None, printed), "%s printed %r", line, printed)
+
+
+def test_the_variable_puts_every_write_into_its_namespace(node: SharedNode, sh: Shell) -> None:
+    prepare_runs(node)
+    sh.env["HOLDFAST_NAMESPACE"] = "app"
+    node.call("ACL", "SETUSER", "app", "on", ">hush", "~app:*", "+@all")  # Any other name is denied.
+    sh.env.update(HOLDFAST_USER="app", HOLDFAST_PASSWORD="hush")
+    for line, _, output in WRITES:
+        printed = sh(*shlex.split(line)).strip()
         expect(output in (None, printed), "%s printed %r", line, printed)
 
 

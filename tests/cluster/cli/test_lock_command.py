@@ -143,4 +143,3 @@ def test_namespaces(node):
                                               status=LOST, stderr=subprocess.DEVNULL).splitlines()
     shown = full, [lock["name"] for lock in json.loads(listed)], json.loads(info)["name"], json.loads(broken)
     expect(shown == ("a*:l", ["l"], "l", {"broken": 1}), "the command saw %s", shown)
-    cli.holdfast(node, "lock", "other", "--", "true", env=dict(HOLDFAST_NAMESPACE="a"), says="HOLDFAST_NAMESPACE")

@@ -1,9 +1,12 @@
-"""With --namespace, `holdfast` uses the same names as a Lua client, and sees no others."""
+"""With --namespace or its variable, `holdfast` uses the same names as a Lua client, and sees no others."""
 import shlex
+import socket
+import subprocess
 
 import lua_programs
-from cluster import expect
-from job_shell import NO, REFUSED, USAGE, same
+from cluster import HOLDFAST, expect
+from job_shell import NO, REFUSED, UNAVAILABLE, USAGE, Shell, same
+from shared_node import SharedNode
 
 NAME = "a[b]* c"  # As a pattern, it would match the namespace OTHER.
 OTHER = "ab c"
@@ -29,18 +32,83 @@ def test_keys(node, sh):
     same(sh("keys"), OTHER + ":k\n")
 
 
-def test_the_variable_is_ignored_with_a_warning(node, sh):
-    def warnings(*words):
-        process = sh.start(*words)
-        errors = process.communicate()[1]
-        same(process.returncode, 0)
-        return errors.count(b"warning: HOLDFAST_NAMESPACE")
+def test_a_lock_of_lua_excludes_the_shell_with_the_same_variable(node: SharedNode, sh: Shell) -> None:
+    holder = lua_programs.start(node, "state.with_lock('deploy', function() print('held') io.read() end)",
+                                HOLDFAST_NAMESPACE="shop")
+    lua_programs.expect_line(holder, "held")
+    sh.env["HOLDFAST_NAMESPACE"] = "shop"
+    same(sh("lock", "deploy", "--wait", 0, "--", "echo", "ran", status=121), "")
+    for other in ("", "other"):
+        same(sh("lock", "deploy", "--namespace", other, "--", "echo", "ran"), "ran\n")
+    lua_programs.finish(holder)
 
+
+def test_a_name_that_may_be_full_is_rejected(node: SharedNode, sh: Shell) -> None:
+    sh.env["HOLDFAST_NAMESPACE"] = "shop"
+    for line in ("set shop:k v", "get --prefix shop:", "keys shop:*", "del --match shop:*", "lock shop:l -- true",
+                 "lock list shop:*", "queue put shop:q x", "queue work q shop:q -- true", "workflow start shop:w",
+                 "workflow signal shop:w:1 go", "schedule set s @daily shop:q"):
+        sh(*line.split(), status=USAGE, error="--namespace ''")
+    sh("set", "shop:k", 1, "--namespace", "")
+    sh("set", "shop:k", 2, "--namespace", "shop")
+    same(node.call("MGET", "shop:k", "shop:shop:k"), [b"1", b"2"])
+    sh("workflow", "cancel", sh("workflow", "start", "shop", 1).strip())
+
+
+def test_a_child_inherits_the_namespace_and_the_database(node: SharedNode, sh: Shell) -> None:
+    def run(parent: str, script: str) -> str:
+        return sh(*parent.split(), "--", "sh", "-ec", script, HOLDFAST)
+
+    sh.env["HOLDFAST_NAMESPACE"] = "outer"
+    run("lock l --namespace app", '"$0" set k v --fenced; "$0" lock info "$HOLDFAST_LOCK"')
+    run("lock l --namespace=", '"$0" set plain v --fenced')
+    same(sorted(node.call("KEYS", "*")), [b"app:k", b"plain"])
+    sh("queue", "put", "q", "x", "--namespace", "app")
+    run("queue work q --stop-after 1 --namespace app", '"$0" queue put "$HOLDFAST_JOB_QUEUE" y --id next')
+    same(sh.json("queue", "show", "q", "next", "--namespace", "app")[0]["payload"], "y")
+    same(run("ephemeral e here -d 3 --namespace app", '"$0" get e'), "here\n")
+    sh("set", "w", "seen", "-d", 3, "--namespace", "app")
+    watch = ("watch", "w", "--initial", "-d", 3, "--namespace", "app", "--")
+    same(sh(*watch, "sh", "-c", '"$0" get "$HOLDFAST_WATCH_KEY"; exit 9', HOLDFAST, status=9), "seen\n")
+
+
+def test_call_rejects_names_outside_the_namespace(node: SharedNode, sh: Shell) -> None:
     sh.env["HOLDFAST_NAMESPACE"] = "app"
-    same(warnings("set", "k", "v"), 1)
-    same(warnings("queue", "work", "q", "--parallel", 2, "--until-empty", "--", "true"), 1)
-    for words in (["get", "k", "--namespace", ""], ["keys", *INSIDE], ["ping"], ["schedule", "now"]):
-        same(warnings(*words), 0)
+    for line in ("INCR n", "MSET app:a 1 b 2", "SET k app:v", "EVAL return 1 k", "GUARD l 1 SET app:k v",
+                 "GUARD app:l 1 SET k v", "LOCK INFO l", "QUEUE PUT q x", "XREAD STREAMS s 0"):
+        sh("call", *line.split(), status=USAGE, error="does not add the namespace")
+    for line in ("INCR app:n", "--namespace= INCR n", "QUEUE PUT app:q x", "QUEUE LIST COUNT 1", "INFO holdfast"):
+        sh("call", *line.split())
+    node.call("ACL", "SETUSER", "plain", "on", ">hush", "~*", "+incr")
+    sh.env.update(HOLDFAST_USER="plain", HOLDFAST_PASSWORD="hush")
+    same(sh("call", "INCR", "app:n"), "2\n")
+    sh("call", "INCR", "n", status=REFUSED, error="--namespace ''")
+
+
+def test_commands_of_operators_cover_all_namespaces(node: SharedNode, sh: Shell) -> None:
+    node.call("MSET", "app:k", 1, "other:k", 2)
+    sh("queue", "put", "other:q", "x")
+    sh("queue", "pause", "other:q")
+    sh.env["HOLDFAST_NAMESPACE"] = "app"
+    expect('"other:k"' in sh("export", "-"), "the export lacks a namespace")
+    advice = sh("status").split("'holdfast queue ")[1].split("'")[0]
+    same(sh("queue", *advice.split()), "OK\n")
+
+
+def test_the_other_variables_of_the_libraries(node: SharedNode, sh: Shell) -> None:
+    sh.env.update(HOLDFAST_NAME="web 1", HOLDFAST_SESSION_TTL=" 2m\r")
+    sessions = sh("lock", "l", "--", HOLDFAST, "session", "list")
+    expect("web 1" in sessions and "120000" in sessions, "the sessions are %s", sessions)
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        variables = dict(sh.env, HOLDFAST_NODES=f"127.0.0.1:{silent.getsockname()[1]}", HOLDFAST_TIMEOUT="50ms")
+        done = subprocess.run([HOLDFAST, "get", "k"], env=variables, capture_output=True, text=True, check=False)
+    expect(done.returncode == UNAVAILABLE and "within 50 ms" in done.stderr, "%s", done)
+    sh.env["HOLDFAST_TIMEOUT"] = "soon"
+    sh("get", "k", status=USAGE, error="HOLDFAST_TIMEOUT")
+    sh("help")
+
+
+def test_commands_without_names_reject_the_option(node, sh):
     for words in (["status"], ["session", "list"], ["export", "-"], ["schedule", "now"]):
         sh(*words, *INSIDE, status=USAGE, error="does not accept --namespace")
     sh("get", "k", "--namespace", "n" * 32769, status=USAGE, error="at most 32768 bytes")

@@ -1,0 +1,42 @@
+/* variables.c - reads and sets the variables of variables.h. */
+#include "node/cli/base/variables.h"
+#include <ctype.h>
+#include <stdlib.h>
+
+static const char *text_of(const char *name)
+{
+    const char *text = getenv(name);
+    return text != nullptr && text[0] != '\0' ? text : nullptr;
+}
+
+/* Ignores blanks around the value, such as the CR of a file with Windows line ends. */
+static enum ctl_exit read_duration(const char *name, int64_t *ret_ms)
+{
+    const char *text = text_of(name);
+    if (text == nullptr)
+        return CTL_OK;
+    char trimmed[64];
+    while (isspace((unsigned char)*text))
+        text++;
+    size_t len = (size_t)snprintf(trimmed, sizeof trimmed, "%s", text);
+    while (len > 0 && len < sizeof trimmed && isspace((unsigned char)trimmed[len - 1]))
+        trimmed[--len] = '\0';
+    if (len < sizeof trimmed && options_duration(trimmed, ret_ms))
+        return CTL_OK;
+    return ctl_say(CTL_USAGE, "invalid value '%s' for %s: expected " DURATION_FORMS ", but not 0", text, name);
+}
+
+enum ctl_exit variables_read(struct command_line *line)
+{
+    line->session_name = text_of("HOLDFAST_NAME");
+    enum ctl_exit status = read_duration("HOLDFAST_TIMEOUT", &line->default_timeout_ms);
+    return status == CTL_OK ? read_duration("HOLDFAST_SESSION_TTL", &line->default_ttl_ms) : status;
+}
+
+void variables_pass_on(const struct command_line *line)
+{
+    if (option_given(line, "namespace"))
+        setenv("HOLDFAST_NAMESPACE", option_text(line, "namespace"), true);
+    if (line->database != nullptr)
+        setenv("HOLDFAST_DATABASE", line->database, true);
+}

@@ -1,0 +1,9 @@
+/* variables.h - the HOLDFAST_ variables that the command line shares with the Lua and Python clients.
+ * node/client reads those of the connection, and namespace.h has HOLDFAST_NAMESPACE. An empty variable counts as unset. */
+#pragma once
+#include "node/cli/base/ctl.h"
+
+/* Stores HOLDFAST_TIMEOUT, HOLDFAST_SESSION_TTL and HOLDFAST_NAME in the command line. A failure has been reported. */
+enum ctl_exit variables_read(struct command_line *line);
+/* Lets child processes inherit --namespace and --database. Call it before any thread starts. */
+void variables_pass_on(const struct command_line *line);
