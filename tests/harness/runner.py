@@ -2,7 +2,7 @@
 
 NAME is a part of file.function; without any, all are run except those whose names end in _slow. A final $ in NAME
 matches the end. A NAME with a slash, such as raft/, selects the tests of that directory, except the slow ones.
---cost low keeps only the tests that share a node, and those of failover; --cost high keeps the others.
+--cost low keeps only the tests that share a node, and those of failover and everyday_tasks; --cost high keeps the others.
 -l lists them. Most of their time they wait, so N may be what the machine has of processors.
 A result shows the elapsed time, and the CPU time of the test and of the child processes that it has waited for.
 The environment: HOLDFAST_BUILD is the build folder (build), HOLDFAST_PATIENCE stretches waits on
@@ -31,6 +31,7 @@ TESTS = os.path.join(cluster.TOP, "tests", "cluster")
 EXPECTED_SKIPS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "expected_skips.txt")
 # A node fills its spare log segments at startup. At the default size, that takes more CPU time than most tests do.
 SEGMENT_BYTES = "8m"
+ESSENTIAL = ("failover.", "everyday_tasks.")  # These count as cheap, although they start their own nodes.
 LABELS = {"passed": "ok", "failed": "FAIL", "skipped": "skip"}
 
 
@@ -95,7 +96,7 @@ def shares_node(function):
 
 
 def cost_of(name: str, function: Callable[..., object]) -> str:
-    return "low" if shares_node(function) or name.startswith("failover.") else "high"
+    return "low" if shares_node(function) or name.startswith(ESSENTIAL) else "high"
 
 
 def group(tests):

@@ -13,7 +13,7 @@ import subprocess
 
 import lua_programs as lua
 from cli import answer, holdfast
-from cluster import TOP, Cluster, Unavailable, expect, wait_for
+from cluster import CLIENTS, TOP, Cluster, Unavailable, expect, wait_for
 from lua_hosts import hold, holders, proceed, sessions, start, waiters
 from lua_runtimes import GOPHER, REFERENCE
 from shared_node import SharedNode
@@ -151,46 +151,27 @@ def test_once_sees_a_failed_command_in_every_state(node: SharedNode) -> None:
 
 # ---- as_state ----
 
-TASKS = TOP + "/tests/lua/sloth/tasks.lua"
 WORKERS = 5
 # Every worker has a session and a connection to the leader before the leader is killed.
-AWAITS_THE_TEST = 'assert(require("holdfast").increment("started")) io.stdout:setvbuf("no") print("ready") io.read()'
-
-
-def outcomes(output: str) -> dict[str, str]:
-    return dict(re.findall(r"^(\w+): ((?:true|false|raised), .*)", output, re.MULTILINE))
+AWAITS_THE_TEST = """
+require("holdfast").as_state().increment("started")
+io.stdout:setvbuf("no") print("ready") io.read()
+"""
 
 
 def test_tasks_survive_a_killed_leader_slow() -> None:
     with Cluster(3) as c:
         leader = c.wait_leader()
-        workers = [start(c, "-sloth", "-e", AWAITS_THE_TEST, TASKS, AGENT=str(i)) for i in range(WORKERS)]
+        workers = [start(c, "-sloth", "-e", AWAITS_THE_TEST, CLIENTS + "/tasks/shard.lua", SHARD=str(i))
+                   for i in range(WORKERS)]
         for worker in workers:
             lua.expect_line(worker, "ready")
         leader.pause()  # The workers' first requests go to a leader that dies without replying.
         for worker in workers:
             proceed(worker)
         leader.kill()
-        outputs = [lua.finish(worker) for worker in workers]
-        expect(all(len(outcomes(output)) == 9 and "raised" not in output for output in outputs), "%s", outputs)
-        expect(any("merge: true" in output for output in outputs), "%s", outputs)
-        node = c.wait_leader(not_node=leader)
-        got = node.call("MGET", "shards:finished", "builds", "gateway:sent", "shop:release", "vacuum:owner")
-        expect(got == [b"5", b"5", b"5", b"2.4.0", None], "the cluster has %s", got)
-
-
-def test_no_task_does_its_work_in_an_outage() -> None:
-    with Cluster(3) as c:
-        leader = c.wait_leader()
-        leader.kill()
-        next(node for node in c.nodes if node is not leader).kill()
-        output = lua.finish(start(c, "-sloth", TASKS, HOLDFAST_TIMEOUT="0.1"))
-        raised = re.findall(r": raised, .*tasks.lua:\d+: .*\(unavailable\)\n", output)
-        expect(len(raised) == 9 and "performed" not in output, "%s", output)
-        installs = 'require("holdfast").adopt() task(function() print((state.exists("installed"))) end)'
-        output = lua.finish(start_workflow(c, installs, HOLDFAST_TIMEOUT="0.1"))
-        expect(re.fullmatch(r"holdfast: <string>:1: state.exists failed: .* \(unavailable\)\nfalse\n", output),
-               "%s", output)
+        outputs = sorted(lua.finish(worker) for worker in workers)
+        expect(outputs == [f"finished as number {i + 1}\n" for i in range(WORKERS)], "%s", outputs)
 
 
 RAISES_EVERYWHERE = """
