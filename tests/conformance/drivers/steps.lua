@@ -29,64 +29,52 @@ local function results(...)
   return { results = state.array({ ... }) }
 end
 
-local function failure(message, code)
-  local is_raised = not code and tostring(message):find(RAISED, 1, true)
-  return { error = { is_raised and "raised" or code or "no code" }, message = tostring(message) }
-end
-
--- The following functions convert the client's ways to return a result.
-
-local function done(ok, message, code)
-  return ok and results() or failure(message, code)
-end
-
-local function yes_or_no(is_so, message, code)
-  return code and failure(message, code) or results(is_so)
-end
-
-local function value_or_null(value, message, code)
-  return yes_or_no(value == nil and state.null or value, message, code)
+local function failure(err)
+  if type(err) == "table" then
+    local is_raised = type(err.cause) == "string" and err.cause:find(RAISED, 1, true)
+    return { error = { is_raised and "raised" or err.code }, message = tostring(err) }
+  end
+  return err:find("interrupted!", 1, true) and { error = { "canceled" }, message = err } or { crash = err }
 end
 
 -- Each function gets the actor, the options and the arguments, and returns the reply.
 local calls = {}
 
 function calls.lock(actor, options, name)
-  local ok, lock, code
+  local _, lock
   if options.permits then
-    ok, lock, code = client.semaphore(name, options.permits[2]).acquire({ wait = options.wait }, options.permits[1])
+    _, lock = client.semaphore(name, options.permits[2]).acquire({ wait = options.wait }, options.permits[1])
   else
-    ok, lock, code = client.lock(name, options)
-  end
-  if not ok then
-    return failure(lock, code)
+    _, lock = client.lock(name, options)
   end
   actor.locks[name] = lock
   return results(lock.token)
 end
 
 function calls.enter(actor, options, name)
-  return done(client.with_lock(name, function(lock)
+  client.with_lock(name, function(lock)
     actor.locks[name] = lock
     steps.send(actor.name, results(lock.token))
+    return steps.serve(actor)
+  end, options)
+  return results()
+end
+
+function calls.once(actor, options, key)
+  return results(client.once(key, function()
+    steps.send(actor.name, results("running"))
     return steps.serve(actor)
   end, options))
 end
 
-function calls.once(actor, options, key)
-  local value, ran, code = client.once(key, function()
-    steps.send(actor.name, results("running"))
-    return steps.serve(actor)
-  end, options)
-  return value == nil and failure(ran, code) or results(value, ran)
-end
-
 function calls.release(actor, _, name)
-  return done(actor.locks[name].release())
+  assert(actor.locks[name].release())
+  return results()
 end
 
 function calls.extend(actor, _, name, ttl)
-  return done(actor.locks[name].extend(ttl))
+  assert(actor.locks[name].extend(ttl))
+  return results()
 end
 
 function calls.alive(actor, _, name)
@@ -94,55 +82,57 @@ function calls.alive(actor, _, name)
 end
 
 function calls.unlock(_, options, name)
-  return yes_or_no(client.unlock(name, options))
+  return results((client.unlock(name, options)))
 end
 
 function calls.get(_, _, key)
-  return value_or_null(client.get(key))
+  local value = client.get(key)
+  return results(value == nil and state.null or value)
 end
 
 function calls.version(_, _, key)
-  local value, version, code = client.get_with_version(key)
-  return value == nil and failure(version, code) or results(version)
+  local _, version = client.get_with_version(key)
+  return results(version)
 end
 
 function calls.set(_, options, key, value)
-  return done(client.set(key, value, options))
+  local is_stored, message, code = client.set(key, value, options)
+  return is_stored and results() or { error = { code }, message = message }
 end
 
 function calls.delete(_, options, key)
-  local ok, existed, code = client.delete(key, options)
-  return ok and results(existed) or failure(existed, code)
+  local _, existed = client.delete(key, options)
+  return results(existed)
 end
 
 function calls.increment(_, options, key, by)
-  return value_or_null(client.increment(key, by, options))
+  return results((client.increment(key, by, options)))
 end
 
 function calls.compare_swap(_, options, key, old, new)
-  return yes_or_no(client.compare_swap(key, old, new, options))
+  return results((client.compare_swap(key, old, new, options)))
 end
 
 function calls.get_ttl(_, _, key)
-  return value_or_null(client.get_ttl(key))
+  return results((client.get_ttl(key)))
 end
 
 function calls.set_ttl(_, options, key, ttl)
-  return yes_or_no(client.set_ttl(key, ttl, options))
+  return results((client.set_ttl(key, ttl, options)))
 end
 
 function calls.rate_limit(_, options, key, limit, window)
-  local allowed, remaining, retry_after = client.rate_limit(key, limit, window, options)
-  return type(retry_after) == "number" and results(allowed, remaining, retry_after) or failure(remaining, retry_after)
+  return results(client.rate_limit(key, limit, window, options))
 end
 
 --- Handles `connect` and `close`, which belong to no actor.
 function steps.manage(request, event_loop)
   if request.call == "connect" then
     request.options.event_loop = event_loop
+    request.options.raise = true -- Not the default in a client of 0.6, which HOLDFAST_CLIENT may choose.
     client = state.connect(request.options)
   else
-    client.close()
+    pcall(client.close) -- A case may end with a lost lock.
   end
   steps.send("", results())
 end
@@ -158,10 +148,7 @@ function steps.serve(actor)
     end
     request.options.lock = actor.locks[request.options.lock]
     local ok, reply = pcall(calls[request.call], actor, request.options, unpack(request.arguments, 1, request.n))
-    if not ok then
-      reply = tostring(reply):find("interrupted!", 1, true) and failure(reply, "canceled") or { crash = tostring(reply) }
-    end
-    steps.send(actor.name, reply)
+    steps.send(actor.name, ok and reply or failure(reply))
   end
 end
 
