@@ -19,8 +19,7 @@ LOCATIONS = ("holdfast", "redis")
 SERVER = """
 location /holdfast {
   access_by_lua_block {
-    local allowed, message = require("holdfast").rate_limit("ip:" .. ngx.var.remote_addr, 1000000, 1)
-    if not allowed then ngx.exit(allowed == nil and 503 or 429) end
+    if not require("holdfast").rate_limit("ip:" .. ngx.var.remote_addr, 1000000, 1) then ngx.exit(429) end
   }
   content_by_lua_block { ngx.say("ok") }
 }

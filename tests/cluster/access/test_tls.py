@@ -191,7 +191,7 @@ for _ = 1, 5 do
   end
   assert(fork.wait(pid) == 0)
 end
-assert(not state.connect { ca = os.getenv("FOREIGN"), timeout = 0.2 }.increment("n"))
+assert(not pcall(state.connect { ca = os.getenv("FOREIGN"), timeout = 0.2 }.increment, "n"))
 print(s.get("n"))
 io.flush()
 io.read()

@@ -61,8 +61,8 @@ FOREIGN = ("keys b:*", "keys --namespace b", "get --prefix b:", "del --prefix b:
 FOREIGN_LUA = """
 local s = require("state").connect({ namespace = "b" })
 for _, name in ipairs({ "keys", "list", "clear", "workflows", "schedules", "version_rules" }) do
-  local result, message = s[name]()
-  assert(not result and message:find("NOPERM"), name)
+  local ok, err = pcall(s[name])
+  assert(not ok and err.message:find("NOPERM"), name)
 end
 """
 FOREIGN_PYTHON = """

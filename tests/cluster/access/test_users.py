@@ -21,7 +21,7 @@ OTHER_THAN_REDIS = {("linsert", False), ("lrem", False),  # They compare element
                     ("flushall", False), ("flushdb", False), ("swapdb", False), ("function|flush", False), ("wait", False),
                     ("cluster|replicas", True), ("cluster|slaves", True)}
 LUA = {"worker": """assert(s.lock("jobs:l", 10) and s.transaction(function(tx) tx.set("jobs:k", tx.get("flags:f", 1)) end))
-                    assert(#s.keys() == 1 and select(3, s.set("flags:f", 1)) == "denied")""",
+                    assert(#s.keys() == 1 and select(2, pcall(s.set, "flags:f", 1)).code == "denied")""",
        "viewer": "assert(select(2, s.transaction(function(tx) return tx.get('jobs:k') end)) == 1)"}
 RULES = ("", "~* &* +@all", "~a* +@read", "%R~a* %W~b* &news.* +@all -@dangerous", "%W~* +@write -@list +lpush",
          "~a? ~b +@string +@hash -@fast +@pubsub &a", "~* +@keyspace +config|get +client -client|kill +@scripting +@transaction",

@@ -19,7 +19,7 @@ from releases import LAST, on_release
 BRIDGE = dict(HOLDFAST_TRANSPORT="bridge", HOLDFAST_PROGRAM=HOLDFAST)
 LIMITED = dict(HOLDFAST_USER="limited", HOLDFAST_PASSWORD="secret")
 # Prints the value of each line of its input, or the error code.
-EVALUATOR = """state.configure({ timeout = 20 })
+EVALUATOR = """state.configure({ timeout = 20, raise = false })
 for line in io.lines() do local value, _, code = load('return ' .. line)() print(code or value) end"""
 
 
@@ -163,7 +163,7 @@ def test_another_cluster_at_a_learned_address_is_not_used() -> None:
         other.nodes[0].port = c.nodes[1].port
         with other:
             client.is_cut_off()
-            client.is_cut_off("state.connect({ timeout = 1 }).exists('missing')")
+            client.is_cut_off("state.connect({ timeout = 1, raise = false }).exists('missing')")
         lua.finish(client.process)
 
 

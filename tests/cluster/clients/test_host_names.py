@@ -133,7 +133,7 @@ def test_a_lookup_delays_neither_ctrl_c_nor_the_exit(dns: NameServer) -> None:
 
 @with_name_server
 def test_a_lookup_does_not_extend_an_explicit_timeout(dns: NameServer) -> None:
-    retrier = """state.configure({ timeout = 0.3 }) print((select(3, state.set('k', 1))))
+    retrier = """state.configure({ timeout = 0.3, raise = false }) print((select(3, state.set('k', 1))))
     repeat until state.set('k', 1)"""
     with NamedCluster(dns, 1) as c:
         dns.put_behind_dead_server(5)
@@ -158,7 +158,7 @@ def test_only_a_prompt_answer_deletes_a_name(dns: NameServer) -> None:
         return reader.stdout.readline() == "true\n"
 
     with NamedCluster(dns, 1) as c:
-        reader = lua.start(c, "for _ in io.lines() do print((state.set('k', 1))) os.execute('sleep 0.2') end")
+        reader = lua.start(c, "for _ in io.lines() do print((pcall(state.set, 'k', 1))) os.execute('sleep 0.2') end")
         expect(reconnects(), "the first request failed")
         dns.write("resolv.conf", "nameserver 127.0.0.55\n")  # Nothing listens there.
         expect(all(reconnects() for _ in range(3)), "an unreachable name server deleted the name")

@@ -280,7 +280,7 @@ print((select(2, handle:read("GET", "k"))), handle:sessions_lost(), handle:failu
 
 def test_a_killed_bridge_fails_one_call(node):
     for runtime in (GOPHER, Runtime("lua5.4", "bridge")):
-        host = start_program(node, LOSES_ITS_BRIDGE, runtime=runtime)
+        host = start_program(node, LOSES_ITS_BRIDGE, runtime=runtime, HOLDFAST_RAISE="0")
         lua.expect_line(host, "locked")
         kill_bridge(host)
         proceed(host)
@@ -308,7 +308,7 @@ print(state.set("k", 1))
 
 def test_a_missing_program_is_unavailable_until_it_appears(node):
     path = node.dir + "/it's $here"
-    host = start_program(node, HAS_NO_PROGRAM, HOLDFAST_PROGRAM=path)
+    host = start_program(node, HAS_NO_PROGRAM, HOLDFAST_PROGRAM=path, HOLDFAST_RAISE="0")
     line = host.stdout.readline()
     expect(re.match(r"cannot start '.*it's \$here bridge' .*not found.*HOLDFAST_PROGRAM\tunavailable", line), "%r", line)
     os.symlink(os.path.abspath(HOLDFAST), path)
@@ -327,7 +327,7 @@ def test_a_host_with_pid_1_needs_its_own_proc(node):
     for options, expected in ((["--mount-proc"], "true\n"), ([], "belongs to another PID namespace")):
         done = subprocess.run([*unshare, *options, GOPHER.interpreter(), "-e", "print(require('holdfast').set('k', 1))"],
                               env={**GOPHER.environment(node.addresses()), **PATIENT}, capture_output=True, text=True, check=False)
-        expect(expected in done.stdout, "%s", done)
+        expect(expected in done.stdout + done.stderr, "%s", done)
 
 
 def test_require_starts_no_process(node):
@@ -343,7 +343,7 @@ def test_require_starts_no_process(node):
 LOGS_IN = """
 print(state.set("k", 1))
 function os.getenv(name) return name == "HOLDFAST_NODES" and "%s" or nil end
-print((select(3, state.connect().get("k"))), (state.connect({ password = "%s" }).get("k")))
+print(select(2, pcall(state.connect().get, "k")).code, (state.connect({ password = "%s" }).get("k")))
 """
 
 
@@ -373,7 +373,7 @@ local words = {}
 for i = 1, 6000 do words[i] = "item" .. i end
 assert(handle:write("RPUSH", "list", words))
 local _, items = handle:read("LRANGE", "list", "0", "-1")
-print(#items, items[6000], (select(3, state.set("k", ("x"):rep(9 * 2 ^ 20)))), tostring(select(2, handle:write("INCRBY", "n", "9007199254740993"))))
+print(#items, items[6000], select(2, pcall(state.set, "k", ("x"):rep(9 * 2 ^ 20))).code, tostring(select(2, handle:write("INCRBY", "n", "9007199254740993"))))
 """
 
 

@@ -41,7 +41,7 @@ FORKS = """
 local lock, other = assert(state.hold("a")), state.connect()
 for i = 1, 3 do
   if unistd.fork() == 0 then
-    assert(i ~= 1 or not lock.alive() and not state.try_lock("a") and not lock.release())
+    assert(i ~= 1 or not lock.alive() and not state.try_lock("a") and not pcall(lock.release))
     assert(i == 3 or reads_its_own("child" .. i, 200))
     return
   end

@@ -41,7 +41,8 @@ CHANGES_THE_PERMITS = """
 local old = state.connect({ timeout = 60, session_ttl = 600 })
 local new = state.connect({ timeout = 60 })
 assert(old.semaphore("s", 2).acquire())
-print(select(3, new.semaphore("s", 3).try_acquire()), select(3, new.semaphore("s", 3).acquire(0.05)), select(3, new.lock("s")))
+local function code(...) return select(2, pcall(...)).code end
+print(select(3, new.semaphore("s", 3).try_acquire()), code(new.semaphore("s", 3).acquire, 0.05), code(new.lock, "s"))
 old.close()
 print((new.semaphore("s", 3).acquire()))
 """
@@ -58,7 +59,7 @@ def test_a_different_number_of_permits_is_refused():
 
 
 ENDS_IN_AN_OUTAGE = """
-local client = state.connect({ timeout = 0.5, session_ttl = 3 })
+local client = state.connect({ timeout = 0.5, session_ttl = 3, raise = false })
 local ran, results
 local function step(lock)
   ran = true
@@ -85,7 +86,7 @@ def test_a_step_that_ends_in_an_outage_is_recorded():
             print(file=w.stdin, flush=True)
         for w in workers:
             lua.expect_line(w, "ending")
-        failed = lua.run(c, "print(select(3, state.connect({ timeout = 1 }).get('o')))")
+        failed = lua.run(c, "print(select(2, pcall(state.connect({ timeout = 1 }).get, 'o')).code)")
         expect(failed == "unavailable\n", "a request during the outage: %s", failed)
         c.start()
         outputs = [lua.finish(w) for w in workers]
@@ -119,8 +120,8 @@ def test_ctrl_c_releases_the_lock_and_is_raised_again(node):
     output = lua.run(node, "print(pcall(state.once, 'l', function() return os.execute('kill -INT $$') end))")
     expect(output == "false\tinterrupted!\n", "a command that was interrupted: %s", output)
     expect(node.call("EXISTS", "l") == 0, "an interrupted step was recorded")
-    output = lua.run(node, "print(state.with_lock('l', function() error('download interrupted!', 0) end))")
-    expect(output == "nil\tFunction execution failed: download interrupted!\n", "an ordinary error: %s", output)
+    output = lua.run(node, "print(select(2, pcall(state.with_lock, 'l', function() error('download interrupted!', 0) end)).code)")
+    expect(output == "failed\n", "an ordinary error: %s", output)
 
 
 HOLDS_LOCKS = "local a, b = state.connect({ session_ttl = 600 }), state.connect({ session_ttl = 600 }) assert(a.lock('a')) "
@@ -175,21 +176,27 @@ def test_exit_frees_locks_after_the_connected_node_has_died():
         wait_for(lambda: c.wait_leader().call("LOCK", "LIST") == [], 10, "the lock to be free")
 
 
-def test_once_needs_no_new_permissions():
-    """A user without scripts, or with only the key itself, gets the first result recorded."""
+RUNS_TWICE = """
+local function call() return state.once("%s", function() return 1, 2 end) end
+print(call())
+print(select(2, pcall(call)).code)
+"""
+
+
+def test_once_records_a_step_whose_further_results_it_may_not_store():
+    """The user may not run scripts, or has only the key itself."""
     with LockedCluster(1) as c:
         for key, rules in (("a", "~* +@all -@scripting"), ("b", "~b +@all")):
             set_user(c, "worker", "reset on >secret " + rules)
-            output = lua.run(c, "for _ = 1, 2 do print(state.once('%s', function() return 1, 2 end)) end" % key,
-                             HOLDFAST_USER="worker", HOLDFAST_PASSWORD="secret")
-            expect(output == "1\ttrue\t2\n1\tfalse\n", "with %s: %r", rules, output)
+            output = lua.run(c, RUNS_TWICE % key, HOLDFAST_USER="worker", HOLDFAST_PASSWORD="secret")
+            expect(output == "1\ttrue\t2\nwrong_type\n", "with %s: %r", rules, output)
 
 
 OBSERVES = """
 local q = state.queue("mail:out")
 print(assert(q.wait("a", 60)).state, assert(q.batch("b").wait(60)).canceled)
 print(assert(state.workflow_control("mail:run").wait(60)).state)
-print(select(3, q.wait("pending", 0.01)), (state.command("WORKFLOW", "GET", "mail:run"))[2])
+print(select(2, pcall(q.wait, "pending", 0.01)).code, (state.command("WORKFLOW", "GET", "mail:run"))[2])
 """
 
 

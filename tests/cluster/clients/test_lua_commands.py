@@ -17,7 +17,7 @@ def test_a_lost_reply_never_runs_a_command_twice(node):
             (b"max_args", '"CONFIG", "SET", "max_args", 5000', "unknown")):
         program = "local reply, _, code = state.command(%s) print(code or reply)" % arguments
         with losing_reply(node, marker) as relay:
-            same(lua.run(node, program, HOLDFAST_NODES=relay.nodes, HOLDFAST_TIMEOUT="60"), wanted + "\n")
+            same(lua.run(node, program, HOLDFAST_NODES=relay.nodes, HOLDFAST_TIMEOUT="60", HOLDFAST_RAISE="0"), wanted + "\n")
 
 
 SCANS = """
@@ -58,7 +58,7 @@ def test_a_scan_reports_an_outage_and_continues_on_another_node():
 
 
 RESTRICTED = """
-state.configure({ timeout = 60 })
+state.configure({ timeout = 60, raise = false })
 print(state.command("HSET", "h", "f", "v"), state.command("HGET", "h", "f"), state.command("BLPOP", "list", 0.01))
 print((select(2, state.command("LOLWUT")):match("grant [^)]*")), (select(3, state.command("GET", "secret"))))
 print(select(3, state.set_many({ n = 7, secret = 1, h = 2, list = 3 })), state.exists("n"), state.exists("list"))

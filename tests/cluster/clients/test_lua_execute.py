@@ -14,10 +14,10 @@ from process_tree import TREE, is_running, read_tree, wait_ended
 HOSTS = sample([REFERENCE, GOPHER, Runtime("luajit", "bridge")], 2)
 UNDER_LOCK = """
 local state = require "holdfast"
-local _, _, code = state.with_lock("l", function(lock)
+local _, err = pcall(state.with_lock, "l", function(lock)
   return lock.execute(os.getenv("TREE"), { grace = 0.2 })
 end)
-print(code)"""
+print(err.code or error(err))"""
 
 
 @contextlib.contextmanager
@@ -58,7 +58,7 @@ def test_the_command_of_a_paused_process_is_dead_before_the_next_grant():
                     results.append((runtime, not any(map(is_running, pids))))
                     node.call("LOCK", "RELEASE", "l", session)
                     os.killpg(process.pid, signal.SIGCONT)
-                    expect(rest_of_output(process) == "lost\n", "the loss was not reported")
+                    expect(rest_of_output(process).endswith("lost\n"), "the loss was not reported")
 
 
 def test_an_outage_ends_the_command():
@@ -66,7 +66,7 @@ def test_an_outage_ends_the_command():
         c.nodes[0].pause()
         wait_ended(pids)
         c.nodes[0].resume()
-        expect(rest_of_output(process) == "lost\n", "the loss was not reported")
+        expect(rest_of_output(process).endswith("lost\n"), "the loss was not reported")
 
 
 def test_ctrl_c_ends_the_command_before_the_lock_is_released(node):
@@ -79,5 +79,6 @@ def test_ctrl_c_ends_the_command_before_the_lock_is_released(node):
 
 
 def test_a_missing_program_is_reported(node):
-    said = lua_programs.run(node, "print(state.hold('l').execute('true'))", HOLDFAST_PROGRAM="/no/holdfast")
-    expect("HOLDFAST_PROGRAM\tfailed" in said, "%s", said)
+    process = lua_programs.start(node, "state.hold('l').execute('true')", HOLDFAST_PROGRAM="/no/holdfast")
+    said = lua_programs.finish(process, 1)
+    expect("HOLDFAST_PROGRAM (failed)" in said, "%s", said)

@@ -13,7 +13,7 @@ WORKERS, ITEMS, ROUNDS = (16, 10000, 20) if FULL else (8, 1000, 20)
 PUSHES_AND_POPS = """
 local client = state.connect({ timeout = 60 })
 for i = 1, ROUNDS do
-  assert(select(3, client.list_push("l", FIRST + i)) == nil)
+  client.list_push("l", FIRST + i)
   print((assert(client.list_pop("l", "head"))))
 end
 """
@@ -38,7 +38,7 @@ state.delete("l")
 print(state.list_push("l", "a"), state.list_push("l", false), state.list_push("l", { 2.0 }), state.list_length("l"))
 print(state.list_pop("l", "head"), state.list_pop("l")[1], state.list_pop("l"), state.list_pop("l"))
 """
-LIST_OUTPUT = "1\t2\t3\t3\na\t2.0\tfalse\tnil\tlist is empty: l\n"
+LIST_OUTPUT = "1\t2\t3\t3\na\t2.0\tfalse\tnil\n"
 
 
 def test_lists_fall_back_without_permission():
@@ -50,7 +50,7 @@ def test_lists_fall_back_without_permission():
 
 
 WATCHES = """
-local client = state.connect({ timeout = 0.5 })
+local client = state.connect({ timeout = 0.5, raise = false })
 local start
 repeat start = client.watch("k", print, { timeout = 0 }) until start
 print("watching")
@@ -74,7 +74,7 @@ def test_a_watch_survives_a_killed_leader_and_a_lost_quorum():
         put("after the failover")
         c.wait_same_state()
         c.wait_leader().kill()
-        wait_for(lambda: "unavailable" in lua.run(c, "print(state.connect({ timeout = 1 }).get('k'))"), 20, "the outage")
+        wait_for(lambda: "unavailable" in lua.run(c, "print(pcall(state.connect({ timeout = 1 }).get, 'k'))"), 20, "the outage")
         for node in c.nodes:
             if node.process is None:
                 node.start()
@@ -94,13 +94,13 @@ def test_a_watch_resumes_on_the_node_that_has_the_history():
                 os.remove(os.path.join(node.dir, "history"))
                 node.start()
                 c.wait_ready()
-        watch = """local _, _, code = state.watch("k", function(change) print(change.event) return false end, { from = %d })
-                   print(code)""" % (start - 1)
+        watch = """local ok, err = pcall(state.watch, "k", function(change) print(change.event) return false end, { from = %d })
+                   print(ok or err.code)""" % (start - 1)
         if c.wait_leader() is keeper:
             keeper.call("MEMBER", "TRANSFER", c.followers()[0].id)
             c.wait_leader(not_node=keeper)
         output = lua.run(c, watch)
-        expect(output == "set\nnil\n", "with the history on a follower: %r", output)
+        expect(output == "set\ntrue\n", "with the history on a follower: %r", output)
         keeper.kill()
         output = lua.run(c, watch)
         expect(output == "refused\n", "with the history on no running node: %r", output)

@@ -66,6 +66,7 @@ def test_the_client_leaves_reused_descriptors_alone():
 
 
 HANDLES_SIGNALS = """
+state.configure({ raise = false })
 local signal = require "posix.signal"
 signal.signal(signal.SIGUSR1, function() print("handled", (state.increment("signals"))) end)
 signal.signal(signal.SIGUSR2, function() state.close() print("closed") end)

@@ -1,4 +1,5 @@
 """Lua workers of a job queue, while leaders die and workers are interrupted or paused."""
+import re
 import signal
 
 import lua_programs as lua
@@ -73,7 +74,9 @@ def test_a_worker_keeps_its_session_alive_and_replaces_a_lost_one():
         worker.send_signal(signal.SIGSTOP)
         wait_for(lambda: queue_info(node)[b"waiting"] == 1, 20, "the job to return")
         worker.send_signal(signal.SIGCONT)
-        expect(lua.finish(worker) == "2\n1\t1\n", "the worker did not go on with a new session")
+        output = lua.finish(worker)
+        expect(re.fullmatch(r"holdfast: .*job 'j' of queue 'q', attempt 1: .*\n2\n1\t1\n", output),
+               "the worker did not report the loss, and go on with a new session: %r", output)
         expect(int(node.call("GET", "n")) == 1, "the lost attempt has committed its effect")
 
 
@@ -100,5 +103,6 @@ def test_a_reader_can_count_jobs_despite_the_options_of_its_queue():
         set_user(c, "reader", "reset on >secret ~* +@read +@connection")
         output = lua.run(c, """
             local q = state.queue("q", { attempts = 5 })
-            print(q.counts().waiting, #q.jobs("dead"), select(3, q.work(print)))""", HOLDFAST_USER="reader", HOLDFAST_PASSWORD="secret")
+            print(q.counts().waiting, #q.jobs("dead"), select(2, pcall(q.work, print)).code)""",
+            HOLDFAST_USER="reader", HOLDFAST_PASSWORD="secret")
         expect(output == "0\t0\tdenied\n", "the reader printed %r", output)

@@ -120,7 +120,7 @@ task(function()
     return lock.alive(), state.set("k", i, { lock = lock }), lock.extend({ ttl = 6000 }), (state.try_lock("a"))
   end)
   print(state.lock_info("a").ttl > 600)
-  all(1, function() return lock.release(), lock.alive(), (select(3, state.set("k", 3, { lock = lock }))) end)
+  all(1, function() return lock.release(), lock.alive(), select(2, pcall(state.set, "k", 3, { lock = lock })).code end)
   print(lock.alive(), state.try_lock("a") and state.unlock("a"))
 end)
 """
@@ -135,7 +135,7 @@ RUNS_A_FAILING_STEP = """
 %s
 local function try(i)
   local state = require "holdfast"
-  state.once("failed" .. i, function() return os.execute("exit 3") end)
+  pcall(state.once, "failed" .. i, function() return os.execute("exit 3") end)
   state.once("done" .. i, function() return true, "ok", { seconds = 1.5 } end)
   return state.exists("failed" .. i), state.exists("done" .. i)
 end
@@ -222,17 +222,12 @@ def test_adopt_takes_over_both_names_everywhere(node: SharedNode) -> None:
         expect_output(node, ADOPTS % lines, *["true\ttrue"] * 3, "8\t8\tlocked", "10")
 
 
-def without_reports(output: str) -> str:
-    return re.sub(r"holdfast: .* failed: .*\n", "", output)
-
-
 def test_adopted_functions_return_text(node: SharedNode) -> None:
     with open(TOP + "/tests/lua/sloth/results.txt", encoding="utf-8") as f:
         expected = f.read()
     program = f'require("holdfast").adopt() io.write(dofile("{TOP}/tests/lua/sloth/results.lua")(state))'
     for runtime, namespace in ((GOPHER, ""), (REFERENCE, "flow")):
         output = lua.finish(start(node, "-e", program, runtime=runtime, HOLDFAST_NAMESPACE=namespace))
-        output = without_reports(output)
         differences = set(output.splitlines()) ^ set(expected.splitlines())
         expect(output == expected, "%s: %s", runtime.name, sorted(differences))
 
@@ -244,19 +239,17 @@ task(function()
   local lock = assert(state.hold("a"))
   lock.release()
   local fence = { lock = lock }
-  print(select(3, state.set("k", 1, fence)), select(3, state.delete("k", fence)), (pcall(state.clear, "k*")))
+  local function code(...) return select(2, pcall(...)).code end
+  print(code(state.set, "k", 1, fence), code(state.delete, "k", fence), (pcall(state.clear, "k*")))
   print(holdfast.set("k", true), holdfast.get("k") == true, state.get("k") == "true", holdfast.keys("k*")[1])
   state.command("RPUSH", "list", "item")
-  print(state.increment("list") == 0, state.keys("list").list)
-  state.configure({ raise = true })
-  print(select(2, pcall(state.increment, "list")).code)
+  print(code(state.increment, "list"), state.keys("list").list)
 end)
 """
 
 
 def test_adopt_keeps_fences_and_the_plain_module(node: SharedNode) -> None:
-    output = without_reports(lua.finish(start_workflow(node, KEEPS_WHAT_SLOTH_LACKS))).splitlines()
-    expect(output == ["lost\tlost\tfalse", "true\ttrue\ttrue\tk", "true\tnil", "wrong_type"], "%s", output)
+    expect_output(node, KEEPS_WHAT_SLOTH_LACKS, "lost\tlost\tfalse", "true\ttrue\ttrue\tk", "wrong_type\tnil")
 
 
 COMPARES_TEXT = """

@@ -82,10 +82,10 @@ def test_only_the_first_record_of_a_step_counts(node):
     node.call("SESSION", "CLOSE", holder_session(node, "k"))
     second = start_step(node, "'second'")
     lua.expect_line(second, "running")
-    outputs = [lua.finish(first), lua.finish(second)]
-    expect(outputs[0] == "first\ttrue\n" and outputs[1].endswith("\tlost\n"), "the workers printed %s", outputs)
+    outputs = [lua.finish(first), lua.finish(second, 1)]
+    expect(outputs[0] == "first\ttrue\n" and outputs[1].endswith(" (lost)\n"), "the workers printed %s", outputs)
     expect(node.call("GET", "k") == b"first", "the record was replaced")
-    output = lua.run(node, LOSES_A_REPLY)
+    output = lua.run(node, LOSES_A_REPLY, HOLDFAST_RAISE="0")
     expect(output == "unknown\nlost\ntrue\n", "an equal record, another record, and an equal one under the lock: %s", output)
 
 

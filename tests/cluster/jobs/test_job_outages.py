@@ -135,11 +135,11 @@ def test_a_command_that_times_out_in_an_outage_keeps_its_attempt() -> None:
             put(c, queue, "TIMEOUT", int(TTL_S * 1000))
         node.call("CONFIG", "SET", "data_quota_bytes", 1)
         wait_for(lambda: node.info()["data_bytes"] != "0", 10, "the data to be measured")
-        handler = "local r, e = job.execute({ 'sh', '-c', '%s' }) print('ended') assert(r, e)" % script
+        handler = "job.execute({ 'sh', '-c', '%s' })" % script
         worker = lua.start(c, WORKER % (60, "lua", handler), HOLDFAST_PROGRAM=HOLDFAST)
         with shell_worker(c, script) as shell:
             shell.stderr.readline()
-            lua.expect_line(worker, "ended")
+            expect("ran out of time" in worker.stdout.readline(), "the worker did not report the timeout")
             let_time_pass(c, TTL_S)
             node.call("CONFIG", "SET", "data_quota_bytes", 0)
             for queue in ("shell", "lua"):
@@ -225,8 +225,7 @@ def test_a_lock_that_an_outage_ends_costs_no_attempt() -> None:
     in_lua = """if seen then return end
       seen = true
       state.with_lock("lua", function(lock)
-        local _, _, code = lock.execute("echo running; sleep 600")
-        print(code)
+        print(select(2, pcall(lock.execute, "echo running; sleep 600")).code)
         io.read()
       end)
       error("the command was stopped")"""

@@ -117,7 +117,9 @@ def test_a_retry_does_not_overlap_the_job_of_a_schedule(node, sh) -> None:
 
 def test_retention_spares_a_pending_batch(node, sh) -> None:
     """The removal of the job without a batch shows that retention has examined the others."""
-    outcome = "local o = assert(state.queue('q').batch('b').wait(0)) print(o.done, o.missing, o.results['auto-1'])"
+    outcome = """local o = state.queue('q').batch('b').wait(0)
+                 local _, result = pcall(function() return o.results['auto-1'] end)
+                 print(o.done, o.missing, result.code or result)"""
     sh("queue", "config", "q", "keep-count=0")
     sh("queue", "put", "q", "--lines", "--batch", "b", stdin=b"1\n2\n3\n")
     sh("queue", "put", "q", "x", "--id", "alone")
@@ -132,7 +134,7 @@ def test_retention_spares_a_pending_batch(node, sh) -> None:
     same(lua(node, outcome), "3\t0\tfine\n")
     sh("queue", "remove", "q", "auto-1")
     sh("queue", "wait", "q", "--batch", "b", error="lacks 1 of the 3 jobs")
-    same(lua(node, outcome), "3\t1\tnil\n")
+    same(lua(node, outcome), "3\t1\tnot_found\n")
 
 
 # ---- Copies ----

@@ -44,7 +44,7 @@ def test_a_worker_with_other_code_costs_a_job_no_attempt(node):
     end
     jobs.put("", { id = "job" })
     jobs.work(handler("old"), { limit = 1 })
-    print(jobs.work(handler("new"), { limit = 3, idle = 30 }).released)
+    print(jobs.work(handler("new"), { limit = 3, idle = 30, on_error = function() end }).released)
     print(state.workflow_control("run").get().error:match("^%u+"))
     jobs.work(handler("old"), { until_empty = true })
     print(jobs.get("job").state)""")
@@ -77,7 +77,7 @@ def test_a_step_decides_what_the_failure_of_a_workflow_inside_it_means(node):
     jobs.put("", { id = "job" })
     jobs.work(function()
       return state.workflow("outer", function(w)
-        return w.step("try", function() return state.workflow("inner", error) or "fallback" end)
+        return w.step("try", function() return pcall(state.workflow, "inner", error) or "fallback" end)
       end)
     end, { until_empty = true })
     print(jobs.get("job").state, jobs.get("job").result)""")
@@ -113,7 +113,7 @@ def test_retrying_a_dead_job_retries_its_failed_workflows(node):
           w.step("charge", function(step) step.complete(nil, function(tx) tx.increment("charged", 40) end) end)
           w.step("ship", function() return state.workflow("inner", function() assert(not is_broken) end) end)
         end)
-      end, { until_empty = true })
+      end, { until_empty = true, on_error = function() end })
       print(jobs.get("job").state)
     end
     jobs.put("", { id = "job" })

@@ -152,7 +152,7 @@ def test_new_clients_choose_the_latest_recovery() -> None:
 
 
 def test_a_running_client_moves_on_and_never_goes_back() -> None:
-    program = 'state.configure{timeout = 2} for _ in io.lines() do print((state.get("owner"))) end'
+    program = 'state.configure{timeout = 2, raise = false} for _ in io.lines() do print((state.get("owner"))) end'
     with Cluster(1) as c:
         old = c.nodes[0]
         old.call("SET", "owner", "old")

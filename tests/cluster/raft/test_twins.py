@@ -70,7 +70,7 @@ def expect_both_clusters_intact(c):
 
 def lua(c, code):
     env = dict(os.environ, HOLDFAST_NODES=c.addresses(), LUA_PATH=TOP + "/lua/?.lua", LUA_CPATH=BUILD + "/lua/?.so")
-    return subprocess.Popen(["lua5.4", "-e", 'local state = require("state").connect{timeout = 3}; ' + code], env=env, text=True, stdin=subprocess.PIPE,
+    return subprocess.Popen(["lua5.4", "-e", 'local state = require("state").connect{timeout = 3, raise = false}; ' + code], env=env, text=True, stdin=subprocess.PIPE,
                             stdout=subprocess.PIPE)
 
 

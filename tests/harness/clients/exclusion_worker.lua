@@ -34,7 +34,7 @@ if os.getenv("HOLDFAST_TOKEN") then
   return
 end
 
-local state = require("state").connect({ session_ttl = tonumber(arg[3]) })
+local state = require("state").connect({ session_ttl = tonumber(arg[3]), raise = false })
 local LEASE = tonumber(arg[4])
 local random = math.random
 
