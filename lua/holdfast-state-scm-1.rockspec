@@ -109,6 +109,7 @@ build.install = {
     ["state.runtime.compat"] = "lua/state/runtime/compat.lua",
     ["state.runtime.errors"] = "lua/state/runtime/errors.lua",
     ["state.runtime.float_bits"] = "lua/state/runtime/float_bits.lua",
+    ["state.runtime.hosts"] = "lua/state/runtime/hosts.lua",
     ["state.runtime.integers"] = "lua/state/runtime/integers.lua",
     ["state.runtime.key_order"] = "lua/state/runtime/key_order.lua",
     ["state.runtime.modules"] = "lua/state/runtime/modules.lua",

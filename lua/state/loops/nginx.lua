@@ -5,6 +5,7 @@
 local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local ngx = require "ngx"
+local raising = require "state.runtime.raising"
 local requests = require "state.loops.nginx_requests"
 local semaphore = require "ngx.semaphore"
 local shutdown = require "state.loops.shutdown"
@@ -105,11 +106,24 @@ end
 
 threads.use_host(requests.host(all, expect), core.nginx_is_yieldable)
 
+---@return boolean
+local function is_background()
+  return requests.can_yield() and ngx.get_phase() == "timer" and threads.can_yield()
+end
+
+raising.use_scheduler({
+  runs = requests.is_entry_thread,
+  on_uncaught = function(err)
+    if err.code == "stopped" and ngx.worker.exiting() and is_background() then
+      ngx.log(ngx.NOTICE, "holdfast: ending a timer: ", tostring(err))
+      ngx.exit(ngx.OK)
+    end
+  end,
+})
+
 shutdown.use_host({
   is_exiting = ngx.worker.exiting,
-  is_background = function()
-    return requests.can_yield() and ngx.get_phase() == "timer" and threads.can_yield()
-  end,
+  is_background = is_background,
   end_task = function()
     ngx.log(ngx.WARN, "holdfast: ending a timer that keeps waiting although its worker is exiting")
     ngx.exit(ngx.ERROR)

@@ -41,6 +41,28 @@ function requests.can_yield()
   return get_request() ~= nil and YIELDS[ngx.get_phase()] == true
 end
 
+--- ngx_lua keeps the coroutines that it runs in a table of Lua's registry, under a key that is a userdata.
+---@param thread thread
+---@return boolean
+local function is_anchored(thread)
+  for key, anchors in next, debug.getregistry() do
+    for _, anchored in next, type(key) == "userdata" and type(anchors) == "table" and anchors or {} do
+      if rawequal(anchored, thread) then
+        return true
+      end
+    end
+  end
+  return false
+end
+
+--- Does this coroutine run the handler of a phase, or a timer? nginx has no function for that question. A light thread is
+--- anchored too, but ngx.thread.wait returns its error. No thread can kill itself, and only the reason differs.
+---@param thread thread the running coroutine
+---@return boolean
+function requests.is_entry_thread(thread)
+  return requests.can_yield() and is_anchored(thread) and select(3, pcall(ngx.thread.kill, thread)) == "not user thread"
+end
+
 ---@param request holdfast.NginxRequest
 ---@return holdfast.NginxTask
 local function add_task(request)

@@ -1,7 +1,8 @@
---- state/runtime/raising.lua - raises errors at the caller's line, and makes the error objects of `raise = true`.
+--- state/runtime/raising.lua - raises errors at the caller's line, and makes error objects.
 local _ENV = require "state.runtime.standard"()
 local bugs = require "state.runtime.bugs"
 local compat = require "state.runtime.compat"
+local hosts = require "state.runtime.hosts"
 local threads = require "state.runtime.threads"
 
 local error, getmetatable, pcall, setmetatable, tostring, type, xpcall = error, getmetatable, pcall, setmetatable, tostring, type, xpcall
@@ -53,12 +54,10 @@ local function caller_position()
   return frame and format("%s:%d: ", frame.short_src or frame.source, frame.currentline) or ""
 end
 
---- Writes a line to standard error, if the host has one.
+--- Writes a line to the host's log, or to standard error.
 ---@param message string
 function raising.warn(message)
-  if io and io.stderr then
-    io.stderr:write("holdfast: " .. gsub(caller_position() .. message, "%c", " ") .. "\n")
-  end
+  hosts.log("holdfast: " .. gsub(caller_position() .. message, "%c", " "))
 end
 
 --- Limits a warning to once per line of the program.
@@ -125,23 +124,53 @@ local function is_protected_call(frame)
   return frame.func == pcall or frame.func == xpcall or frame.what == "G" and (frame.name == "pcall" or frame.name == "xpcall")
 end
 
----@return boolean
-local function can_be_caught()
-  local level = 2
+-- Any other C function may catch the errors of its callbacks, as luv.run does.
+local PASSES_ERRORS = {}
+for _, fn in pairs({ rawget(_G, "require"), rawget(_G, "dofile"), string.gsub, table.sort }) do
+  PASSES_ERRORS[fn] = true
+end
+
+---@class holdfast.Scheduler a host or an event loop that resumes coroutines, and reports their errors
+---@field runs fun(thread: thread): boolean has it resumed this coroutine, which is running?
+---@field on_uncaught? fun(err: holdfast.Error) may end the coroutine without an error
+
+local scheduler ---@type holdfast.Scheduler?
+
+---@param new_scheduler holdfast.Scheduler
+function raising.use_scheduler(new_scheduler)
+  scheduler = new_scheduler
+end
+
+--- Which code receives an error that is raised now? Lua does not show whether `coroutine.resume` or `coroutine.wrap` has
+--- resumed a coroutine.
+---@return "program"|"host"|"either"
+local function receiver()
+  local level, is_in_callback = 2, false
   local frame = getinfo(level, "fnS")
   while frame and not is_protected_call(frame) do
+    is_in_callback = is_in_callback or frame.what == "C" and not PASSES_ERRORS[frame.func]
     level = level + 1
     frame = getinfo(level, "fnS")
   end
-  return frame ~= nil or threads.current() ~= nil
+  if frame or threads.is_nested() then
+    return is_in_callback and "either" or "program"
+  end
+  local thread = threads.current()
+  return (not thread or scheduler and scheduler.runs(thread)) and "host" or "either"
 end
 
---- Raises any value as it is. Lua 5.1 and gopher-lua cannot print an error object, so an object that no Lua code will
---- catch is raised as text there.
+--- Raises any value as it is, except that most hosts can print only strings. A host therefore gets the text of an error
+--- object. If either the host or the program may get the object, its text is logged.
 ---@param err any
 function raising.throw(err)
-  if not threads.PCALL_CAN_YIELD and raising.is_error(err) and not can_be_caught() then
+  local to = raising.is_error(err) and receiver()
+  if to == "host" or to == "either" and hosts.crashes_on_object() then
+    if scheduler and scheduler.on_uncaught then
+      scheduler.on_uncaught(err)
+    end
     error(tostring(err), 0)
+  elseif to == "either" then
+    hosts.log("holdfast: error in a coroutine or callback: " .. tostring(err))
   end
   error(err, 0)
 end

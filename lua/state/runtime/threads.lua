@@ -29,6 +29,13 @@ function threads.current()
   return not is_main and thread and outer_of[thread] ~= false and (outer_of[thread] or thread) or nil
 end
 
+--- Is the running coroutine a nested one? This library catches its errors.
+---@return boolean
+function threads.is_nested()
+  local thread = running and running()
+  return thread ~= nil and outer_of[thread] ~= nil
+end
+
 ---@class holdfast.HostTask
 ---@field cleanups table<holdfast.Stage, table<table, fun(subject: table)>> see `threads.on_end`
 ---@field has_ended? boolean
