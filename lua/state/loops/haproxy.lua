@@ -1,8 +1,9 @@
---- state/loops/haproxy.lua - `event_loop = "haproxy"`. HAProxy can neither watch a descriptor for Lua nor wake a coroutine,
---- so a call checks its request on a timer. haproxy_tasks.lua ends the locks of a request.
+--- state/loops/haproxy.lua - the event loop inside HAProxy. HAProxy can neither watch a descriptor for Lua nor wake a
+--- coroutine, so a call checks its request on a timer. haproxy_tasks.lua ends the locks of a request.
 local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local custom = require "state.loops.custom"
+local tasks = require "state.loops.haproxy_tasks"
 
 local SLEEP_MS_MAX = 10
 
@@ -13,6 +14,7 @@ local loop = custom.new(function(_, seconds)
 end)
 
 loop.has_descriptor_per_waiter, loop.never_raises = false, true
+loop.can_yield = tasks.can_yield
 
 ---@return holdfast.Waiter
 function loop.take()

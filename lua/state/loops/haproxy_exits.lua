@@ -28,15 +28,13 @@ end
 haproxy.done = wrap(haproxy.done, false)
 txn_class.__index.done = wrap(txn_class.__index.done, true)
 
---- Raises HAProxy's error again if the running coroutine has called `done`, or if `err` is a timeout.
+--- Raises HAProxy's error again if the running coroutine has called `done`, or if `err` is a timeout. The error is then
+--- raised at every call and return, so that no code after a pcall runs. Cleanups would yield, so the janitor runs them.
 ---@param err any the error that the client has caught, if any
----@param skips_cleanups boolean raise the error at every call and return, so that no code after a pcall runs
-local function pass_on(err, skips_cleanups)
+local function pass_on(err)
   local exit = exit_of[running()] or IS_TIMEOUT[err] and { err }
   if exit then
-    if skips_cleanups then
-      sethook(function() error(exit[1], 0) end, "cr")
-    end
+    sethook(function() error(exit[1], 0) end, "cr")
     error(exit[1], 0)
   end
 end

@@ -14,13 +14,14 @@ local raising = require "state.runtime.raising"
 local threads = require "state.runtime.threads"
 
 local haproxy, registry, status = rawget(_G, "core"), debug.getregistry(), coroutine.status
+local main_thread = registry[1]
 
 local CHECK_MS = 50
 local NO_TASK = {} -- Stands for the task of a coroutine that has needed none so far.
 local CANNOT_YIELD = "a sample fetch or converter of HAProxy cannot wait for the cluster; make the call in an action, and "
   .. "pass its result on with txn:set_var"
-local NEEDS_LOOP = "set the option event_loop to 'haproxy'; otherwise a lock can outlive its request, and HAProxy's "
-  .. "watchdog ends the process when a call blocks"
+local IN_OWN_COROUTINE = "a coroutine of your own cannot yield to HAProxy, so it cannot wait for the cluster; make the call "
+  .. "outside the coroutine, or use core.register_task"
 
 ---@class holdfast.HaproxyTask: holdfast.HostTask
 ---@field thread thread
@@ -29,8 +30,9 @@ local NEEDS_LOOP = "set the option event_loop to 'haproxy'; otherwise a lock can
 
 local tasks = {} ---@type holdfast.HaproxyTask[]
 local task_of, is_in_fetch = setmetatable({}, { __mode = "k" }), setmetatable({}, { __mode = "k" }) -- By coroutine.
+local is_root = setmetatable({}, { __mode = "k" })
 local janitor ---@type holdfast.HaproxyTask?
-local is_starting, has_event_loop, has_warned = false, false, false
+local is_starting = false
 
 ---@param task holdfast.HaproxyTask
 ---@return boolean
@@ -75,18 +77,6 @@ local function clean_up_forever()
   end
 end
 
---- Threads that share a Lua state spin while one of them blocks. The janitor alone would then trigger the watchdog.
----@return boolean
-local function allows_janitor()
-  if janitor or has_event_loop or haproxy.thread ~= 0 or not has_warned and haproxy.get_info().Nbthread == 1 then
-    return true
-  elseif not has_warned then
-    has_warned = true
-    raising.warn(NEEDS_LOOP)
-  end
-  return false
-end
-
 ---@type holdfast.Host
 local function running_task(may_create)
   local thread = threads.current()
@@ -95,9 +85,6 @@ local function running_task(may_create)
   end
   local task = task_new(thread)
   task_of[thread] = task
-  if not allows_janitor() then
-    return task
-  end
   table.insert(tasks, task)
   if not is_starting and (not janitor or is_over(janitor)) then -- tune.lua.task-timeout can end the janitor.
     is_starting = true
@@ -106,13 +93,13 @@ local function running_task(may_create)
   return task
 end
 
---- Only a client with an event loop asks, before it sends a request. HAProxy would abort the fetch after that.
+--- The client asks before it sends a request. HAProxy would abort the fetch after that.
 ---@return boolean
 local function is_yieldable()
   if is_in_fetch[coroutine.running()] then
     raising.mistake(CANNOT_YIELD)
   end
-  exits.pass_on(nil, true)
+  exits.pass_on(nil)
   return rawget(coroutine, "isyieldable")()
 end
 
@@ -134,16 +121,27 @@ for _, name in ipairs({ "register_fetches", "register_converters" }) do
   end
 end
 
-threads.use_host(running_task, is_yieldable)
-
--- With an event loop, cleanups would yield, so the janitor runs them. Without one, there may be no janitor.
-errors.use_host(function(err)
-  exits.pass_on(err, has_event_loop)
-end)
-
----@param conn table a client that is new, or has new options
-local function add_client(conn)
-  has_event_loop = has_event_loop or conn.event_loop ~= nil
+---@param thread thread the running coroutine
+---@return thread root the coroutine of HAProxy that runs it, or the main thread while HAProxy starts
+local function root_of(thread)
+  local root = is_root[thread] and thread or task_new(thread).root
+  is_root[root] = true
+  return root
 end
 
-return { add_client = add_client }
+--- A call blocks while HAProxy starts. Later, that would stall all requests, and could trigger the watchdog.
+---@return boolean
+local function can_yield()
+  local thread = coroutine.running()
+  local root = root_of(thread)
+  if root ~= thread and root ~= main_thread then
+    raising.mistake(IN_OWN_COROUTINE)
+  end
+  return root == thread
+end
+
+threads.use_host(running_task, is_yieldable)
+errors.use_host(exits.pass_on)
+raising.use_scheduler({ runs = function(thread) return root_of(thread) == thread end })
+
+return { can_yield = can_yield }

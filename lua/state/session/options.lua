@@ -3,6 +3,7 @@ local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local check = require "state.session.check"
 local compat = require "state.runtime.compat"
+local hosts = require "state.runtime.hosts"
 local integers = require "state.runtime.integers"
 local owners = require "state.session.owners"
 
@@ -22,7 +23,7 @@ local NAMESPACE_BYTES_MAX = floor(check.KEY_BYTES_MAX / 2)
 ---@field timeout? number seconds for one request, including retries but not a requested wait (default: `HOLDFAST_TIMEOUT`, or 5)
 ---@field session_ttl? number seconds without a renewal until the session expires, from 0.1 to 86,400 (default: `HOLDFAST_SESSION_TTL`, or 10)
 ---@field name? string the name that others see for a lock's holder, up to 255 bytes (default: `HOLDFAST_NAME`, or host name and process ID)
----@field event_loop? "cqueues"|"luv"|"nginx"|"haproxy"|false|fun(fd: integer?, seconds: number) makes calls in coroutines yield; see [Event loops](../guides/event-loops.md) (default: `"nginx"` inside nginx, otherwise none)
+---@field event_loop? "cqueues"|"luv"|"nginx"|"haproxy"|false|fun(fd: integer?, seconds: number) makes calls in coroutines yield; see [Event loops](../guides/event-loops.md) (default: the loop of nginx or HAProxy inside those servers, otherwise none)
 ---@field database? integer the database, from 0 to 15 (default: `HOLDFAST_DATABASE`, or 0)
 ---@field user? string the user name (default: `HOLDFAST_USER`)
 ---@field password? string the password (default: `HOLDFAST_PASSWORD`, or the content of `HOLDFAST_PASSWORD_FILE`)
@@ -56,25 +57,17 @@ local UNITS = { ms = 0.001, msec = 0.001, millisecond = 0.001, s = 1, sec = 1, s
 
 local options = {}
 
----@return boolean
-local function is_inside_nginx()
-  local ngx = package and package.loaded.ngx
-  return type(ngx) == "table" and type(ngx.config) == "table" and ngx.config.subsystem == "http"
-end
-
----@return boolean
-local function is_inside_haproxy()
-  local haproxy = rawget(_G, "core")
-  return type(haproxy) == "table" and type(rawget(haproxy, "register_fetches")) == "function"
-end
-
+--- Without its event loop, the requests of a server would share their locks, and a lock could outlive its request.
 ---@param setting any the option event_loop
 ---@return holdfast.Loop?
 local function event_loop_of(setting)
   if type(setting) == "function" then
     return require("state.loops.custom").new(setting)
+  elseif setting == nil and hosts.server and not core.request then
+    check.raise("in this server, holdfast needs its C module state.core; install the module for the server's version of Lua, "
+      .. "and do not set HOLDFAST_TRANSPORT")
   end
-  local name = setting == nil and core.request and is_inside_nginx() and "nginx" or setting
+  local name = setting == nil and hosts.server or setting
   return name and require("state.loops." .. name) or nil
 end
 
@@ -85,10 +78,12 @@ local function event_loop_fault(value)
     return check.invalid("'cqueues', 'luv', 'nginx', 'haproxy' or a function", value)
   elseif value and not core.request then
     return "an event loop needs the C module state.core, which this program has not loaded"
-  elseif value == "nginx" and not is_inside_nginx() then
+  elseif value == "nginx" and hosts.server ~= "nginx" then
     return "this program is not the HTTP server of nginx"
-  elseif value == "haproxy" and not is_inside_haproxy() then
+  elseif value == "haproxy" and hosts.server ~= "haproxy" then
     return "this program is not HAProxy"
+  elseif value == false and hosts.server == "haproxy" then
+    return "HAProxy's watchdog ends the process when a call blocks; omit this option"
   end
 end
 
@@ -200,9 +195,6 @@ local function apply(conn, settings)
   conn.raises, conn.event_loop = settings.raise ~= false, event_loop_of(settings.event_loop)
   if conn.event_loop then
     owners.follow_coroutines(conn)
-  end
-  if is_inside_haproxy() then
-    require("state.loops.haproxy_tasks").add_client(conn)
   end
 end
 
