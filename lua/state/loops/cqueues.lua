@@ -2,6 +2,7 @@
 local _ENV = require "state.runtime.standard"()
 local cqueues = require "cqueues"
 local condition = require "cqueues.condition"
+local threads = require "state.runtime.threads"
 local waiters = require "state.loops.waiters"
 
 local LISTEN_SECONDS = 0.25 -- The descriptor can change, for example in a forked child.
@@ -25,9 +26,11 @@ end
 
 local loop = { sleep = cqueues.sleep, recycle = waiters.recycle }
 
+--- A generator of the program would get the yield instead of the controller, so a call blocks there.
 ---@return boolean
 function loop.can_yield()
-  return cqueues.running() ~= nil
+  local controller, is_resumed_by_controller = cqueues.running()
+  return controller ~= nil and (is_resumed_by_controller or threads.is_nested())
 end
 
 ---@return holdfast.Waiter|false waiter
