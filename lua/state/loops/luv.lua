@@ -1,10 +1,18 @@
 --- state/loops/luv.lua - `event_loop = "luv"`. A waiting coroutine has a timer, and one poll handle listens to the bell.
 local _ENV = require "state.runtime.standard"()
 local uv = require "luv"
+local raising = require "state.runtime.raising"
+local threads = require "state.runtime.threads"
 local waiters = require "state.loops.waiters"
 
+local SWEEP_MS = 250
+
 local all = waiters.new()
-local poll, poll_fd
+local poll, poll_fd, sweeper
+local followed = setmetatable({}, { __mode = "k" }) -- The clients whose coroutines may hold locks.
+local is_resumed = setmetatable({}, { __mode = "k" }) -- By coroutine: a callback of this file is running it.
+
+raising.use_scheduler({ runs = function(thread) return is_resumed[thread] == true end })
 
 --- Yields until `sleeper.resume()` is called or the time is over.
 ---@param sleeper table
@@ -17,7 +25,9 @@ local function suspend(sleeper, seconds)
     end
     timer:close()
     if coroutine.status(thread) == "suspended" then -- The program may have closed the coroutine.
+      is_resumed[thread] = true
       local ok, err = coroutine.resume(thread)
+      is_resumed[thread] = nil
       if not ok then
         error(debug.traceback(thread, tostring(err)), 0)
       end
@@ -59,7 +69,31 @@ local function listen()
   end
 end
 
+--- Releases the locks of coroutines that have ended. An idle editor makes no later call that would do so.
+local function sweep()
+  for _, conn in ipairs(threads.members(followed)) do
+    followed[conn] = conn.n_active > 0 or nil
+    coroutine.wrap(function() conn.on_wake() end)()
+  end
+  if not next(followed) then
+    sweeper:stop()
+  end
+end
+
 local loop = {}
+
+--- The timer does not keep the loop running. The program may have closed it.
+---@param conn table
+function loop.follow(conn)
+  followed[conn.main.conn] = true
+  if not sweeper or sweeper:is_closing() then
+    sweeper = uv.new_timer()
+    sweeper:unref()
+  end
+  if not sweeper:is_active() then
+    sweeper:start(SWEEP_MS, SWEEP_MS, sweep)
+  end
+end
 
 ---@return boolean
 function loop.can_yield()

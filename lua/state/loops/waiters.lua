@@ -17,6 +17,7 @@ local IDLE_MAX = 1024
 ---@field take fun(is_long: boolean, lock?: string, token?: number): holdfast.Waiter|false, string?, holdfast.Code?
 ---@field wait fun(waiter: holdfast.Waiter, seconds: number) until the request rings; may return early
 ---@field recycle fun(waiter: holdfast.Waiter) the request is idle again
+---@field follow? fun(conn: table) the client is about to yield to the loop
 ---@field has_descriptor_per_waiter? boolean
 ---@field never_raises? boolean `wait` returns or never does, so a short call needs no cleanup
 

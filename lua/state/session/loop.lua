@@ -143,6 +143,9 @@ local function start_and_await(conn, event_loop, handle, should_end, method, ...
   if not waiter then
     return false, message, code
   end
+  if event_loop.follow then
+    event_loop.follow(conn)
+  end
   local is_started
   is_started, message, code = handle:start(waiter.request, method, ...)
   if not is_started then
