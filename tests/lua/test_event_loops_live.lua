@@ -245,15 +245,15 @@ add("unlock reports a loss to its own coroutine, even after that has given up it
     function()
       local lock = assert(client.hold("broken"))
       context.call("LOCK", "BREAK", client.key("broken"))
-      check.equal(lock.extend(1), false)
+      check.equal(select(3, lock.extend(1)), "lost")
       assert(client.hold("other").release())
       step.lost = true
       pass_until(loop, function() return step.tried end)
-      check.contains(context.stderr_of(client.unlock, "broken"), "lock 'broken' was lost")
+      check.equal(select(3, client.unlock("broken")), "lost")
     end,
     function()
       pass_until(loop, function() return step.lost end)
-      check.equal(context.stderr_of(client.unlock, "broken"), "")
+      check.returns({ false, "lock not held by this session" }, client.unlock("broken"))
       step.tried = true
     end,
   })
@@ -286,7 +286,7 @@ add("releasing a lock of an ended session leaves the caller's session alone", fu
     function()
       pass_until(loop, function() return shared.lock end)
       context.call("SESSION", "CLOSE", context.session_of(client.key("l")))
-      check.returns({ false, "lock not held by this session", "lost" }, shared.lock.release())
+      check.equal(select(3, shared.lock.release()), "lost")
       shared.done = true
     end,
   })
@@ -325,6 +325,16 @@ add("a call that cannot yield blocks", function(client, loop)
     check.returns({ true, "v" }, pcall(client.get, "k"))
   end })
 end)
+
+tests[#tests + 1] = { "cqueues: a call in a generator blocks instead of yielding to the program", needs = "native event_loops", function()
+  local client, got = context.connect_in(context.unique("generator-"))({ event_loop = "cqueues" }), {}
+  LOOPS.cqueues.run({
+    function()
+      got.n = coroutine.wrap(function() return client.increment("n") end)()
+    end,
+  })
+  check.equal(got, { n = 1 })
+end }
 
 add("a failure is raised in the coroutine that made the call", function(client, loop)
   client.configure({ raise = true })
@@ -397,7 +407,7 @@ add_by_hand("a closed coroutine gives up its place at a barrier", "native close 
     local session = field:match("^s:(%d+)$")
     context.until_true(function() return not session or not other.command("SESSION", "INFO", session) end, "the session to end")
   end
-  check.timed_out(false, other.barrier("b", 2).await(0))
+  check.timed_out(nil, other.barrier("b", 2).await(0))
 end)
 
 add_by_hand("a lock that is being released is not alive, and waiting for it is no deadlock", "native", function(connect)
@@ -512,7 +522,7 @@ add_by_hand("closing the client ends the calls in progress", "native", function(
   check.raises("calls in progress", client.configure, { name = "other" })
   client.close()
   drive(thread)
-  check.equal(got.results[1], false)
+  check.equal(got.results[1], nil)
   context.until_true(function() return not has_waiter(other, "l") end, "the waiter to leave")
 end)
 

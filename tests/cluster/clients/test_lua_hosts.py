@@ -1,4 +1,4 @@
-"""The C module in programs that embed Lua: Neovim, HAProxy, and a host that has every name that the module has."""
+"""The Lua client in interpreters, Neovim, HAProxy, and a host that has every name that the C module has."""
 import contextlib
 import glob
 import os
@@ -15,8 +15,8 @@ from pathlib import Path
 
 from certs import TlsCluster, run
 from cluster import BUILD, PATIENCE, Cluster, Unavailable, die_with_parent, expect, free_ports, wait_for
-from lua_hosts import await_lock, hold, holders
-from lua_runtimes import Runtime
+from lua_hosts import await_lock, hold, holders, start
+from lua_runtimes import USUAL, Runtime
 from shared_node import SharedNode
 from symbols import check_exports
 
@@ -70,6 +70,76 @@ def test_no_function_of_the_host_replaces_one_of_the_module(node: SharedNode) ->
     return "%d names" % len(names)
 
 
+# ---- Uncaught errors ----
+
+FAILS = """
+state = require "holdfast"
+state.set("text", "x")
+function fail() state.increment("text") end
+function in_lock() state.with_lock("l", fail) end
+"""
+READABLE = "key 'text' does not contain a number (wrong_type)"
+UNCAUGHT = ("%s()", "coroutine.wrap(%s)()", "coroutine.wrap(function() coroutine.wrap(%s)() end)()",
+            "assert(coroutine.resume(coroutine.create(%s)))")
+IN_LUV = 'local uv = require "luv" local timer = uv.new_timer() '
+UNCAUGHT_IN_LOOPS = (
+    IN_LUV + "timer:start(0, 0, %s) uv.run()",
+    IN_LUV + "timer:start(0, 0, %s) pcall(uv.run)",
+    IN_LUV + "timer:start(0, 0, coroutine.wrap(%s)) uv.run()",
+    IN_LUV + 'state.configure({ event_loop = "luv" }) coroutine.wrap(%s)() uv.run()',
+    'require("cqueues").new():wrap(%s):loop()',
+    'state.configure({ event_loop = "cqueues" }) assert(require("cqueues").new():wrap(%s):loop())',
+)
+
+
+def output_of(c: Cluster, runtime: Runtime, program: str) -> str:
+    script = Path(c.dir, "script.lua")
+    script.write_text(FAILS + program)
+    return start(c, str(script), runtime=runtime).communicate(timeout=WAIT_S)[0]
+
+
+def test_every_interpreter_shows_an_uncaught_error(node: SharedNode) -> None:
+    for runtime in USUAL:
+        for shape in UNCAUGHT + (UNCAUGHT_IN_LOOPS if runtime.transport == "native" else ()):
+            for function in ("fail", "in_lock"):
+                said = output_of(node, runtime, shape % function)
+                expect(READABLE in said, "%s: %s has printed: %s", runtime.name, shape % function, said)
+                await_lock(node, "l", 0)
+
+
+def test_every_interpreter_catches_an_error_object(node: SharedNode) -> None:
+    """Only an error that ends a coroutine is logged too."""
+    program = """
+        for _, fn in ipairs({ fail, in_lock }) do
+          print(select(2, pcall(fn)).code, select(2, xpcall(fn, function(err) return err.code end)))
+          print(coroutine.wrap(function() return select(2, pcall(fn)).code end)())
+          print(select(2, pcall(function() string.gsub("x", "x", fn) end)).code)
+          print(select(2, coroutine.resume(coroutine.create(fn))).code)
+        end"""
+    for runtime in USUAL:
+        said = output_of(node, runtime, program)
+        expect(said.split().count("wrong_type") == 10 and said.count(READABLE) == 2, "%s: %s", runtime.name, said)
+
+
+def test_coroutines_without_an_event_loop_never_share_a_block(node: SharedNode) -> None:
+    program = """
+        for name, block in pairs({
+          with_lock = function(fn) state.with_lock("l", fn) end,
+          once = function(fn) state.once("once", fn) end,
+          cached = function(fn) state.cached("cached", 600, fn) end,
+          workflow = function(fn) state.workflow("w", function(w) w.step("s", fn) end, { wait = 0 }) end,
+        }) do
+          local first = coroutine.create(function() block(function() coroutine.yield() return true end) end)
+          assert(coroutine.resume(first))
+          if pcall(block, function() print("entered", name) return true end) then print("passed", name) end
+          assert(coroutine.resume(first))
+        end
+        print("done")"""
+    for runtime in USUAL:
+        said = output_of(node, runtime, 'state.configure({ namespace = "%s" })' % runtime.name + program)
+        expect(said == "done\n", "%s: %s", runtime.name, said)
+
+
 # ---- Neovim ----
 
 @contextlib.contextmanager
@@ -99,6 +169,31 @@ def test_neovim_releases_its_locks_when_it_quits(node: SharedNode) -> None:
     with neovim(node, program) as process:
         check_exit(process, 0, "1 2")
         expect(not holders(node, "editor"), "the lock has outlived Neovim")
+
+
+def test_neovim_shows_an_uncaught_error(node: SharedNode) -> None:
+    shapes = [shape % "in_lock" for shape in UNCAUGHT] + [
+        "vim.schedule(in_lock)", "vim.loop.new_timer():start(0, 0, in_lock)",
+        "vim.loop.new_timer():start(0, 0, coroutine.wrap(in_lock))",
+        'state.configure({ event_loop = "luv" }) coroutine.wrap(in_lock)()']
+    for shape in shapes:
+        program = FAILS + """
+            local timer = vim.loop.new_timer()
+            timer:start(10, 10, vim.schedule_wrap(function()
+              if vim.fn.execute("messages"):find("%s", 1, true) then vim.cmd("quit") end
+            end)) """ % READABLE
+        with neovim(node, program + shape) as process:
+            check_exit(process, 0, READABLE)
+
+
+def test_neovim_releases_the_lock_of_a_coroutine_that_has_failed(node: SharedNode) -> None:
+    program = FAILS + """
+        state.configure({ event_loop = "luv", session_ttl = 600 })
+        coroutine.wrap(function() state.lock("l") state.wait("go", "on", 600) fail() state.unlock("l") end)()"""
+    with neovim(node, program):
+        await_lock(node, "l", 1)
+        node.call("SET", "go", "on")
+        await_lock(node, "l", 0)
 
 
 def test_neovim_runs_while_a_coroutine_waits(node: SharedNode) -> None:
@@ -166,10 +261,9 @@ listen web
 """
 
 HAPROXY_SERVICE = """
-state.configure({ event_loop = function() core.msleep(1) end })
 local paths = {
   ["/count"] = count,
-  ["/set"] = function() return select(2, state.set("n", 0)) end,
+  ["/set"] = function() return state.set("n", 0) end,
   ["/close"] = function()
     for _ = 1, 10 do
       local client = state.connect({ timeout = 60 })
@@ -179,8 +273,10 @@ local paths = {
     return "closed"
   end,
   ["/hold"] = function()
-    held = assert(state.connect({ timeout = 60, session_ttl = 600 }).lock("proxy"))
-    return "held"
+    core.register_task(function()
+      state.connect({ timeout = 60, session_ttl = 600 }).with_lock("proxy", function() core.sleep(600) end)
+    end)
+    return "holding"
   end,
 }
 core.register_service("run", "http", function(applet)
@@ -206,7 +302,7 @@ class Haproxy:
             settings += ("uid %d" % NOBODY, "gid %d" % NOBODY)
         config.write_text(HAPROXY_CONFIG.format(settings="\n    ".join(settings), directive=directive, script=script,
                                                 rules=rules, port=self.ports[0], second_port=self.ports[1]))
-        shutil.copytree(BUILD + "/lua", c.dir + "/lua")  # The build may be where only its owner can read it.
+        shutil.copytree(BUILD + "/lua", c.dir + "/lua", dirs_exist_ok=True)  # Others may not reach the build.
         run("chmod", "-R", "a+rX", c.dir)
         program = find_program("haproxy")
         version = re.findall(r"Built with Lua version : Lua (5\.\d)", run(program, "-vv"))[0]
@@ -248,7 +344,8 @@ def check_haproxy(c: Cluster, directive: str, **variables: str) -> None:
         n_threads = proxy.count_threads()
         expect(proxy.get("/close") == "closed", "clients can be closed")
         wait_for(lambda: proxy.count_threads() <= n_threads, 5, "the threads of the closed clients to end")
-        expect(proxy.get("/hold", 1) == "held" and holders(c, "proxy"), "HAProxy holds a lock")
+        proxy.get("/hold", 1)
+        await_lock(c, "proxy", 1)
         proxy.process.send_signal(signal.SIGUSR1)
         expect(proxy.process.wait(WAIT_S) == 0, "a soft stop: %s", proxy.log.read_text())
         expect(not holders(c, "proxy"), "the lock has outlived HAProxy")
@@ -269,6 +366,59 @@ def test_haproxy_that_forbids_threads_gets_an_error(node: SharedNode) -> None:
         said = proxy.get("/set")
         expect("cannot start a thread" in said, "the reply is %r", said)
         expect(node.call("GET", "n") is None, "the write was executed")
+
+
+PAYMENTS = """
+local state = require "holdfast"
+local clients = { ["/module"] = state, ["/connect"] = state.connect() }
+core.register_service("run", "http", function(applet)
+  local client = clients[applet.path]
+  client.with_lock("account", function()
+    local n = client.get("payments") or 0
+    while not client.get("bank") do core.msleep(1) end
+    client.set("payments", n + 1)
+  end)
+  applet:set_status(200)
+  applet:start_response()
+  applet:send("paid")
+end)
+"""
+
+
+def test_haproxy_needs_no_option_for_two_requests_to_pay_in_turn(node: SharedNode) -> None:
+    for directive in ("lua-load", "lua-load-per-thread"):
+        with Haproxy(node, directive, "insecure-fork-wanted", source=PAYMENTS) as proxy, ThreadPoolExecutor(2) as pool:
+            for path in ("/module", "/connect"):
+                node.call("DEL", "bank", "payments")
+                replies = pool.map(proxy.get, [path] * 2)
+                try:
+                    await_lock(node, "account", 1, 1)
+                finally:
+                    node.call("SET", "bank", "open")
+                expect(list(replies) == ["paid"] * 2 and node.call("GET", "payments") == b"2", "two payments")
+
+
+def test_haproxy_makes_calls_while_it_starts(node: SharedNode) -> None:
+    source = COUNTER + "count() coroutine.wrap(count)() core.register_init(function() count() end)" + HAPROXY_SERVICE
+    for directive, wanted in (("lua-load", "4"), ("lua-load-per-thread", "7")):
+        node.call("DEL", "n")
+        with Haproxy(node, directive, "insecure-fork-wanted", source=source) as proxy:
+            expect(proxy.get("/count") == wanted, "the calls with %s", directive)
+
+
+def test_haproxy_works_in_a_chroot(node: SharedNode) -> None:
+    if os.geteuid() != 0:
+        raise Unavailable("chroot needs root")
+    os.mkdir(node.dir + "/empty")
+    with Haproxy(node, "lua-load", "insecure-fork-wanted", "chroot %s/empty" % node.dir) as proxy:
+        expect(proxy.get("/count") == "1", "the count")
+
+
+def test_haproxy_does_not_start_with_a_client_that_would_block(node: SharedNode) -> None:
+    for options, transport, advice in (("", "bridge", "needs its C module"), ("event_loop = false", "", "omit this")):
+        source = 'require("holdfast").connect({ %s })' % options
+        with Haproxy(node, "lua-load", source=source, rules="", HOLDFAST_TRANSPORT=transport) as proxy:
+            expect(proxy.process.wait(WAIT_S) == 1 and advice in proxy.log.read_text(), "the refusal")
 
 
 # Each kind of function runs the Lua code in the query argument of its name.
@@ -294,10 +444,9 @@ HAPROXY_RULES = """http-request lua.first
     http-request set-var(txn.fetched) lua.fetch
     http-request lua.second
     http-request use-service lua.run"""
-NAMED_LOOP, OWN_LOOP = '"haproxy"', "function() core.msleep(1) end"
 
 
-def start_runner(c: Cluster, directive: str, event_loop: str, *settings: str, option: str = "") -> Haproxy:
+def start_runner(c: Cluster, directive: str, *settings: str, event_loop: str = "nil", option: str = "") -> Haproxy:
     proxy = Haproxy(c, directive, "insecure-fork-wanted", *settings, source=HAPROXY_RUNNER % event_loop,
                     rules=option + "\n" + HAPROXY_RULES)
     proxy.get(path_of(service="return 1"))
@@ -340,7 +489,7 @@ SHORT_TIMEOUTS = ["tune.lua.%s-timeout 300ms" % kind for kind in ("session", "se
 
 
 def test_haproxy_ends_the_locks_of_abandoned_requests(node: SharedNode) -> None:
-    with start_runner(node, "lua-load", NAMED_LOOP, *SHORT_TIMEOUTS) as proxy:
+    with start_runner(node, "lua-load", *SHORT_TIMEOUTS) as proxy:
         check_locks_end(node, proxy)
         for kind in ("first", "service"):
             proxy.get(path_of(**{kind: 'assert(state.lock("l")) state.set("%s", 1)' % kind}))
@@ -349,17 +498,13 @@ def test_haproxy_ends_the_locks_of_abandoned_requests(node: SharedNode) -> None:
 
 
 def test_haproxy_ends_locks_with_a_wait_function(node: SharedNode) -> None:
-    with start_runner(node, "lua-load-per-thread", OWN_LOOP, *SHORT_TIMEOUTS) as proxy:
+    wait = "function() core.msleep(1) end"
+    with start_runner(node, "lua-load-per-thread", *SHORT_TIMEOUTS, event_loop=wait) as proxy:
         check_locks_end(node, proxy)
 
 
-def test_haproxy_ends_locks_without_an_event_loop(node: SharedNode) -> None:
-    with start_runner(node, "lua-load-per-thread", "nil") as proxy:
-        check_client_leaves(node, proxy)
-
-
 DENY = "txn:done({ status = 403 })"
-EXITS, TIMEOUT = ((DENY, b"403"), ("core.done()", b"200")), ("while true do end", b"200")
+EXITS = ((DENY, b"403"), ("core.done()", b"200"), ("while true do end", b"200"))
 BLOCKS = ('state.with_lock("l", %s)', 'state.with_lock("l", %s, { owner = "o", ttl = 600 })', 'state.once("step", %s)',
           'state.cached("report", 600, %s)', "state.transaction(%s)", 'state.circuit("c").call(%s)')
 
@@ -371,10 +516,10 @@ def check_status(proxy: Haproxy, status: bytes, action: str) -> None:
     expect(line.split()[1:2] == [status], "the reply to %s is %r", action, line)
 
 
-def check_exits(c: Cluster, proxy: Haproxy, *exits: tuple[str, bytes]) -> None:
+def check_exits(c: Cluster, proxy: Haproxy) -> None:
     """No call returns after an exit, so none of them may count."""
     for block in BLOCKS:
-        for body, status in exits:
+        for body, status in EXITS:
             check_status(proxy, status, block % ("function() %s end" % body) + " n_returns = 1")
             await_lock(c, "l", 0)
     proxy.get(path_of(service="core.register_task(function() %s n_returns = 1 end)" % (BLOCKS[0] % "core.done")))
@@ -382,28 +527,17 @@ def check_exits(c: Cluster, proxy: Haproxy, *exits: tuple[str, bytes]) -> None:
     said = proxy.get(path_of(service="""local function new() return "new" end
         return tostring(n_returns) .. state.once("step", new) .. state.cached("report", 600, new)"""))
     expect(said == "nilnewnew", "a call has returned, or has recorded a result: %s", said)
-    check_status(proxy, b"200", 'state.with_lock("l", txn.done) state.set("mistake", 1)')
+    check_status(proxy, b"200", 'pcall(state.with_lock, "l", txn.done) state.set("mistake", 1)')
     expect(c.nodes[0].call("GET", "mistake"), "an invalid call of txn:done has ended the action")
 
 
 def test_haproxy_exits_pass_through_the_client(node: SharedNode) -> None:
-    with start_runner(node, "lua-load", NAMED_LOOP, SHORT_TIMEOUTS[0]) as proxy:
-        check_exits(node, proxy, *EXITS, TIMEOUT)
-
-
-def test_haproxy_exits_pass_through_a_client_that_blocks(node: SharedNode) -> None:
-    with start_runner(node, "lua-load-per-thread", "nil", SHORT_TIMEOUTS[0]) as proxy:
-        check_exits(node, proxy, *EXITS, TIMEOUT)
-
-
-def test_haproxy_exits_end_locks_without_a_background_task(node: SharedNode) -> None:
-    """A timeout is left out: HAProxy sometimes drops the coroutine without an error, and the client warns of that."""
-    with start_runner(node, "lua-load", "nil") as proxy:
-        check_exits(node, proxy, *EXITS)
+    with start_runner(node, "lua-load", SHORT_TIMEOUTS[0]) as proxy:
+        check_exits(node, proxy)
 
 
 def test_haproxy_never_yields_after_an_exit(node: SharedNode) -> None:
-    with start_runner(node, "lua-load", NAMED_LOOP, "tune.lua.forced-yield 7", option="option abortonclose") as proxy:
+    with start_runner(node, "lua-load", "tune.lua.forced-yield 7", option="option abortonclose") as proxy:
         for action in ('pcall(state.with_lock, "l", function() %s end)',
                        'state.lock("l") pcall(function() %s end) state.unlock("l")'):
             check_status(proxy, b"403", action % DENY + " n_returns = 1")
@@ -412,22 +546,16 @@ def test_haproxy_never_yields_after_an_exit(node: SharedNode) -> None:
             expect(said == "nil", "%s has continued: %s", action, said)
 
 
-def test_haproxy_warns_if_it_cannot_end_locks(node: SharedNode) -> None:
-    with start_runner(node, "lua-load", "nil") as proxy:
-        expect(proxy.get(path_of(service='return (state.with_lock("l", state.array))')), "the call")
-        expect(proxy.log.read_text().count("set the option event_loop") == 1, "the log: %s", proxy.log.read_text())
-
-
 def test_haproxy_takes_an_abandoned_request_out_of_the_queue(node: SharedNode) -> None:
     hold(node, "l")
-    with start_runner(node, "lua-load", NAMED_LOOP) as proxy:
+    with start_runner(node, "lua-load") as proxy:
         with send(proxy, first='state.lock("l", 600)'):
             await_lock(node, "l", 1, 1)
         await_lock(node, "l", 1, 0)
 
 
 def test_haproxy_keeps_a_lock_through_the_actions_of_its_request(node: SharedNode) -> None:
-    with start_runner(node, "lua-load", NAMED_LOOP) as proxy:
+    with start_runner(node, "lua-load", event_loop='"haproxy"') as proxy:
         said = proxy.get(path_of(
             first='assert(state.lock("l"))',
             second='core.msleep(200) txn:set_var("txn.said", tostring(state.get("k") or state.unlock("l")))',
@@ -436,12 +564,31 @@ def test_haproxy_keeps_a_lock_through_the_actions_of_its_request(node: SharedNod
 
 
 def test_haproxy_rejects_a_call_in_a_fetch(node: SharedNode) -> None:
-    with start_runner(node, "lua-load", NAMED_LOOP) as proxy:
+    with start_runner(node, "lua-load") as proxy:
         for call in ('state.set("k", 1)', 'state.lock("l")'):
             said = proxy.get(path_of(fetch=call, second='assert(state.increment("n"))',
                                      service='return txn:get_var("txn.fetched")'))
             expect("make the call in an action" in said, "the fetch has returned %r", said)
         expect(node.call("MGET", "k", "n") == [None, b"2"] and not holders(node, "l"), "only the actions have written")
+
+
+def test_haproxy_rejects_a_call_in_a_coroutine_of_the_program(node: SharedNode) -> None:
+    with start_runner(node, "lua-load") as proxy:
+        said = proxy.get(path_of(service='coroutine.wrap(state.set)("k", 1)'))
+        expect("outside the coroutine" in said and node.call("GET", "k") is None, "the reply is %r", said)
+
+
+def test_haproxy_logs_an_uncaught_error(node: SharedNode) -> None:
+    source = FAILS + """
+        core.register_action("first", { "http-req" }, in_lock)
+        core.register_service("run", "http", in_lock)
+        core.register_task(function() in_lock() end)"""
+    rules = "http-request lua.first\nhttp-request use-service lua.run"
+    with Haproxy(node, "lua-load", "insecure-fork-wanted", source=source, rules=rules) as proxy:
+        wait_for(lambda: READABLE in proxy.log.read_text(), 20, "the error of the task")
+        with send(proxy):
+            wait_for(lambda: proxy.log.read_text().count(READABLE) == 3, 20, "the errors of the request")
+        await_lock(node, "l", 0)
 
 
 def test_haproxy_requests_exclude_each_other(node: SharedNode) -> None:
@@ -450,14 +597,14 @@ def test_haproxy_requests_exclude_each_other(node: SharedNode) -> None:
       local n = (state.get("n") or 0) + 1
       return assert(state.set("n", n)) and n
     end, { wait = 60, reentrant = true }))"""
-    with start_runner(node, "lua-load", NAMED_LOOP, "tune.lua.forced-yield 7") as proxy, ThreadPoolExecutor(8) as pool:
+    with start_runner(node, "lua-load", "tune.lua.forced-yield 7") as proxy, ThreadPoolExecutor(8) as pool:
         counts = list(pool.map(lambda i: proxy.get(path_of(service=count), i % 2), range(60)))
         expect(set(counts) == {str(n + 1) for n in range(60)}, "the replies are %s", counts)
 
 
 def test_haproxy_stops_while_its_tasks_wait(node: SharedNode) -> None:
     tasks = ('assert(state.lock("l")) state.watch("k", print)', 'state.lock("l", 600)', 'state.queue("q").work(print)')
-    with start_runner(node, "lua-load", NAMED_LOOP) as proxy:
+    with start_runner(node, "lua-load") as proxy:
         for n, task in enumerate(tasks):
             proxy.get(path_of(service="core.register_task(function() %s end)" % task))
             await_lock(node, "l", 1, min(n, 1))

@@ -7,6 +7,7 @@ import socket
 import urllib.error
 import urllib.parse
 import urllib.request
+from concurrent.futures import ThreadPoolExecutor
 
 import nginx
 from cluster import IMPATIENT, PATIENCE, TOP, Cluster, expect, wait_for
@@ -19,6 +20,7 @@ init_by_lua_block {
   state = require "holdfast"
   state.configure({ timeout = 60, session_ttl = 600, name = "web" })
   assert(state.increment("starts"))
+  lenient = state.connect({ timeout = 60, session_ttl = 600, raise = false })
   shared = {}
   function run(phase)
     return assert(loadstring(ngx.unescape_uri(ngx.var["arg_" .. phase] or "")))()
@@ -99,6 +101,38 @@ def test_a_lock_ends_with_its_request(node):
         ):
             get(server, status, **phases)
             get(server, "200 free", 'return assert(state.with_lock("l", function() return "free" end, { wait = 20 }))')
+
+
+FAILS = 'state.set("text", "x") local function fail() state.with_lock("l", function() state.increment("text") end) end '
+READABLE = "key 'text' does not contain a number (wrong_type)"
+
+
+def test_an_uncaught_error_is_logged_with_its_message_and_code(node):
+    in_handlers = [{phase: FAILS + "fail()"} for phase in ("access", "content", "header", "log")]
+    in_handlers.append({"content": FAILS + "ngx.timer.at(0, fail)"})
+    in_coroutines = [{"content": FAILS + start} for start in ("coroutine.wrap(fail)()", "ngx.thread.spawn(fail)")]
+    with nginx.running(node.dir, node.addresses(), SERVER, HTTP) as server:
+        for n, phases in enumerate(in_handlers + in_coroutines, 1):
+            expect(n > len(in_handlers) + 1 or "unknown reason" not in server.log(), "the log: %s", server.log())
+            Request(server, **phases).reply()
+            wait_for(lambda: server.log().count(READABLE) == n, 20, "the error of %s" % phases)
+            await_lock(node, "l", 0)
+
+
+def test_a_client_without_the_c_module_is_refused(node):
+    with site(node) as server:
+        get(server, "200 true", """for name in pairs(package.loaded) do
+              if name == "holdfast" or name:find("^state") then package.loaded[name] = nil end
+            end
+            package.cpath = ""
+            return tostring(select(2, pcall(require, "holdfast")):find("needs its C module") ~= nil)""")
+
+
+def test_a_caught_error_is_an_object(node):
+    with nginx.running(node.dir, node.addresses(), SERVER, HTTP) as server:
+        for catch in ("pcall(fail)", "xpcall(fail, function(err) return err end)",
+                      "coroutine.resume(coroutine.create(fail))", "ngx.thread.wait(ngx.thread.spawn(fail))"):
+            get(server, "200 wrong_type", FAILS + "return select(2, %s).code" % catch)
 
 
 def test_a_call_ends_at_once_when_nginx_abandons_its_coroutine(node):
@@ -223,10 +257,11 @@ def test_a_reload_finishes_requests_and_closes_sessions(node):
 
 
 def start_timers(server, bodies):
-    """Runs each body in a timer, which stores the third result in the key "ended:NAME"."""
+    """Runs each body in a timer with `raise = false`. The timer stores the third result in the key "ended:NAME"."""
     for name, body in bodies.items():
         get(server, "200", """shared.timers = (shared.timers or 0) + 1
             ngx.timer.at(0, function()
+              local state = lenient
               shared.timers = shared.timers - 1
               state.set("ended:%s", tostring((select(3, (function() %s end)()))))
             end)""" % (name, body))
@@ -271,6 +306,18 @@ def test_a_reload_ends_the_waits_of_timers(node):
         got = {name: (node.call("GET", "ended:" + name) or b"").decode() for name in wanted}
         expect(got == wanted, "wrong codes: %s", {name: got[name] for name in got if got[name] != wanted[name]})
         await_lock(node, "taken", 1, 0)
+
+
+def test_a_reload_ends_timers_that_catch_nothing_without_an_error(node):
+    waits = ('state.watch("k", print)', 'state.with_lock("l", function() state.sleep(600) end)', 'state.lock("m", 600)')
+    hold(node, "m")
+    with site(node) as server:
+        for wait in waits:
+            get(server, "200", 'ngx.timer.at(0, function() %s state.set("continued", 1) end)' % wait)
+        await_lock(node, "l", 1)
+        await_lock(node, "m", 1, 1)
+        reload(server)()
+        expect(node.call("GET", "continued") is None and not holders(node, "l"), "the timers have ended")
 
 
 def test_a_reload_ends_timers_that_retry_for_ever(node):
@@ -326,24 +373,39 @@ def test_a_worker_exits_during_an_outage():
         wait_for(lambda: old not in server.workers(), 30, "the exit of the worker")
 
 
-def test_the_configuration_of_the_guide(node):
-    def fetch(path):
-        try:
-            with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url + path, timeout=60) as reply:
-                return reply.read().decode()
-        except urllib.error.HTTPError as e:
-            return e.code
+def fetch(server, path):
+    """The body, or else the status."""
+    url = "http://127.0.0.1:%d%s" % (server.port, path)
+    try:
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url, timeout=60) as reply:
+            return reply.read().decode()
+    except urllib.error.HTTPError as e:
+        return e.code
 
+
+def site_of_the_guide(c, timeout):
     with open(TOP + "/docs/guides/nginx.md") as page:
         http, *locations, timer = re.findall(r"```nginx\n(.*?)```", page.read(), re.DOTALL)
-        http = re.sub(r'"10\.0.*?", timeout = 1', '"%s", timeout = 60' % node.addresses(), http)
-        with nginx.running(node.dir, "", "".join(locations), http + timer) as server:
-            url = "http://127.0.0.1:%d" % server.port
-            expect([fetch("/api") for _ in range(101)] == ["ok\n"] * 100 + [429], "the rate limit")
-            expect([fetch("/checkout?cart=7") for _ in range(2)] == ["order 1\n", "order 2\n"], "the orders")
-            report = fetch("/report")
-            expect(report.startswith("built at") and fetch("/report") == report, "the report: %s", report)
-            node.call("SET", "maintenance", "true")
-            expect(fetch("/report") == 503, "the flag")
-            reload(server)()
-            expect("[" not in server.log(), "nginx has logged: %s", server.log())
+    http = re.sub(r'"10\.0.*?", timeout = 1', '"%s", timeout = %s' % (c.addresses(), timeout), http)
+    return nginx.running(c.dir, "", "".join(locations), http + timer)
+
+
+def test_the_configuration_of_the_guide(node):
+    with site_of_the_guide(node, 60) as server:
+        expect([fetch(server, "/api") for _ in range(101)] == ["ok\n"] * 100 + [429], "the rate limit")
+        expect([fetch(server, "/checkout?cart=7") for _ in range(2)] == ["order 1\n", "order 2\n"], "the orders")
+        report = fetch(server, "/report")
+        expect(report.startswith("built at") and fetch(server, "/report") == report, "the report: %s", report)
+        node.call("SET", "maintenance", "true")
+        expect(fetch(server, "/report") == 503, "the flag")
+        reload(server)()
+        expect("[" not in server.log(), "nginx has logged: %s", server.log())
+
+
+def test_the_configuration_of_the_guide_in_an_outage():
+    with Cluster(1) as c:
+        c.nodes[0].kill()
+        with site_of_the_guide(c, 0.1) as server, ThreadPoolExecutor(3) as pool:
+            replies = list(pool.map(lambda path: fetch(server, path), ("/api", "/report", "/checkout")))
+            expect(replies == ["ok\n", 500, 503], "the replies are %s", replies)
+            wait_for(lambda: server.log().count("cannot watch") >= 2, 20, "the timer to watch again")
