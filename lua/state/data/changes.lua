@@ -177,7 +177,8 @@ local function bind_changes(state, conn)
   --- Atomically replaces the value of a key with a value that you compute from it. If another client changes the key
   --- in between, `fn` runs again, so `fn` must have no side effects. The key keeps its TTL.
   ---
-  --- Returns the new value, or the current value if `fn` returned nil.
+  --- Returns the new value, or the current value if `fn` returned nil. If `fn` returns `nil, reason` or `false, reason`,
+  --- nothing is written and the call fails with `refused`.
   ---
   --- ```lua
   --- local function add_host(hosts)
