@@ -135,6 +135,7 @@ build.install = {
     ["state.session.options"] = "lua/state/session/options.lua",
     ["state.session.owners"] = "lua/state/session/owners.lua",
     ["state.session.pages"] = "lua/state/session/pages.lua",
+    ["state.session.restrictions"] = "lua/state/session/restrictions.lua",
     ["state.session.routes"] = "lua/state/session/routes.lua",
     ["state.session.version_link"] = "lua/state/session/version_link.lua",
     ["state.sloth.calls"] = "lua/state/sloth/calls.lua",

@@ -21,8 +21,8 @@ local owners = require "state.session.owners"
 local raising = require "state.runtime.raising"
 local reasons = require "state.runtime.reasons"
 local records = require "state.cache.records"
+local restrictions = require "state.session.restrictions"
 local shared_failures = require "state.cache.shared_failures"
-local threads = require "state.runtime.threads"
 
 local tonumber, type = tonumber, type
 local pack, unpack = compat.pack, compat.unpack
@@ -108,8 +108,12 @@ local function add_cached_options(job, ttl, options, n)
 end
 
 -- Calls the function. -> packed results; or nil, reason, code
-local function run(job, lock)
-  local got = errors.try(job.fn, lock)
+local function run(conn, job, lock)
+  local refusal = format("the function must not write its own key '%s', because other callers would take that value for its "
+    .. "result; return the value, or use another key", lock.name)
+  local got = restrictions.restrict(conn, { refusal = refusal, key = job.full }, function()
+    return errors.try(job.fn, lock)
+  end)
   if not got[1] then
     job.raised = got -- `fail` raises it once the failure is shared and the lock is released.
     return nil, errors.describe(got), "failed"
@@ -188,28 +192,12 @@ local function unrecorded_results(conn, job)
   return step and (not job.ttl_ms or core.now_ms() - step.ended_ms < tonumber(job.ttl_ms)) and step.results or nil
 end
 
---- After a lost lock, another coroutine may be running the same step.
----@param job table
-local function note_step_end(job)
-  if job.running[job.full] == job then
-    job.running[job.full] = nil
-  end
-end
-
 -- Runs the function and records its results. -> packed results; or nil, message, code
 local function compute(conn, job, lock, replaces_rest)
   local results = unrecorded_results(conn, job)
   local ok, message, code
   if not results then
-    conn.running[job.full] = job.is_once and job or conn.running[job.full]
-    job.running = conn.running
-    local cleanups = threads.on_end(job, note_step_end, "wait")
-    results, message, code = errors.finally(function()
-      return run(job, lock)
-    end, function()
-      cleanups[job] = nil
-      note_step_end(job)
-    end)
+    results, message, code = run(conn, job, lock)
     if not results or not results[1] then -- `cached` stores neither nil nor false.
       return results, message, code
     elseif job.is_once then
@@ -222,8 +210,7 @@ local function compute(conn, job, lock, replaces_rest)
   elseif record.left_out then
     record = records.unstored("it contains " .. record.left_out)
   end
-  local if_absent = job.is_once and not job.wrote_own_key -- What the step wrote itself is not another worker's record.
-  ok, message, code = store(conn, job, lock, { record = record, replaces_rest = replaces_rest, if_absent = if_absent })
+  ok, message, code = store(conn, job, lock, { record = record, replaces_rest = replaces_rest, if_absent = job.is_once })
   if ok or code == "lost" then
     conn.unrecorded[job.full] = nil
   end

@@ -6,6 +6,7 @@ local compat = require "state.runtime.compat"
 local integers = require "state.runtime.integers"
 local link = require "state.session.link"
 local reasons = require "state.runtime.reasons"
+local restrictions = require "state.session.restrictions"
 
 local select, type = select, type
 local unpack = compat.unpack
@@ -15,6 +16,7 @@ local check_fence, fenced = check.fence, check.fenced
 local read, write, change, holds = link.read, link.write, link.change, link.holds
 
 local SWAP_OPTIONS = { ttl = true, lock = true }
+local NO_WRITES = "the function of atomic_update may run several times, so it must not write; use state.transaction"
 local EMPTY = { ["{}"] = "[]", ["[]"] = "{}" } -- An empty table is a list as well as an object.
 
 -- The fourth argument of compare_swap -> the words of CAS that follow the types.
@@ -68,6 +70,21 @@ local function swap_untyped(conn, full, old_bytes, old_kind, new_bytes, new_kind
   ok, version, code = write(conn, "VSET", full, new_bytes, "TYPE", new_kind, "IFVER", integers.text(answer[3]),
     unpack(words[1] and words or { "KEEPTTL" }))
   return ok, ok and (version and 1 or 0) or version, code
+end
+
+--- Encodes what the function of `atomic_update` has returned. `return n > 0 and n - 1` must not replace a number with false.
+---@param old any
+---@param new any
+---@return string bytes
+---@return string kind
+local function encode_update(old, new)
+  local bytes, kind = core.encode(new)
+  if not bytes then
+    bad_argument(2, "atomic_update", "invalid result of the function: " .. kind)
+  elseif new == false and old ~= nil and type(old) ~= "boolean" then
+    bad_argument(2, "atomic_update", "the function would replace a " .. type(old) .. " with false; return nil for no change")
+  end
+  return bytes --[[@as string]], kind
 end
 
 local function bind_changes(state, conn)
@@ -202,19 +219,20 @@ local function bind_changes(state, conn)
     end
     local through = check_fence(conn, "atomic_update", fence, 3)
     local last = {} -- In gopher-lua, an error that fn catches would detach a shared local variable.
-    local ok, message, code = change(through, full, function(value)
-      local result, reason, why = fn(value)
-      last.reason = reasons.of_results(result, reason, why)
-      if result == nil or last.reason then
-        last.value = value
+    local ok, message, code = change(through, full, function(value, answer)
+      local results = compat.pack(restrictions.restrict(conn, { refusal = NO_WRITES }, function()
+        return fn(value)
+      end))
+      last.reason, last.value = reasons.of_results(unpack(results, 1, 3)), results[1]
+      if last.reason then
         return nil
+      elseif results[1] ~= nil then
+        return encode_update(value, results[1])
       end
-      last.value = result
-      local bytes, kind = core.encode(result)
-      if not bytes then
-        bad_argument(2, "atomic_update", "invalid result of the function: " .. kind)
+      last.value = answer and core.decode(answer[1], answer[2]) -- `fn` may have changed its table.
+      if results.n == 0 and type(value) == "table" and core.encode(value) ~= core.encode(last.value) then
+        bad_argument(2, "atomic_update", "the function has changed its table, but returns nothing; return the table")
       end
-      return bytes, kind
     end)
     if not ok then
       return nil, message, code

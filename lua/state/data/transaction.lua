@@ -17,6 +17,7 @@ local job_options = require "state.session.job_options"
 local link = require "state.session.link"
 local raising = require "state.runtime.raising"
 local reasons = require "state.runtime.reasons"
+local restrictions = require "state.session.restrictions"
 local sharing = require "state.runtime.sharing"
 local version_link = require "state.session.version_link"
 
@@ -29,6 +30,7 @@ local read_version = link.read_version
 
 local KEYS_MAX = 1000 -- In one transaction, read or written.
 local PUTS_MAX = 1000
+local NO_WRITES = "the function of a transaction may run several times, and must write through tx instead of the client"
 
 -- What VINCR takes a value for: decimal text counts, as an integer only where it is written as one. nil: no number
 local function number_of(value)
@@ -70,7 +72,7 @@ end
 
 -- A holdfast.Run. With a fenced command, `deltas` maps each key that was only incremented to the sum of its increments.
 local function tx_new(conn, command)
-  local t = { seen = {}, queued = {}, commands = { command }, deltas = {}, n = 0, n_puts = 0 }
+  local t = { seen = {}, queued = {}, commands = { command }, deltas = {}, n = 0, n_puts = 0, client_reads = {} }
 
   -- The function must not go on with what it has not got.
   local function give_up(message, code)
@@ -104,6 +106,10 @@ local function tx_new(conn, command)
 
   -- The key's write, in place of an earlier one. kind nil: delete; the rest are the words of VSET after the type.
   local function queue(full, value, bytes, kind, ...)
+    if t.client_reads[full] and not t.seen[full] then
+      raising.mistake(format("key '%s' was read with state.get, so the transaction could overwrite a newer value; use tx.get",
+        full:sub(#conn.prefix + 1)))
+    end
     count(full)
     t.deltas[full] = nil
     t.queued[full] = { full = full, value = value, bytes = bytes, kind = kind, options = { ... } }
@@ -369,7 +375,9 @@ end
 -- -> the packed return values of transaction; nil and a key that it has read, if a read has changed
 local function run(conn, through, fn, command)
   local t = tx_new(conn, command)
-  local results = errors.try(fn, t.tx)
+  local results = restrictions.restrict(conn, { refusal = NO_WRITES, reads = t.client_reads }, function()
+    return errors.try(fn, t.tx)
+  end)
   local reason = results[1] and reasons.of(results, true)
   t.failure = t.failure or reason and { abort_text(reason, command), "refused" }
   if t.unreachable then
@@ -431,7 +439,8 @@ local function bind_transaction(state, conn)
   --- returns. A transaction can use up to 1,000 keys.
   ---
   --- Transactions are optimistic. If another client has changed a key that `fn` read, `fn` runs again, until the
-  --- client's `timeout` expires. `fn` must therefore have no side effects. The reads of one run may come from
+  --- client's `timeout` expires. `fn` must therefore have no side effects, and a write that bypasses
+  --- `tx` raises an error. The reads of one run may come from
   --- different moments, so the client validates them before it passes on a result, an abort or an error. If `fn`
   --- [fails](#failures-of-your-functions), nothing is written and the transaction fails.
   ---

@@ -8,6 +8,7 @@ local errors = require "state.runtime.errors"
 local integers = require "state.runtime.integers"
 local link = require "state.session.link"
 local loop = require "state.session.loop"
+local restrictions = require "state.session.restrictions"
 local routes = require "state.session.routes"
 
 local ipairs, pairs, type = ipairs, pairs, type
@@ -110,11 +111,7 @@ local function send(conn, words, route, wait_ms)
     end
     return link.read(conn, words)
   end
-  for _, name in ipairs(route.names) do
-    if conn.running[name] then -- A step of `once` writes its own key.
-      conn.running[name].wrote_own_key = true
-    end
-  end
+  restrictions.check_write(conn, route.names)
   if wait_ms then
     return link.wait(conn, wait_ms, words)
   end

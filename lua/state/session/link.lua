@@ -8,6 +8,7 @@ local integers = require "state.runtime.integers"
 local lines = require "state.session.lines"
 local loop = require "state.session.loop"
 local owners = require "state.session.owners"
+local restrictions = require "state.session.restrictions"
 
 local next, setmetatable, tonumber, type = next, setmetatable, tonumber, type
 local format, sub = string.format, string.sub
@@ -113,9 +114,9 @@ local function fence_words(conn, ok, message, code)
   return ok, message, code
 end
 
--- Which arguments of a write are keys? -> the first and the last position, after the command's name
+-- In which keys does a write store a value? -> the first and the last position, after the command's name
 local function key_positions(command, args)
-  if command == "LOCK" or command == "QUEUE" or command == "WORKFLOW" or command == "SCHEDULE" then
+  if command == "DEL" or command == "QUEUE" or command == "WORKFLOW" or command == "SCHEDULE" then
     return 1, 0
   elseif command == "GUARD" then
     return 4, 4
@@ -124,22 +125,21 @@ local function key_positions(command, args)
   elseif command == "EVAL" then
     return 3, 2 + tonumber(args[2])
   end
-  return 1, command == "DEL" and #args or 1
+  return 1, 1
 end
 
--- conn.running maps the key of each running `once` step to its job. Notes in the job when that key is written.
-local function note_own_writes(running, command, ...)
+-- The release of a lock, and the settings of a queue, which `tx.put` sends, are never restricted.
+local function check_restrictions(conn, command, ...)
   local args = { ... }
+  if command == "LOCK" or command == "QUEUE" and args[1] == "CONFIG" then
+    return
+  end
   local more = type(args[#args]) == "table" and table.remove(args)
   if more then
     compat.move(more, 1, #more, #args + 1, args)
   end
   local first, last = key_positions(command, args)
-  for i = first, last do
-    if running[args[i]] then
-      running[args[i]].wrote_own_key = true
-    end
-  end
+  restrictions.check_write(conn, compat.move(args, first, last, 1, {}))
 end
 
 -- As read, done once however often it has to be sent; and under a lock (check.fenced) only while that is held.
@@ -148,8 +148,8 @@ local function write(conn, ...)
   if not ok then
     return false, message, code
   end
-  if next(conn.running) then
-    note_own_writes(conn.running, ...)
+  if next(conn.restrictions) then
+    check_restrictions(conn, ...)
   end
   local fence = conn.fence
   if fence then

@@ -86,7 +86,7 @@ end
 ---@param conn table
 ---@return table state
 function pages.bind(conn)
-  conn.running, conn.unreleased = {}, {} -- See link.lua and holds.lua.
+  conn.restrictions, conn.unreleased = setmetatable({}, { __mode = "k" }), {} -- See restrictions.lua and holds.lua.
   conn.named_leases, conn.named_watch = setmetatable({}, { __mode = "v" }), {} -- See named_locks.lua and holds.lua.
   conn.unrecorded, conn.flights = {}, {} -- See results.lua and flights.lua.
   conn.functions = bind_all(conn, FUNCTIONS)
