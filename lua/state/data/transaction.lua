@@ -32,6 +32,15 @@ local KEYS_MAX = 1000 -- In one transaction, read or written.
 local PUTS_MAX = 1000
 local NO_WRITES = "the function of a transaction may run several times, and must write through tx instead of the client"
 
+local function refuse_unknown_sum()
+  raising.mistake("the server adds to this key at the commit, so tx.increment has no result; call tx.get first")
+end
+
+-- In place of nil, which would vanish from a payload. No value can contain a function.
+local UNKNOWN_SUM = setmetatable({ call_tx_get_before_tx_increment = refuse_unknown_sum }, { __tostring = refuse_unknown_sum,
+  __concat = refuse_unknown_sum, __add = refuse_unknown_sum, __sub = refuse_unknown_sum, __lt = refuse_unknown_sum,
+  __le = refuse_unknown_sum })
+
 -- What VINCR takes a value for: decimal text counts, as an integer only where it is written as one. nil: no number
 local function number_of(value)
   if type(value) ~= "string" then
@@ -261,7 +270,7 @@ local function tx_new(conn, command)
   --- Reads a number, and stores the sum when the transaction commits. The rules of `state.increment` apply.
   ---
   --- Returns the new number. In [`job.complete`](#jobcomplete), the server adds to a key that the transaction has not read
-  --- or set, and the call returns nothing.
+  --- or set, and using the result then raises an error.
   ---
   --- ```lua
   --- print(state.transaction(function(tx)
@@ -271,7 +280,7 @@ local function tx_new(conn, command)
   ---@param key holdfast.Key
   ---@param delta? number the amount to add (default: 1)
   ---@param options? nil unlike `state.increment`, this function has none
-  ---@return number? new
+  ---@return any new
   function tx.increment(key, delta, options)
     local full = check_key(conn, "increment", key)
     if type(options) == "table" and next(options) then
@@ -282,7 +291,7 @@ local function tx_new(conn, command)
     if pending then
       count(full)
       t.deltas[full] = pending
-      return nil
+      return UNKNOWN_SUM
     end
     value_of(full)
     return add(full, by)

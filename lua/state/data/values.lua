@@ -180,7 +180,7 @@ local function bind_values(state, conn)
   --- Reads the value of a key and its version. The version increases with every change of the key. Pass it to
   --- `state.set` as `if_version` to write only if the key is unchanged.
   ---
-  --- Returns the value and the version. For a missing key, returns `nil`.
+  --- Returns the value and the version, or `nil, 0` for a missing key.
   ---
   --- ```lua
   --- state.set("replicas", 3)
@@ -196,7 +196,7 @@ local function bind_values(state, conn)
     if not ok then
       return nil, answer, code
     elseif not answer then
-      return nil
+      return nil, 0
     end
     local value, message, why = decode(answer, key)
     if value == nil then

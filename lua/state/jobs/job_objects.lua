@@ -77,8 +77,8 @@ local function functions_of(attempt)
   --- Completes the job, if this worker still holds it. `effects` is the body of a [transaction](#statetransaction) that
   --- commits together with the completion, so its writes take effect exactly once. `effects` may run several times.
   ---
-  --- In `effects`, `tx.increment` of a key that the transaction has not read or set is applied by the server, and returns
-  --- nothing. Workers that share a counter therefore do not conflict. Call `tx.get` if you need the number.
+  --- In `effects`, `tx.increment` of a key that the transaction has not read or set is applied by the server, and has no
+  --- result. Workers that share a counter therefore do not conflict. Call `tx.get` if you need the number.
   ---
   --- Pass `take_next` only in the last call of your function: the next job's attempt and its timeout begin at once.
   ---

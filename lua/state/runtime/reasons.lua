@@ -119,8 +119,8 @@ local function is_failed_run(result)
     and (type(rawget(result, "exit_code")) == "number" or type(rawget(result, "stderr")) == "string")
 end
 
---- The reason in the results `nil, reason` or `false, reason`. A 0 is none: it is the count in an answer of `average` or
---- `rate_limit`.
+--- The reason in the results `nil, reason` or `false, reason`. A 0 is none: it is a part of the answers of `average`,
+--- `get_with_version` and `rate_limit`.
 ---@param result any
 ---@param reason any
 ---@param code any
