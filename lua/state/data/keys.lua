@@ -9,7 +9,7 @@ local raising = require "state.runtime.raising"
 local ipairs = ipairs
 local move, sort, unpack = compat.move, table.sort, compat.unpack
 local gsub, sub = string.gsub, string.sub
-local check_string, check_glob, check_fence = check.string, check.glob, check.fence
+local check_glob, check_fence = check.glob, check.fence
 local read, write, decode = link.read, link.write, link.decode
 
 -- What list, get_all and clear name in one request.
@@ -202,7 +202,8 @@ local function bind_keys(state, conn)
   local s = state
 
   --- Lists the keys that match a glob pattern. `*` matches any bytes, `?` matches one byte, `[a-z]` matches one byte
-  --- of a set, and a backslash escapes the next character. Matching is case-sensitive.
+  --- of a set, and a backslash escapes the next character. Matching is case-sensitive. A pattern without any of these
+  --- characters is an invalid argument.
   ---
   --- Returns a sorted array of keys.
   ---
@@ -243,7 +244,7 @@ local function bind_keys(state, conn)
   ---@return string? message
   ---@return holdfast.Code? code
   function s.list(prefix)
-    local start = prefix == nil and "" or check_string("list", prefix, 1)
+    local start = prefix == nil and "" or check.prefix("list", prefix)
     local map, message, code = list_by_pages(conn, start)
     if code == "denied" then
       return read_matching(conn, glob_escape(start) .. "*", decode)
@@ -275,7 +276,7 @@ local function bind_keys(state, conn)
   ---@param prefix? string the start of the keys, which is not a pattern (default: all keys)
   ---@return fun(): string?, any iterator
   function s.scan(prefix)
-    local glob = glob_escape(conn.prefix .. (prefix == nil and "" or check_string("scan", prefix, 1))) .. "*"
+    local glob = glob_escape(conn.prefix .. (prefix == nil and "" or check.prefix("scan", prefix))) .. "*"
     local scan = { glob = glob, cursor = "0", keys = {}, lengths = {}, at = 0, rows = {} }
     return function()
       return scan_next(conn, scan)

@@ -119,7 +119,7 @@ local function bind_versions(state, conn)
   ---@return string? message
   ---@return holdfast.Code? code
   function s.keep_versions(prefix, options)
-    local full = conn.prefix .. check.string("keep_versions", prefix, 1)
+    local full = conn.prefix .. check.prefix("keep_versions", prefix)
     local _, message, code = send(conn, "write", "KEEP", full, job_options.add({}, KEEP, "keep_versions", options, 2))
     if code then
       return false, message, code
@@ -287,7 +287,7 @@ local function bind_versions(state, conn)
   ---@return string? message
   ---@return holdfast.Code? code
   function s.revert_prefix(prefix, options)
-    local full = conn.prefix .. check.string("revert_prefix", prefix, 1)
+    local full = conn.prefix .. check.prefix("revert_prefix", prefix)
     local words = version_link.options("revert_prefix", options, REVERT_PREFIX, true)
     local through = check.fenced(conn, "revert_prefix", options.lock, 2)
     if options.dry_run then

@@ -14,7 +14,7 @@ local ipairs, type = ipairs, type
 local insert, remove = table.insert, table.remove
 local format, sub = string.format, string.sub
 local bad_argument, expected = check.bad_argument, check.expected
-local check_fields, check_string = check.fields, check.string
+local check_fields = check.fields
 local wait_milliseconds = check.wait_milliseconds
 local read, wait_read = link.read, link.wait_read
 
@@ -304,7 +304,7 @@ local function bind_watching(state, conn)
   ---@return holdfast.Code? code
   ---@return integer? resume_version only on failure
   function s.watch(prefix, fn, options)
-    local full = conn.prefix .. check_string("watch", prefix, 1)
+    local full = conn.prefix .. check.prefix("watch", prefix)
     if type(fn) ~= "function" then
       bad_argument(2, "watch", expected("function", fn))
     elseif options ~= nil and type(options) ~= "table" then

@@ -333,7 +333,7 @@ local function bind_schedules(state, conn)
   ---@return string? message
   ---@return holdfast.Code? code
   function s.schedules(prefix)
-    local full = (prefix == nil or prefix == "") and conn.prefix or job_options.name(conn, "schedules", prefix, 1)
+    local full = (prefix == nil or prefix == "") and conn.prefix or job_options.name(conn, "schedules", check.prefix("schedules", prefix), 1)
     local list, from = {}, ""
     while from do
       local ok, page, code = job_link.read(conn, "SCHEDULE", "LIST", "PREFIX", full, "FROM", from)

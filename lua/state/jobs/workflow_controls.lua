@@ -395,7 +395,7 @@ local function bind_controls(state, conn)
     if run_state ~= nil and not STATES[run_state] then
       check.bad_argument(2, "workflows", check.invalid("pending, running, idle, stopped, done, failed or canceled", run_state))
     end
-    local start = conn.prefix .. check.string("workflows", prefix or "", 1)
+    local start = conn.prefix .. check.prefix("workflows", prefix or "")
     return list(conn, { "PREFIX", start, run_state and "STATE", run_state }, function(reply)
       return describe_listed(conn, reply)
     end)

@@ -349,11 +349,29 @@ local function check_delta(name, delta, n)
   return number
 end
 
+--- Rejects a prefix in place of a pattern, which would match nothing.
+---@param name string the function
+---@param glob any
+---@param n integer the argument's position
+---@return string
 local function check_glob(name, glob, n)
-  if glob == nil then
-    return "*"
+  local text = glob == nil and "*" or check_string(name, glob, n)
+  if not text:find("[*?%[\\]") then
+    bad_argument(n, name, invalid("pattern", text) .. "; end a prefix with *, or use exists and delete for one key")
   end
-  return check_string(name, glob, n)
+  return text
+end
+
+--- Rejects a pattern in place of a prefix, which would match nothing.
+---@param name string the function
+---@param prefix any
+---@return string
+local function check_prefix(name, prefix)
+  local text = check_string(name, prefix, 1)
+  if sub(text, -1) == "*" then
+    bad_argument(1, name, invalid("prefix", text) .. "; a prefix is no pattern, so omit the *")
+  end
+  return text
 end
 
 -- The name as the cluster knows it.
@@ -394,6 +412,7 @@ return {
   integer = check_integer,
   version = version_of,
   glob = check_glob,
+  prefix = check_prefix,
   lock_name = check_lock_name,
   wait_milliseconds = wait_milliseconds,
   WAIT_DEFAULT = WAIT_DEFAULT,
