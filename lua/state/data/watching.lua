@@ -9,6 +9,8 @@ local link = require "state.session.link"
 local listing = require "state.data.listing"
 local loop = require "state.session.loop"
 local owners = require "state.session.owners"
+local raising = require "state.runtime.raising"
+local reasons = require "state.runtime.reasons"
 
 local ipairs, type = ipairs, type
 local insert, remove = table.insert, table.remove
@@ -68,6 +70,19 @@ end
 
 ---@param watch table
 ---@return number ms at most BLOCK_MS_MAX
+--- Calls the user's function. A failure that it returns ends the watch as an error of the function does.
+---@param fn function
+---@param change table
+---@return boolean ends_watch
+local function is_last(fn, change)
+  local result, message, code = fn(change)
+  local reason = reasons.of_results(result, message, code)
+  if reason then
+    raising.failure("failed", "the function of the watch has failed: " .. reason)
+  end
+  return result == false
+end
+
 local function time_left(watch)
   local left = watch.deadline and watch.deadline - core.now_ms() or BLOCK_MS_MAX
   return left < BLOCK_MS_MAX and left or BLOCK_MS_MAX
@@ -199,7 +214,7 @@ local function deliver(watch, entries, fn)
       may_read = add_value(conn, change, entries[i], may_read)
     end
     position = more and position + 1 or 0
-    if fn(change) == false then
+    if is_last(fn, change) then
       if more then
         remember_partial(watch, version, position)
       end
@@ -247,14 +262,14 @@ local function list_and_run(watch, fn)
       end
       change.omitted = change.value == nil and "wrong_type" or nil
     end
-    watch.has_ended = fn(change) == false
+    watch.has_ended = is_last(fn, change)
     return not watch.has_ended
   end)
   if not revision then
     return nil, message, code
   end
   conn.watched_replacements = watch.replacements or owners.count(conn, "replacements")
-  if watch.has_ended or fn({ event = "listed", version = revision }) == false then
+  if watch.has_ended or is_last(fn, { event = "listed", version = revision }) then
     return revision
   end
   watch.next, watch.has_started = integers.add(revision, 1), true

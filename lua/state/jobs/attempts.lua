@@ -48,6 +48,7 @@ local MAIN_THREAD = {}
 ---@field ended? "done"|"failed"|"released"|"lost"|"unknown"
 ---@field failure? string why decoding the payload, `job.complete` or a workflow has failed, or the reason of `job.fail`
 ---@field unconfirmed? string why the latest `job.alive` or `job.progress` got no reply
+---@field has_seen_stop? boolean `job.stopping` has returned true
 ---@field on_failure? fun(reason: string) ends the attempt in place of an ordinary failure
 ---@field mismatch? string why the job was left to a worker with other code
 ---@field is_suspended? boolean a workflow has released the job
@@ -87,16 +88,6 @@ function attempts.back_off(conn, n_failures)
   loop.pause(conn, min(PAUSE_FIRST_MS * math.floor(2 ^ min(n_failures - 1, 10)), PAUSE_MAX_MS))
 end
 
---- A full quota lasts until someone acts, so a worker must not wait for it in silence.
----@param attempt holdfast.Attempt?
----@param message any of the first failure
-function attempts.report_quota(attempt, message)
-  if type(message) == "string" and message:find("MISCONF quota", 1, true) then
-    local report = attempt and attempt.on_error or raising.warn
-    report("a write waits until it is accepted: " .. message)
-  end
-end
-
 ---@param attempt holdfast.Attempt
 ---@return string
 local function label(attempt)
@@ -104,6 +95,26 @@ local function label(attempt)
 end
 
 attempts.label = label
+
+--- Reports a failure that does not end an attempt.
+---@param attempt holdfast.Attempt?
+---@param message string
+function attempts.report(attempt, message)
+  if attempt and attempt.on_error then
+    attempt.on_error(label(attempt) .. ": " .. message)
+  else
+    raising.warn(message)
+  end
+end
+
+--- A full quota lasts until someone acts, so a worker must not wait for it in silence.
+---@param attempt holdfast.Attempt?
+---@param message any of the first failure
+function attempts.report_quota(attempt, message)
+  if type(message) == "string" and message:find("MISCONF quota", 1, true) then
+    attempts.report(attempt, "a write waits until it is accepted: " .. message)
+  end
+end
 
 ---@param attempt holdfast.Attempt
 ---@param how "done"|"failed"|"released"|"lost"|"unknown"

@@ -214,8 +214,8 @@ local function functions_of(attempt)
     return status == "held"
   end
 
-  --- Checks whether the worker is [draining](../guides/workers.md). A long job can then save its progress and call
-  --- `job.release`. Returning from the handler completes the job as usual.
+  --- Checks whether the worker is [draining](../guides/workers.md). A long job can then save its progress and
+  --- return. After this function has returned `true`, a handler that returns no result releases its job.
   ---
   --- Returns `true` or `false`. The call sends no request.
   ---
@@ -225,14 +225,15 @@ local function functions_of(attempt)
   --- local counts = imports.work(function(job)
   ---   state.stop_workers()
   ---   if job.stopping() then
-  ---     return job.release()
+  ---     return
   ---   end
   --- end)
   --- print(counts.released) --> 1
   --- ```
   ---@return boolean is_stopping
   function job.stopping()
-    return attempts.is_stopping(attempt)
+    attempt.has_seen_stop = attempts.is_stopping(attempt)
+    return attempt.has_seen_stop
   end
 
   --- Runs a command, and stops it with all its descendants if the job is canceled, times out or is lost, or if this

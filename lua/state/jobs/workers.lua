@@ -36,7 +36,7 @@ local CLOSED = "the client was closed"
 ---@field until_empty? boolean return when no queue has a waiting, delayed or active job, except jobs that [wait for other code](../guides/workflow-operations.md#change-the-code)
 ---@field limit? integer return after this many attempts
 ---@field idle? number return after this many seconds without a job that matches the code
----@field on_error? fun(message: string, job: holdfast.Job?) called after a failed or lost attempt, and without a job in an outage (default: a line on standard error)
+---@field on_error? fun(message: string, job: holdfast.Job?) called after a failed or lost attempt, and without a job for other failures, such as an outage (default: a line on standard error)
 ---@field drain? number seconds that a job may continue after SIGTERM or a stop (default: 25 in `state.work`; in `queue.work`, no limit and no signal handler)
 ---@field signals? boolean `false` installs no handler for SIGTERM, even with `drain`
 ---@field stop_when? fun(): any drain once this returns true; it is polled, so it must be quick and must not call the client
@@ -290,6 +290,9 @@ local function complete_with(attempt, result)
     return attempt.failure
   elseif not result and attempt.unconfirmed then
     return "the function may have stopped early: " .. attempt.unconfirmed
+  elseif result == nil and attempt.has_seen_stop then -- The same is likely after `job.stopping`.
+    attempts.give_back(attempt)
+    return not attempt.ended and "cannot release the job" or nil
   end
   local bytes, kind
   if result ~= nil then
@@ -467,9 +470,9 @@ local function error_printer(worker)
   for i, queue in ipairs(worker.queues) do
     names[i] = "'" .. queue.full:sub(#worker.client.prefix + 1) .. "'"
   end
-  local waiting = format("the worker of queue%s %s keeps trying", names[2] and "s" or "", table.concat(names, ", "))
+  local label = format("worker of queue%s %s", names[2] and "s" or "", table.concat(names, ", "))
   return function(message, job)
-    raising.warn(format("%s: %s", job and format("%s, attempt %d", tostring(job), job.attempt) or waiting, message))
+    raising.warn(format("%s: %s", job and format("%s, attempt %d", tostring(job), job.attempt) or label, message))
   end
 end
 

@@ -385,6 +385,8 @@ local function run_attempt(hold, fields, fn, undoes)
       workflow_link.exit(hold, reason, "lost")
     end
     fail(attempt, reason, workflow_link.add_trace({}, reasons.traceback(outcome)))
+  elseif attempt.ended == "done" and not outcome[1] then
+    attempts.report(hold.job, format("step '%s' has failed after step.complete: %s", fields.name, reason))
   elseif not attempt.ended then
     local ok, message = complete(attempt, outcome[2])
     check_stored(attempt)
