@@ -32,6 +32,8 @@ cp -r lua "$work/"
 cp tests/lint/lua_types.json "$work/lua/.luarc.json"
 # The other files use the types that these files declare, so they stay in the copy.
 grep -v '^#' tests/lint/lua_untyped.txt | (cd "$work" && xargs sed -i '1i ---@diagnostic disable')
+# The annotations allow the nil of `raise = false`, which the examples never get.
+sed -i '1i ---@diagnostic disable: need-check-nil' "$work"/lua/examples/*.lua
 echo 'return require("state.runtime.integers").from_text({})' >"$work/lua/state/planted.lua"
 
 # The program's exit status only says that there are findings.

@@ -10,21 +10,20 @@ local CODE_OF_STATE = { dead = "failed", failed = "failed", stopped = "stopped",
 local absent_results = {}
 
 --- Makes reading some missing fields of a table raise a failure. With `raise = false`, they remain nil.
----@generic T: table
 ---@param conn table
----@param fields T
+---@param fields table
 ---@param explain fun(name: any): holdfast.Code?, string? the failure for a missing field; nothing if it is just nil
----@return T fields
 function absent_results.guard(conn, fields, explain)
-  if not conn.raises then
-    return fields
-  end
-  return setmetatable(fields, { __index = function(_, name)
+  local function index(_, name)
     local code, message = explain(name)
     if code then
       raising.failure(code, message)
     end
-  end })
+    return nil
+  end
+  if conn.raises then
+    setmetatable(fields, { __index = index })
+  end
 end
 
 --- The failure for reading the result of a job or run that is not done.
@@ -39,20 +38,17 @@ function absent_results.explain(label, info)
 end
 
 --- Guards the field `result` of a job or run, unless it is done.
----@generic T: table
 ---@param conn table
 ---@param label string
----@param info T
----@return T info
+---@param info table
 function absent_results.guard_result(conn, label, info)
-  if info.state == "done" then
-    return info
+  if info.state ~= "done" then
+    absent_results.guard(conn, info, function(name)
+      if name == "result" then
+        return absent_results.explain(label, info)
+      end
+    end)
   end
-  return absent_results.guard(conn, info, function(name)
-    if name == "result" then
-      return absent_results.explain(label, info)
-    end
-  end)
 end
 
 return absent_results

@@ -38,7 +38,7 @@ local job_listing = { PAGE_MAX = PAGE_MAX }
 ---@return holdfast.JobInfo
 function job_listing.describe(conn, reply)
   local job = job_link.fields(reply)
-  return absent_results.guard_result(conn, "job '" .. job.id .. "'", {
+  local info = {
     id = job.id,
     state = job.state,
     payload = value(job.payload or "", job.type),
@@ -57,7 +57,9 @@ function job_listing.describe(conn, reply)
     created_at = seconds(job["created-at"]) or 0,
     started_at = seconds(job["started-at"]),
     finished_at = seconds(job["finished-at"]),
-  })
+  }
+  absent_results.guard_result(conn, "job '" .. job.id .. "'", info)
+  return info
 end
 
 ---@param reply any[] an entry of a job's history

@@ -100,7 +100,8 @@ local function describe(conn, run)
     bug = run.bug == 1, strict = run.strict == 1, deadline_in = seconds(run["deadline-in"]), locks = locks,
     awaited_lock = awaited and awaited:sub(#conn.prefix + 1),
     parent = run.parent and run.parent:sub(#conn.prefix + 1), history = run.history and job_listing.history(run.history) }
-  return absent_results.guard_result(conn, "workflow '" .. info.name .. "'", info)
+  absent_results.guard_result(conn, "workflow '" .. info.name .. "'", info)
+  return info
 end
 
 --- A listing has no results, not even of the runs that are done.
@@ -109,11 +110,14 @@ end
 ---@return holdfast.RunInfo
 local function describe_listed(conn, reply)
   local info = describe(conn, job_link.fields(reply))
-  return info.state ~= "done" and info or absent_results.guard(conn, info, function(name)
-    if name == "result" then
-      return "refused", "a listing has no results; read the result of workflow '" .. info.name .. "' with control.get"
-    end
-  end)
+  if info.state == "done" then
+    absent_results.guard(conn, info, function(name)
+      if name == "result" then
+        return "refused", "a listing has no results; read the result of workflow '" .. info.name .. "' with control.get"
+      end
+    end)
+  end
+  return info
 end
 
 ---@param conn table

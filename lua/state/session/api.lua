@@ -28,6 +28,7 @@ local COLON_WORKS = set_of [[state.close state.stats state.get_all state.version
 ---@param conn table
 ---@param label string
 ---@param ... any the results of the function
+---@return any value
 ---@return any ...
 local function results(conn, label, ...)
   local value, message, code = ...
