@@ -11,7 +11,7 @@ SNAPSHOT = "cd /etc/holdfast; find . -type f -exec cksum {} + | sort"
 # Each holds a lock until the file `stop` exists, and then writes under it. A lost lock or session leaves no file.
 WORKERS = """
 cat >worker.lua <<'END'
-local s = require("state").connect({ namespace = "billing", raise = true })
+local s = require("state").connect({ namespace = "billing" })
 s.with_lock(arg[1], function()
   io.open(arg[1] .. ".began", "w"):close()
   while not io.open("stop") do s.increment("ticks"); os.execute("sleep 0.2") end

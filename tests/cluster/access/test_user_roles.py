@@ -24,7 +24,7 @@ holdfast schedule set a:s @daily a:q; holdfast schedule run a:s; holdfast schedu
 holdfast status; holdfast member list; holdfast ping; holdfast set a:gone:1 x; holdfast del --prefix a:gone:
 """
 LUA = """
-local s = require("state").connect({ namespace = "a", raise = true })
+local s = require("state").connect({ namespace = "a" })
 s.set("lua", { 1 }); s.set_many({ x = 1 }); s.increment("n"); s.list_push("list", 1); s.list_pop("list")
 s.transaction(function(tx) tx.set("y", tx.get("x")) end)
 s.with_lock("l", function() end)
@@ -32,7 +32,7 @@ s.cached("cached", 60, function() return 1 end)
 s.queue("lq").put(1); s.queue("lq").work(function() end, { until_empty = true })
 local flow = s.define_workflow("flow", function(w) return w.step("one", function() return 1 end) end)
 flow.start(arg[1]); s.work({ flow }, { until_empty = true })
-local all = require("state").connect({ raise = true })
+local all = require("state").connect()
 print(table.concat(all.keys(), " "))
 for key in pairs(all.list()) do print(key) end
 """

@@ -129,7 +129,8 @@ def test_a_revert_whose_reply_is_lost_is_applied_once(node):
 
 
 def test_the_dry_run_of_a_prefix_needs_only_read_permission():
-    program = "print(state.revert_prefix('k', { ago = 0, dry_run = true }).changed, select(2, pcall(state.revert, 'k')).code)"
+    program = """print(state.revert_prefix('k', { ago = 0, dry_run = true }).changed,
+                       select(2, pcall(state.revert, 'k')).code)"""
     with Cluster(1) as c, connect(c) as admin:
         admin.keep_versions("k")
         admin.set("k", 1)

@@ -50,7 +50,7 @@ def kill_bridge(host):
 RUNS_TASKS_IN_NEW_STATES = """
 package.path = %r
 local workflow = require "holdfast"
-workflow.configure({ namespace = "flow", raise = true })
+workflow.configure({ namespace = "flow" })
 run_task(function() print(require("state").provider, require("holdfast").key("k")) end)
 package.loaded.state = workflow
 run_task(function()

@@ -222,10 +222,21 @@ def test_adopt_takes_over_both_names_everywhere(node: SharedNode) -> None:
         expect_output(node, ADOPTS % lines, *["true\ttrue"] * 3, "8\t8\tlocked", "10")
 
 
+# Where Sloth Runner's increment returns 0 because it cannot count, the adopted function raises an error.
+COUNTS_AS_SLOTH_RUNNER = """
+local sloth = setmetatable({}, { __index = require("holdfast").adopt() })
+function sloth.increment(...)
+  local ok, result = pcall(state.increment, ...)
+  assert(ok and result ~= 0 or result.code, tostring(result))
+  return ok and result or 0
+end
+"""
+
+
 def test_adopted_functions_return_text(node: SharedNode) -> None:
     with open(TOP + "/tests/lua/sloth/results.txt", encoding="utf-8") as f:
         expected = f.read()
-    program = f'require("holdfast").adopt() io.write(dofile("{TOP}/tests/lua/sloth/results.lua")(state))'
+    program = COUNTS_AS_SLOTH_RUNNER + f'io.write(dofile("{TOP}/tests/lua/sloth/results.lua")(sloth))'
     for runtime, namespace in ((GOPHER, ""), (REFERENCE, "flow")):
         output = lua.finish(start(node, "-e", program, runtime=runtime, HOLDFAST_NAMESPACE=namespace))
         differences = set(output.splitlines()) ^ set(expected.splitlines())

@@ -21,7 +21,6 @@ local function run_step(w, op, step)
   elseif op.returns_false then
     return false
   end
-  return nil
 end
 
 local function call(w, op)
