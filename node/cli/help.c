@@ -51,7 +51,7 @@ static const char exit_statuses[] =
     "5\tThe cluster rejected the request or the login.\n"
     "6\tThe server is not a Holdfast node.\n"
     "7\tThe output or a file could not be written.\n"
-    "8\tAn input file, directory or source is unusable. Nothing was changed.\n"
+    "8\tA value, or an input file, directory or source, is unusable. Nothing was changed.\n"
     "9\tA job, batch or workflow did not finish within --timeout.\n"
     "10\tThe condition of an --if option of set or del was not met. Nothing was changed.\n"
     "121-127\tSee 'holdfast help lock' and 'holdfast help queue work'. A write with --fenced exits with 122 if its "

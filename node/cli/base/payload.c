@@ -1,5 +1,6 @@
 /* payload.c - reads a value from an argument or from standard input. */
 #include "node/cli/base/payload.h"
+#include "node/cli/base/shape.h"
 #include "store/base/file.h"
 #include "store/base/text_file.h"
 #include "store/base/utf8.h"
@@ -9,7 +10,7 @@
 
 #define INPUT_BYTES_MAX (512u << 20) /* The cluster's own limits are lower. */
 
-static enum ctl_exit read_input(struct buf *ret)
+enum ctl_exit payload_read_input(struct buf *ret)
 {
     if (file_read_stream(stdin, INPUT_BYTES_MAX, ret))
         return CTL_OK;
@@ -46,7 +47,7 @@ static bool ends_in_narrow_lines(struct bytes wide)
 
 enum ctl_exit payload_read_lines(struct buf *ret)
 {
-    enum ctl_exit status = read_input(ret);
+    enum ctl_exit status = payload_read_input(ret);
     if (status != CTL_OK)
         return status;
     bool is_mixed = text_file_wide_encoding(buf_bytes(ret)) != nullptr && ends_in_narrow_lines(buf_bytes(ret));
@@ -56,6 +57,41 @@ enum ctl_exit payload_read_lines(struct buf *ret)
             CTL_INPUT,
             "standard input begins as UTF-16, but seems to end with UTF-8 lines; save all of it as UTF-8 text");
     return status;
+}
+
+/* ---- Types ---- */
+
+const char *payload_type(const struct ctl *ctl, struct bytes value)
+{
+    const char *type = option_text(ctl->options, "type");
+    return type == nullptr && shape_of(value, nullptr) == SHAPE_JSON ? "json" : type;
+}
+
+/* Binary data can start with the bytes of a mark by chance. */
+static bool is_marked_text(struct bytes value)
+{
+    struct buf copy = {0};
+    char why[TEXT_FILE_WHY_MAX];
+    bool is_text = has_mark(value) && buf_append(&copy, value.base, value.len) && text_file_decode(&copy, why);
+    buf_release(&copy);
+    return is_text;
+}
+
+enum ctl_exit payload_check(const struct ctl *ctl, struct bytes value, const char *what)
+{
+    char why[SHAPE_WHY_MAX];
+    if (option_text(ctl->options, "type") != nullptr)
+        return CTL_OK;
+    if (is_marked_text(value))
+        return ctl_say(CTL_INPUT,
+                       "%s starts with a byte order mark; remove it, add --json to decode JSON from standard input, or "
+                       "add --type str to store these bytes",
+                       what);
+    if (shape_of(value, why) == SHAPE_NEAR_JSON)
+        return ctl_say(CTL_INPUT,
+                       "%s looks like JSON, but cannot be read (%s); correct it, or add --type str to store text", what,
+                       why);
+    return CTL_OK;
 }
 
 /* ---- Values ---- */
@@ -74,24 +110,21 @@ static enum ctl_exit decode_typed(const char *type, struct buf *input)
 
 static enum ctl_exit read_value(const char *type, struct buf *ret)
 {
-    enum ctl_exit status = read_input(ret);
-    if (status != CTL_OK)
-        return status;
-    if (type != NULL && strcasecmp(type, "str") != 0 && strcasecmp(type, "raw") != 0)
-        return decode_typed(type, ret);
-    if (has_mark(buf_bytes(ret)))
-        ctl_say(CTL_OK, "warning: standard input starts with a byte order mark, which becomes part of the value");
-    return CTL_OK;
+    enum ctl_exit status = payload_read_input(ret);
+    bool is_text = type != NULL && strcasecmp(type, "str") != 0 && strcasecmp(type, "raw") != 0;
+    return status == CTL_OK && is_text ? decode_typed(type, ret) : status;
 }
 
 enum ctl_exit payload_read(const struct ctl *ctl, const char *argument, struct buf *ret)
 {
+    enum ctl_exit status = CTL_OK;
     if (strcmp(argument, "-") == 0)
-        return read_value(option_text(ctl->options, "type"), ret);
-    if (!buf_reserve(ret, strlen(argument) + 1))
-        return ctl_say(CTL_UNAVAILABLE, "out of memory");
-    buf_append(ret, argument, strlen(argument));
-    return CTL_OK;
+        status = read_value(option_text(ctl->options, "type"), ret);
+    else if (buf_reserve(ret, strlen(argument) + 1))
+        buf_append(ret, argument, strlen(argument));
+    else
+        status = ctl_say(CTL_UNAVAILABLE, "out of memory");
+    return status == CTL_OK ? payload_check(ctl, buf_bytes(ret), "the value") : status;
 }
 
 enum ctl_exit payload_read_at_most(const struct ctl *ctl, const char *argument, size_t len_max, struct buf *ret)

@@ -1,5 +1,6 @@
 /* request.c - expands templates. They are constants of the program, so a malformed one fails an assertion. */
 #include "node/cli/base/request.h"
+#include "node/cli/base/payload.h"
 #include <assert.h>
 #include <ctype.h>
 #include <inttypes.h>
@@ -57,6 +58,8 @@ static bool add_word(struct ctl_request *r, const char *word, va_list *values)
         return add_text(r, argument(r->ctl, word[1]));
     if (strcmp(word, "$VALUE") == 0)
         return add_bytes(r, r->ctl->value->text, r->ctl->value->len);
+    if (strcmp(word, "$TYPE") == 0)
+        return add_text(r, payload_type(r->ctl, buf_bytes(r->ctl->value)));
     if (word[0] == '$')
         return add_option(r, option_slot(r->ctl->options, word + 1));
     if (word[0] != '%')

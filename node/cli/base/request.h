@@ -7,6 +7,7 @@
  *     $1 to $9      an argument of the verb, or of a command without verbs
  *     $name         the value of the option --name, with a duration in ms; no word if the option takes no value
  *     $VALUE        ctl->value, which the `prepare` function of an action fills (action.h)
+ *     $TYPE         the type of that value, if it has one (payload.h)
  *     %s, %.*s      a string, or a length and bytes that may include NUL
  *     %d, %PRId64   a number
  *     [...]         words that are omitted if one of their placeholders is missing or NULL */

@@ -3,6 +3,7 @@
 #include "node/cli/jobs/attempt.h"
 #include "node/client/channel.h"
 #include "node/client/leader_conn.h"
+#include "node/cli/base/payload.h"
 #include "node/cli/base/request.h"
 #include "node/cli/process/guard.h"
 #include "node/cli/process/stop_request.h"
@@ -62,6 +63,8 @@ static enum ctl_exit complete(struct job_worker *w, const struct taken_job *job,
     struct ctl_request *call = NEW_ENDING(w, job, "COMPLETE");
     if (output->len > 0)
         ctl_request_add(call, "RESULT %.*s", (int)output->len, output->bytes);
+    if (output->len > 0 && !output->is_truncated)
+        ctl_request_add(call, "[TYPE %s]", payload_type(w->ctl, bytes_at(output->bytes, output->len)));
     return finish(w, job, call);
 }
 

@@ -182,6 +182,12 @@ static enum ctl_exit cmd_queue_work(struct ctl *ctl)
     return status;
 }
 
+/* Another type could reject the result of a command that has succeeded. */
+static bool is_text_type(const char *name)
+{
+    return text_is_one_of(name, (const char *const[]){"str", "raw", nullptr});
+}
+
 // clang-format off
 const struct ctl_verb queue_work_verb = {
     .name = "work", .usage = "QUEUE... [OPTION...] -- COMMAND [ARGUMENT...]", .args_min = 2, .args_max = INT_MAX,
@@ -201,6 +207,9 @@ const struct ctl_verb queue_work_verb = {
         {"grace", "TIME", OPTION_DURATION,
          .help = "Wait at most TIME between SIGTERM and SIGKILL. Before a timeout or the end of the session, the "
                  "wait is at most a quarter of that timeout or TTL (default: a quarter of the TTL, at most 2 s)."},
+        {"type", "TYPE", .is_valid = is_text_type, .expected = "str or raw",
+         .help = "Store each result as str, or without a type as raw (default: json for a JSON object or array, and "
+                 "otherwise raw)."},
         OPTION_NAMESPACE),
     .help = {
         .summary = "Run a command for each job",

@@ -79,7 +79,7 @@ static const struct ctl_verb set_verb = {
     .name = "set", .usage = "NAME CRON QUEUE [PAYLOAD] [OPTION...]", .args_min = 3, .args_max = INT_MAX,
     .run = action_run,
     .action = ACTION(.prepare = prepare_set, .print = action_print_changed,
-                     .write = "SCHEDULE SET $1 $2 $3 PAYLOAD $VALUE [TYPE $type] [ZONE $zone] [MISSED $missed] "
+                     .write = "SCHEDULE SET $1 $2 $3 PAYLOAD $VALUE [TYPE $TYPE] [ZONE $zone] [MISSED $missed] "
                               "[NOOVERLAP $no-overlap] " WORDS_OF_JOB),
     .options = OPTIONS(
         OPTION_TYPE_AND_JSON("the payload"),
@@ -99,7 +99,7 @@ static const struct ctl_verb set_verb = {
                    "Options that you omit return to their defaults. An unchanged definition changes nothing, so "
                    "every host can run the command. A paused schedule stays paused.",
         .examples = "holdfast schedule set nightly '30 2 * * *' reports sales --no-overlap\n"
-                    "holdfast schedule set cleanup @hourly chores '{\"days\": 7}' --json",
+                    "holdfast schedule set cleanup @hourly chores '{\"days\": 7}'",
         .exits = "0\tThe schedule has this definition.\n"
                  "5\tThe cluster rejected the definition, for example because CRON or the zone is invalid."}};
 

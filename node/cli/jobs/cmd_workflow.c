@@ -262,7 +262,7 @@ static enum ctl_exit print_canceled(const struct ctl *ctl, struct resp_value *re
 static const struct ctl_verb signal_verb = {
     .name = "signal", .usage = "NAME SIGNAL [PAYLOAD]", .args_min = 2, .args_max = 3, .run = action_run,
     .action = ACTION(.prepare = prepare_signal, .print = print_signaled,
-                     .write = "WORKFLOW SIGNAL $1 $2 [KEEP $ttl] [ID $id] [PAYLOAD $VALUE] [TYPE $type]"),
+                     .write = "WORKFLOW SIGNAL $1 $2 [KEEP $ttl] [ID $id] [PAYLOAD $VALUE] [TYPE $TYPE]"),
     .options = OPTIONS(
         OPTION_TTL("If the run does not exist, discard its signals unless it starts within TIME (default: 1d)."),
         {"id", "ID", .help = "Send nothing if the run has received a signal with this ID."},
@@ -276,7 +276,7 @@ static const struct ctl_verb signal_verb = {
                    "Use --id if the command may be repeated; it then prints 'repeated'. If nothing will resume the "
                    "run, a note on standard error says what to do.",
         .examples = "holdfast workflow signal deploy:v2 approved alice --id request-7\n"
-                    "holdfast workflow signal deploy:v2 sized '{\"replicas\": 3}' --json",
+                    "holdfast workflow signal deploy:v2 sized '{\"replicas\": 3}'",
         .exits = "0\tThe signal was delivered or stored, now or earlier.\n"
                  "5\tThe cluster rejected the signal, for example because the run is done or canceled."}};
 
@@ -333,7 +333,7 @@ static const struct ctl_verb cancel_verb = {
 static const struct ctl_verb skip_verb = {
     .name = "skip", .usage = "NAME [RESULT]", .args_min = 1, .args_max = 2, .run = action_run,
     .action = ACTION(.prepare = prepare_skip, .print = print_skipped,
-                     .write = "WORKFLOW SKIP $1 [POSITION $step] [RESULT $VALUE] [TYPE $type]"),
+                     .write = "WORKFLOW SKIP $1 [POSITION $step] [RESULT $VALUE] [TYPE $TYPE]"),
     .options = OPTIONS(
         {"step", "N", OPTION_INTEGER, 1, WORKFLOW_STEPS_MAX,
          .help = "Skip the step only if it has the position N. A strict run that has not stopped needs this option."},

@@ -50,8 +50,9 @@ static bool next_line(struct text_lines *lines, struct bytes *ret)
 }
 
 /* Large input takes several requests, so a bad line must be found before the first. */
-static enum ctl_exit check_lines(const struct buf *input, const char *type_name)
+static enum ctl_exit check_lines(const struct ctl *ctl, const struct buf *input)
 {
+    const char *type_name = option_text(ctl->options, "type") != NULL ? option_text(ctl->options, "type") : "raw";
     struct text_lines lines = {buf_bytes(input)};
     int type = value_type_from_name(type_name, strlen(type_name));
     if (type < 0)
@@ -63,6 +64,10 @@ static enum ctl_exit check_lines(const struct buf *input, const char *type_name)
         if (!value_text_fits(type, &line))
             return ctl_say(CTL_INPUT, "line %zu is not a valid value of type %s; no job was put", lines.number,
                            type_name);
+        char what[32];
+        snprintf(what, sizeof what, "line %zu", lines.number);
+        if (payload_check(ctl, line, what) != CTL_OK)
+            return CTL_INPUT;
     }
     if (!next_line(&(struct text_lines){buf_bytes(input)}, &(struct bytes){0}))
         ctl_say(CTL_OK, "warning: standard input is empty, so no job was put");
@@ -77,7 +82,7 @@ struct chunk {
 };
 
 /* Returns the number of jobs, which is 0 at the end of the input. */
-static int fill_chunk(struct chunk *chunk, const struct ctl_request *head, const char *type, struct text_lines *lines)
+static int fill_chunk(struct chunk *chunk, const struct ctl_request *head, struct text_lines *lines)
 {
     int n = 0;
     size_t bytes = 0;
@@ -85,6 +90,8 @@ static int fill_chunk(struct chunk *chunk, const struct ctl_request *head, const
     memcpy(chunk->argv, head->argv, (size_t)head->argc * sizeof *head->argv);
     memcpy(chunk->lens, head->lens, (size_t)head->argc * sizeof *head->lens);
     for (struct bytes line; n < QUEUE_PUT_MANY_MAX && bytes < CHUNK_BYTES_MAX && next_line(lines, &line); n++) {
+        const char *type = payload_type(head->ctl, line);
+        type = type != nullptr ? type : "raw";
         chunk->argv[chunk->argc] = type;
         chunk->lens[chunk->argc++] = strlen(type);
         chunk->argv[chunk->argc] = (const char *)line.base;
@@ -111,9 +118,8 @@ static enum ctl_exit send_chunk(const struct ctl *ctl, const struct chunk *chunk
 
 static enum ctl_exit put_lines(const struct ctl *ctl, const struct buf *input)
 {
-    const char *type = option_text(ctl->options, "type") != NULL ? option_text(ctl->options, "type") : "raw";
     struct text_lines lines = {buf_bytes(input)};
-    enum ctl_exit status = check_lines(input, type);
+    enum ctl_exit status = check_lines(ctl, input);
     if (status != CTL_OK)
         return status;
     struct chunk *chunk = malloc(sizeof *chunk);
@@ -126,7 +132,7 @@ static enum ctl_exit put_lines(const struct ctl *ctl, const struct buf *input)
         status = job_call_send(head, &none);
         resp_value_free(none);
     }
-    for (size_t n_put = 0; status == CTL_OK && fill_chunk(chunk, head, type, &lines) > 0; n_put = lines.number) {
+    for (size_t n_put = 0; status == CTL_OK && fill_chunk(chunk, head, &lines) > 0; n_put = lines.number) {
         status = send_chunk(ctl, chunk);
         if (status != CTL_OK && n_put > 0)
             ctl_say(status, "the jobs of lines 1 to %zu were put; the error concerns lines %zu to %zu", n_put,
@@ -168,7 +174,7 @@ const struct ctl_verb queue_put_verb = {
     .name = "put", .usage = "QUEUE PAYLOAD [OPTION...]\nQUEUE --lines [OPTION...]", .args_min = 1, .args_max = 2,
     .run = queue_put,
     .action = ACTION(.prepare = read_payload, .print = print_put,
-                     .write = "QUEUE PUT $1 $VALUE [TYPE $type] [ID $id] [UNIQUE $unique] [REPLACE $replace] "
+                     .write = "QUEUE PUT $1 $VALUE [TYPE $TYPE] [ID $id] [UNIQUE $unique] [REPLACE $replace] "
                               "[MAXDELAY $max-delay] [STARTTIMEOUT $start-timeout] " WORDS_OF_JOB),
     .options = OPTIONS(
         OPTION_TYPE_AND_JSON("the payload"),
@@ -188,15 +194,15 @@ const struct ctl_verb queue_put_verb = {
     .help = {
         .summary = "Add a job to a queue and print its ID",
         .details = "Creates the queue if it does not exist. If PAYLOAD is '-', the payload is read from standard "
-                   "input, byte for byte. A payload may have 512 KiB. With --json, a Lua worker receives it as a "
-                   "table. Without --type, a Lua worker infers the type from the text, as for a key.\n"
+                   "input, byte for byte. A payload may have 512 KiB. A Lua or Python worker receives a JSON object or "
+                   "array decoded, and reads other text as it reads a key.\n"
                    "With --lines, the input is text in UTF-8, or in UTF-16 or UTF-32 with a byte order mark, and the "
                    "payloads are UTF-8. The entire input is read and validated first. The jobs are then added in order, "
                    "in atomic requests of up to 1000 jobs or about 4 MiB.\n"
                    "A failover does not duplicate a job. Use --id if the command itself may be repeated. --timeout "
                    "limits this command; the time limit of the job is --job-timeout.",
         .examples = "holdfast queue put mail alice@example.com\n"
-                    "holdfast queue put mail '{\"to\": \"bob\"}' --json --priority 5\n"
+                    "holdfast queue put mail '{\"to\": \"bob\"}' --priority 5\n"
                     "holdfast queue put reminders call --id r1 --delay 1h\n"
                     "holdfast queue put sync v2 --unique doc:7 --replace --delay 5\n"
                     "printf '%s\\n' a b c | holdfast queue put thumbnails --lines --batch album-7",

@@ -61,7 +61,8 @@ void workflow_print_restart(const struct ctl *ctl, const char *name, FILE *to)
         fprintf(to, " --priority %" PRId64, view_int(job, "priority"));
     if (job != NULL && view_field(job, "group") != NULL)
         print_words(to, " --group ", view_text(job, "group"));
-    if (input != NULL && strcmp(view_text(run, "input-type"), "raw") != 0)
+    if (input != NULL &&
+        (strcmp(view_text(run, "input-type"), "raw") != 0 || !is_shown || strpbrk(text, "{[") != nullptr))
         print_words(to, " --type ", view_text(run, "input-type"));
     snprintf(id, sizeof id, "again-%.249s", view_text(run, "job"));
     print_words(to, workflow[0] == '-' || text[0] == '-' ? " -- " : " ", workflow);

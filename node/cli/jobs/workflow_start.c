@@ -63,7 +63,7 @@ const struct ctl_verb workflow_start_verb = {
     .name = "start", .usage = "WORKFLOW [ID [INPUT]] [OPTION...]", .args_min = 1, .args_max = 3, .run = action_run,
     .action = ACTION(.prepare = read_input, .print = print_started,
                      .write = "WORKFLOW CREATE $1 [ID $2] [KEEP $keep] [DELAY $delay] [DEADLINE $deadline] "
-                              "[PRIORITY $priority] [GROUP $group] [INPUT $VALUE] [TYPE $type]"),
+                              "[PRIORITY $priority] [GROUP $group] [INPUT $VALUE] [TYPE $TYPE]"),
     .options = OPTIONS(
         OPTION_TYPE_AND_JSON("the input"),
         {"delay", "TIME", OPTION_DURATION_OR_ZERO,
@@ -84,9 +84,9 @@ const struct ctl_verb workflow_start_verb = {
         .details = "The run is named WORKFLOW:ID, and a worker of the queue WORKFLOW executes it. If ID is omitted or "
                    "empty, the cluster generates one. The command is idempotent by ID: if the run exists, nothing "
                    "changes, even if the run has failed or INPUT differs.\n"
-                   "INPUT may have 512 KiB. If INPUT is '-', it is read from standard input. With --json, a Lua "
-                   "worker receives it as a table.",
-        .examples = "holdfast workflow start deploy v2 '{\"version\": \"v2\"}' --json\n"
+                   "INPUT may have 512 KiB. If INPUT is '-', it is read from standard input. The workflow receives a "
+                   "JSON object or array decoded.",
+        .examples = "holdfast workflow start deploy v2 '{\"version\": \"v2\"}'\n"
                     "holdfast workflow start report --delay 1h\n"
                     "holdfast workflow start deploy v3 --wait 100ms || echo $?",
         .exits = "0\tThe run was started or exists. With --wait, it is done.\n"

@@ -119,7 +119,7 @@ static enum ctl_exit add_input(const struct ctl *ctl, struct buf *input, const c
         at++;
     if (word != NULL && at == ctl->argc)
         return ctl_say(CTL_USAGE, "--stdin names the argument '%s', but the command has no such argument", word);
-    enum ctl_exit status = payload_read(ctl, "-", input);
+    enum ctl_exit status = payload_read_input(input);
     if (status != CTL_OK)
         return status;
     if (!buf_append(input, "", 1)) /* route.c reads numbers as C strings. */

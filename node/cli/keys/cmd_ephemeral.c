@@ -15,7 +15,8 @@
 static int write_key(const struct ctl *ctl, const struct hold *h, struct resp_value **ret)
 {
     const struct buf *value = h->ctx;
-    const char *type = option_text(ctl->options, "type"), *nx = option_given(ctl->options, "replace") ? NULL : "NX";
+    const char *type = payload_type(ctl, buf_bytes(value));
+    const char *nx = option_given(ctl->options, "replace") ? NULL : "NX";
     const struct ctl_request *r = NEW_WRITE(ctl, "VSET %s %.*s SESSION - TYPE %s [%s]", h->name, (int)value->len,
                                             value->text, type != NULL ? type : "raw", nx);
     return client_call(h->client, true, r->argc, r->argv, r->lens, ret);

@@ -51,12 +51,17 @@ static enum ctl_exit judge_set(const struct ctl *ctl, const struct resp_value *r
 static enum ctl_exit set_value(const struct ctl *ctl, struct condition condition, void *context)
 {
     const struct buf *value = context;
-    const char *command = option_text(ctl->options, "type") != NULL || reports_version(ctl) ? "VSET" : "SET";
-    const struct ctl_request *set = NEW_WRITE(ctl, "%s $1 %.*s [TYPE $type] [PX $ttl] [KEEPTTL $keep-ttl] [%s] [%s]",
-                                              command, (int)value->len, value->text, condition.word, condition.operand);
+    const char *type = payload_type(ctl, buf_bytes(value));
+    type = type != nullptr && strcasecmp(type, "raw") == 0 ? nullptr : type; /* The permission for SET is enough. */
+    const char *command = type != nullptr || reports_version(ctl) ? "VSET" : "SET";
+    const struct ctl_request *set =
+        NEW_WRITE(ctl, "%s $1 %.*s [TYPE %s] [PX $ttl] [KEEPTTL $keep-ttl] [%s] [%s]", command, (int)value->len,
+                  value->text, type, condition.word, condition.operand);
     struct resp_value *reply;
-    enum ctl_exit status = send_fenced(set, &reply);
-    if (status != CTL_OK)
+    enum ctl_exit status = fence_call(ctl, true, set->argc, set->argv, set->lens, &reply);
+    if (status == CTL_REFUSED && type != option_text(ctl->options, "type") && type != nullptr)
+        ctl_say(status, "a JSON value needs the permission to run VSET; without it, add --type raw to store text");
+    if (status != CTL_OK || (status = ctl_reply(&reply)) != CTL_OK)
         return status;
     status = judge_set(ctl, reply, condition);
     resp_value_free(reply);
@@ -226,15 +231,16 @@ const struct ctl_command set_command = {
         .summary = "Set a key to a value",
         .details = "If VALUE is '-', the value is read from standard input, byte for byte. Without --ttl or "
                    "--keep-ttl, the key does not expire, and an existing TTL is removed.\n"
-                   "Values are stored as text. Without --type, the Lua module infers the type from the text: it "
-                   "reads 2.1 as a number and 1.10 as a string.\n"
+                   "Lua and Python receive a JSON object or array decoded; its bytes are stored unchanged. They read "
+                   "other text without --type as a number if it is one, such as 2.1 but not 1.10, and otherwise as "
+                   "a string.\n"
                    "An --if option makes the command an atomic compare-and-set. With such an option or "
                    "--with-version, the JSON output has the new 'version'.",
         .examples = "holdfast set greeting hello\n"
                     "holdfast set cache:report ready --ttl 10m --if-absent\n"
                     "holdfast set cache:report sent --if-value ready --keep-ttl --with-version\n"
                     "holdfast lock deploy -- holdfast set release v2 --fenced\n"
-                    "printf '{\"replicas\": 3}' | holdfast set config - --json",
+                    "printf '{\"replicas\": 3}' | holdfast set config -",
         .exits = "0\tThe key was set.\n"
                  "1\tThe condition of --nx or --xx was not met.\n"
                  "5\tThe cluster rejected the write, for example because VALUE is not valid for --type.\n"

@@ -56,11 +56,12 @@ def test_lines_are_text_and_payloads_are_bytes(node) -> None:
            "rejected input has added jobs")
 
     wide = "[1]\r\n".encode("utf-16")
-    for options, data, stored, warning in (((), wide, wide, "byte order mark"), ((), b"\0\r\n", b"\0\r\n", ""),
-                                           (("--json",), wide, b"[1]\n", ""),
-                                           (("--json",), b"[1]\r\n", b"[1]\r\n", ""),
-                                           (("--type", "int"), b"\xef\xbb\xbf5\r\n", b"5", "")):
-        run(*cli, "set", "k", "-", *options, stdin=data, warns=warning)
+    run(*cli, "set", "k", "-", stdin=wide, status=8, warns="byte order mark")
+    for options, data, stored in ((("--type", "raw"), wide, wide), ((), b"\0\r\n", b"\0\r\n"),
+                                  ((), b"\xff\xfe\0", b"\xff\xfe\0"), (("--json",), wide, b"[1]\n"),
+                                  (("--json",), b"[1]\r\n", b"[1]\r\n"),
+                                  (("--type", "int"), b"\xef\xbb\xbf5\r\n", b"5")):
+        run(*cli, "set", "k", "-", *options, stdin=data)
         expect(node.call("GET", "k") == stored, "%s %r: %r", options, data, node.call("GET", "k"))
     run(*cli, "set", "k", "-", "--json", stdin=b'"caf\xe9"', status=8, warns="line 1 is not valid UTF-8")
 

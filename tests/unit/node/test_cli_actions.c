@@ -26,7 +26,7 @@ static void check_names(const struct ctl *ctl, const char *text, int args_max)
         char name[32] = "";
         sscanf(at, "$%31[0-9A-Za-z-]", name);
         bool is_argument = name[0] >= '1' && name[0] <= '0' + args_max && name[1] == '\0';
-        bool is_value = strcmp(name, "VALUE") == 0 && ctl->action->prepare != NULL;
+        bool is_value = (strcmp(name, "VALUE") == 0 || strcmp(name, "TYPE") == 0) && ctl->action->prepare != NULL;
         if (!is_argument && !is_value && !ctl_accepts(ctl->command, ctl->verb, name))
             fail_msg("$%s has no value in \"%s\"", name, text);
     }
