@@ -162,9 +162,13 @@ static int open_client(const struct command_line *o, unsigned timeout_ms, unsign
     int rc = client_open(&client_options, ret);
     if (rc == 0 && session_ttl_ms != 0)
         operator_sign(*ret);
-    if (rc == 0 && o->user != NULL && !client_has_password(*ret))
-        ctl_say(CTL_OK, "--user has no effect without a password; set HOLDFAST_PASSWORD or HOLDFAST_PASSWORD_FILE");
     return rc;
+}
+
+/* A client without a password does not log in, and so acts as the default user. */
+static bool ignores_user(const struct command_line *o, const struct client *client)
+{
+    return o->user != nullptr && strcmp(o->user, "default") != 0 && !client_has_password(client);
 }
 
 struct client *ctl_open(const struct ctl *ctl, unsigned session_ttl_ms, unsigned timeout_ms, enum ctl_exit *ret_status)
@@ -172,9 +176,11 @@ struct client *ctl_open(const struct ctl *ctl, unsigned session_ttl_ms, unsigned
     struct ctl failing = *ctl;
     failing.client = NULL;
     int rc = open_client(ctl->options, timeout_ms, session_ttl_ms, &failing.client);
-    if (rc == 0)
+    if (rc == 0 && !ignores_user(ctl->options, failing.client))
         return failing.client;
-    *ret_status = ctl_failed(&failing, rc);
+    *ret_status =
+        rc != 0 ? ctl_failed(&failing, rc)
+                : ctl_say(CTL_REFUSED, "--user needs a password; set HOLDFAST_PASSWORD or HOLDFAST_PASSWORD_FILE");
     client_close(failing.client);
     return NULL;
 }

@@ -70,7 +70,7 @@ static enum ctl_exit check_lines(const struct ctl *ctl, const struct buf *input)
             return CTL_INPUT;
     }
     if (!next_line(&(struct text_lines){buf_bytes(input)}, &(struct bytes){0}))
-        ctl_say(CTL_OK, "warning: standard input is empty, so no job was put");
+        ctl_say(CTL_OK, "standard input is empty, so no job was put");
     return CTL_OK;
 }
 

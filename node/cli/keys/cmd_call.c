@@ -131,27 +131,31 @@ static enum ctl_exit add_input(const struct ctl *ctl, struct buf *input, const c
 }
 
 /* Other commands accept options at the end, so such an argument is probably a mistake. */
-static void warn_of_late_option(const struct ctl *ctl)
+static enum ctl_exit reject_late_option(const struct ctl *ctl)
 {
     for (int i = 1; i < ctl->argc && ctl->options->n_before != 1; i++) {
         const char *word = ctl->argv[i];
         for (size_t k = 0; strncmp(word, "--", 2) == 0 && k < ctl->options->n_slots; k++)
-            if (strcmp(word + 2, ctl->options->slots[k].name) == 0)
-                ctl_say(CTL_OK,
-                        "warning: '%s' comes after COMMAND, so it is sent as an argument; if you mean that, put '--' "
-                        "before COMMAND",
-                        word);
+            if (strlen(ctl->options->slots[k].name) == strcspn(word + 2, "=") &&
+                bytes_begin(bytes_of_text(word + 2), ctl->options->slots[k].name))
+                return ctl_say(
+                    CTL_USAGE,
+                    "'--%s' comes after COMMAND; put an option before COMMAND, or put '--' there to send it as an "
+                    "argument",
+                    ctl->options->slots[k].name);
     }
+    return CTL_OK;
 }
 
 static enum ctl_exit cmd_call(struct ctl *ctl)
 {
+    if (reject_late_option(ctl) != CTL_OK)
+        return CTL_USAGE;
     int argc = ctl->argc;
     struct buf input = {0};
     const char **argv = calloc((size_t)argc + 1, sizeof *argv);
     size_t *lens = calloc((size_t)argc + 1, sizeof *lens);
     enum ctl_exit status = CTL_OK;
-    warn_of_late_option(ctl);
     if (argv == NULL || lens == NULL) {
         status = ctl_failed(ctl, CLIENT_ENOMEM);
     } else {
@@ -191,8 +195,8 @@ const struct ctl_command call_command = {
                  "HOLDFAST_NAMESPACE)."}),
     .help = {
         .summary = "Send any server command, and print the reply",
-        .details = "Options must come before COMMAND. Everything after COMMAND is sent unchanged, even if it starts "
-                   "with '-', so give keys and names with their namespace. Commands without them, such as 'SCAN' and "
+        .details = "Options must come before COMMAND. To send an argument that looks like an option, put '--' before "
+                   "COMMAND. The arguments are sent unchanged, so give keys and names with their namespace. Commands without them, such as 'SCAN' and "
                    "'FLUSHDB', see the whole database.\n"
                    "A read is retried on other nodes. A write or a script is retried too, and is applied exactly "
                    "once. An administrative command such as 'CONFIG SET' runs on one node, which --nodes can select, "

@@ -6,23 +6,26 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-/* A missing user is no failure, because a removed user can have sessions. A caller who may not ask gets no note. */
-static void add_notes(const struct ctl *ctl, const char *user, bool notes_locks)
+/* A removed user can have sessions. Otherwise a missing user is a misspelled one, whose sessions would go unnoticed.
+ * A caller who may not ask gets no note. */
+static enum ctl_exit check_user(const struct ctl *ctl, bool has_sessions, bool notes_locks)
 {
+    const char *user = ctl->argv[1];
     struct resp_value *reply = NULL;
+    enum ctl_exit status = CTL_OK;
     int rc = client_call(ctl->client, false, 3, (const char *const[]){"ACL", "GETUSER", user}, NULL, &reply);
-    if (rc == 0 && reply->type == RESP_NIL)
-        ctl_say(CTL_OK, "warning: there is no user '%s'; see 'holdfast user list'", user);
-    else if (rc == 0 && notes_locks)
+    if (rc == 0 && reply->type == RESP_NIL && !has_sessions)
+        status = ctl_say(CTL_NO, "there is no user '%s'; see 'holdfast user list'", user);
+    else if (rc == 0 && reply->type != RESP_NIL && notes_locks)
         usage_note_locks(ctl, view_text(reply, "keys"));
     resp_value_free(reply);
+    return status;
 }
 
-static enum ctl_exit check_user(const struct ctl *ctl)
+static enum ctl_exit print_sessions(const struct ctl *ctl, struct resp_value *reply)
 {
-    if (ctl->argc > 1)
-        add_notes(ctl, ctl->argv[1], false);
-    return CTL_OK;
+    enum ctl_exit status = ctl->argc > 1 ? check_user(ctl, reply->n > 0, false) : CTL_OK;
+    return status == CTL_OK ? action_print_table(ctl, reply) : status;
 }
 
 static enum ctl_exit audit_close(const struct ctl *ctl)
@@ -52,9 +55,8 @@ static enum ctl_exit session_kill(struct ctl *ctl)
     int64_t n = reply->n;
     resp_value_free(reply);
     status = n > 0 ? usage_await_no_sessions(ctl, user) : CTL_OK;
-    if (status != CTL_OK)
+    if (status != CTL_OK || (status = check_user(ctl, n > 0, true)) != CTL_OK)
         return status;
-    add_notes(ctl, user, true);
     if (ctl->options->json)
         return ctl_print_json(json_pack("{s:I}", "ended", (json_int_t)n));
     printf("Ended %" PRId64 " session%s of the user %s.\n", n, n == 1 ? "" : "s", user);
@@ -66,8 +68,7 @@ static enum ctl_exit session_kill(struct ctl *ctl)
 // clang-format off
 static const struct ctl_verb list_verb = {
     .name = "list", .usage = "[USER]", .args_max = 1, .run = action_run,
-    .action = ACTION(.prepare = check_user, .read = "SESSION LIST [USER $1]", .print = action_print_table,
-                     .none = "no sessions"),
+    .action = ACTION(.read = "SESSION LIST [USER $1]", .print = print_sessions, .none = "no sessions"),
     .help = {
         .summary = "List all sessions, or those of one user",
         .details = "The columns 'ttl', 'left' (the time until the session expires) and 'age' are in milliseconds. "
@@ -97,8 +98,8 @@ static const struct ctl_verb kill_verb = {
         .details = "This frees their locks, jobs and ephemeral keys. Stop the user's programs "
                    "or disable the user first, or they open new sessions. " USAGE_LOCKS_WARNING,
         .examples = "holdfast session kill default",
-        .exits = "0\tThe user has no sessions now. If there is no such user, the command prints a warning.\n"
-                 "1\tThe user still has sessions, for example new ones.\n"
+        .exits = "0\tThe user has no sessions now.\n"
+                 "1\tThere is no such user, or the user still has sessions, for example new ones.\n"
                  "4\tThe outcome is unknown. Repeat the command.\n"
                  "5\tThe cluster rejected the request."}};
 

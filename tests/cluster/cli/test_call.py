@@ -21,7 +21,7 @@ def call(nodes, *words, status=0, says=b"", stdin=b""):
 
 def test_arguments_and_output(node):
     nodes = node.addresses()
-    same(call(nodes, "RPUSH", "l", "--help", "--", "-", "a\nb"), b"4\n")
+    same(call(nodes, "--", "RPUSH", "l", "--help", "--", "-", "a\nb"), b"4\n")
     same(call(nodes, "LRANGE", "l", 0, -1), b"--help\n--\n-\na\\x0ab\n")
     same(call(nodes, "--stdin", "SET", "k", stdin=b"\0\xff\n"), b"OK\n")
     same(call(nodes, "--raw", "GET", "k"), b"\0\xff\n")
@@ -32,7 +32,8 @@ def test_arguments_and_output(node):
     same(call(nodes, "INCR", "l", status=REFUSED, says=b"WRONGTYPE"), b"")
     call(nodes, "NOSUCH", status=REFUSED, says=b"unknown command")
     call(nodes, "--stdin=@", "SET", "k", "v", status=USAGE, says=b"'@'")
-    call(nodes, "ECHO", "--fenced", says=b"'--fenced' comes after COMMAND")
+    call(nodes, "ECHO", "--fenced", status=USAGE, says=b"'--fenced' comes after COMMAND")
+    call(nodes, "RPUSH", "l", "a", "--database=3", status=USAGE, says=b"'--database' comes after COMMAND")
     same(cli.holdfast(node, "call", "--", "ECHO", "--fenced"), "--fenced\n")
 
 

@@ -64,7 +64,7 @@ def test_the_login_stays_with_its_cluster_and_user():
                says="give a node as the profile lists it", HOLDFAST_NODES=alias, HOLDFAST_TIMEOUT="30")
         client(c.dir, HOLDFAST, "-t", "2", "ping", "--nodes", alias, status=3, says="certificate", HOLDFAST_PROFILE=profile)
         client(c.dir, *get, "--user", "app", says="hello")
-        client(c.dir, *get, "--user", "other", status=5, says="--user has no effect without a password")
+        client(c.dir, *get, "--user", "other", status=5, says="--user needs a password")
         client(c.dir, *get, status=5, says="WRONGPASS", HOLDFAST_PASSWORD="wrong")
         client(c.dir, *get, "--nodes", c.addresses(), status=5, says="NOAUTH", HOLDFAST_PROFILE="none",
                HOLDFAST_CA=c.authority.ca, HOLDFAST_CERT=c.user + ".crt", HOLDFAST_KEY=c.user + ".key")
