@@ -61,7 +61,7 @@ def test_the_login_stays_with_its_cluster_and_user():
         alias = c.addresses().replace("127.0.0.1", "localhost")
         client(c.dir, *get, "--nodes", alias, status=5, says="was not used, because it lists other nodes")
         client(c.dir, REFERENCE.interpreter(), "-e", "print(require('holdfast').get('greeting'))", base=REFERENCE.environment(""),
-               says="give a node as the profile lists it", HOLDFAST_NODES=alias, HOLDFAST_TIMEOUT="30")
+               status=1, says="give a node as the profile lists it", HOLDFAST_NODES=alias, HOLDFAST_TIMEOUT="30")
         client(c.dir, HOLDFAST, "-t", "2", "ping", "--nodes", alias, status=3, says="certificate", HOLDFAST_PROFILE=profile)
         client(c.dir, *get, "--user", "app", says="hello")
         client(c.dir, *get, "--user", "other", status=5, says="--user needs a password")
