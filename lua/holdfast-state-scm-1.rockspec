@@ -92,6 +92,7 @@ build.install = {
     ["state.loops.cqueues"] = "lua/state/loops/cqueues.lua",
     ["state.loops.custom"] = "lua/state/loops/custom.lua",
     ["state.loops.haproxy"] = "lua/state/loops/haproxy.lua",
+    ["state.loops.haproxy_actions"] = "lua/state/loops/haproxy_actions.lua",
     ["state.loops.haproxy_exits"] = "lua/state/loops/haproxy_exits.lua",
     ["state.loops.haproxy_tasks"] = "lua/state/loops/haproxy_tasks.lua",
     ["state.loops.luv"] = "lua/state/loops/luv.lua",

@@ -7,6 +7,7 @@
 --
 -- HAProxy can switch coroutines between any two instructions, but not inside a C function such as table.insert.
 local _ENV = require "state.runtime.standard"()
+local actions = require "state.loops.haproxy_actions"
 local cleanups = require "state.loops.cleanups"
 local errors = require "state.runtime.errors"
 local exits = require "state.loops.haproxy_exits"
@@ -142,6 +143,6 @@ end
 
 threads.use_host(running_task, is_yieldable)
 errors.use_host(exits.pass_on)
-raising.use_scheduler({ runs = function(thread) return root_of(thread) == thread end })
+raising.use_scheduler({ runs = function(thread) return root_of(thread) == thread end, on_uncaught = actions.fail_request })
 
 return { can_yield = can_yield }

@@ -578,17 +578,19 @@ def test_haproxy_rejects_a_call_in_a_coroutine_of_the_program(node: SharedNode) 
         expect("outside the coroutine" in said and node.call("GET", "k") is None, "the reply is %r", said)
 
 
-def test_haproxy_logs_an_uncaught_error(node: SharedNode) -> None:
+def test_haproxy_logs_an_uncaught_error_and_fails_its_request(node: SharedNode) -> None:
     source = FAILS + """
-        core.register_action("first", { "http-req" }, in_lock)
-        core.register_service("run", "http", in_lock)
+        core.register_action("pay", { "tcp-req", "http-req" }, function() in_lock() end)
+        core.register_service("pay", "http", function() in_lock() end)
         core.register_task(function() in_lock() end)"""
-    rules = "http-request lua.first\nhttp-request use-service lua.run"
-    with Haproxy(node, "lua-load", "insecure-fork-wanted", source=source, rules=rules) as proxy:
-        wait_for(lambda: READABLE in proxy.log.read_text(), 20, "the error of the task")
-        with send(proxy):
-            wait_for(lambda: proxy.log.read_text().count(READABLE) == 3, 20, "the errors of the request")
-        await_lock(node, "l", 0)
+    for rule in ("http-request lua.pay", "http-request use-service lua.pay",
+                 "tcp-request inspect-delay 5m\ntcp-request content lua.pay"):
+        rules = rule + "\nhttp-request return status 200"
+        with Haproxy(node, "lua-load", "insecure-fork-wanted", source=source, rules=rules) as proxy:
+            wait_for(lambda: READABLE in proxy.log.read_text(), 20, "the error of the task")
+            check_status(proxy, b"500", "")
+            wait_for(lambda: proxy.log.read_text().count(READABLE) == 2, 20, "the error of " + rule)
+            await_lock(node, "l", 0)
 
 
 def test_haproxy_requests_exclude_each_other(node: SharedNode) -> None:
