@@ -183,6 +183,14 @@ function holds.note_task(hold, relies)
   hold.number, task_of[hold] = holds.n_added, relies and (threads.task(true) or MAIN_THREAD) or nil
 end
 
+--- Has another coroutine acquired this hold, and yielded since?
+---@param hold holdfast.Hold
+---@return boolean
+function holds.is_of_suspended_task(hold)
+  local task = task_of[hold]
+  return type(task) == "thread" and task ~= threads.current() and coroutine.status(task) == "suspended"
+end
+
 ---@param hold holdfast.Hold
 function holds.add(hold)
   local owner = hold.owner

@@ -148,6 +148,18 @@ local function abandon(attempt, err)
   end
 end
 
+--- Without an event loop, all coroutines share a session, so the cluster would let a second one into the lock.
+---@param owner holdfast.Owner
+---@param full string
+local function check_reentry(owner, full)
+  for _, hold in ipairs(owner.held[full] or {}) do
+    if holds.is_of_suspended_task(hold) then
+      check.raise(format("another coroutine holds the lock '%s', so this one cannot enter it as reentrant; configure event_loop, "
+        .. "so that coroutines take turns", hold.lock.name))
+    end
+  end
+end
+
 ---@param conn table
 ---@param attempt holdfast.LockAttempt
 ---@return boolean ok
@@ -158,6 +170,9 @@ local function run_attempt(conn, attempt)
   owners.sweep(conn)
   return link.with_own_session(conn, function(own)
     holds.settle_doubts(own.owner)
+    if attempt.ask.reentrant then
+      check_reentry(own.owner, attempt.full)
+    end
     local deadlock = self_wait.explain(own.owner, attempt.full, attempt.ask)
     if deadlock then
       return false, deadlock, "timeout" -- The result that the wait would have had.
