@@ -22,7 +22,10 @@
 -- raises an object with the code `failed`. Its `cause` is the value that you raised, and its `traceback` shows where. An error
 -- object and Ctrl-C pass through these functions unchanged. Lua lets them nest about 60 levels deep.
 --
--- A failure that has no caller, such as that of a job, goes to your handler, or else to standard error.
+-- An error that no Lua code catches reaches the host as text, with its message and code. An error that ends a coroutine of your
+-- own is also logged. Many hosts print only strings, so pass a caught error on to the host with `error(tostring(err))`.
+--
+-- A failure that has no caller, such as that of a job, goes to your handler, or else to standard error or the host's log.
 --
 -- ### Returning failures
 --
