@@ -81,9 +81,13 @@ local function run_test(name, test)
   local missing = missing_features(test)
   if missing ~= "" then
     skip(name, missing)
-  else
-    report(name, context.closing_clients(xpcall, test[2], with_traceback))
+    return
   end
+  local outcome = {}
+  local printed = context.stderr_of(function() -- Workers print each failed job, which helps only if the test fails.
+    outcome.ok, outcome.message = context.closing_clients(xpcall, test[2], with_traceback)
+  end)
+  report(name, outcome.ok, not outcome.ok and outcome.message .. "\n" .. printed)
 end
 
 local function run_file(file, name)
