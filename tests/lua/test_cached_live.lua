@@ -56,14 +56,14 @@ add("a failed refresh serves the stale value", function(s, namespace)
   local options = { stale = 6000, on_refresh_error = function(...) seen[#seen + 1] = { ... } end }
   check.returns({ "old" }, s.cached("k", 600, returning(nil, "down"), options))
   check.returns({ "old" }, context.connect({ namespace = namespace, raise = true }).cached("k", 600, boom, options))
-  check.equal(seen, { { "down", "refused" }, { "Function execution failed: boom" } })
+  check.equal(seen, { { "down", "refused" }, { "Function execution failed: boom", "failed" } })
   check.returns({ "new" }, s.cached("k", 600, returning("new"), STALE))
   s.delete("k")
   check.returns({ nil, "down", "refused", n = 3 }, s.cached("k", 600, returning(nil, "down"), STALE))
 end)
 
 add("a refresh that outlasts the stale period returns its failure", function(s)
-  s.set("k", "old", 0.2)
+  s.set("k", "old", { ttl = 0.2 })
   check.returns({ nil, "down", "refused", n = 3 }, s.cached("k", 600, function()
     context.until_true(function() return not s.exists("k") end, "the key's expiry")
     return nil, "down"
@@ -101,7 +101,7 @@ add("waiting processes share a failure if they ask for that", function(s, namesp
     "print(" .. call:format("") .. ")",
     "print(" .. call:format("stale = 1, share_failure = false") .. ")",
     "state.configure({ raise = true }) print(select(2, pcall(function() " .. call:format("share_failure = true") .. " end)).code)",
-  }, boom), { "nil\tFunction execution failed: boom\tnil\n", "nil\town\trefused\n", "nil\town\trefused\n", "failed\n" })
+  }, boom), { "nil\tFunction execution failed: boom\tfailed\n", "nil\town\trefused\n", "nil\town\trefused\n", "failed\n" })
   check.equal(with_waiters(s, namespace, "k", { "local _, why, code = " .. call:format("stale = 0") .. " print(why.status, code)" },
     returning(nil, { status = 503 })), { "503\trefused\n" })
   check.returns({ "anew" }, s.cached("k", 600, returning("anew"), { share_failure = true }))

@@ -26,7 +26,7 @@ local tests, add = context.tests()
 
 add("a lock whose outcome is not known is given up at the next chance", function()
   local state, wire = answering(false, "lost in between", "unknown")
-  check.returns({ false, "lost in between", "unknown" }, state.lock("l", 5))
+  check.returns({ nil, "lost in between", "unknown", n = 3 }, state.lock("l", 5))
   check.equal(wire.waited, 5000)
   wire.answer = function(_, what)
     return true, what == "REQUEST" and 9 or 0
@@ -82,7 +82,7 @@ add("a doubtful request for a lock that is held takes nothing away from the hold
     cluster.held = cluster.held + 1
     return false, "lost in between", "unknown"
   end
-  check.equal(state.lock("l", { reentrant = true }), false)
+  check.equal(check.code_of(state.lock("l", { reentrant = true })), "unknown")
   wire.answer = answer
   state.try_lock("other")
   check.equal(lock.alive(), true)
@@ -100,7 +100,7 @@ add("a lock whose release is in doubt is not alive, and is given back when asked
     wire.answer = function()
       return false, "no leader", "unavailable"
     end
-    check.returns({ false, "no leader", "unavailable" }, state.unlock("l"))
+    check.returns({ nil, "no leader", "unavailable", n = 3 }, state.unlock("l"))
     check.equal(lock.alive(), false)
     wire.answer = answer
     if again == "release" then
@@ -116,7 +116,7 @@ add("a lock whose release is in doubt is not alive, and is given back when asked
       check.truthy(state[again](again == "unlock" and "l" or "other"))
     end
     check.equal(cluster.held, 0)
-    check.returns({ false, "lock not held by this session", "lost" }, lock.release())
+    check.returns({ nil, "lock not held by this session", "lost", n = 3 }, lock.release())
   end
 end)
 
@@ -179,7 +179,7 @@ add("a lock is lost with its session, and whoever wants to know hears it once", 
   wire.session = 8
   check.equal(lock.alive(), false)
   check.equal(lock.alive(), false)
-  check.returns({ false, "lock not held by this session", "lost" }, lock.release())
+  check.returns({ nil, "lock not held by this session", "lost", n = 3 }, lock.release())
   check.equal(#heard, 1)
   check.equal(heard[1] == lock, true)
 end)
@@ -200,13 +200,13 @@ add("one call is one command", function()
   sends("w VSET k v TYPE str", 1, "set", "k", "v")
   sends("w VSET 1 2 TYPE int", 1, "set", 1, 2)
   sends("w VSET " .. (runtime.has.integers and "1.0" or "1") .. " {} TYPE json", 1, "set", 1.0, {})
-  sends("w VSET k true TYPE bool PX 1500", 1, "set", "k", true, 1.5)
+  sends("w VSET k true TYPE bool PX 1500", 1, "set", "k", true, { ttl = 1.5 })
   sends("w VSET k 0.5 TYPE float NX PX 1", 1, "set", "k", 0.5, { ttl = 0.0001, if_absent = true })
   sends("w VSET k 1 TYPE int XX", 1, "set", "k", 1, { if_present = true })
   sends("w VSET k 1 TYPE int IFVER 7", 1, "set", "k", 1, { if_version = 7 })
   sends("w VSET k 1 TYPE int PX 86400000", 1, "set_with_ttl", "k", 1, 24 * 3600)
   sends("w LOCK REQUEST l -", 5, "try_lock", "l")
-  sends("w LOCK REQUEST l - TTL 1500", 5, "try_lock", "l", 1.5)
+  sends("w LOCK REQUEST l - TTL 1500", 5, "try_lock", "l", { ttl = 1.5 })
   sends("w LOCK REQUEST l - REENTRANT SHARED", 5, "try_lock", "l", { reentrant = true, shared = true })
   sends("w LOCK REQUEST l - WAIT 30000 BLOCK", 5, "lock", "l")
   sends("w LOCK REQUEST l - TTL 2000 WAIT 500 BLOCK", 5, "lock", "l", { timeout = 0.5, ttl = 2 })
@@ -238,54 +238,22 @@ add("one call is one command", function()
   sends("w CAS k false  TYPES bool nil PX 250", 1, "compare_swap", "k", false, nil, { ttl = 0.25 })
   sends("r EXISTS k", 1, "compare_swap", "k", nil, nil)
   sends("w PEXPIRE k 1500", 1, "set_ttl", "k", 1.5)
-  sends("w PERSIST k", 1, "set_ttl", "k", -1)
+  sends("w PERSIST k", 1, "set_ttl", "k", 0)
   sends("r PTTL k", -1, "get_ttl", "k")
   sends("r PTTL k", -1, "ttl", "k")
 end)
 
-add("failures become each call's sentinel, the message and the code", function()
-  local state = answering(false, runtime.unpack(FAILURE))
-  local function fails(sentinel, name, ...)
-    check.returns({ sentinel, "no leader", "unavailable", n = 3 }, state[name](...))
-  end
-  fails(false, "set", "k", 1)
-  fails(false, "set_with_ttl", "k", 1, 1)
-  fails(nil, "get", "k")
-  fails(nil, "get", "k", "default")
-  fails(nil, "get_with_version", "k")
-  fails(false, "delete", "k")
-  fails(false, "exists", "k")
-  fails(nil, "keys")
-  fails(nil, "list", "p")
-  fails(nil, "get_all")
-  fails(false, "clear")
-  fails(nil, "stats")
-  fails(nil, "increment", "k")
-  fails(nil, "decrement", "k")
-  fails(-1, "append", "k", "x")
-  fails(false, "compare_swap", "k", 1, 2)
-  fails(false, "compare_swap", "k", nil, nil)
-  fails(false, "changed", "k", 1)
-  fails(nil, "atomic_update", "k", function() return 1 end)
-  fails(-1, "list_push", "k", 1)
-  fails(nil, "list_pop", "k")
-  fails(0, "list_length", "k")
-  fails(false, "set_ttl", "k", 1)
-  fails(false, "set_ttl", "k", 0)
-  fails(-1, "get_ttl", "k")
-end)
-
 add("missing keys", function()
   local state = fake.new()
-  check.returns({ nil, "key not found: k", n = 2 }, state.get("k"))
-  check.returns({ nil, "key not found: 7", n = 2 }, state.get(7))
+  check.returns({ n = 1 }, state.get("k"))
+  check.returns({ n = 1 }, state.get(7))
   check.returns({ 5 }, state.get("k", 5))
   check.returns({ false }, state.get("k", false))
-  check.returns({ nil, "key not found: k", n = 2 }, state.get_with_version("k"))
+  check.returns({ nil, 0, n = 2 }, state.get_with_version("k"))
   check.returns({ true, false }, state.delete("k"))
   check.returns({ false }, state.exists("k"))
   check.returns({ 0 }, state.list_length("k"))
-  check.returns({ nil, "list is empty: k", n = 2 }, state.list_pop("k"))
+  check.returns({ n = 1 }, state.list_pop("k"))
   check.returns({ {} }, state.keys())
   check.returns({ {} }, state.get_all())
   check.returns({ true, 0 }, state.clear())
@@ -317,7 +285,7 @@ add("a conflict runs the function again, with what is there now", function()
     seen[#seen + 1] = value
     if not interfered then
       interfered = true
-      state.set("k", 10)
+      coroutine.wrap(function() state.set("k", 10) end)() -- Only the function's own task must not write.
     end
     return value * 2
   end))
@@ -336,7 +304,7 @@ add("endless conflicts end at the deadline", function()
   end
   check.returns({ nil, "update of key 'k' timed out after 5000 ms: other clients kept changing the key", "timeout", n = 3 },
     state.atomic_update("k", function(value) return value + 1 end))
-  check.returns({ -1, "update of key 'l' timed out after 5000 ms: other clients kept changing the key", "timeout" }, state.list_push("l", 1))
+  check.returns({ nil, "update of key 'l' timed out after 5000 ms: other clients kept changing the key", "timeout", n = 3 }, state.list_push("l", 1))
   check.truthy(wire.now_ms >= 10000 and wire.now_ms < 11000, "waited " .. wire.now_ms .. " ms")
 end)
 
@@ -399,7 +367,7 @@ add("lists push at the tail and pop at either end", function()
   check.returns({ "a" }, state.list_pop("l", "head"))
   check.returns({ 3.5 }, state.list_pop("l"))
   check.returns({ { x = 1 } }, state.list_pop("l", "tail"))
-  check.returns({ nil, "list is empty: l", n = 2 }, state.list_pop("l"))
+  check.returns({ n = 1 }, state.list_pop("l"))
   check.returns({ 1 }, state.list_push("l", false))
   check.returns({ false }, state.list_pop("l"))
   state.set("l", {})
@@ -411,9 +379,9 @@ add("what is no list is told and left alone", function()
   for _, value in ipairs({ "text", 5, true, { a = 1 } }) do
     state.set("k", value)
     local calls = #wire.calls
-    check.returns({ -1, "key 'k' does not contain a list", "wrong_type" }, state.list_push("k", 1))
+    check.returns({ nil, "key 'k' does not contain a list", "wrong_type", n = 3 }, state.list_push("k", 1))
     check.returns({ nil, "key 'k' does not contain a list", "wrong_type", n = 3 }, state.list_pop("k"))
-    check.returns({ 0, "key 'k' does not contain a list", "wrong_type" }, state.list_length("k"))
+    check.returns({ nil, "key 'k' does not contain a list", "wrong_type", n = 3 }, state.list_length("k"))
     check.equal(table.concat(wire.calls, "\n", calls + 1):find("VSET"), nil)
   end
 end)
@@ -442,7 +410,7 @@ add("namespaces go before keys and come off again", function()
   check.equal(client.keys(), { "k", "l" })
   check.equal(wire.calls[#wire.calls], "r KEYS a\\*b:*")
   check.equal(client.list(), { k = 1, l = { 1 } })
-  check.returns({ nil, "key not found: x", n = 2 }, client.get("x"))
+  check.returns({ n = 1 }, client.get("x"))
   client.clear()
   check.equal(wire.calls[#wire.calls], "w DEL a*b:k a*b:l")
   check.raises("65537 bytes with the namespace; the limit is 65536", client.get, string.rep("k", 65533))

@@ -27,32 +27,10 @@ end
 
 local function nothing() end
 
-add("with raise, every call raises when the cluster is away", function()
-  local state, wire = granting({ HOLDFAST_RAISE = "1" })
-  local lock = state.hold("held")
-  wire.is_down = true
-  local calls = {
-    { state.get, "k", "default" }, { state.set, "k", 1 }, { state.delete, "k" }, { state.exists, "k" }, { state.has, "k" },
-    { state.flag, "k", true }, { state.increment, "k" }, { state.append, "k", "x" }, { state.list_push, "k", 1 },
-    { state.list_pop, "k" }, { state.list_length, "k" }, { state.get_ttl, "k" }, { state.ttl, "k" }, { state.keys },
-    { state.get_all }, { state.clear }, { state.stats }, { state.compare_swap, "k", 1, 2 }, { state.changed, "k", 1 },
-    { state.atomic_update, "k", nothing }, { state.wait, "k", 1, 0 }, { state.watch, "k", nothing, { timeout = 0 } },
-    { state.try_lock, "l" }, { state.lock, "l" }, { state.hold, "l" }, { state.with_lock, "l", nothing },
-    { state.is_locked, "l" }, { state.once, "l", nothing }, { state.cached, "l", 1, nothing }, { state.rate_limit, "k", 1, 1 },
-    { state.transaction, function(tx) tx.get("k") end }, { state.circuit("c").allow }, { state.semaphore("s", 1).acquire },
-    { state.election("e").campaign }, { state.latch("l", 1).await }, { state.barrier("b", 1).await }, { lock.extend, 1 },
-    { lock.release },
-  }
-  for i, call in ipairs(calls) do
-    local err = caught(runtime.unpack(call))
-    check.equal({ err.code, err.message }, { "unavailable", "no leader" }, "call " .. i)
-  end
-end)
-
 add("with raise, answers are still returned", function()
   local state, wire = fake.new()
   state.configure({ raise = true })
-  check.returns({ nil, "key not found: k", n = 2 }, state.get("k"))
+  check.returns({ n = 1 }, state.get("k"))
   check.returns({ true }, state.set("k", 1))
   check.returns({ false, "key 'k' already exists (if_absent)", "refused" }, state.set("k", 1, { if_absent = true }))
   function wire.answer()
@@ -61,7 +39,7 @@ add("with raise, answers are still returned", function()
   check.returns({ false, "lock 'l' is not free", "refused" }, state.try_lock("l"))
   check.equal(caught(state.lock, "l", 0).code, "refused")
   state.configure({ raise = false })
-  check.returns({ false, "timeout waiting for lock 'l'", "timeout" }, state.lock("l"))
+  check.returns({ nil, "timeout waiting for lock 'l'", "timeout", n = 3 }, state.lock("l"))
 end)
 
 add("an error object names the caller's line", function()

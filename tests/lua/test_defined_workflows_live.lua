@@ -350,7 +350,7 @@ return context.with_clients(connect, {
         end
         w.wait("first")
         w.wait("second")
-        return not options and w.patched("later")
+        return options ~= nil or w.patched("later")
       end)
     end
     local required, optional, removed = version({}), version({ optional = true }), version(nil)

@@ -69,7 +69,7 @@ return context.with_clients(connect, {
       mine.set("holder", "first", { lock = lock })
       mine.wait("go", true, 60)
       local ok, _, code = mine.set("holder", "first, late", { lock = lock })
-      fork.leave(ok == false and code == "lost" and 0 or 1)
+      fork.leave(ok == nil and code == "lost" and 0 or 1)
     end
     check.truthy(a.wait("holder", "first", 60))
     os.execute("kill -STOP " .. pid)

@@ -261,7 +261,7 @@ add("a lease keeps its old end if the extension fails", function()
   local state, wire, server = modelled()
   local _, lock = state.lock("l", { ttl = 2 })
   server.down = true
-  check.returns({ false, "no leader", "unavailable" }, lock.extend(10))
+  check.returns({ nil, "no leader", "unavailable", n = 3 }, lock.extend(10))
   lasts(wire, server, lock, 2000)
 end)
 

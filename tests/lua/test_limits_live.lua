@@ -24,7 +24,7 @@ add("circuit.call passes arguments and results, and counts failures", function(s
   check.returns({ nil, "down", n = 2 }, circuit.call(returning, nil, "down"))
   check.returns({ false }, circuit.call(returning, false))
   check.returns({ "closed", "ok" }, circuit.state())
-  check.returns({ nil, "Function execution failed: boom", n = 2 }, circuit.call(error, "boom", 0))
+  check.returns({ nil, "Function execution failed: boom", "failed", "boom", n = 4 }, circuit.call(error, "boom", 0))
   local value, message, code, retry_after = circuit.call(error)
   check.equal({ value, message, code, retry_after > 0 }, { nil, "circuit breaker 'c' is open", "refused", true })
   check.raises("#1 to 'call' (function expected, got nil)", circuit.call)

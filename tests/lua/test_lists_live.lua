@@ -27,19 +27,19 @@ add("pushes store the same bytes as set", function(client, namespace)
   for _, item in ipairs(items) do
     check.returns({ item }, client.list_pop("pushed", "head"))
   end
-  check.returns({ nil, "list is empty: pushed", n = 2 }, client.list_pop("pushed"))
+  check.returns({ n = 1 }, client.list_pop("pushed"))
   check.equal(context.call("GET", namespace .. ":pushed"), "[]")
 end)
 
 add("an empty object is a list, null is an item, and the TTL stays", function(client, namespace)
-  assert(client.set("l", {}, 600))
+  assert(client.set("l", {}, { ttl = 600 }))
   check.returns({ 1 }, client.list_push("l", "a"))
   context.call("VPUSH", namespace .. ":l", "null", "TYPE", "json")
   local null = client.get("l")[2]
   check.truthy(null ~= nil and client.list_pop("l") == null, "null was not popped")
   check.truthy(client.get_ttl("l") > 0)
   assert(client.set("object", { a = 1 }))
-  check.returns({ -1, "key 'object' does not contain a list", "wrong_type" }, client.list_push("object", 1))
+  check.returns({ nil, "key 'object' does not contain a list", "wrong_type", n = 3 }, client.list_push("object", 1))
 end)
 
 add("an item that is too large for a session's reply is popped", function(client)
@@ -63,7 +63,7 @@ add("the same calls work on a Redis list", function(client, namespace)
   check.returns({ 1 }, client.list_push("l", "\255", { redis_list = true }))
   check.equal(context.call("LRANGE", namespace .. ":l", "0", "-1"), { "\255" })
   assert(client.set("array", { 1 }))
-  check.returns({ -1, "key 'array' does not contain a Redis list, which the option redis_list requires", "wrong_type" },
+  check.returns({ nil, "key 'array' does not contain a Redis list, which the option redis_list requires", "wrong_type", n = 3 },
     client.list_push("array", 2, { redis_list = true }))
 end)
 

@@ -24,7 +24,7 @@ return context.with_clients(connect, {
     local _, second = b.try_lock("one")
     check.truthy(second.token > lock.token)
     check.returns({ true }, second.release())
-    check.returns({ false, "lock not held by this session", "lost" }, second.release())
+    check.returns({ nil, "lock not held by this session", "lost", n = 3 }, second.release())
   end, needs = "real_clock" },
   { "with_lock returns what the function returns, and releases whatever happens", function(a)
     check.returns({ 1, nil, 3, n = 3 }, a.with_lock("with", function(lock)
@@ -61,7 +61,7 @@ return context.with_clients(connect, {
     local _, mine = a.lock("dialect", "me", 60)
     check.returns({ true, "me", mine.token }, b.is_locked("dialect"))
     check.equal(b.lock_info("dialect").holder, "me")
-    check.equal(b.lock("dialect", "you", 60), false)
+    check.equal(check.code_of(b.lock("dialect", "you", 60)), "refused")
     check.returns({ false, "lock not held by this session" }, a.unlock("dialect", "you"))
     check.returns({ true }, a.unlock("dialect", "me"))
     check.equal(a.keys("dialect*"), {})
@@ -79,7 +79,7 @@ return context.with_clients(connect, {
     until_true(function()
       return b.try_lock("dialect")
     end, "a lock whose lease has ended is free")
-    check.returns({ false, "lock not held by this session", "lost" }, lock.release())
+    check.returns({ nil, "lock not held by this session", "lost", n = 3 }, lock.release())
   end, needs = "real_clock" },
   { "reentrant only when asked; shared ones exclude exclusive ones", function(a, b)
     local _, first = a.try_lock("again", { reentrant = true })
@@ -102,7 +102,7 @@ return context.with_clients(connect, {
     check.equal(b.lock_info("forever").ttl, -1)
     check.truthy(b.stats().active_locks >= 2)
     a.close()
-    check.returns({ nil, "lock not found: info", n = 2 }, b.lock_info("info"))
+    check.returns({ n = 1 }, b.lock_info("info"))
     check.truthy(b.try_lock("forever"))
   end },
   { "a session that is ended by others takes its locks with it", function()
@@ -128,17 +128,16 @@ return context.with_clients(connect, {
     check.equal(heard, 1)
     check.truthy(b.try_lock("lost"))
     check.returns({ true }, a.set("still", "works"))
-    check.contains(context.stderr_of(function()
-      check.returns({ false, "lock not held by this session" }, a.unlock("lost"))
-    end), "lock 'lost' was lost")
+    check.returns({ nil, "lock not held by this session", "lost", n = 3 }, a.unlock("lost"))
   end, needs = "real_clock" },
-  { "close warns of each lock that was broken, or whose session was closed", function(a, b)
+  { "close reports each lock that was broken, or whose session was closed", function(a, b)
     check.truthy(a.lock("kept") and a.lock("broken") and a.lock("owned", { owner = "o", ttl = 60 }) and b.lock("ended"))
     context.call("LOCK", "BREAK", run .. ":broken")
     context.call("SESSION", "CLOSE", context.session_of(run .. ":ended"))
     for name, client in pairs({ broken = a, ended = b }) do
-      local text = context.stderr_of(client.close)
-      check.truthy(text:find("^holdfast: [^\n]*lock '" .. name .. "' was lost[^\n]*\n$"), text)
+      local ok, message, code = client.close()
+      check.equal({ ok, code }, { nil, "lost" })
+      check.contains(message, "lock '" .. name .. "' was lost")
     end
   end },
   { "a semaphore has as many holders as permits", function(a, b)

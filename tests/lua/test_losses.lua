@@ -140,26 +140,17 @@ add("with raise, every way raises the loss of a session's lock", function()
   end
 end)
 
-add("unlock does not raise after another client has released an owner's lock", function()
-  local state, _, server = modelled({ raise = true })
-  state.lock("l", { owner = "o", ttl = 5 })
-  server.holds = {}
-  check.contains(context.stderr_of(function()
-    check.returns({ false, "lock not held by this owner" }, state.unlock("l", { owner = "o" }))
-  end), "another client has released it")
+add("unlock reports that another client has released an owner's lock, even if the owner has acquired it again", function()
+  for _, acquires_again in ipairs({ false, true }) do
+    local state, _, server = modelled({ raise = true })
+    state.lock("l", { owner = "o", ttl = 5 })
+    server.holds = {}
+    assert(not acquires_again or state.lock("l", { owner = "o", ttl = 5 }))
+    check.contains(check.fails("lost", state.unlock, "l", { owner = "o" }), "another client has released it")
+  end
 end)
 
-add("unlock warns of an owner's lock that was lost and acquired again", function()
-  local state, _, server = modelled()
-  state.lock("l", { owner = "o", ttl = 5 })
-  server.holds = {}
-  state.lock("l", { owner = "o", ttl = 5 })
-  check.contains(context.stderr_of(function()
-    check.returns({ true }, state.unlock("l", { owner = "o" }))
-  end), "lock 'l' was lost")
-end)
-
-add("a program that knows of a loss can unlock its other hold, and clean up without an error", function()
+add("a program that knows of a loss can unlock its other hold, but not the lost one", function()
   for name in pairs(REPORTING) do
     local state, wire, server = modelled({ raise = true })
     state.lock("l", { shared = true })
@@ -168,9 +159,7 @@ add("a program that knows of a loss can unlock its other hold, and clean up with
     BETWEEN[name](state, lock)
     check.returns({ true }, state.unlock("l"))
     state.get("k")
-    check.contains(context.stderr_of(function()
-      check.returns({ false, "lock not held by this session" }, state.unlock("l"))
-    end), LOST)
+    check.fails("lost", state.unlock, "l")
   end
 end)
 
@@ -208,7 +197,7 @@ end, "close")
 add("with_lock warns of a loss if its function raises an error", function()
   each_loss({}, function(state, work)
     check.contains(context.stderr_of(function()
-      check.returns({ nil, "Function execution failed: mine", n = 2 }, state.with_lock("l", function(lock)
+      check.returns({ nil, "Function execution failed: mine", "failed", "mine", n = 4 }, state.with_lock("l", function(lock)
         work(lock)
         error("mine", 0)
       end, { ttl = 5 }))
@@ -241,7 +230,7 @@ add("unlock ends lost and held locks in the reverse order of their grants", func
   end
 end)
 
-add("close warns of a lock whose session or lease has ended", function()
+add("close reports a lock whose session or lease has ended", function()
   for _, between in ipairs({ BETWEEN.nothing, BETWEEN.request }) do
     local state, wire, server = modelled()
     state.lock("l")
@@ -249,8 +238,8 @@ add("close warns of a lock whose session or lease has ended", function()
     LOSSES.expiry(wire, server)
     LOSSES.session(wire, server)
     between(state)
-    local text = context.stderr_of(state.close)
-    check.truthy(text:find(LOST) and text:find("lock 'cooldown' was lost") and select(2, text:gsub("\n", "")) == 2, text)
+    local _, text, code = state.close()
+    check.truthy(code == "lost" and text:find(LOST) and text:find("lock 'cooldown' was lost"), text)
   end
 end)
 

@@ -49,7 +49,7 @@ add("a release frees all entries, and ends all objects of the client", function(
   check.equal({ first.alive(), second.alive(), (a.is_locked("all")) }, { false, false, false })
   local third = a.hold("all", as("o"))
   third.on_lost(error)
-  check.returns({ false, "lock not held by this owner", "lost" }, first.release())
+  check.returns({ nil, "lock not held by this owner", "lost", n = 3 }, first.release())
   check.equal(third.alive(), true)
   check.returns({ true }, a.unlock("all", { owner = "o" }))
   check.equal({ third.alive(), (a.is_locked("all")) }, { false, false })

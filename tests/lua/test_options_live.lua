@@ -33,7 +33,7 @@ add("every call that waits accepts the option wait", function(s, namespace)
     job = function() return s.queue("busy").wait(id, brief) end,
     batch = function() return s.queue("busy").batch("b").wait(brief) end,
   }) do
-    check.timed_out(({ latch = false, barrier = false })[name], call())
+    check.timed_out(nil, call())
   end
   check.truthy(s.watch("k", nothing, brief))
   check.returns({ "timeout" }, (s.workflow("w", function(w)
@@ -83,7 +83,7 @@ add("a table that a function raises is described, and returned as it is", functi
     circuit = function() return s.circuit("c").call(fail) end,
   }) do
     local _, message, code, raised = call()
-    check.equal({ message, code, rawequal(raised, cause) }, { "Function execution failed: {status = 503}", nil, true }, name)
+    check.equal({ message, code, rawequal(raised, cause) }, { "Function execution failed: {status = 503}", "failed", true }, name)
   end
 end)
 

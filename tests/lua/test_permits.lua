@@ -21,9 +21,9 @@ return {
   { "a different number of permits is refused", function()
     local state, wire = client_with(math.huge, OTHER_PERMITS, "refused")
     check.returns({ false, OTHER_PERMITS, "refused" }, state.semaphore("s", 3).try_acquire())
-    check.returns({ false, OTHER_PERMITS, "refused" }, state.lock("s"))
+    check.returns({ nil, OTHER_PERMITS, "refused", n = 3 }, state.lock("s"))
     check.equal(#wire.calls, 2)
-    check.returns({ false, OTHER_PERMITS, "refused" }, state.semaphore("s", 3).acquire(7))
+    check.returns({ nil, OTHER_PERMITS, "refused", n = 3 }, state.semaphore("s", 3).acquire(7))
     check.equal(wire.now_ms, 7000)
   end },
   { "acquire waits until the old number is out of use", function()
@@ -32,7 +32,7 @@ return {
   { "any other rejection is returned without waiting for the timeout", function()
     for message, code in pairs({ ["ERR any text"] = "protocol", ["LOCKLIMIT any text"] = "refused" }) do
       local state, wire = client_with(math.huge, message, code)
-      check.returns({ false, message, code }, state.semaphore("s", 3).acquire(600))
+      check.returns({ nil, message, code, n = 3 }, state.semaphore("s", 3).acquire(600))
       check.equal(wire.now_ms, 0)
     end
   end },

@@ -61,7 +61,7 @@ return context.with_clients(connect, {
       check.equal({ type(entry.worker), type(entry.traceback) }, { "string", "string" })
       check.truthy(math.abs(entry.started_at - os.time()) < 3600 and entry.started_at <= entry.ended_at, "the times")
     end
-    check.returns({ nil, "job not found: none", n = 2 }, q.get("none"))
+    check.returns({ n = 1 }, q.get("none"))
   end },
 
   { "errors and bulk retries cover several pages", function()

@@ -120,7 +120,7 @@ return {
       "COMPLETE q a", { false, "COMPLETED job 'a'", "refused" },
     })
     local a, b = q.take(), q.take()
-    check.returns({ false, "no reply", "unknown" }, a.complete())
+    check.returns({ nil, "no reply", "unknown", n = 3 }, a.complete())
     check.equal(wire.closed, 0)
     check.returns({ true }, b.complete())
     check.equal(wire.closed, 1)
@@ -129,7 +129,7 @@ return {
   end },
 
   { "a payload that cannot be decoded fails its attempt", function()
-    local broken = { true, { "id", "a", "token", 5, "payload", "{", "type", "json" } }
+    local broken = { true, { "id", "a", "token", 5, "attempt", 1, "payload", "{", "type", "json" } }
     local failed = "FAIL q a 5 cannot decode the payload"
     check.equal(work({ "TAKE", broken, failed, OK, "TAKE", EMPTY }).failed, 1)
     local q = scripted({ "TAKE", broken, failed, OK, "TAKE", { true, job("b") } })
@@ -157,7 +157,7 @@ return {
   end },
 
   { "effects that may have committed do not run again once the job has ended", function()
-    for job_state, wanted in pairs({ done = { true }, waiting = { false, "lost" } }) do
+    for job_state, wanted in pairs({ done = { true }, waiting = { nil, "lost" } }) do
       local state, wire = fake.new()
       local replies = { TAKE = job("a"), GET = job("a", job_state) }
       function wire.answer(command, verb)

@@ -18,7 +18,7 @@ return context.with_clients(connect, {
     local ids, seen = assert(q.put_many(values, { batch = "b" })), {}
     check.equal(q.work(function(job)
       seen[#seen + 1] = job.payload
-      return job.payload
+      return job.payload or job.complete(false)
     end, UNTIL_EMPTY), counts(#values))
     check.equal(seen, values)
     local outcome = assert(q.batch("b").wait(0))
@@ -184,7 +184,7 @@ return context.with_clients(connect, {
     check.returns({ false }, q.cancel(second.id))
     check.equal({ second.alive(), code_of(second.progress(1)), code_of(second.complete()) }, { false, "lost", "lost" })
     check.returns({ true }, q.remove(first.id))
-    check.returns({ nil, "job not found: " .. first.id, n = 2 }, q.get(first.id))
+    check.returns({ n = 1 }, q.get(first.id))
     check.equal({ code_of(q.retry(first.id)), code_of(q.wait(first.id)) }, { "not_found", "not_found" })
     check.returns({ true }, q.pause())
     check.returns({ true }, q.retry(second.id))
@@ -196,10 +196,10 @@ return context.with_clients(connect, {
   { "an increment in job.complete does not conflict unless the key is read", function(state, other)
     local q, seen = state.queue("counter"), { runs = 0 }
     q.put_many({ 1, 2, 3 })
-    state.set("n", 10, 1000)
+    state.set("n", 10, { ttl = 1000 })
     assert(q.take().complete(nil, function(tx)
       seen.runs = seen.runs + 1
-      check.equal(tx.increment("n"), nil)
+      check.raises("cannot be stored", tx.set, "copy", tx.increment("n"))
       tx.increment("n", 2)
       other.increment("n", 100)
     end))
@@ -236,7 +236,7 @@ return context.with_clients(connect, {
       tx.put(q, 2)
       tx.put(q, 3)
     end)
-    check.equal({ ok, code, message:find("script"), state.get("version"), q.counts().waiting }, { false, "queue_full", nil, 1, 1 })
+    check.equal({ ok, code, message:find("script"), state.get("version"), q.counts().waiting }, { nil, "queue_full", nil, 1, 1 })
     check.returns({ true }, job.complete(nil, function(tx) tx.put(q, 2) end))
     check.equal({ q.get("first").payload, q.counts().waiting }, { { v = 1 }, 2 })
     check.raises("a queue object of this client", connect().transaction, function(tx) tx.put(q, 1) end)

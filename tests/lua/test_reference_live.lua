@@ -12,7 +12,7 @@ local function module_in(namespace)
   local function connect(options)
     options = options or {}
     options.namespace = namespace .. (options.namespace and ":" .. options.namespace or "")
-    clients[#clients + 1] = context.connect(options)
+    clients[#clients + 1] = context.connect_plain(options)
     return clients[#clients]
   end
   return setmetatable({ connect = connect }, { __index = connect() }), clients

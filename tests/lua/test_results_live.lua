@@ -71,20 +71,12 @@ return context.with_clients(connect, {
   end },
   { "a step whose result cannot be stored still runs only once", function(a)
     local large = ("x"):rep(9 * 1024 * 1024)
-    local cases = { -- What the step returns, and what later callers get.
-      { pack(print), pack(true, false) },
-      { pack({ file = io.stdout, [print] = 1, n = 1 }), pack({ n = 1 }, false) },
-      { pack(1, runtime.new_thread(), 3), pack(1, false, nil, 3) },
-      { pack(large), pack(true, false) },
-      { pack(1, large), pack(1, false) },
-    }
-    for i, case in ipairs(cases) do
-      local first, ran = a.once("lossy" .. i, returning(unpack(case[1], 1, case[1].n)))
-      check.truthy(first == case[1][1] and ran == true, "the first caller's result")
-      check.returns(case[2], a.once("lossy" .. i, error))
+    for i, results in ipairs({ pack(print), pack({ file = io.stdout, [print] = 1, n = 1 }), pack(1, runtime.new_thread(), 3),
+      pack(large), pack(1, large), pack(nested(5000)) }) do
+      local first, ran = a.once("lossy" .. i, returning(unpack(results, 1, results.n)))
+      check.truthy(first == results[1] and ran == true, "the first caller's result")
+      check.equal(check.code_of(a.once("lossy" .. i, error)), "wrong_type", i)
     end
-    a.once("deep", returning(nested(5000)))
-    check.equal(select(2, a.once("deep", error)), false)
     check.returns({ nil, "the function returned a function, which cannot be stored", "refused", n = 3 },
       a.cached("no-cache", 60, returning({ print })))
     check.equal(a.exists("no-cache"), false)
@@ -126,7 +118,7 @@ return context.with_clients(connect, {
       check.equal(a.exists("stale" .. i), false)
     end
   end },
-  { "only a write to its own key lets a step replace a record", function(a, b)
+  { "a step neither replaces a record nor writes its own key", function(a, b)
     local mentions = {
       function(key) a.set("current", run .. ":" .. key) end,
       function(key) a.with_lock(key, type, { reentrant = true }) end,
@@ -144,13 +136,13 @@ return context.with_clients(connect, {
     local writes = {
       function(key) a.set(key, "running") end,
       function(key) a.increment(key) end,
+      function(key) a.revert(key) end,
       function(key) a.transaction(function(tx) tx.set("first", "a long value") tx.set(key, 1) end) end,
     }
     for i, write in ipairs(writes) do
-      check.returns({ "mine", true }, a.once("written" .. i, function()
-        write("written" .. i)
-        return "mine"
-      end))
+      local key = "written" .. i
+      check.contains(select(2, a.once(key, function() write(key) end)), "must not write its own key")
+      check.equal(a.exists(key), false)
     end
   end },
 })

@@ -28,7 +28,7 @@ return context.with_clients(connect, {
     check.truthy(info.last_at == slot and info.next_at == nil, "last_at and next_at")
     assert(job.complete())
     assert(tick.delete())
-    check.returns({ nil, "schedule not found", n = 2 }, tick.get())
+    check.returns({ n = 1 }, tick.get())
     check.equal(select(3, tick.resume()), "not_found")
   end },
 

@@ -63,14 +63,13 @@ add("as_state keeps types, defaults and TTLs, and raises failures", function(cli
   assert(client.lock("taken"))
   client.command("MSET", client.key("old"), "1e+06", client.key("older"), "1.798596e+09")
   check.equal(run_after("as_state", namespace, [[
-    io.stderr = nil -- test_warnings_live.lua checks the warning of state.lock.
     state.set("config", { debug = true }, 3600)
     state.set("n", 1000000)
     state.set("text", "1e+06")
     print(state.get("config").debug, state.get_ttl("config") > 3000, state.increment("n"), state.get("text"))
     print(state.get("missing", "default"), state.get("missing"))
     print(state.get("older"), state.compare_swap("old", 5, 6), state.compare_swap("old", state.get("old"), 7), state.get("old"))
-    print((state.try_lock("taken", 30)), (state.lock("taken", 0.01)), (state.lock("free", 60)), state.unlock("free"))
+    print((state.try_lock("taken", 30)), (pcall(state.lock, "taken", 0.01)), (state.lock("free", 60)), state.unlock("free"))
     local function code(...) return select(2, pcall(...)).code end
     print(code(state.increment, "config"), code(state.lock, "taken", "me", 30), code(state.with_lock, "taken", error, 0.01))
     print(code(state.with_lock, "free", error), code(state.queue("queue").take, 0))
@@ -107,17 +106,14 @@ add("adopt does not take the count of gsub as a TTL, and warns once", function(c
   check.truthy(client.get_ttl("short") > 0 and client.get_ttl("long") > 0)
 end)
 
-add("adopt reports each failure", function(client, namespace)
+add("adopt raises each failure", function(client, namespace)
   client.set("text", "kept")
-  local output = run_after("adopt", namespace, [[
-    state.get("missing")
-    state.increment("text")
-    state.set("text", { print })
-    state.list_push("text", 1)
-    state.with_lock("lock", function() error("two\nlines", 0) end)
-  ]])
-  check.equal((output:gsub("holdfast: [^\n]-:(%d): state%.(%S+) failed: [^\n]* %((%S+)%)\n", "%1 %2 %3, ")),
-    "2 increment wrong_type, 3 set wrong_type, 4 list_push wrong_type, 5 with_lock failed, ")
+  check.equal(run_after("adopt", namespace, [[
+    local function code(...) return select(2, pcall(...)).code end
+    print(state.get("missing"))
+    print(code(state.increment, "text"), code(state.set, "text", { print }), code(state.list_push, "text", 1))
+    print(code(state.with_lock, "lock", error))
+  ]]), "nil\tkey not found: missing\nwrong_type\twrong_type\twrong_type\nfailed\n")
   check.returns({ "kept" }, client.get("text"))
 end)
 

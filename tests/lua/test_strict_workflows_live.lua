@@ -53,8 +53,6 @@ local DECISIONS = {
 }
 
 local SUCCESSES = {
-  function(w) return w.step("ship", function() return { success = false, exit_code = 1 } end).exit_code == 1 end,
-  function(w) return w.step("ship", function() return nil, "text" end) == nil end,
   function(w) return select(3, w.step("ship", raise, { on_failure = "return" })) == "failed" end,
   function(w) return not w.step("ship", function(step) step.fail("no", { final = true }) end, { on_failure = "return" }) end,
   function(w, items) return w.map("all", items, { "good" })[1] == nil end,
@@ -103,7 +101,7 @@ return context.with_clients(connect, {
     end
   end },
 
-  { "no result of a strict step is a failure", function(state)
+  { "a strict run goes on after a failure that it has asked for, or an item without a result", function(state)
     for i, body in ipairs(SUCCESSES) do
       local run = run_with_undo(state, "succeeds" .. i, body)
       check.equal({ run.state, run.result }, { "done", true }, i)

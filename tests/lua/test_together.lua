@@ -31,7 +31,7 @@ add("a transaction reads each key once and writes all in one", function()
     tx.get("a")
     tx.get("a")
     tx.set("b", "x")
-    tx.set("b", "yy", 1.5)
+    tx.set("b", "yy", { ttl = 1.5 })
     tx.get("b")
     tx.delete("c")
     return 3
@@ -64,7 +64,7 @@ end)
 add("a transaction in vain ends at its deadline", function()
   local state, wire = answering({ EVAL = 0 })
   local runs = 0
-  check.returns({ false, "transaction timed out: other clients kept changing the keys that it read", "timeout" },
+  check.returns({ nil, "transaction timed out: other clients kept changing the keys that it read", "timeout", n = 3 },
     state.transaction(function(tx)
       runs = runs + 1
       tx.set("k", tx.get("k", 0) + 1)
@@ -78,7 +78,7 @@ add("a read that fails ends a transaction, whatever the function makes of it", f
   wire.answer = function()
     return false, "no leader", "unavailable"
   end
-  check.returns({ false, "no leader", "unavailable" }, state.transaction(function(tx)
+  check.returns({ nil, "no leader", "unavailable", n = 3 }, state.transaction(function(tx)
     runtime.pcall(tx.get, "a")
     tx.set("b", 1)
     return "went on"
@@ -88,7 +88,7 @@ end)
 
 add("too many keys are refused before anything is sent", function()
   local state, wire = answering({ EVAL = 1 })
-  check.returns({ false, "the transaction uses too many keys (limit: 1000)", "too_large" }, state.transaction(function(tx)
+  check.returns({ nil, "the transaction uses too many keys (limit: 1000)", "too_large", n = 3 }, state.transaction(function(tx)
     for i = 1, 1001 do
       tx.set("k" .. i, i)
     end
@@ -168,7 +168,7 @@ end)
 
 add("a lease that ended by this clock is given back before the next lock", function()
   local state, wire = answering({ LOCK = 9 })
-  state.try_lock("l", 2)
+  state.try_lock("l", { ttl = 2 })
   wire.now_ms = 2000
   local held = 1
   wire.answer = function(_, what)

@@ -61,7 +61,7 @@ return context.with_clients(connect, {
         finish(tx)
       end
     end
-    check.returns({ false, "the transaction was aborted", "refused" }, a.transaction(ending(ENDS.abort)))
+    check.returns({ nil, "the transaction was aborted", "refused", n = 3 }, a.transaction(ending(ENDS.abort)))
     check.raises("wrong sum", a.transaction, ending(ENDS.error))
     check.equal({ runs, a.exists("never") }, { 2, false })
   end },

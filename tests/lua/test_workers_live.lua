@@ -125,6 +125,7 @@ return context.with_clients(connect, {
       seen[2] = state.stop_workers()
       seen[3] = job.stopping()
       seen[4] = job.alive()
+      return "finished"
     end } }), stopped(1))
     check.equal(seen, { false, 1, true, true })
     check.equal({ q.get(ids[2]).state, q.get(ids[2]).attempt, state.stop_workers() }, { "waiting", 0, 0 })

@@ -330,10 +330,6 @@ return context.with_clients(connect, {
         check.equal(code_of_step(function() return find(i <= 6 and "missing" or nil) end), nil, "finder " .. i)
       end
       check.equal(code_of_step(function() return state.list_pop("text") end), "failed")
-      check.equal(code_of_step(function()
-        local value, message = state.get("missing")
-        return value, message
-      end), "failed")
       return state.get("missing")
     end))
     local lookups = state.queue("lookups", { attempts = 1 })

@@ -37,7 +37,6 @@ return context.with_clients(connect, {
     check.returns({ { "result" } }, state.workflow("types", never))
     check.equal(seen, { values, values, calls = #values + 1 })
     check.returns({ true }, state.workflow("nothing", function() end))
-    check.returns({ false }, state.workflow("false", function() return false end))
   end },
 
   { "a failed step is retried, and then raised or returned", function(state)
