@@ -29,10 +29,10 @@ from cluster import BUILD, TOP, Unavailable  # noqa: E402
 JOBS = 4  # The runs on the real clock wait most of the time.
 # The live files in which a runtime differs most from Lua 5.4 with the C module.
 LIVE_SAMPLES = {
-    "gopher-lua/bridge": "calls event_loops failures integers locks named_locks queues results transaction workflows "
-                         "workflow_safety strict_workflows",
-    "luajit/native": "event_loops failures globals integers loading requests transport",
-    "lua5.1/native": "failures integers limits loading transport",
+    "gopher-lua/bridge": "calls defaults event_loops failures integers locks named_locks outage queues results "
+                         "transaction workflows workflow_safety strict_workflows",
+    "luajit/native": "defaults event_loops failures globals integers loading requests transport",
+    "lua5.1/native": "defaults failures integers limits loading transport",
     "lua5.3/native": "integers transport",
     "lua5.4/bridge": "integers sessions",
 }
