@@ -88,7 +88,7 @@ char *namespace_name(const char *name)
     return name[0] != '\0' ? namespace_key(name) : join("", name);
 }
 
-/* A workflow may be named like its namespace. Its runs are then NAMESPACE:ID, and their full names have a second colon. */
+/* A workflow may be named like its namespace. Its runs are then NAME:ID, and their full names have a second colon. */
 char *namespace_run(const char *name)
 {
     bool is_short = looks_full(name) && !is_inherited(name) && strchr(name + strlen(prefix), ':') == nullptr;

@@ -35,7 +35,7 @@ char *namespace_pattern(const char *text, const char *glob);
 /* For a command that the user can paste, and that has full names: " --namespace=" if HOLDFAST_NAMESPACE would change
  * their meaning, or else "". */
 const char *namespace_opt_out(void);
-/* Prints the option with a leading space, if any, that makes namespace_strip_text(full) mean `full` in such a command. */
+/* Prints a space and the option, if any, that makes namespace_strip_text(full) mean `full` in such a command. */
 void namespace_print_option(FILE *to, const char *full);
 
 /* Returns a full name without the namespace. A name outside the namespace is returned whole. */

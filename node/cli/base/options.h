@@ -39,8 +39,8 @@ struct option_row {
 #define OPTION_YES {"yes", .letter = 'y', .help = "Do not ask for confirmation."}
 #define OPTION_TTL(text) {"ttl", "TIME", OPTION_DURATION, .help = (text)}
 #define OPTION_TYPE_AND_JSON(what) \
-    {"type", "TYPE", .help = "Store " what " as str, int, float, bool or json, or without a type as raw (default: json " \
-                             "for a JSON object or array, and otherwise raw)."}, \
+    {"type", "TYPE", .help = "Store " what " as str, int, float, bool or json, or without a type as raw " \
+                             "(default: json for a JSON object or array, and otherwise raw)."}, \
     {"json", .value_of = "type", .help = "The same as '--type json'."}
 #define OPTION_PREFIX_AND_MATCH \
     {"prefix", "TEXT", .only_one = "--prefix or --match", .help = "Select the keys that start with TEXT."}, \

@@ -1,5 +1,6 @@
 /* variables.h - the HOLDFAST_ variables that the command line shares with the Lua and Python clients.
- * node/client reads those of the connection, and namespace.h has HOLDFAST_NAMESPACE. An empty variable counts as unset. */
+ * node/client reads those of the connection, and namespace.h has HOLDFAST_NAMESPACE.
+ * An empty variable counts as unset. */
 #pragma once
 #include "node/cli/base/ctl.h"
 

@@ -196,8 +196,8 @@ const struct ctl_command call_command = {
     .help = {
         .summary = "Send any server command, and print the reply",
         .details = "Options must come before COMMAND. To send an argument that looks like an option, put '--' before "
-                   "COMMAND. The arguments are sent unchanged, so give keys and names with their namespace. Commands without them, such as 'SCAN' and "
-                   "'FLUSHDB', see the whole database.\n"
+                   "COMMAND. The arguments are sent unchanged, so give keys and names with their namespace. "
+                   "Commands without them, such as 'SCAN' and 'FLUSHDB', see the whole database.\n"
                    "A read is retried on other nodes. A write or a script is retried too, and is applied exactly "
                    "once. An administrative command such as 'CONFIG SET' runs on one node, which --nodes can select, "
                    "and is never retried once it was sent. The same holds for every command of a user who may not "
