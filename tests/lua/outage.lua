@@ -2,7 +2,7 @@
 -- Load it before the first call of a client. Pauses take no time during an outage, so a client reaches its deadlines at once.
 local core = require "state.transport"
 
-local REQUESTS = { read = true, write = true, wait = true, wait_read = true, wait_unless = true, lengths = true }
+local REQUESTS = { read = true, write = true, start = true, wait = true, wait_read = true, wait_unless = true, lengths = true }
 local REQUEST_MS = 1000 -- How long a failed request appears to take.
 
 local outage = { n_left = 0, skipped_ms = 0 }
