@@ -292,6 +292,9 @@ local function complete_with(attempt, result)
     return "the function may have stopped early: " .. attempt.unconfirmed
   elseif result == nil and attempt.has_seen_stop then -- The same is likely after `job.stopping`.
     attempts.give_back(attempt)
+    if attempt.ended == "failed" then
+      return "the function returned no result after job.stopping, and the job has only one attempt"
+    end
     return not attempt.ended and "cannot release the job" or nil
   end
   local bytes, kind

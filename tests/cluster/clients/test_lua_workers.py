@@ -65,6 +65,7 @@ FINISHES = """
 report(assert(state.work({ { state.queue(os.getenv("Q")), function(job)
   print("running")
   repeat until job.stopping()
+  return os.getenv("RESULT")
 end } })))
 """
 
@@ -72,13 +73,23 @@ end } })))
 def test_sigterm_lets_the_running_job_finish_and_takes_no_other(node):
     for runtime in NATIVE:
         put(node, runtime.language, "a", "b", attempts=1)
-        worker = start(node, FINISHES, runtime, Q=runtime.language)
+        worker = start(node, FINISHES, runtime, Q=runtime.language, RESULT="finished")
         lua.expect_line(worker, "running")
         worker.terminate()
         output = await_exit(worker, 0)
         expect(output == "1\t0\ttrue\n", "%s: %r", runtime.language, output)
         expect_job(node, runtime.language, "a", "done", 1)
         expect_job(node, runtime.language, "b", "waiting", 0)
+
+
+def test_a_job_with_one_attempt_that_is_left_unfinished_is_reported(node):
+    put(node, "q", "a", attempts=1)
+    worker = start(node, FINISHES, Q="q")
+    lua.expect_line(worker, "running")
+    worker.terminate()
+    output = await_exit(worker, 0)
+    expect("job 'a' of queue 'q', attempt 1: " in output and output.endswith("0\t0\ttrue\n"), "%r", output)
+    expect_job(node, "q", "a", "dead", 1)
 
 
 IDLES = 'report(state.work({ { state.queue("a"), error }, { state.queue("b"), error } }, { drain = 3600 }))'
@@ -104,6 +115,7 @@ in_coroutines(5, function()
   local counts = assert(state.queue("q").work(function(job)
     print("running")
     repeat coroutine.yield() until job.stopping() and job.id ~= os.getenv("HANGS")
+    return "finished"
   end, { drain = tonumber(os.getenv("DRAIN")) }))
   n_done = n_done + counts.done
 end)
