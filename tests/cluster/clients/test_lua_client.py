@@ -100,7 +100,7 @@ CALLS_WITH_CALLBACKS = [
     "state.once('l', step)",
     "state.cached('l', 60, step)",
     "state.with_lock('outer', function() return state.once('l', step) end)",
-    "state.transaction(function(tx) tx.get('k') state.increment('k') step() end)",
+    "state.transaction(function(tx) tx.get('k') state.connect().increment('k') step() end)",
     "state.transaction(function(tx) pcall(tx.abort) step() end)",
     "state.atomic_update('k', step)",
 ]

@@ -83,7 +83,7 @@ def test_only_the_first_record_of_a_step_counts(node):
     second = start_step(node, "'second'")
     lua.expect_line(second, "running")
     outputs = [lua.finish(first), lua.finish(second, 1)]
-    expect(outputs[0] == "first\ttrue\n" and outputs[1].endswith(" (lost)\n"), "the workers printed %s", outputs)
+    expect(outputs[0] == "first\ttrue\n" and "first (lost)\n" in outputs[1], "the workers printed %s", outputs)
     expect(node.call("GET", "k") == b"first", "the record was replaced")
     output = lua.run(node, LOSES_A_REPLY, HOLDFAST_RAISE="0")
     expect(output == "unknown\nlost\ntrue\n", "an equal record, another record, and an equal one under the lock: %s", output)

@@ -70,8 +70,9 @@ def writes_of(c: Cluster, command: list[str], delays: tuple[float, ...] = (), **
     return writes
 
 
-def test_incr_sends_the_handshake_and_the_write(node):
-    same(writes_of(node, shell("incr", "n")), [["MEMBER"], ["INCRBY"]])
+def test_the_shell_opens_a_session_only_to_write(node):
+    same(writes_of(node, shell("incr", "n")), [OPENING, ["INCRBY"], [CLOSE]])
+    same(sum(writes_of(node, shell("get", "n")), []), ["MEMBER"])
 
 
 def test_one_increment_opens_its_session_in_the_handshake_and_does_not_wait_for_the_close(node):

@@ -62,7 +62,7 @@ def test_a_leak_is_named_and_ended() -> None:
         run(c, "user", "remove", "tidy", says="Ended its 1 session.")
         run(c, "session", "list", says="no sessions")
         for verb in ("list", "kill"):
-            run(c, "session", verb, "tidy", says="there is no user 'tidy'")
+            run(c, "session", verb, "tidy", status=1, says="there is no user 'tidy'")
             expect("no user" not in run(c, "session", verb, "leaky"), "a disabled user is reported as missing")
 
 
