@@ -80,7 +80,8 @@ int request_push_error(lua_State *L, int error)
         return luaL_error(L, "not enough memory");
     const char *format = "the request was not executed: cannot open a file descriptor: %s (see ulimit -n)";
     if (error == EAGAIN)
-        format = "the request was not executed: cannot start a thread: %s (see ulimit -u)";
+        format = "the request was not executed: cannot start a thread: %s "
+                 "(see ulimit -u, or insecure-fork-wanted in HAProxy)";
     return reply_push_failure(L, lua_pushfstring(L, format, strerror(error)), "unavailable");
 }
 

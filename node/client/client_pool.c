@@ -357,7 +357,7 @@ void client_task_fail_to_start(struct client_task *task, int error)
     snprintf(message, sizeof message, "%s: cannot %s: %s (see ulimit %s)",
              is_unknown ? "the outcome is unknown" : "the request was not executed",
              error == EAGAIN ? "start a thread" : "open a file descriptor", strerror(error),
-             error == EAGAIN ? "-u" : "-n");
+             error == EAGAIN ? "-u, or insecure-fork-wanted in HAProxy" : "-n");
     client_result_fail(&task->result,
                        error == ENOMEM ? CLIENT_ENOMEM
                        : is_unknown    ? CLIENT_EUNKNOWN

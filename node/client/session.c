@@ -44,7 +44,8 @@ int session_adopt(struct client *c, const struct resp_value *reply, int64_t sent
     struct heartbeat *heartbeat = client_group_heartbeat(c->group, c->leader_conn, NULL);
     if (heartbeat == NULL) {
         snprintf(c->message, sizeof c->message,
-                 "the request was not executed: cannot start a thread to keep the session alive (see ulimit -u)");
+                 "the request was not executed: cannot start a thread to keep the session alive "
+                 "(see ulimit -u, or insecure-fork-wanted in HAProxy)");
         return CLIENT_EUNAVAILABLE;
     }
     struct keepalive *keepalive = heartbeat_keep(heartbeat, client_cluster(c), (uint64_t)reply->n, s->ttl_ms, sent_ms);

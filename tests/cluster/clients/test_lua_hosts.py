@@ -364,7 +364,7 @@ def test_haproxy_with_a_lua_state_per_thread_and_tls() -> None:
 def test_haproxy_that_forbids_threads_gets_an_error(node: SharedNode) -> None:
     with Haproxy(node, "lua-load") as proxy:
         said = proxy.get("/set")
-        expect("cannot start a thread" in said, "the reply is %r", said)
+        expect("insecure-fork-wanted" in said, "the reply is %r", said)
         expect(node.call("GET", "n") is None, "the write was executed")
 
 
