@@ -1,4 +1,4 @@
-/* variables.c - reads and sets the variables of variables.h. */
+/* variables.c - reads the variables of variables.h. */
 #include "node/cli/base/variables.h"
 #include <ctype.h>
 #include <stdlib.h>
@@ -31,12 +31,4 @@ enum ctl_exit variables_read(struct command_line *line)
     line->session_name = text_of("HOLDFAST_NAME");
     enum ctl_exit status = read_duration("HOLDFAST_TIMEOUT", &line->default_timeout_ms);
     return status == CTL_OK ? read_duration("HOLDFAST_SESSION_TTL", &line->default_ttl_ms) : status;
-}
-
-void variables_pass_on(const struct command_line *line)
-{
-    if (option_given(line, "namespace"))
-        setenv("HOLDFAST_NAMESPACE", option_text(line, "namespace"), true);
-    if (line->database != nullptr)
-        setenv("HOLDFAST_DATABASE", line->database, true);
 }

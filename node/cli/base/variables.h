@@ -6,5 +6,3 @@
 
 /* Stores HOLDFAST_TIMEOUT, HOLDFAST_SESSION_TTL and HOLDFAST_NAME in the command line. A failure has been reported. */
 enum ctl_exit variables_read(struct command_line *line);
-/* Lets child processes inherit --namespace and --database. Call it before any thread starts. */
-void variables_pass_on(const struct command_line *line);

@@ -1,7 +1,6 @@
 /* cmd_queue_work.c - `holdfast queue work`: takes a job, runs a command for it, reports the outcome, and again.
  * With --parallel, each worker is a process with its own guard and session, because the supervisor treats all
  * descendants of its process as one command. */
-#include "node/cli/base/variables.h"
 #include "node/cli/bridge/host.h"
 #include "node/client/channel.h"
 #include "node/cli/jobs/attempt.h"
@@ -165,7 +164,6 @@ static enum ctl_exit cmd_queue_work(struct ctl *ctl)
     for (int i = 1; i < w.n_queues; i++)
         w.queues[i] = namespace_name(w.queues[i]);
     w.ttl_ms = effective_ttl_ms(o);
-    variables_pass_on(o);
     w.grace_ms = option_number(o, "grace", deadline_default_grace_ms(w.ttl_ms));
     w.drain_ms = option_number(o, "drain", 0);
     w.n_left = option_number(o, "stop-after", INT64_MAX);
@@ -214,8 +212,7 @@ const struct ctl_verb queue_work_verb = {
     .help = {
         .summary = "Run a command for each job",
         .details = "Takes jobs from QUEUE, and runs COMMAND for each, without a shell. Up to 64 queues are served in "
-                   "rotation. COMMAND inherits --namespace. It receives the payload on standard input, and these "
-                   "variables:\n"
+                   "rotation. COMMAND receives the payload on standard input, and these variables:\n"
                    "HOLDFAST_JOB_QUEUE\tThe name of the job's queue, with its namespace.\n"
                    "HOLDFAST_JOB_ID\tThe job's ID.\n"
                    "HOLDFAST_JOB_TOKEN\tThe fencing token of this attempt.\n"

@@ -70,7 +70,7 @@ static enum ctl_exit set_value(const struct ctl *ctl, struct condition condition
 
 static enum ctl_exit cmd_set(struct ctl *ctl)
 {
-    if (condition_check(ctl) != CTL_OK || fence_check(ctl) != CTL_OK)
+    if (condition_check(ctl) != CTL_OK || fence_check(ctl, ctl->argv[0]) != CTL_OK)
         return CTL_USAGE;
     if (option_given(ctl->options, "ttl") && option_given(ctl->options, "keep-ttl"))
         return ctl_say(CTL_USAGE, "--ttl and --keep-ttl cannot be used together");
@@ -100,7 +100,7 @@ static enum ctl_exit write_integer(const struct ctl *ctl, int argc, const char *
 
 static enum ctl_exit prepare_incr(const struct ctl *ctl)
 {
-    if (fence_check(ctl) != CTL_OK)
+    if (fence_check(ctl, ctl->argv[0]) != CTL_OK)
         return CTL_USAGE;
     action_expand_key(ctl);
     return action_set_value(ctl, "%s", ctl->argc > 1 ? ctl->argv[1] : "1");
@@ -138,7 +138,7 @@ static enum ctl_exit delete_keys(const struct ctl *ctl)
 static enum ctl_exit cmd_del(struct ctl *ctl)
 {
     const char *selection = option_text(ctl->options, option_given(ctl->options, "prefix") ? "prefix" : "match");
-    if (condition_check(ctl) != CTL_OK || fence_check(ctl) != CTL_OK)
+    if (condition_check(ctl) != CTL_OK || fence_check(ctl, ctl->argc > 0 ? ctl->argv[0] : selection) != CTL_OK)
         return CTL_USAGE;
     if (condition_is_given(ctl) && ctl->argc != 1)
         return ctl_say(CTL_USAGE, "--if-value and --if-version need exactly one KEY");

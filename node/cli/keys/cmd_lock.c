@@ -307,8 +307,8 @@ const struct ctl_command lock_command = {
         .summary = "Run a command under a lock, or manage locks",
         .details = "Acquires the lock NAME, runs COMMAND, and releases the lock when COMMAND exits. COMMAND "
                    "receives the lock's full name, with any namespace, in HOLDFAST_LOCK and its fencing token in "
-                   "HOLDFAST_TOKEN. HOLDFAST_LOCK_PREFIX has the namespace and its colon, or is empty. COMMAND "
-                   "inherits --namespace. Signals are forwarded to COMMAND, so closing the terminal sends it "
+                   "HOLDFAST_TOKEN. HOLDFAST_LOCK_PREFIX has the namespace and its colon, or is empty. "
+                   "Signals are forwarded to COMMAND, so closing the terminal sends it "
                    "SIGHUP unless you use nohup. If holdfast is terminated while it waits for the lock, it leaves the "
                    "wait queue.\n"
                    "The lock belongs to a session that holdfast renews in the background. If the session cannot be "

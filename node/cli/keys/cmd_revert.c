@@ -200,7 +200,7 @@ static enum ctl_exit cmd_revert(struct ctl *ctl)
     bool has_target = option_given(ctl->options, "to");
     if ((prefix != NULL) == (ctl->argc > 0) || (prefix != NULL ? !has_target : option_given(ctl->options, "skip")))
         return ctl_usage(ctl->command, NULL);
-    if (condition_check(ctl) != CTL_OK || fence_check(ctl) != CTL_OK)
+    if (condition_check(ctl) != CTL_OK || fence_check(ctl, prefix != NULL ? prefix : ctl->argv[0]) != CTL_OK)
         return CTL_USAGE;
     if (prefix != NULL && condition_is_given(ctl))
         return ctl_say(CTL_USAGE, "an --if option needs a KEY, and cannot be used with --prefix");

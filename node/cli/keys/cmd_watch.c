@@ -3,7 +3,6 @@
  * empty answer a read finds a node that hears. */
 #include "node/client/channel.h"
 #include "node/cli/base/outage.h"
-#include "node/cli/base/variables.h"
 #include "node/cli/base/json.h"
 #include "node/cli/base/namespace.h"
 #include "node/cli/base/show.h"
@@ -238,7 +237,6 @@ static enum ctl_exit cmd_watch(struct ctl *ctl)
     bool lists = option_given(o, "initial");
     if (lists && w.from != 0)
         return ctl_say(CTL_USAGE, "--initial and --from cannot be combined");
-    variables_pass_on(o);
     enum ctl_exit status = w.command != NULL ? prepare_command(&w) : CTL_OK;
     if (status != CTL_OK || (ctl->client = ctl_open(ctl, 0, 0, &status)) == NULL)
         return status;

@@ -1,12 +1,27 @@
 /* fence.c - wraps a request in GUARD. HOLDFAST_LOCK is a full name, so --namespace does not apply to it. */
 #include "node/cli/keys/fence.h"
 #include "node/client/leader_conn.h"
+#include "node/cli/base/namespace.h"
+#include "store/base/bytes.h"
 #include <stdlib.h>
 #include <string.h>
 
 #define GUARD_ARGC 3
 
-enum ctl_exit fence_check(const struct ctl *ctl)
+/* A child does not inherit --namespace, nor the option of a client library. The prefix may be left from an outer lock. */
+static enum ctl_exit check_namespace(const struct ctl *ctl, const char *lock, const char *key)
+{
+    const char *prefix = getenv("HOLDFAST_LOCK_PREFIX");
+    if (key == nullptr || prefix == nullptr || option_given(ctl->options, "namespace") ||
+        !bytes_begin(bytes_of_text(lock), prefix) || bytes_begin(bytes_of_text(namespace_key(key)), prefix))
+        return CTL_OK;
+    return ctl_say(CTL_USAGE,
+                   "'%s' is outside the namespace of lock '%s'; add --namespace '%.*s' to use that namespace, or "
+                   "--namespace '' to use none",
+                   namespace_key(key), lock, (int)strlen(prefix) - 1, prefix);
+}
+
+enum ctl_exit fence_check(const struct ctl *ctl, const char *key)
 {
     const char *lock = getenv("HOLDFAST_LOCK"), *token = getenv("HOLDFAST_TOKEN");
     if (!option_given(ctl->options, "fenced"))
@@ -16,7 +31,7 @@ enum ctl_exit fence_check(const struct ctl *ctl)
                                   "lock NAME -- COMMAND'");
     if (!options_integer(token, 1, INT64_MAX, &(int64_t){0}))
         return ctl_say(CTL_USAGE, "invalid value '%s' for HOLDFAST_TOKEN: expected a positive integer", token);
-    return CTL_OK;
+    return check_namespace(ctl, lock, key);
 }
 
 static enum ctl_exit call_guarded(const struct ctl *ctl, bool is_write, const struct client_request *inner,

@@ -9,8 +9,9 @@
 #define EXIT_FENCED "122\tWith --fenced, the lock was lost, so the write was rejected."
 // clang-format on
 
-/* Returns CTL_USAGE, with a message, for --fenced outside a lock. Call it before fence_ask(). */
-enum ctl_exit fence_check(const struct ctl *ctl);
+/* Returns CTL_USAGE, with a message, for --fenced outside a lock, and if `key`, the first key, prefix or pattern as
+ * typed, is outside the namespace of the lock without --namespace. Call it before fence_ask(). */
+enum ctl_exit fence_check(const struct ctl *ctl, const char *key);
 /* ctl_call(), inside GUARD if the command line has --fenced. Returns CTL_LOCK_LOST if the token is stale. */
 enum ctl_exit fence_call(const struct ctl *ctl, bool is_write, int argc, const char *const *argv, const size_t *lens,
                          struct resp_value **ret);

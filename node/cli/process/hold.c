@@ -3,7 +3,6 @@
  * request. A signal during the wait for the hold ends the session, which leaves the wait queue. */
 #include "node/cli/process/hold.h"
 #include "node/client/channel.h"
-#include "node/cli/base/variables.h"
 #include "node/cli/process/guard.h"
 #include "node/cli/process/stop_request.h"
 #include "node/cli/process/supervisor.h"
@@ -132,7 +131,6 @@ enum ctl_exit hold_run(struct ctl *ctl, struct hold *h, char **command)
     if (wait_ms > WAIT_MS_MAX)
         return ctl_say(CTL_USAGE, "--wait of %" PRId64 " ms is too long (limit: %d ms, about 24 days)", wait_ms,
                        WAIT_MS_MAX);
-    variables_pass_on(ctl->options);
     if (!guard_begin())
         return ctl_say(CTL_LOCK_FAILED, "cannot create a process: %s", strerror(errno));
     enum ctl_exit status = CTL_LOCK_FAILED;

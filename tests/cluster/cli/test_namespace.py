@@ -55,21 +55,20 @@ def test_a_name_that_may_be_full_is_rejected(node: SharedNode, sh: Shell) -> Non
     sh("workflow", "cancel", sh("workflow", "start", "shop", 1).strip())
 
 
-def test_a_child_inherits_the_namespace_and_the_database(node: SharedNode, sh: Shell) -> None:
-    def run(parent: str, script: str) -> str:
-        return sh(*parent.split(), "--", "sh", "-ec", script, HOLDFAST)
+def test_a_child_stays_in_the_namespace_of_its_parent_or_is_rejected(node: SharedNode, sh: Shell) -> None:
+    def run(parent: str, script: str, **outcome) -> str:
+        return sh(*parent.split(), "--", "sh", "-ec", script, HOLDFAST, **outcome)
 
-    sh.env["HOLDFAST_NAMESPACE"] = "outer"
-    run("lock l --namespace app", '"$0" set k v --fenced; "$0" lock info "$HOLDFAST_LOCK"')
-    run("lock l --namespace=", '"$0" set plain v --fenced')
-    same(sorted(node.call("KEYS", "*")), [b"app:k", b"plain"])
-    sh("queue", "put", "q", "x", "--namespace", "app")
-    run("queue work q --stop-after 1 --namespace app", '"$0" queue put "$HOLDFAST_JOB_QUEUE" y --id next')
-    same(sh.json("queue", "show", "q", "next", "--namespace", "app")[0]["payload"], "y")
-    same(run("ephemeral e here -d 3 --namespace app", '"$0" get e'), "here\n")
-    sh("set", "w", "seen", "-d", 3, "--namespace", "app")
-    watch = ("watch", "w", "--initial", "-d", 3, "--namespace", "app", "--")
-    same(sh(*watch, "sh", "-c", '"$0" get "$HOLDFAST_WATCH_KEY"; exit 9', HOLDFAST, status=9), "seen\n")
+    for words in ("set k v", "incr k", "del k", "del --prefix k --yes", "revert k"):
+        run("lock l --namespace app", f'"$0" {words} --fenced', status=USAGE, error="--namespace 'app'")
+    run("lock l --namespace app", '"$0" set app:full v --fenced; "$0" set plain v --fenced --namespace=')
+    sh.env["HOLDFAST_NAMESPACE"] = "app"
+    run("lock l", '"$0" set k v --fenced; "$0" lock info "$HOLDFAST_LOCK"')
+    run("lock l --namespace other", '"$0" set elsewhere v --fenced', status=USAGE, error="--namespace 'other'")
+    same(sorted(node.call("KEYS", "*")), [b"app:full", b"app:k", b"plain"])
+    sh("queue", "put", "q", "x")
+    run("queue work q --stop-after 1", '"$0" queue put "$HOLDFAST_JOB_QUEUE" y --id next')
+    same(sh.json("queue", "show", "q", "next")[0]["payload"], "y")
 
 
 def test_call_rejects_names_outside_the_namespace(node: SharedNode, sh: Shell) -> None:
