@@ -42,6 +42,25 @@ add("with raise, answers are still returned", function()
   check.returns({ nil, "timeout waiting for lock 'l'", "timeout", n = 3 }, state.lock("l"))
 end)
 
+add("cached fails if it may not store its further results, and once records that", function()
+  local state, wire = fake.new({ HOLDFAST_RAISE = "" })
+  function wire.answer(name, _, _, ...)
+    if name == "LOCK" then
+      return true, 1
+    elseif name == "GUARD" and ... == "EVAL" then
+      return false, "NOPERM EVAL", "denied"
+    elseif name == "GUARD" then
+      wire.written = select(3, ...)
+      return true, 1
+    end
+  end
+  local function two() return 1, 2 end
+  check.fails("denied", state.cached, "k", 60, two)
+  check.equal(wire.written, nil)
+  check.returns({ 1, true, 2 }, state.once("k", two))
+  check.contains(wire.written, "holdfast.unstored")
+end)
+
 add("an error object names the caller's line", function()
   local state, wire = granting({ HOLDFAST_RAISE = "yes" })
   wire.is_down = true

@@ -120,7 +120,7 @@ end)
 
 add("a watch fails if its function returns a failure", function(state)
   state.set("k", 1)
-  check.contains(fails("failed", state.watch, "k", function() return nil, "no disk" end, { initial = true }), "no disk")
+  check.contains(fails("failed", state.watch, "k", function() return nil, "no disk" end, { initial = true, wait = 0 }), "no disk")
 end)
 
 add("a handler that returns at job.stopping releases its job", function(state)

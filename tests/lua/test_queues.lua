@@ -128,6 +128,16 @@ return {
     check_all_sent()
   end },
 
+  { "a full quota reaches on_error", function()
+    local messages = {}
+    local full = { false, "MISCONF quota is full", "unavailable" }
+    work({ "TAKE", { true, job("a") }, "COMPLETE", full, "GET", { true, job("a", "active") }, "COMPLETE", OK }, {
+      limit = 1,
+      on_error = function(message) messages[#messages + 1] = message end,
+    })
+    check.equal(messages, { "job 'a' of queue 'q': a write waits until it is accepted: MISCONF quota is full" })
+  end },
+
   { "a payload that cannot be decoded fails its attempt", function()
     local broken = { true, { "id", "a", "token", 5, "attempt", 1, "payload", "{", "type", "json" } }
     local failed = "FAIL q a 5 cannot decode the payload"
