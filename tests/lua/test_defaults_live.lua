@@ -118,9 +118,14 @@ add("a function that would lose an update is refused, and nothing is written", f
   end
 end)
 
-add("a watch fails if its function returns a failure", function(state)
+add("a watch fails if its function returns a failure, and ends at a bare false", function(state)
   state.set("k", 1)
   check.contains(fails("failed", state.watch, "k", function() return nil, "no disk" end, { initial = true, wait = 0 }), "no disk")
+  check.truthy(state.watch("k", function(change)
+    local keys = {}
+    keys[#keys + 1] = change.key
+    return keys[1] ~= "k"
+  end, { initial = true, wait = 0 }))
 end)
 
 add("a handler that returns at job.stopping releases its job", function(state)

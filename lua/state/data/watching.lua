@@ -4,6 +4,7 @@
 local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local check = require "state.session.check"
+local compat = require "state.runtime.compat"
 local integers = require "state.runtime.integers"
 local link = require "state.session.link"
 local listing = require "state.data.listing"
@@ -75,12 +76,12 @@ end
 ---@param change table
 ---@return boolean ends_watch
 local function is_last(fn, change)
-  local result, message, code = fn(change)
-  local reason = reasons.of_results(result, message, code)
+  local results = compat.pack(fn(change)) -- In gopher-lua, an assignment can fill missing results with stale values.
+  local reason = reasons.of_results(results[1], results[2], results[3])
   if reason then
     raising.failure("failed", "the function of the watch has failed: " .. reason)
   end
-  return result == false
+  return results[1] == false
 end
 
 local function time_left(watch)
