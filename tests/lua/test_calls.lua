@@ -20,8 +20,6 @@ local function sends(want, reply, name, ...)
   check.equal(wire.calls, { want }, name)
 end
 
-local FAILURE = { "no leader", "unavailable" }
-
 local tests, add = context.tests()
 
 add("a lock whose outcome is not known is given up at the next chance", function()

@@ -25,7 +25,7 @@ add("every call that waits accepts the option wait", function(s, namespace)
     check.equal(code, "timeout", name)
     check.contains(message, "timeout waiting for lock '" .. (name == "s" and "s" or "l") .. "', which web1 has held for ")
   end
-  for name, call in pairs({
+  for _, call in pairs({
     wait = function() return s.wait("k", 1, brief) end,
     latch = function() return s.latch("latch", 1).await(brief) end,
     barrier = function() return s.barrier("barrier", 2).await(brief) end,
