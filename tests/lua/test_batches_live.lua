@@ -74,12 +74,12 @@ add("a reader never sees half of a set_many", function(s, namespace)
 end)
 
 add("scan returns each key of a prefix once", function(s)
-  local map = numbered("[a]*", 1000)
+  local map = numbered("*[a]", 1000)
   s.set_many(map)
-  s.set_many({ ax = 1, ["[a]*false"] = false })
-  s.command("HSET", s.key("[a]*hash"), "f", "v")
-  map["[a]*false"] = false
-  check.equal(scanned(s, "[a]*"), map)
+  s.set_many({ ax = 1, ["*[a]false"] = false })
+  s.command("HSET", s.key("*[a]hash"), "f", "v")
+  map["*[a]false"] = false
+  check.equal(scanned(s, "*[a]"), map)
   check.equal(scanned(s, "none"), {})
   map.ax = 1
   check.equal(scanned(s), map)
@@ -99,11 +99,11 @@ end)
 
 add("list reads several pages, and skips other types", function(s)
   local large = ("x"):rep(2 * 1024 * 1024 + 1)
-  local map = { ["*a"] = large, ["*b"] = large, ["*c"] = large, ["*false"] = false }
+  local map = { ["?a"] = large, ["?b"] = large, ["?c"] = large, ["?false"] = false }
   s.set_many(map)
   s.set("other", 1)
-  s.command("HSET", s.key("*hash"), "f", "v")
-  check.returns({ map }, s.list("*"))
+  s.command("HSET", s.key("?hash"), "f", "v")
+  check.returns({ map }, s.list("?"))
 end)
 
 add("a watch with initial lists the keys, and then misses no change", function(s)

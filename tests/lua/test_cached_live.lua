@@ -125,7 +125,7 @@ add("steps that overlap after a lost lock keep their own bookkeeping", function(
     return coroutine.wrap(function()
       return s.once("k", function()
         coroutine.yield()
-        return name == "second" and s.set("k", "running") and name, "gave up"
+        return name == "second" and name, "gave up"
       end)
     end)
   end

@@ -131,12 +131,12 @@ add("a fence protects reads and writes", function(s)
   check.returns({ "first" }, s.command("HGET", s.key("h"), "f"))
 end)
 
-add("a step of once may write its own key", function(s)
-  check.returns({ "done", true }, s.once("step", function()
+add("a step of once cannot write its own key", function(s)
+  check.contains(select(2, s.once("step", function()
     s.command("EVAL", "", "many")
-    assert(s.command("MSET", s.key("other"), 1, s.key("step"), "running"))
-    return "done"
-  end))
+    s.command("MSET", s.key("other"), 1, s.key("step"), "running")
+  end)), "must not write its own key")
+  check.equal(s.exists("step"), false)
 end)
 
 add("every blocking command of the server gets its wait", function(s)
