@@ -3,7 +3,9 @@ import asyncio
 import contextlib
 import functools
 import inspect
+import sys
 import threading
+import weakref
 from collections.abc import Callable, Iterator
 from typing import Any, ParamSpec, TypeVar, cast
 
@@ -25,6 +27,11 @@ class Block:
         self._create, self._manager = create, _locked(create)
         self._entered = threading.Lock()
         self._note_use: Callable[[], object] = lambda: None
+
+    def _warn_unless_used(self) -> None:
+        """Python cannot refuse a block that is never entered. The warning names the caller of `Client.lock`."""
+        frame = sys._getframe(2)
+        self._note_use = weakref.finalize(self, _warn_unused, f"{frame.f_code.co_filename}:{frame.f_lineno}").detach
 
     def __enter__(self) -> Lock:
         self._enter_once()
@@ -88,6 +95,12 @@ class Block:
         operation = self._lock._start_abandoning(loop)
         if operation and loop:
             await self._lock._await_cleanup(operation)
+
+
+@functools.cache
+def _warn_unused(place: str) -> None:
+    log.warning("%s: client.lock() was never entered, so it locked nothing; use `with client.lock(name):` or "
+                "client.hold(name)", place)
 
 
 @contextlib.contextmanager

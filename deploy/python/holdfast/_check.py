@@ -13,7 +13,7 @@ from ._execution import Bug, Decision, Execution, Exit, Record, StepFailed
 from ._jobs import Attempt
 from ._replay import FINISHED, Triple, Workflow
 from ._user_code import is_bug
-from ._values import Word, as_bytes, as_dict, decode_field
+from ._values import Word, as_bytes, as_dict
 
 Problem = Literal["bug", "mismatch", "missing_undo", "new_step", "write"]
 
@@ -118,7 +118,7 @@ def _problems(backend: Backend, run: Record, name: str,
 
 def _replay(execution: Execution, workflow: Workflow, function: Callable[[Workflow, Any], object]) -> None:
     try:
-        result = function(workflow, decode_field(execution.run, "input"))
+        result = workflow._call(function)
     except Exception as error:
         execution.check_held()
         execution.check_patches()

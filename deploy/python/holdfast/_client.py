@@ -5,7 +5,7 @@ import threading
 from collections.abc import Callable, Collection, Iterator, Sequence
 from typing import Any
 
-from . import _commands, _limits, _locks, _once, _warnings
+from . import _commands, _limits, _locks, _once
 from ._backend import Backend
 from ._blocks import Block
 from ._claims import Terms
@@ -105,7 +105,7 @@ class Client(VersionCalls):
         name, expected = self._backend.name(key), _commands.encode_or_absent(old)
         if old is None and new is None:
             return not self.read("EXISTS", name)
-        if self.write(*_commands.compare_swap(name, expected, new, ttl), lock=lock):
+        if _locks.write(self._backend, lock, _commands.compare_swap(name, expected, new, ttl)):
             return True
         found = None if old is None else self.read("VGET", name)
         if not found or not is_spelling_of(found[0], found[1], expected):
@@ -139,8 +139,9 @@ class Client(VersionCalls):
              record_timeout: float = 300) -> tuple[Any, bool]:
         """Run `function(lock)` unless `key` records its result. Return the result, and whether this call ran it.
 
-        Other callers wait up to `wait` seconds. An exception records nothing, and neither does the result False, which
-        raises `Refused`. None, and a result that cannot be stored, are recorded as True. The record lasts for `ttl`."""
+        Other callers wait up to `wait` seconds. A function that fails records nothing. Every caller gets the result as
+        it is stored, and True for None. If it cannot be stored, this call returns it unchanged, and later calls raise
+        `WrongType`. The record lasts for `ttl`."""
         return _once.run(self, key, function, ttl, wait, record_timeout)
 
     def key(self, name: Key) -> Key:
@@ -180,8 +181,7 @@ class Client(VersionCalls):
         With `owner` and `ttl`, the lock belongs to that name and outlives the process. If the owner already holds the
         lock, the block enters it and does not free it. With `held`, the block only enters, or raises `Lost`."""
         block = Block(lambda: Lock(self._backend, name, Terms(wait, ttl, shared, permits, owner, held)))
-        block._note_use = _warnings.unless_entered(block, "client.lock() was never entered, so it locked nothing; "
-                                                          "use `with client.lock(name):` or client.hold(name)")
+        block._warn_unless_used()
         return block
 
     def unlock(self, name: Key, *, owner: Key) -> bool:

@@ -1,6 +1,5 @@
 """One attempt at a job. The token fences every request, so a worker can repeat it until an outage has ended."""
 import contextlib
-import inspect
 import math
 import os
 import threading
@@ -18,8 +17,9 @@ from ._errors import TEMPORARY, Error, Lost, Refused, Unavailable, Unknown
 from ._execute import CommandLine, ExecuteResult, Hold, Supervisor, execute
 from ._link import Request, Stop, encode, unwrap
 from ._nodes import now
+from ._results import check_finished, result_words
 from ._sessions import Lease, log
-from ._values import Key, Word, as_dict, check_function, decode, duration, flags, optional, options
+from ._values import Key, Word, as_dict, check_function, decode, duration, flags, options
 
 if TYPE_CHECKING:
     from ._queues import Queue
@@ -142,9 +142,7 @@ class Attempt:
     def _collect(self, effects: Effects) -> list[list[Word]]:
         transaction = Transaction(self.backend)
         check_function("effects", effects)
-        returned = effects(transaction)
-        if inspect.isawaitable(returned) or inspect.isgenerator(returned):
-            raise TypeError(f"effects: the function returned a {type(returned).__name__}, whose writes would be lost")
+        check_finished(effects(transaction))
         return transaction._commands
 
     def complete(self, *words: Word, effects: Effects | None = None, takes_next: bool = True) -> None:
@@ -293,7 +291,7 @@ class Job:
         With `take_next`, the same commit takes the worker's next job. That job's attempt and its timeout begin at once,
         so pass it only in the last call of your function."""
         try:
-            self._attempt.complete(*optional("RESULT", result), effects=effects, takes_next=take_next)
+            self._attempt.complete(*result_words(result), effects=effects, takes_next=take_next)
         except Exception as error:
             self._attempt.failure = error  # The job must not complete without its effects.
             raise

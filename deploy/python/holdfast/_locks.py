@@ -236,6 +236,7 @@ def unlock(backend: Backend, name: Key, owner: Key) -> bool:
 
 def write(backend: Backend, lock: Fence | None, words: Sequence[Word], wait: float = 0) -> Any:
     """Apply a write once, and only while `lock` is held if there is one."""
+    _scope.check_unreserved(backend, words)
     if lock is None:
         return backend.sessions.write(words, wait)
     if not isinstance(lock, (Lock, RunLock)):

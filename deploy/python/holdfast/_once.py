@@ -1,14 +1,14 @@
 """Runs a step once. As in Lua, the step runs under the lock with its key's name, and the key records its result."""
-import inspect
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
-from . import _warnings
-from ._errors import TEMPORARY, Lost, Refused, TooLarge, Unavailable, Unknown
+from . import _scope
+from ._errors import TEMPORARY, Lost, Refused, Unavailable, Unknown, WrongType
 from ._locks import Lock
 from ._nodes import now
+from ._results import UNSTORABLE, as_stored, check_finished, check_succeeded
 from ._sessions import log
-from ._values import Key, check_function, check_seconds, duration, encode
+from ._values import Key, check_function, check_seconds, duration, encode, is_none
 
 if TYPE_CHECKING:
     from ._client import Client
@@ -16,6 +16,9 @@ if TYPE_CHECKING:
 _OUTAGE_MIN_S = 1  # A call that got its lock sooner has met a dead node at most.
 _GRACE_S = 3  # After an outage, a former holder gets this long to record its step.
 _MISSING = object()
+# A record whose only field has one of these names is not the result.
+_UNSTORED = "holdfast.unstored"  # The field has the reason why the result is missing.
+_WRAPPED = "holdfast.result"  # The field has a Lua value that JSON cannot express.
 
 
 def run(client: "Client", key: Key, function: Callable[[Lock], object], ttl: float | None, wait: float,
@@ -32,9 +35,8 @@ def run(client: "Client", key: Key, function: Callable[[Lock], object], ttl: flo
             with client.lock(key, wait=wait) as lock:
                 value = _load(client, key, started_at)
                 if value is _MISSING and lock.alive():
-                    value, ran = _result_of(key, function(lock)), True
-                    _warnings.if_failure("step", function, value)
-                    _record(client, key, value, ttl, lock, now() + record_timeout)
+                    returned, ran = _call(client, key, function, lock), True
+                    value = _store(client, key, returned, ttl, lock, now() + record_timeout)
                 is_releasing = True
         except Lost:  # A record counts even if its lock was lost.
             if not is_releasing or value is _MISSING and now() >= deadline:
@@ -42,7 +44,7 @@ def run(client: "Client", key: Key, function: Callable[[Lock], object], ttl: flo
             if ran:
                 log.warning("lock %r was lost, so another worker may also have run the function of once", key)
         wait = max(deadline - now(), 0)
-    return value, ran
+    return value if ran else _result_in(key, value), ran
 
 
 def _load(client: "Client", key: Key, started_at: float) -> Any:
@@ -55,16 +57,43 @@ def _load(client: "Client", key: Key, started_at: float) -> Any:
     return value
 
 
-def _result_of(key: Key, returned: object) -> object:
-    if inspect.isawaitable(returned):
-        raise TypeError("function: it returned an awaitable, so nothing was recorded; use asyncio.run in the function")
-    if returned is False:
-        raise Refused(f"the function for key {key!r} returned False, so nothing was recorded")
-    return True if returned is None else returned
+def _call(client: "Client", key: Key, function: Callable[[Lock], object], lock: Lock) -> object:
+    with _scope.reserving(client._backend, client._backend.name(key)):
+        returned = function(lock)
+    check_finished(returned)
+    check_succeeded(returned)
+    return True if is_none(returned) else returned
+
+
+def _is_marker(value: object, name: str) -> bool:
+    return isinstance(value, dict) and len(value) == 1 and isinstance(value.get(name), str)
+
+
+def _result_in(key: Key, record: Any) -> Any:
+    if _is_marker(record, _UNSTORED):
+        problem = f"its result could not be stored ({record[_UNSTORED]})"
+    elif _is_marker(record, _WRAPPED):
+        problem = "its result is a Lua value that JSON cannot express, so only Lua can read it"
+    else:
+        return record
+    raise WrongType(f"the step of key {key!r} has run, but {problem}; deleting the key runs the step again")
+
+
+def _store(client: "Client", key: Key, returned: object, ttl: float | None, lock: Lock, deadline: float) -> Any:
+    """Record the result, or else the reason why it is missing. Return what the caller that ran the function gets."""
+    try:
+        value = as_stored(returned)
+        if _is_marker(value, _UNSTORED) or _is_marker(value, _WRAPPED):
+            raise ValueError(f"the name {next(iter(value))} is reserved")
+        _record(client, key, value, ttl, lock, deadline)
+        return value
+    except UNSTORABLE as error:
+        _record(client, key, {_UNSTORED: str(error)}, ttl, lock, deadline)
+        return returned
 
 
 def _record(client: "Client", key: Key, value: object, ttl: float | None, lock: Lock | None, deadline: float) -> None:
-    """The step has run, so it is recorded even without its lock or its result. The first record wins."""
+    """The step has run, so it is recorded even without its lock. The first record wins."""
     may_be_written = False
     while True:
         try:
@@ -76,10 +105,6 @@ def _record(client: "Client", key: Key, value: object, ttl: float | None, lock: 
                 break
         except Lost:
             lock = None
-        except (TypeError, ValueError, TooLarge):
-            if value is True:
-                raise
-            value = True
         except TEMPORARY as error:
             may_be_written = may_be_written or isinstance(error, Unknown)
             if now() >= deadline:

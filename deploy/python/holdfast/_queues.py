@@ -4,13 +4,13 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
-from . import _commands, _locks, _warnings
+from . import _commands, _locks
 from ._backend import Backend
-from ._errors import Canceled, Error, Failed, Unavailable, Unknown
+from ._errors import Canceled, Failed, Unavailable, Unknown
 from ._jobs import Attempt, Job, describe
 from ._link import Stop
+from ._results import UNSTORABLE, check_finished, check_succeeded, result_words
 from ._sessions import log
-from ._steps import result_words
 from ._values import Key, Word, as_dict, check_function, decode, decode_field
 from ._workers import Counts, Source, Worker
 
@@ -93,13 +93,14 @@ class Queue:
                 raise attempt.failure
             if attempt.ended:
                 return
+            check_finished(result)
+            check_succeeded(result)
             try:
                 words = result_words(result)
-            except (Error, TypeError, ValueError) as error:  # For an item of a map, this code stops the run.
+            except UNSTORABLE as error:  # For an item of a map, this code stops the run.
                 log.warning("%s: cannot store the result: %s", attempt, error)
                 job.fail("BADRESULT " + describe(error)[0].decode())
             else:
-                _warnings.if_failure("job", handler, result)
                 attempt.complete(*words)
 
         return Source(self._full_name, self._configure, run, is_plain=True)

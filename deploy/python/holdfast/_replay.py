@@ -11,8 +11,9 @@ from ._errors import Error, Failed, FailedItem, Lost, Timeout
 from ._execution import OPTIONAL, Bug, Decision, Execution, Exit, Record, StepFailed, StepId, identify
 from ._locks import RunLock
 from ._queues import Queue
+from ._results import check_finished, check_succeeded, result_words
 from ._sessions import log
-from ._steps import Step, StepFunction, result_words
+from ._steps import Step, StepFunction
 from ._user_code import Closure, find_loop_variable, is_bug, takes_result
 from ._values import (NO_VALUE, Backoff, Key, Storable, Word, as_bytes, as_dict, as_text, check_function, decode,
                       decode_field, duration, encode, flags, options, retry_options)
@@ -296,6 +297,13 @@ class Workflow:
             if kind != "unlock" and self._execution.is_unreached(unlock):
                 self._execution.mismatch(f"has already released the lock {lock.name!r}, so the {kind} {name!r} would "
                                          "run without it; guard the change with w.patched")
+
+    def _call(self, function: "Callable[[Workflow, Any], object]") -> object:
+        """Return the result of the workflow's function, or raise the reason why it has failed."""
+        result = function(self, decode_field(self._execution.run, "input"))
+        check_finished(result)
+        check_succeeded(result)
+        return result
 
     def _result_words(self, result: object) -> list[Word]:
         """The workflow's function has returned this result."""

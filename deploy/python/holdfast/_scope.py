@@ -1,11 +1,14 @@
-"""Tells the client's other calls which workflow's function has made them. A new thread does not inherit the scope."""
+"""Tells the client's other calls which function of a workflow or of `once` has made them.
+
+A new thread does not inherit the scope."""
 import contextlib
 import contextvars
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from ._nodes import now
+from ._values import Word, as_bytes, as_text
 
 if TYPE_CHECKING:
     from ._claims import Claim
@@ -28,6 +31,7 @@ class Scope:
 
 
 _current: contextvars.ContextVar[Scope | None] = contextvars.ContextVar("workflow", default=None)
+_reserved: contextvars.ContextVar[tuple[tuple[object, bytes], ...]] = contextvars.ContextVar("once", default=())
 
 
 @contextlib.contextmanager
@@ -37,6 +41,22 @@ def entered(scope: Scope) -> Iterator[None]:
         yield
     finally:
         _current.reset(token)
+
+
+@contextlib.contextmanager
+def reserving(backend: object, full_key: bytes) -> Iterator[None]:
+    """Any value in the key of `once` marks its step as done, even if the function then fails."""
+    token = _reserved.set((*_reserved.get(), (backend, full_key)))
+    try:
+        yield
+    finally:
+        _reserved.reset(token)
+
+
+def check_unreserved(backend: object, words: Sequence[Word]) -> None:
+    reserved = _reserved.get()
+    if reserved and words[0] in ("VSET", "VINCR", "CAS") and (backend, key := as_bytes(words[1])) in reserved:
+        raise ValueError(f"the function of once cannot write its own key {as_text(key)!r}; return the value instead")
 
 
 def check_writable() -> None:

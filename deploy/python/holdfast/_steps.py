@@ -4,34 +4,14 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from . import _warnings
-from ._errors import Error, Lost, Refused, Timeout, from_reply
+from ._errors import Error, Lost, Refused, Timeout
 from ._execute import CommandLine, ExecuteResult, execute
 from ._execution import Bug, Decision, Execution, Record
 from ._jobs import Effects, describe
-from ._values import Word, as_text, decode, decode_field, duration, encode, flags, is_none, options, typed
+from ._results import as_stored, check_finished, check_succeeded, result_words
+from ._values import Word, decode_field, duration, flags, options, typed
 
 StepFunction = Callable[["Step"], object]
-
-_RESULT_BYTES_MAX = 256 * 1024
-
-
-def result_words(result: object) -> list[Word]:
-    """Return the arguments that store the result of a step or a run, or raise the reason why it cannot be stored."""
-    if is_none(result):
-        return []
-    data, kind = encode(result)
-    if len(data) > _RESULT_BYTES_MAX:
-        raise from_reply(f"TOOLARGE the result has {len(data)} bytes (limit: {_RESULT_BYTES_MAX})")
-    return ["RESULT", data, "TYPE", kind]
-
-
-def _as_stored(value: object) -> Any:
-    """The first start must see the same value as a replay: a list for a tuple, and the keys of a dict in order."""
-    if is_none(value):
-        return None
-    data, kind = encode(value)
-    return decode(as_text(data), kind)
 
 
 class Step:
@@ -61,7 +41,7 @@ class Step:
         self._check_open()
         self._execution.record_late_step()
         self._execution.try_write("CHECKPOINT", self._position, *typed(checkpoint))
-        self.checkpoint = _as_stored(checkpoint)
+        self.checkpoint = as_stored(checkpoint)
 
     def complete(self, result: object = None, effects: Effects | None = None) -> None:
         """Record the result now. The writes that `effects(tx)` adds commit with the record, exactly once."""
@@ -78,7 +58,7 @@ class Step:
         except Exception as error:
             self._failure = error  # The step must not complete without its effects.
             raise
-        self._ended, self._result, self._execution.late_step = "done", _as_stored(result), []
+        self._ended, self._result, self._execution.late_step = "done", as_stored(result), []
 
     def fail(self, reason: str, *, delay: float | None = None, final: bool = False) -> None:
         """Fail this attempt. `delay` replaces the step's backoff, and `final` gives up the remaining attempts.
@@ -120,6 +100,8 @@ class Step:
             result = function(self)
             if self._failure:
                 raise self._failure
+            if not self._ended:  # An ending run executes only undo steps.
+                check_succeeded(result, may_answer_false=not self._execution.is_ending)
         except Exception as error:
             self._execution.check_held()
             if self._ended:
@@ -135,10 +117,10 @@ class Step:
         if not self._ended:
             self._execution.check_held()
             try:
+                check_finished(result)
                 self.complete(result)
             except Exception as error:  # Another attempt would repeat the step's effects in vain.
                 self._stop(error)
-            _warnings.if_failure("step", function, result)
 
     def _stop(self, error: Exception) -> None:
         self._execution.leave(Bug(error, f"cannot store the result of step {self.name!r}: "))

@@ -227,7 +227,7 @@ def _abort(execution: Execution, workflow: Workflow, error: Decision | StepFaile
 
 def _execute(execution: Execution, workflow: Workflow, function: WorkflowFunction) -> Ending:
     try:
-        result = workflow._result_words(function(workflow, decode_field(execution.run, "input")))
+        result = workflow._result_words(workflow._call(function))
         execution.try_write("FINISH", execution.n_steps, *result)
         return "done"
     except Exception as error:

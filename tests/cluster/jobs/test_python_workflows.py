@@ -61,7 +61,7 @@ def test_a_mistake_inside_a_step_fails_the_run_with_its_reason(node):
     cases = {
         "another step": lambda w: w.step("outer", lambda step: w.sleep("inner", 1)),
         "effects: expected a plain function": lambda w: w.step("s", lambda step: step.complete(1, asyncio.sleep)),
-        "would be lost": lambda w: w.step("s", lambda step: step.complete(1, lambda tx: (tx.delete(k) for k in "ab"))),
+        "is not done": lambda w: w.step("s", lambda step: step.complete(1, lambda tx: (tx.delete(k) for k in "ab"))),
         "WrongType": lambda w: w.step("s", swallows),
     }
     with connect(node) as client:
@@ -241,7 +241,7 @@ def test_older_code_leaves_a_patched_run_to_newer_code():
 
 
 OLDER_LUA_WORKER = """
-local child = state.define_workflow("child", function(w, waits) return waits and w.wait("go") end)
+local child = state.define_workflow("child", function(w, waits) return waits and w.wait("go") or nil end)
 local counts = assert(state.work({ child, state.define_workflow("parent", error) }, { until_empty = true }))
 print(counts.done, #counts.mismatched, counts.mismatched[1].queue, counts.mismatched[1].id)"""
 
@@ -249,11 +249,11 @@ print(counts.done, #counts.mismatched, counts.mismatched[1].queue, counts.mismat
 def test_until_empty_returns_when_all_jobs_wait_for_newer_code():
     """A parent and the next job of an ordered group wait too. The worker must still run a job that is only delayed."""
     def newer(w, waits):
-        return waits and w.patched("change") and w.wait("go")
+        return w.patched("change") and w.wait("go") if waits else None
 
     def in_python():
-        counts = client.work(client.define_workflow("child", lambda w, waits: waits and w.wait("go")), parent,
-                             until_empty=True)
+        counts = client.work(client.define_workflow("child", lambda w, waits: w.wait("go") if waits else None),
+                             parent, until_empty=True)
         same((counts.done, len(counts.mismatched)), (1, 2))
         expect(any(left.queue == "child" and left.id == "first" and "patch 'change'" in left.message
                    for left in counts.mismatched), "%s", counts)
@@ -275,7 +275,7 @@ def test_until_empty_returns_when_all_jobs_wait_for_newer_code():
             child.start(input=False, delay=1)
             work()
         same(client.work(child, parent, until_empty=True).mismatched, ())
-        same([run.result() for run in runs], [[1], 1, False])
+        same([run.result() for run in runs], [[1], 1, None])
 
 
 IN_LUA = """
