@@ -1,15 +1,15 @@
 """Job queues."""
 import threading
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 from . import _commands, _locks
 from ._backend import Backend
-from ._errors import Canceled, Failed, Unavailable, Unknown
+from ._errors import Unavailable, Unknown
 from ._jobs import Attempt, Job, describe
 from ._link import Stop
-from ._results import UNSTORABLE, check_finished, check_succeeded, result_words
+from ._results import UNSTORABLE, check_done, check_finished, check_succeeded, result_words
 from ._sessions import log
 from ._values import Key, Word, as_dict, check_function, decode, decode_field
 from ._workers import Counts, Source, Worker
@@ -25,9 +25,16 @@ class JobInfo:
     state: str
     attempt: int
     payload: Any
-    result: Any
+    _result: Any
     error: str | None
     progress: str | None
+    _label: str = field(repr=False)
+
+    @property
+    def result(self) -> Any:
+        """Raises `Failed` or `Canceled` as `Queue.result` does, and `Refused` if the job has not finished."""
+        check_done(self._label, self.state, self.error)
+        return self._result
 
 
 class Queue:
@@ -54,15 +61,12 @@ class Queue:
         """Return the job, or None if there is no such job."""
         job = as_dict(self._backend.link.call("QUEUE", "GET", self._full_name, id))
         return JobInfo(job["id"], job["state"], job["attempt"], decode(job["payload"], job["type"]),
-                       decode_field(job, "result"), job["error"], job["progress"]) if job else None
+                       decode_field(job, "result"), job["error"], job["progress"], self._label(id)) if job else None
 
     def result(self, id: Word, *, wait: float = 30) -> Any:
         """Wait until the job has finished, and return its result. Raises `Failed`, `Canceled` or `Timeout`."""
-        what = f"job {id!r} of queue {self.name!r}"
-        job = as_dict(self._backend.wait_for(what, wait, "QUEUE", "WAIT", self._full_name, id))
-        if job["state"] != "done":
-            raise Failed(f"{what} is dead: {job['error']}") if job["state"] == "dead" \
-                else Canceled(f"{what} was canceled")
+        job = as_dict(self._backend.wait_for(self._label(id), wait, "QUEUE", "WAIT", self._full_name, id))
+        check_done(self._label(id), job["state"], job["error"])
         return decode_field(job, "result")
 
     def cancel(self, id: Word) -> bool:
@@ -73,6 +77,9 @@ class Queue:
              stop: threading.Event | None = None) -> Counts:
         """Call `handler(job)` for one job after another. See `Client.work`."""
         return Worker(self._backend, [self._source(handler)], until_empty, stop, drain).run(limit)
+
+    def _label(self, id: Word) -> str:
+        return f"job {id!r} of queue {self.name!r}"
 
     def _configure(self, stop: Stop | None = None) -> None:
         """Send the queue's settings before its first write."""

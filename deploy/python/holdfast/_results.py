@@ -6,7 +6,7 @@ import inspect
 from subprocess import CompletedProcess
 from typing import Any
 
-from ._errors import Failed, Refused, TooLarge, from_reply
+from ._errors import Canceled, Failed, Refused, Stopped, TooLarge, from_reply
 from ._execute import ExecuteResult
 from ._limits import RateLimit
 from ._values import Word, as_text, decode, encode, is_none
@@ -42,6 +42,18 @@ def check_succeeded(returned: object, may_answer_false: bool = False) -> None:
         text = (stderr.decode(errors="replace") if isinstance(stderr, bytes) else stderr).strip()
         raise Failed(f"the function returned a command that exited with status {returned.returncode}"
                      + (text and ": " + text))
+
+
+def check_done(what: str, state: str, error: str | None) -> None:
+    """A job or run that has not succeeded has no result, which None would hide."""
+    if state == "dead":
+        raise Failed(f"{what} is dead: {error}")
+    if state in ("failed", "stopped"):
+        raise (Failed if state == "failed" else Stopped)(f"{what} has {state}: {error}")
+    if state == "canceled":
+        raise Canceled(f"{what} was canceled")
+    if state != "done":
+        raise Refused(f"{what} has no result yet, because it is {state}; to wait, call queue.result or run.result")
 
 
 def as_stored(result: object) -> Any:

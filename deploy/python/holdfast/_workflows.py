@@ -3,18 +3,19 @@
 The server ends the job's attempt together with the worker's hold on the run."""
 import contextlib
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import partial
 from typing import Any
 
 from . import _check, _scope
 from ._backend import Backend
-from ._errors import TEMPORARY, Canceled, Error, Failed, Lost, StepsChanged, Stopped
+from ._errors import TEMPORARY, Error, Lost, StepsChanged
 from ._execution import Bug, Decision, Execution, Exit, StepFailed
 from ._jobs import Attempt, Ending, describe
 from ._link import Stop
 from ._queues import Queue
 from ._replay import Workflow
+from ._results import check_done
 from ._sessions import log
 from ._user_code import is_bug
 from ._values import (Key, Word, as_bytes, as_dict, as_text, check_function, decode_field, duration, flags, optional,
@@ -37,7 +38,7 @@ class RunInfo:
 
     state: str
     input: Any
-    result: Any
+    _result: Any
     error: str | None
     step: str | None
     bug: bool = False
@@ -46,6 +47,13 @@ class RunInfo:
     awaited_lock: Key | None = None
     user: Key | None = None
     strict: bool = False
+    _label: str = field(default="the run", repr=False)
+
+    @property
+    def result(self) -> Any:
+        """Raises `Failed`, `Stopped` or `Canceled` as `Run.result` does, and `Refused` if the run has not finished."""
+        check_done(self._label, self.state, self.error)
+        return self._result
 
 
 class Run:
@@ -55,6 +63,7 @@ class Run:
         self._backend, self._full_name = backend, workflow + b":" + as_bytes(id)
         self.id = as_bytes(id).decode(errors="surrogateescape")
         self.name = self._full_name.decode(errors="surrogateescape").removeprefix(backend.settings.prefix)
+        self._label = f"workflow {self.name!r}"
 
     def signal(self, signal: str, payload: object = None, *, id: Word | None = None) -> None:
         """Send a signal for `w.wait`. The run ignores a second signal with the same `id`."""
@@ -68,19 +77,16 @@ class Run:
         return RunInfo(run["state"], decode_field(run, "input"), decode_field(run, "result"), run["error"],
                        as_dict(run["step"]).get("name"), bool(run.get("bug")), left and left / 1000,
                        tuple(map(self._lock_name, run.get("locks") or ())),
-                       awaited and self._lock_name(awaited), run.get("user"), "strict" in run) if run else None
+                       awaited and self._lock_name(awaited), run.get("user"), "strict" in run,
+                       self._label) if run else None
 
     def _lock_name(self, full_name: Key) -> Key:
         return as_text(as_bytes(full_name).removeprefix(as_bytes(self._backend.settings.prefix)))
 
     def result(self, *, wait: float = 30) -> Any:
         """Wait until the run has finished, and return its result. Raises `Failed`, `Stopped`, `Canceled`, `Timeout`."""
-        what = f"workflow {self.name!r}"
-        run = as_dict(self._backend.wait_for(what, wait, "WORKFLOW", "WAIT", self._full_name))
-        if run["state"] == "canceled":
-            raise Canceled(f"{what} was canceled")
-        if run["state"] != "done":
-            raise (Failed if run["state"] == "failed" else Stopped)(f"{what} has {run['state']}: {run['error']}")
+        run = as_dict(self._backend.wait_for(self._label, wait, "WORKFLOW", "WAIT", self._full_name))
+        check_done(self._label, run["state"], run["error"])
         return decode_field(run, "result")
 
     def cancel(self, *, force: bool = False) -> bool:

@@ -171,3 +171,23 @@ def test_the_function_of_once_cannot_write_its_own_key(node):
             with raises(ValueError, "return the value instead"):
                 client.once("k", lambda lock: write("k", 1))
         same(client.once("k", lambda lock: other.increment("k") + client.increment("n")), (2, True))
+
+
+def test_only_a_job_or_run_that_is_done_has_a_result(node):
+    ends = {"done": lambda w: None, "failed": lambda w: w.fail("no"), "canceled": lambda w: w.wait("go"),
+            "idle": lambda w: w.wait("go"), "stopped": lambda w: 1 / 0}
+    with connect(node) as client:
+        defined = client.define_workflow("w", lambda w, state: ends[state](w), strict=True)
+        runs = {state: defined.start(state, state) for state in ends}
+        client.work(defined, limit=len(ends))
+        runs["canceled"].cancel(force=True)
+        same((runs["done"].get().result, defined.queue.get("done").result), (None, None))
+        for state, of_run, of_job in (("failed", holdfast.Failed, holdfast.Failed),
+                                      ("stopped", holdfast.Stopped, holdfast.Failed),
+                                      ("canceled", holdfast.Canceled, holdfast.Canceled),
+                                      ("idle", holdfast.Refused, holdfast.Refused)):
+            same((runs[state].get().state, runs[state].get()), (state, runs[state].get()))
+            with raises(of_run, f"workflow 'w:{state}'"):
+                runs[state].get().result
+            with raises(of_job, f"job '{state}' of queue 'w'"):
+                defined.queue.get(state).result
