@@ -185,7 +185,9 @@ class Client(VersionCalls):
         return block
 
     def unlock(self, name: Key, *, owner: Key) -> bool:
-        """Free the lock of an owner, from any process. Return whether the owner held the lock."""
+        """Free the lock of an owner, from any process. Return whether the owner held the lock.
+
+        Raises `Lost` if this client had acquired the lock, and the owner has not held it ever since."""
         return _locks.unlock(self._backend, name, owner)
 
     def queue(self, name: Key, *, attempts: int | None = None, backoff: Backoff | None = None,

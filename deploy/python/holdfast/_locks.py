@@ -230,7 +230,7 @@ def unlock(backend: Backend, name: Key, owner: Key) -> bool:
     was_held = bool(backend.write("LOCK", "RELEASE", backend.name(name), "OWNER", check_owner(owner)))
     claim = backend.sessions.owned.pop((backend.name(name), as_bytes(owner)), None)
     if claim and (claim.follows_loss or not was_held) and not claim.ended.locked():
-        log.warning("lock %r was lost, or another client has released it", name)
+        raise Lost(f"lock {name!r} was lost, or another client has released it")
     return was_held
 
 

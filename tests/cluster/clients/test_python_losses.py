@@ -59,7 +59,7 @@ for (end, options, kind), call, is_lost in itertools.product(ENDS, CALLS, (False
         end(work, options, kind)
     except BaseException as error:
         raised = type(error)
-    must_warn = is_lost and (kind is not None or end in (unlock, close, once))
+    must_warn = is_lost and (kind is not None or end in (close, once))
     wanted = (holdfast.Lost if is_lost and not must_warn else kind, [True] * must_warn)
     if (raised, ["lock 'l' was lost" in text for text in warnings]) != wanted:
         print(end.__name__, options, kind, CALLS.index(call), is_lost, raised, warnings)
@@ -76,19 +76,20 @@ def test_the_exit_reports_a_lost_lock(node):
     same(python.run(node, program), "lock 'l' was lost before it was released\n")
 
 
-def test_unlock_warns_of_an_owners_lock_that_was_lost_and_acquired_again(node):
-    same(python.run(node, """
-logging.disable(0)
-for name in ("entered", "released", "broken"):
-    lock = client.hold(name, owner="o", ttl=600)
-    if name == "released":
-        lock.release()
-    elif name == "broken":
-        client.write("LOCK", "BREAK", name)
-    for _ in range(2):
-        client.hold(name, owner="o", ttl=600)
-    assert client.unlock(name, owner="o")
-"""), "lock 'broken' was lost, or another client has released it\n")
+def test_unlock_raises_for_an_owners_lock_that_was_lost_and_acquired_again(node):
+    with connect(node) as client:
+        for name in ("entered", "released", "broken"):
+            lock = client.hold(name, owner="o", ttl=600)
+            if name == "released":
+                lock.release()
+            elif name == "broken":
+                client.write("LOCK", "BREAK", name)
+            for _ in range(2):
+                client.hold(name, owner="o", ttl=600)
+        same([client.unlock(name, owner="o") for name in ("entered", "released")], [True, True])
+        with raises(holdfast.Lost, "lock 'broken' was lost"):
+            client.unlock("broken", owner="o")
+        same((client.unlock("broken", owner="o"), node.call("LOCK", "INFO", "broken")), (False, None))
 
 
 def test_a_failed_release_does_not_hide_the_loss_of_an_owner(node):
@@ -97,7 +98,8 @@ def test_a_failed_release_does_not_hide_the_loss_of_an_owner(node):
         client.write("LOCK", "BREAK", "l")
         with raises(holdfast.Lost):
             lock.check()
-        same(client.unlock("l", owner="o"), False)
+        with raises(holdfast.Lost):
+            client.unlock("l", owner="o")
     with raises(holdfast.Lost):
         lock.release()
 
