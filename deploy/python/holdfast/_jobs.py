@@ -19,7 +19,7 @@ from ._link import Request, Stop, encode, unwrap
 from ._nodes import now
 from ._results import check_finished, result_words
 from ._sessions import Lease, log
-from ._values import Key, Word, as_dict, check_function, decode, duration, flags, options
+from ._values import Key, Word, as_bytes, as_dict, check_function, decode, duration, flags, options
 
 if TYPE_CHECKING:
     from ._queues import Queue
@@ -104,6 +104,10 @@ class Attempt:
 
     def __str__(self) -> str:
         return f"job {self.fields['id']!r} of queue {self.queue.decode(errors='replace')!r}"
+
+    def report(self, problem: str, error: BaseException | None = None) -> None:
+        """Without a handler, the logger writes to standard error."""
+        log.warning("%s, attempt %d: %s", self, self.fields["attempt"], problem, exc_info=error)
 
     def rejects_writes(self) -> bool:
         """Send a write that needs disk space, but changes nothing."""
@@ -247,6 +251,8 @@ class Attempt:
         with self._giving_back, contextlib.suppress(Error):
             if not self.ended:
                 self.ended = "released" if reason is None else "failed"
+                if reason is not None:
+                    self.report(as_bytes(reason).decode())
                 while any([each.stop() or each.has_files for each in list(self._supervisors)]):
                     time.sleep(0.01)  # A drain ends the process next, so `execute` must clean up first.
                 self.backend.link.call("QUEUE", *words, timeout=self.backend.link.cleanup_timeout())
@@ -300,6 +306,7 @@ class Job:
         """Fail this attempt. `delay` replaces the queue's backoff, and `dead` gives up the remaining attempts."""
         self._attempt.end("failed", "FAIL", str(reason)[:_TEXT_MAX], *options(DELAY=duration("delay", delay)),
                           *flags(DEAD=dead))
+        self._attempt.report(str(reason))
 
     def release(self, *, delay: float | None = None) -> None:
         """Return the job to its queue without counting this attempt."""

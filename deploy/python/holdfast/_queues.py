@@ -10,7 +10,6 @@ from ._errors import Unavailable, Unknown
 from ._jobs import Attempt, Job, describe
 from ._link import Stop
 from ._results import UNSTORABLE, check_done, check_finished, check_succeeded, result_words
-from ._sessions import log
 from ._values import Key, Word, as_dict, check_function, decode, decode_field
 from ._workers import Counts, Source, Worker
 
@@ -105,7 +104,6 @@ class Queue:
             try:
                 words = result_words(result)
             except UNSTORABLE as error:  # For an item of a map, this code stops the run.
-                log.warning("%s: cannot store the result: %s", attempt, error)
                 job.fail("BADRESULT " + describe(error)[0].decode())
             else:
                 attempt.complete(*words)

@@ -68,6 +68,7 @@ class Step:
         if final and self._undoes:  # One command then fails the step and the run.
             self._execution.leave(Decision(f"step {self.name!r} failed: {reason}"))
         self._fail(str(reason)[:4096], *options(DELAY=duration("delay", delay)), *flags(FINAL=final))
+        self._report(str(reason))
 
     def execute(self, command: CommandLine, **options: Any) -> ExecuteResult:
         """Run a command as `Lock.execute` does. If the run is lost or the step times out, the worker leaves the run."""
@@ -89,6 +90,10 @@ class Step:
         if self._ended:
             raise Refused(f"the attempt at step {self.name!r} has already ended ({self._ended})")
 
+    def _report(self, reason: str, error: Exception | None = None) -> None:
+        kind = "undo step" if self._execution.is_ending else "step"
+        self._execution.attempt.report(f"{kind} {self.name!r}: {reason}", error)
+
     def _fail(self, *words: Word) -> None:
         self._execution.record_late_step()
         with contextlib.suppress(Refused):  # The server refuses a repetition.
@@ -104,11 +109,12 @@ class Step:
                 check_succeeded(result, may_answer_false=not self._execution.is_ending)
         except Exception as error:
             self._execution.check_held()
-            if self._ended:
-                return
-            if error is self._unstorable:
+            if error is self._unstorable and not self._ended:
                 self._stop(error)
             reason, trace = describe(error)
+            self._report(reason.decode(), error)
+            if self._ended:
+                return
             self._execution.record_late_step()
             if self._execution.attempt.is_excused(error, self._position):
                 self._execution.give_up(reason)  # The step counts as interrupted, not as failed.

@@ -15,7 +15,7 @@ from ._jobs import COMBINES_WRITES, NO_JOB, Attempt, describe
 from ._link import Interrupted, Stop
 from ._mismatches import CHECK_S, Mismatch, Mismatches
 from ._sessions import Lease, log
-from ._values import Word, as_bytes, as_dict, check_seconds, flags, milliseconds
+from ._values import Word, as_bytes, as_dict, as_text, check_seconds, flags, milliseconds
 
 _QUEUES_MAX = 64
 _WAIT_S = 60  # Of one request for a job.
@@ -118,7 +118,8 @@ class Worker:
                 except TEMPORARY as error:
                     n_failures += 1
                     self._backend.link.back_off(n_failures)
-                    log.warning("the worker cannot take a job, and will retry: %s", error)
+                    names = ", ".join(repr(as_text(source.queue)) for source in self._sources)
+                    log.warning("the worker cannot take a job from %s, and will retry: %s", names, error)
                     continue
                 except Error:
                     if not is_repeated:
@@ -152,8 +153,8 @@ class Worker:
             if isinstance(error, SystemExit) and threading.current_thread() is threading.main_thread():
                 attempt.give_back(describe(error)[0])  # The program's own signal handler may have called sys.exit.
                 raise
-            log.warning("%s: attempt %d has failed", attempt, attempt.fields["attempt"],
-                        exc_info=not isinstance(error, Lost) or attempt.ended != "lost")
+            is_lost = isinstance(error, Lost) and attempt.ended == "lost"
+            attempt.report(describe(error)[0].decode(), None if is_lost else error)
             if not attempt.ended:
                 with contextlib.suppress(Error):
                     attempt.end_after(error)

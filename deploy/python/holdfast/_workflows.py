@@ -165,6 +165,8 @@ class Definition:
         run = self._send(attempt.write, self._deadline, "RESUME", *attempt.held, *self._keep)
         if run["state"] != "running":
             attempt.ended = "done" if run["state"] == "done" else "failed"
+            if run["state"] in ("failed", "stopped"):
+                attempt.report(f"the run has {run['state']}: {run['error']}")
             return
         execution = Execution(attempt, run)
         workflow = Workflow(execution, self.run(attempt.fields["id"]).name)
@@ -190,16 +192,18 @@ class Definition:
         if error.reply_code in _MISUSE:
             error = Bug(error)
         if isinstance(error, Bug):
-            log.warning("workflow %r has a bug, and waits for corrected code", name, exc_info=error.__cause__)
+            attempt.report(f"the run has a bug, and waits for corrected code: {error}", error.__cause__)
             attempt.write("WORKFLOW", "ABORT", *execution.held, str(error), "TRACE", error.trace, "BUG")
             attempt.ended = "failed"
             return
         delay = None
-        if not isinstance(error, (Lost, *TEMPORARY)):
+        if isinstance(error, (Lost, *TEMPORARY)):
+            attempt.report(f"the worker has left the run: {error}")
+        else:
             execution.give_up(str(error))
             if not isinstance(error, StepsChanged):
                 raise error
-            log.warning("%s", error)  # The run waits for a worker with other code, and loses no attempt.
+            attempt.report(str(error))  # The run waits for a worker with other code, and loses no attempt.
             attempt.mismatch = str(error)
             if len(self._mismatch_delays) >= _MISMATCHES_REMEMBERED_MAX:
                 self._mismatch_delays.clear()
@@ -223,7 +227,7 @@ def _only_logged(what: str) -> Iterator[None]:
 
 def _abort(execution: Execution, workflow: Workflow, error: Decision | StepFailed) -> Ending:
     is_decision = isinstance(error, Decision)
-    log.warning("workflow %r has %s: %s", workflow.name, "failed" if is_decision else "stopped", error)
+    execution.attempt.report(f"the run has {'failed' if is_decision else 'stopped'}: {error}")
     words = options(POSITION=error.position) if isinstance(error, StepFailed) else flags(UNDO=execution.is_strict)
     reason = str(error)[:4096].encode(errors="replace")
     with contextlib.suppress(Lost):  # The run was canceled meanwhile.
@@ -245,8 +249,8 @@ def _execute(execution: Execution, workflow: Workflow, function: WorkflowFunctio
             execution.leave(StepFailed(error, execution.n_steps))
         if execution.is_strict or is_bug(error):
             execution.leave(Bug(error))
-        log.warning("workflow %r has failed", workflow.name, exc_info=True)
         reason, trace = describe(error)
+        execution.attempt.report(f"the run has failed: {reason.decode()}", error)
         execution.write("ABORT", reason, "TRACE", trace)
         return "released" if workflow._undo or workflow._open_undos() else "failed"
 
