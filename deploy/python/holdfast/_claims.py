@@ -17,7 +17,7 @@ from ._execute import Supervisor
 from ._link import Request, encode, unwrap
 from ._nodes import now
 from ._sessions import Lease, log
-from ._values import Key, Word, as_bytes, as_dict, check_seconds, duration, flags, milliseconds, options
+from ._values import Key, Word, as_bytes, as_dict, check_flags, check_seconds, duration, flags, milliseconds, options
 from ._watches import Watch
 
 _RENEWALS_MAX = 6  # Of a late grant. Only a lease that is shorter than a few commits needs them all.
@@ -40,9 +40,10 @@ class Terms:
     def words(self) -> list[Word]:
         """Check the options, and return those that every request repeats."""
         check_seconds("wait", self.wait)
+        check_flags(shared=self.shared, held=self.held)
         words = options(TTL=duration("ttl", self.ttl, 0.001)) + flags(SHARED=self.shared)
         if self.permits is not None:
-            if not isinstance(self.permits, tuple) or len(self.permits) != 2:
+            if not isinstance(self.permits, tuple) or len(self.permits) != 2 or None in self.permits:
                 raise TypeError(f"permits: expected (count, total), such as (1, 3), got {self.permits!r:.40}")
             if self.shared:
                 raise ValueError("shared and permits exclude each other: a lock is either shared or a semaphore")

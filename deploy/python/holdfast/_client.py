@@ -1,9 +1,8 @@
 """The client: keys, commands, and the entry points to locks, queues and workflows."""
 import contextlib
-import math
 import threading
 from collections.abc import Callable, Collection, Iterator, Sequence
-from typing import Any
+from typing import Any, Literal
 
 from . import _commands, _limits, _locks, _once
 from ._backend import Backend
@@ -12,10 +11,10 @@ from ._claims import Terms
 from ._errors import Refused, SessionExpired
 from ._locks import Fence, Lock
 from ._profile import Settings
-from ._queues import Handler, Queue
+from ._queues import Handler, Queue, rate_options
 from ._sessions import Session
-from ._values import (Backoff, Key, Word, as_text, check_seconds, decode, duration, flags, is_spelling_of, milliseconds,
-                      options, retry_options)
+from ._values import (Backoff, Key, Word, as_text, check_flags, check_seconds, decode, duration, flags, is_spelling_of,
+                      milliseconds, options, retry_options)
 from ._versions import VersionCalls
 from ._workers import Counts, Worker
 from ._workflows import Definition, WorkflowFunction
@@ -68,6 +67,7 @@ class Client(VersionCalls):
             if_present: bool = False, if_version: int | None = None, ephemeral: bool = False,
             lock: Fence | None = None) -> int:
         """Store a value, and return the key's new version. Raises `Refused` if a condition is not met."""
+        check_flags(if_absent=if_absent, if_present=if_present, ephemeral=ephemeral)
         if if_absent and if_present:
             raise ValueError("if_absent and if_present exclude each other; pass at most one of them")
         words = [*_commands.set_value(self._backend.name(key), value, ttl), *flags(NX=if_absent, XX=if_present),
@@ -118,9 +118,12 @@ class Client(VersionCalls):
         return left if left < 0 else left / 1000
 
     def set_ttl(self, key: Key, ttl: float, *, lock: Fence | None = None) -> bool:
-        """Set the TTL of a key, or remove it if `ttl` is 0 or less. Return whether the key exists."""
+        """Set the TTL of a key, or remove it if `ttl` is 0. Return whether the key exists."""
         name = self._backend.name(key)
-        if check_seconds("ttl", ttl, -math.inf) > 0:
+        if isinstance(ttl, (int, float)) and ttl < 0:
+            raise ValueError(f"ttl: expected 0 or more seconds, got {ttl}; set_ttl(key, 0) removes the TTL, and "
+                             "delete(key) removes the key")
+        if check_seconds("ttl", ttl) > 0:
             return bool(self.write("PEXPIRE", name, milliseconds(ttl), lock=lock))
         return bool(self.write("PERSIST", name, lock=lock) or self.read("EXISTS", name))
 
@@ -194,15 +197,17 @@ class Client(VersionCalls):
               timeout: float | None = None, per_group: int | None = None, concurrency: int | None = None,
               max_jobs: int | None = None, keep: float | None = None, keep_count: int | None = None,
               keep_dead: float | None = None, keep_dead_count: int | None = None,
-              rate: tuple[int, float] | None = None, fair: bool | None = None, ordered: bool | None = None,
-              jitter: float | None = None, start_timeout: float | None = None) -> Queue:
-        """Return a handle for a queue. The given settings are sent before the handle's first write."""
-        if jitter is not None and not 0 <= jitter <= 1:
+              rate: tuple[int, float] | Literal[False] | None = None, fair: bool | None = None,
+              ordered: bool | None = None, jitter: float | None = None, start_timeout: float | None = None) -> Queue:
+        """Return a handle for a queue. The given settings are sent before the handle's first write.
+
+        `rate` is `(count, seconds)`, or False to remove the limit."""
+        check_flags(fair=fair is not None and fair, ordered=ordered is not None and ordered)
+        if jitter is not None and (isinstance(jitter, bool) or not 0 <= jitter <= 1):
             raise ValueError(f"jitter: expected a number from 0 to 1, got {jitter}")
-        return Queue(self._backend, name, retry_options(attempts, backoff, timeout) + options(
+        return Queue(self._backend, name, retry_options(attempts, backoff, timeout) + rate_options(rate) + options(
             PERGROUP=per_group, CONCURRENCY=concurrency, MAXJOBS=max_jobs, KEEP=duration("keep", keep),
             KEEPCOUNT=keep_count, KEEPDEAD=duration("keep_dead", keep_dead), KEEPDEADCOUNT=keep_dead_count,
-            RATE=rate[0] if rate else None, PER=duration("rate", rate[1]) if rate else None,
             FAIR=None if fair is None else int(fair), ORDERED=None if ordered is None else int(ordered),
             JITTER=None if jitter is None else round(jitter * 100),
             STARTTIMEOUT=duration("start_timeout", start_timeout)))
@@ -216,6 +221,7 @@ class Client(VersionCalls):
 
         With `strict`, only a decision undoes a run, a run only moves forward, and its locks have no gaps.
         A program that only starts runs needs no function. A run fails `deadline` seconds after it was due to begin."""
+        check_flags(strict=strict)
         return Definition(self.queue(name, concurrency=concurrency, per_group=per_group, max_jobs=max_jobs, fair=fair,
                                      ordered=ordered, start_timeout=start_timeout), function, keep, deadline, strict)
 

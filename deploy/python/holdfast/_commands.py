@@ -3,7 +3,7 @@ import re
 from collections.abc import Sequence
 from datetime import datetime
 
-from ._values import Word, as_bytes, check_seconds, duration, encode, flags, options, typed
+from ._values import Word, as_bytes, check_flags, check_seconds, duration, encode, flags, options, typed
 
 # The client shares its connections among calls, and replaces them after a failure.
 _CHANGES_CONNECTION = re.compile(
@@ -98,6 +98,7 @@ def put(queue: bytes, payload: object, *, id: Word | None, delay: float | None, 
         group: Word | None, batch: Word | None = None, attempts: int | None = None, timeout: float | None = None,
         unique: Word | None = None, replace: bool = False, max_delay: float | None = None,
         start_timeout: float | None = None) -> list[Word]:
+    check_flags(replace=replace)
     return ["QUEUE", "PUT", queue, *typed(payload),
             *options(ID=id, DELAY=duration("delay", delay), PRIORITY=priority, GROUP=group, BATCH=batch,
                      ATTEMPTS=attempts, TIMEOUT=duration("timeout", timeout), UNIQUE=unique,

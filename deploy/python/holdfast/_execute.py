@@ -17,7 +17,7 @@ from pathlib import Path
 from ._errors import Error, Failed, Lost, Timeout, Unavailable
 from ._link import Link
 from ._nodes import now
-from ._values import Storable, Word, as_bytes, as_text, duration
+from ._values import Storable, Word, as_bytes, as_text, check_flags, duration
 
 CommandLine = str | Sequence[str | os.PathLike[str]]
 Deadline = tuple[str, float, float]  # The kind, the end according to `now`, and the full length of the period.
@@ -97,12 +97,16 @@ class Hold:
 
 def execute(hold: Hold, command: CommandLine, *, input: str | bytes = b"", output: bool = False,
             env: Mapping[str, Word] | None = None, grace: float | None = None, check: bool = True) -> ExecuteResult:
+    check_flags(output=output, check=check)
+    if not (command.strip() if isinstance(command, (str, bytes)) else command):
+        raise ValueError(f"command: expected a string or a list of arguments that is not empty, got {command!r}")
     argv = ["/bin/sh", "-c", command] if isinstance(command, (str, bytes)) else command
-    grace_ms = duration("grace", min(hold.link.settings.session_ttl / 4, 2) if grace is None else grace, 0.001)
-    variables: dict[str, Word | None] = {**os.environ, **hold.variables, **(env or {})}
+    settings = hold.link.settings
+    grace_ms = duration("grace", min(settings.session_ttl / 4, 2) if grace is None else grace, 0.001)
+    variables: dict[str, Word | None] = {
+        **os.environ, "HOLDFAST_NAMESPACE": settings.prefix.removesuffix(":") or None,
+        "HOLDFAST_DATABASE": settings.database, **hold.variables, **(env or {})}
     environment = {name: as_bytes(value) for name, value in variables.items() if value is not None}
-    if not argv:
-        raise ValueError("command: expected a string or a list of arguments, got an empty list")
     if not (program := shutil.which(os.environ.get("HOLDFAST_PROGRAM") or "holdfast")):
         raise Failed("execute needs the holdfast program; add its directory to PATH, or set HOLDFAST_PROGRAM to it")
     supervisor = Supervisor()
@@ -110,7 +114,7 @@ def execute(hold: Hold, command: CommandLine, *, input: str | bytes = b"", outpu
     not_started = Lost(f"the command was not started because {hold.label} is no longer held")
     try:
         hold.supervisors.add(supervisor)
-        if hold.is_over() or not hold.is_held(hold.link.settings.timeout) or hold.is_over():
+        if hold.is_over() or not hold.is_held(settings.timeout) or hold.is_over():
             raise not_started
         (directory / "input").write_bytes(as_bytes(input))
         if output:

@@ -19,7 +19,7 @@ from ._link import Request, Stop, encode, unwrap
 from ._nodes import now
 from ._results import check_finished, result_words
 from ._sessions import Lease, log
-from ._values import Key, Word, as_bytes, as_dict, check_function, decode, duration, flags, options
+from ._values import Key, Word, as_bytes, as_dict, check_flags, check_function, decode, duration, flags, options
 
 if TYPE_CHECKING:
     from ._queues import Queue
@@ -297,6 +297,7 @@ class Job:
         With `take_next`, the same commit takes the worker's next job. That job's attempt and its timeout begin at once,
         so pass it only in the last call of your function."""
         try:
+            check_flags(take_next=take_next)
             self._attempt.complete(*result_words(result), effects=effects, takes_next=take_next)
         except Exception as error:
             self._attempt.failure = error  # The job must not complete without its effects.
@@ -304,6 +305,7 @@ class Job:
 
     def fail(self, reason: str, *, delay: float | None = None, dead: bool = False) -> None:
         """Fail this attempt. `delay` replaces the queue's backoff, and `dead` gives up the remaining attempts."""
+        check_flags(dead=dead)
         self._attempt.end("failed", "FAIL", str(reason)[:_TEXT_MAX], *options(DELAY=duration("delay", delay)),
                           *flags(DEAD=dead))
         self._attempt.report(str(reason))

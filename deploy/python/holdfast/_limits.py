@@ -5,7 +5,7 @@ from typing import Literal, NamedTuple
 from ._backend import Backend
 from ._errors import CommandError, Timeout, TooLarge, Unavailable, WrongType
 from ._nodes import now
-from ._values import Key, Word, check_seconds, milliseconds, options
+from ._values import Key, Word, check_count, check_seconds, milliseconds, options
 
 Algorithm = Literal["window", "gcra"]
 
@@ -24,25 +24,17 @@ class RateLimit(NamedTuple):
         return self.allowed
 
 
-def _check_count(name: str, count: int, least: int) -> int:
-    if isinstance(count, bool) or not isinstance(count, int):
-        raise TypeError(f"{name}: expected an integer, got {type(count).__name__}")
-    if not least <= count <= _RATE_MAX:
-        raise ValueError(f"{name}: expected {least} to {_RATE_MAX}, got {count}")
-    return count
-
-
 def arguments(limit: int, window: float, cost: int, algo: Algorithm, burst: int | None) -> list[Word]:
     """Check a limit, and return the words of LIMIT that follow the key."""
     if algo not in ("window", "gcra"):
         raise ValueError(f"algo: expected 'window' or 'gcra', got {algo!r:.40}")
     if burst is not None and algo != "gcra":
         raise ValueError("burst requires algo='gcra'")
-    _check_count("limit", limit, 1)
-    at_once = limit if burst is None else _check_count("burst", burst, 1)
+    check_count("limit", limit, 1, _RATE_MAX)
+    at_once = limit if burst is None else check_count("burst", burst, 1, _RATE_MAX)
     if check_seconds("window", window, 0.001) > _WINDOW_MAX_S:
         raise TooLarge(f"window: expected at most {_WINDOW_MAX_S} seconds (366 days), got {window}")
-    if _check_count("cost", cost, 0) > at_once:
+    if check_count("cost", cost, 0, _RATE_MAX) > at_once:
         raise TooLarge(f"cost: expected at most {at_once} (the {'burst' if burst else 'limit'}), got {cost}")
     if at_once * window > 10 * _WINDOW_MAX_S * limit:
         raise TooLarge(f"burst: {burst} calls would take more than 10 years to refill")

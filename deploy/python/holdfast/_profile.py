@@ -134,12 +134,16 @@ class Settings:
     def __init__(self, texts: dict[str, str | None], timeout: float | None, session_ttl: float | None) -> None:
         given = {}
         for name, argument in texts.items():
+            if not isinstance(argument, (str, bytes, os.PathLike, type(None))):
+                raise TypeError(f"{name}: expected a string, got {type(argument).__name__}")
             value = os.environ.get("HOLDFAST_" + name.upper()) if argument is None else argument
             # An empty TLS path is an error, so that a slip cannot send the password in the clear.
             if value or value == "" and (name in ("ca", "cert", "key") or name == "nodes" and argument == ""):
                 given[name] = os.path.abspath(value) if value and name in _PATHS else value
         if "cert" not in given and texts["key"] is None:
             given.pop("key", None)
+        if texts["password_file"] and texts["password"] is None:
+            given.pop("password", None)
         self._given = given
         self.timeout = _seconds("timeout", timeout, 5, 0.001)
         self.session_ttl = _seconds("session_ttl", session_ttl, 10, 0.1)

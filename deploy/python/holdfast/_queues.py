@@ -2,7 +2,7 @@
 import threading
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, Literal
 
 from . import _commands, _locks
 from ._backend import Backend
@@ -10,7 +10,7 @@ from ._errors import Unavailable, Unknown
 from ._jobs import Attempt, Job, describe
 from ._link import Stop
 from ._results import UNSTORABLE, check_done, check_finished, check_succeeded, result_words
-from ._values import Key, Word, as_dict, check_function, decode, decode_field
+from ._values import Key, Word, as_dict, check_count, check_function, decode, decode_field, duration, options
 from ._workers import Counts, Source, Worker
 
 Handler = Callable[[Job], object]
@@ -34,6 +34,15 @@ class JobInfo:
         """Raises `Failed` or `Canceled` as `Queue.result` does, and `Refused` if the job has not finished."""
         check_done(self._label, self.state, self.error)
         return self._result
+
+
+def rate_options(rate: tuple[int, float] | Literal[False] | None) -> list[Word]:
+    """For the server, a count of 0 means no limit."""
+    if rate is None or rate is False:
+        return options(RATE=None if rate is None else 0)
+    if not isinstance(rate, (tuple, list)) or len(rate) != 2 or None in rate:
+        raise TypeError(f"rate: expected (count, seconds), or False for no limit, got {rate!r:.40}")
+    return options(RATE=check_count("rate", rate[0], 1), PER=duration("rate", rate[1], 0.001))
 
 
 class Queue:

@@ -15,8 +15,9 @@ from ._results import check_finished, check_succeeded, result_words
 from ._sessions import log
 from ._steps import Step, StepFunction
 from ._user_code import Closure, find_loop_variable, is_bug, takes_result
-from ._values import (NO_VALUE, Backoff, Key, Storable, Word, as_bytes, as_dict, as_text, check_function, decode,
-                      decode_field, duration, encode, flags, options, retry_options)
+from ._values import (NO_VALUE, Backoff, Key, Storable, Word, as_bytes, as_dict, as_text, check_flags, check_function,
+                      check_seconds, decode, decode_field, duration, encode, flags, milliseconds, options,
+                      retry_options)
 
 if TYPE_CHECKING:
     from ._workflows import Definition
@@ -85,7 +86,7 @@ class Workflow:
 
     def sleep(self, name: str, seconds: float, *, key: Word | None = None) -> None:
         """Free the worker, and continue after this time on the cluster's clock."""
-        words: list[Word] = ["*", name, duration("seconds", seconds) or 0, *options(KEY=key)]
+        words: list[Word] = ["*", name, milliseconds(check_seconds("seconds", seconds)), *options(KEY=key)]
         self._reach("sleep", name, key, lambda _: self._execution.begin("SLEEP", *words), suspends=bool(seconds))
 
     def wait(self, signal: str, wait: float | None = None, *, key: Word | None = None,
@@ -209,6 +210,7 @@ class Workflow:
 
     def patched(self, name: str, *, optional: bool = False) -> bool:
         """Return False if the run passed this point under code without this call, and otherwise True."""
+        check_flags(optional=optional)
         execution = self._execution
         with self._alone():
             if name not in self._patched:

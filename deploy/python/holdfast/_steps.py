@@ -9,7 +9,7 @@ from ._execute import CommandLine, ExecuteResult, execute
 from ._execution import Bug, Decision, Execution, Record
 from ._jobs import Effects, describe
 from ._results import as_stored, check_finished, check_succeeded, result_words
-from ._values import Word, decode_field, duration, flags, options, typed
+from ._values import Word, check_flags, decode_field, duration, flags, options, typed
 
 StepFunction = Callable[["Step"], object]
 
@@ -65,6 +65,7 @@ class Step:
 
         In a strict run, a final failure acts as `w.fail`, unless the step has `on_failure="raise"`."""
         self._check_open()
+        check_flags(final=final)
         if final and self._undoes:  # One command then fails the step and the run.
             self._execution.leave(Decision(f"step {self.name!r} failed: {reason}"))
         self._fail(str(reason)[:4096], *options(DELAY=duration("delay", delay)), *flags(FINAL=final))

@@ -200,6 +200,21 @@ def check_function(name: str, function: object) -> None:
                             "a plain function can call asyncio.run")
 
 
+def check_flags(**given: object) -> None:
+    """The truth of another value may be the opposite of its meaning, as with "false", or None for `dry_run`."""
+    for name, value in given.items():
+        if not isinstance(value, bool):
+            raise TypeError(f"{name}: expected True or False, got {value!r:.40}")
+
+
+def check_count(name: str, count: int, least: int, most: float = math.inf) -> int:
+    if isinstance(count, bool) or not isinstance(count, int):
+        raise TypeError(f"{name}: expected an integer, got {type(count).__name__}")
+    if not least <= count <= most:
+        raise ValueError(f"{name}: expected {least} {'or more' if most == math.inf else f'to {most}'}, got {count}")
+    return count
+
+
 def check_seconds(name: str, seconds: float, least: float = 0, most: float = _SECONDS_MAX) -> float:
     if isinstance(seconds, bool) or not isinstance(seconds, (int, float)):
         raise TypeError(f"{name}: expected a number of seconds, got {type(seconds).__name__}")

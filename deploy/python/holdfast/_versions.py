@@ -8,7 +8,7 @@ from ._backend import Backend
 from ._commands import moment
 from ._errors import NoVersion, Refused, WrongType
 from ._locks import Fence
-from ._values import Key, Word, as_bytes, as_dict, as_text, decode, duration, flags, options
+from ._values import Key, Word, as_bytes, as_dict, as_text, check_flags, decode, duration, flags, options
 
 _LAST_MAX = 10_000
 
@@ -138,6 +138,7 @@ class VersionCalls:
         """Give a key its state at a moment, or else its last state that differs. This may delete the key.
 
         Raises `NoVersion` if that state is not known, and `Refused` for a problem or an unmet `if_version`."""
+        check_flags(dry_run=dry_run)
         reply = self._send_versions("REVERT", self._backend.name(key), *moment(revision, time, ago),
                                     *options(IFVER=if_version), *flags(DRYRUN=dry_run), is_write=not dry_run, lock=lock)
         if reply is None:
@@ -151,10 +152,14 @@ class VersionCalls:
 
         Raises `Refused` if a key has changed after `if_unchanged`, which is the `revision` of a dry run, or if a key
         has a problem, unless you `skip` such keys. A dry run ignores both options. Keys that a second revert could not
-        bring back, such as ephemeral keys, are always skipped."""
+        bring back, such as ephemeral keys, are always skipped. An empty prefix needs `if_unchanged`."""
+        check_flags(skip=skip, dry_run=dry_run)
         full, target = self._full_prefix(prefix), moment(revision, time, ago, is_required=True)
         if dry_run:
             return self._preview(full, target)
+        if not prefix and if_unchanged is None:
+            raise ValueError("an empty prefix reverts every key; to confirm, pass the revision of a dry run as "
+                             "if_unchanged")
         reply = self._send_versions("REVERTPREFIX", full, *target, *options(UNCHANGED=if_unchanged), *flags(SKIP=skip),
                                     is_write=True, lock=lock)
         if reply is None:

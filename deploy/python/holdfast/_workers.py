@@ -15,7 +15,7 @@ from ._jobs import COMBINES_WRITES, NO_JOB, Attempt, describe
 from ._link import Interrupted, Stop
 from ._mismatches import CHECK_S, Mismatch, Mismatches
 from ._sessions import Lease, log
-from ._values import Word, as_bytes, as_dict, as_text, check_seconds, flags, milliseconds
+from ._values import Word, as_bytes, as_dict, as_text, check_count, check_flags, check_seconds, flags, milliseconds
 
 _QUEUES_MAX = 64
 _WAIT_S = 60  # Of one request for a job.
@@ -46,6 +46,7 @@ class Source:
 class Worker:
     def __init__(self, backend: Backend, sources: list[Source], until_empty: bool,
                  stop: threading.Event | None, drain: float) -> None:
+        check_flags(until_empty=until_empty)
         if not 0 < len(sources) <= _QUEUES_MAX:
             raise ValueError(f"a worker needs 1 to {_QUEUES_MAX} queues or workflows, got {len(sources)}")
         if len({source.queue for source in sources}) < len(sources):
@@ -66,7 +67,7 @@ class Worker:
 
     def run(self, limit: int | None) -> Counts:
         endings: Counter[str] = Counter()
-        self._n_left = math.inf if limit is None else limit
+        self._n_left = math.inf if limit is None else check_count("limit", limit, 0)
         with self._drain:
             try:
                 while self._n_left > 0:

@@ -18,8 +18,8 @@ from ._replay import Workflow
 from ._results import check_done
 from ._sessions import log
 from ._user_code import is_bug
-from ._values import (Key, Word, as_bytes, as_dict, as_text, check_function, decode_field, duration, flags, optional,
-                      options)
+from ._values import (Key, Word, as_bytes, as_dict, as_text, check_flags, check_function, decode_field, duration,
+                      flags, optional, options)
 from ._workers import Source
 
 WorkflowFunction = Callable[[Workflow, Any], object]
@@ -91,6 +91,7 @@ class Run:
 
     def cancel(self, *, force: bool = False) -> bool:
         """Cancel the run; with `force`, without its undo steps. Return False if the run had finished."""
+        check_flags(force=force)
         return bool(self._backend.write("WORKFLOW", "CANCEL", self._full_name, *flags(FORCE=force)))
 
     def retry(self, *, from_step: int | None = None) -> bool:
