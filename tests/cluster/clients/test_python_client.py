@@ -312,7 +312,8 @@ def test_python_and_lua_read_the_same_profile():
                 ("denied", {"HOLDFAST_USER": "default"}), ("denied", {"HOLDFAST_PASSWORD": "wrong"}),
                 ("default", {"HOLDFAST_USER": "default", "HOLDFAST_PASSWORD": PASSWORD})):
             variables = {"XDG_CONFIG_HOME": c.dir, "HOLDFAST_PROFILE": "", "HOLDFAST_NODES": address} | variables
-            in_lua = lua.run(c, "local who, _, code = state.command('ACL', 'WHOAMI') print(who or code)", **variables)
+            in_lua = lua.run(c, "local who, _, code = state.command('ACL', 'WHOAMI') print(who or code)",
+                             HOLDFAST_RAISE="0", **variables)
             same((variables, user_of_new_client(variables), in_lua), (variables, wanted, wanted + "\n"))
         python.run(c, "client.set('k', 1)", HOLDFAST_PROFILE=profile, HOLDFAST_DATABASE="3", HOLDFAST_NAMESPACE="ns")
         same(c.nodes[0].wire().pipeline([("SELECT", 3), ("GET", "ns:k")])[1], b"1")

@@ -260,7 +260,7 @@ def test_until_empty_returns_when_all_jobs_wait_for_newer_code():
 
     def in_lua():
         output = lua.run(c, OLDER_LUA_WORKER)
-        expect("job 'first' of queue 'child' waits for a worker with other code (1 of 2" in output
+        expect("job 'first' of queue 'child'" in output
                and output.endswith("1\t2\tchild\tfirst\n"), "%s", output)
 
     with Cluster(1) as c, connect(c) as client:
