@@ -52,12 +52,12 @@ def test_python_and_lua_exchange_payloads_and_results(node):
         to_lua, to_python, seen = client.queue("to-lua"), client.queue("to-python"), []
         ids = [to_lua.put(value) for value, _ in VALUES]
         program = lua.start(node, IN_LUA + """
-            assert(state.queue("to-lua").work(function(job) return job.payload end, { until_empty = true }))
+            assert(state.queue("to-lua").work(function(job) job.complete(job.payload) end, { until_empty = true }))
             local queue = state.queue("to-python")
             for i, id in ipairs(assert(queue.put_many(values))) do
               assert(state.set("result" .. i, assert(queue.wait(id, 60)).result))
             end""")
-        to_python.work(lambda job: seen.append(repr(job.payload)) or job.payload, limit=len(VALUES))
+        to_python.work(lambda job: seen.append(repr(job.payload)) or job.complete(job.payload), limit=len(VALUES))
         lua.finish(program)
         same(seen, wanted)
         same([repr(to_lua.result(job_id)) for job_id in ids], wanted)
