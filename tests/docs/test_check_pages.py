@@ -35,7 +35,7 @@ class CheckPages(unittest.TestCase):
             self.assertIn(expected, faults(GOOD + line))
 
     def test_an_unsafe_example(self):
-        for program, expected in [("state.configure({ raise = true })", "the default"), ('os.execute("make")', "execute"),
+        for program, expected in [("connect({ raise = true })", "the default"), ('os.execute("make")', "execute"),
                                   ('state.define_workflow("a", f)', "strict"), ('state.try_lock("a")', "with_lock"),
                                   ('state.with_lock("a", function() state.set("b", 1) end)', "fence")]:
             self.assertIn(expected, faults(f"{GOOD}\n```lua\n{program}\n```\n"))
