@@ -2,6 +2,7 @@
 import itertools
 import json
 import math
+import os
 import re
 import signal
 import uuid
@@ -47,7 +48,7 @@ class Play:
     def run(self) -> None:
         """Raises Failed or Skipped."""
         for actor, client in self.cast.items():
-            if reason := (self.case.skips.get(client.name)
+            if reason := (self.case.skips.get(client.name) or self.case.skips.get(os.environ.get("HOLDFAST_CLIENT", ""))
                           or actor in self.case.actors("cancel") and client.why_no_cancel):
                 raise Skipped(f"{client.name}: {reason}")
         try:

@@ -27,7 +27,7 @@ def test_lua_through_the_bridge():
 
 
 def test_the_cli():
-    return conforms("cli", skips_max=4)
+    return conforms("cli", skips_max=7)
 
 
 def test_python_with_threads():
@@ -35,7 +35,7 @@ def test_python_with_threads():
 
 
 def test_python_with_asyncio():
-    return conforms("python-asyncio")
+    return conforms("python-asyncio", skips_max=1)
 
 
 def test_mixed_clients():

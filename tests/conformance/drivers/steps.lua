@@ -144,7 +144,7 @@ function steps.serve(actor)
     if request.call == "raise" then
       error(RAISED)
     elseif request.call == "leave" or request.call == "return" then
-      return request.arguments[1] or true
+      return request.n == 0 or request.arguments[1]
     end
     request.options.lock = actor.locks[request.options.lock]
     local ok, reply = pcall(calls[request.call], actor, request.options, unpack(request.arguments, 1, request.n))
