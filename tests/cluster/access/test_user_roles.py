@@ -129,8 +129,8 @@ def test_roles_work_and_confine() -> None:
         says(worker, ["GET", "k\r\n"],
              r"NOPERM the user worker lacks a permission for 'k\x0d\x0a'; allowed names: a:*, c:*")
         says(reader, "GET k", "NOPERM the user reader lacks a permission for 'k'; allowed names: a:* (read only), c:*")
-        for line in "queue put a:q x", "queue work a:q -- true":
-            holdfast(c, *line.split(), status=REFUSED, says="this user may not write",
+        for line, text in ("queue put a:q x", "may not run"), ("queue work a:q -- true", "this user may not write"):
+            holdfast(c, *line.split(), status=REFUSED, says=text,
                      env={"HOLDFAST_USER": "reader", "HOLDFAST_PASSWORD_FILE": c.dir + "/users/reader.password"})
         says(worker, "LOCK BREAK a:l", "NOPERM")
         says(lead, "LOCK BREAK a:l", "")

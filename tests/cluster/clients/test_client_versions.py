@@ -64,7 +64,7 @@ def test_a_revert_is_conditional_and_fenced(node):
         for kind, text, call in (
                 (holdfast.Refused, "does not have version", lambda: client.revert("k", if_version=version)),
                 (holdfast.Lost, "", lambda: client.revert("k", lock=lock)),
-                (holdfast.Lost, "", lambda: client.revert_prefix("", ago=0, lock=lock)),
+                (holdfast.Lost, "", lambda: client.revert_prefix("k", ago=0, lock=lock)),
                 (ValueError, "can write", lambda: client.read("VERSIONS", "REVERT", "DRYRUN")),
                 (ValueError, "exactly one of", lambda: client.revert("k", revision=1, ago=1)),
                 (ValueError, "exactly one of", lambda: client.revert_prefix("k")),
