@@ -101,11 +101,8 @@ def execute(hold: Hold, command: CommandLine, *, input: str | bytes = b"", outpu
     if not (command.strip() if isinstance(command, (str, bytes)) else command):
         raise ValueError(f"command: expected a string or a list of arguments that is not empty, got {command!r}")
     argv = ["/bin/sh", "-c", command] if isinstance(command, (str, bytes)) else command
-    settings = hold.link.settings
-    grace_ms = duration("grace", min(settings.session_ttl / 4, 2) if grace is None else grace, 0.001)
-    variables: dict[str, Word | None] = {
-        **os.environ, "HOLDFAST_NAMESPACE": settings.prefix.removesuffix(":") or None,
-        "HOLDFAST_DATABASE": settings.database, **hold.variables, **(env or {})}
+    grace_ms = duration("grace", min(hold.link.settings.session_ttl / 4, 2) if grace is None else grace, 0.001)
+    variables: dict[str, Word | None] = {**os.environ, **hold.variables, **(env or {})}
     environment = {name: as_bytes(value) for name, value in variables.items() if value is not None}
     if not (program := shutil.which(os.environ.get("HOLDFAST_PROGRAM") or "holdfast")):
         raise Failed("execute needs the holdfast program; add its directory to PATH, or set HOLDFAST_PROGRAM to it")
@@ -114,7 +111,7 @@ def execute(hold: Hold, command: CommandLine, *, input: str | bytes = b"", outpu
     not_started = Lost(f"the command was not started because {hold.label} is no longer held")
     try:
         hold.supervisors.add(supervisor)
-        if hold.is_over() or not hold.is_held(settings.timeout) or hold.is_over():
+        if hold.is_over() or not hold.is_held(hold.link.settings.timeout) or hold.is_over():
             raise not_started
         (directory / "input").write_bytes(as_bytes(input))
         if output:
