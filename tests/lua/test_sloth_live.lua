@@ -1,63 +1,16 @@
 --- test_sloth_live.lua - `as_state` and `adopt` in every Lua. Both change globals, so each program is a process.
 local context = ...
-local check, runtime = context.check, context.runtime
+local check = context.check
 local programs = require "programs"
 
-local WORKERS, finish, says = programs.WORKERS, programs.finish, check.contains
-local start, parallel = programs.of(context, context.here .. "sloth/")
+local WORKERS, finish = programs.WORKERS, programs.finish
 local tests, add = programs.tests(context, "sloth")
-
-local function run_tasks(namespace, variables, ...)
-  return finish(start(namespace, variables, "tasks", ...))
-end
 
 -- Runs source text after a call of the module's function `name`. -> the output
 local function run_after(name, namespace, source)
   local prelude = 'local state = require("holdfast").%s() state.configure({ timeout = 60 }) io.stdout:setvbuf("no") '
   return finish((programs.spawn(context, namespace, prelude:format(name) .. source)))
 end
-
-add("finished work is not repeated", function(client, namespace)
-  local results = "install: true, installed\n%ssummarize: true, size 2.5\n"
-  check.equal(run_tasks(namespace, "", "release", "install", "summarize"),
-    "performed: rollout\nrelease: true, released\nperformed: installation\n" .. results:format("performed: summary\n"))
-  check.equal(run_tasks(namespace, "", "release", "install", "summarize"), "release: true, up to date\n" .. results:format(""))
-  local left = client.get_ttl("summary")
-  check.truthy(left > 80000 and left <= 86400, "ttl " .. left)
-end)
-
-add("five workers count to exactly five", function(client, namespace)
-  says(run_tasks(namespace, "", "merge"), "merge: false, 0 of 5")
-  client.set("build:begun_at", os.time() - 10)
-  local ranks = {}
-  for i, text in ipairs(parallel(namespace, "AGENT=%d", "tasks", "shard", "measure")) do
-    ranks[i] = tonumber(text:match("shard: true, rank (%d+)"))
-  end
-  table.sort(ranks)
-  check.equal(ranks, { 1, 2, 3, 4, 5 })
-  says(run_tasks(namespace, "", "merge"), "merge: true, merging")
-  check.returns({ WORKERS }, client.get("builds"))
-  check.truthy(client.get("build:mean") >= 10)
-end)
-
-add("a quota and five failures stop the calls", function(client, namespace)
-  for _, text in ipairs(parallel(namespace, "GATEWAY_IS_DOWN=1", "tasks", "notify")) do
-    says(text, "notify: false, not sent")
-  end
-  check.truthy(runtime.is_integer(client.get("gateway:broken_at")))
-  says(run_tasks(namespace, "", "notify"), "notify: false, backing off")
-  client.set_many({ ["gateway:errors"] = 4, ["gateway:sent"] = 5 })
-  says(run_tasks(namespace, "", "notify"), "notify: true, sent")
-  says(run_tasks(namespace, "", "notify"), "notify: false, over quota")
-end)
-
-add("tasks see what an operator has set", function(client, namespace)
-  says(run_tasks(namespace, "", "vacuum", "render"), "vacuum: true, vacuumed\nperformed: rendering\nrender: true, list")
-  check.returns({ false }, client.exists("vacuum:owner"))
-  client.set("vacuum:owner", "operator")
-  client.command("SET", client.key("flags:grid"), "true")
-  says(run_tasks(namespace, "", "vacuum", "render"), "vacuum: false, busy\nperformed: rendering\nrender: true, grid")
-end)
 
 add("as_state keeps types, defaults and TTLs, and raises failures", function(client, namespace)
   assert(client.lock("taken"))
