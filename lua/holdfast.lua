@@ -43,7 +43,7 @@
 --
 -- - raises an error;
 -- - returns `nil, reason` or `false, reason`;
--- - returns the results of a failed `os.execute`, or of a failed `exec.run` in Sloth Runner;
+-- - returns the results of a command that has failed in `os.execute`, `execute` or Sloth Runner's `exec.run`;
 -- - returns a bare `false`. Only in a step, in `cached` and in a transaction is that an answer for the caller.
 --
 -- Any other result is a success, including `nil` and a table with a field such as `success` or `status`.

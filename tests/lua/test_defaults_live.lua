@@ -75,6 +75,8 @@ add("an ambiguous argument is refused with the form to use, and nothing is writt
       function() state.watch("k*", boom, { wait = 0 }) end, function() state.revert_prefix("k*", { revision = 1 }) end,
       function() state.schedules("k*") end, function() state.workflows("k*") end,
     },
+    ["as if_unchanged"] = { function() state.revert_prefix("", { revision = 1 }) end },
+    ["the command is empty"] = { function() state.with_lock("l", function(lock) lock.execute(" ") end) end },
     ["end a prefix with *"] = { function() state.keys("k") end, function() state.clear("k") end },
     ["pass { wait = seconds, ttl = seconds }"] = { function() state.lock("l", nil, 60) end },
   }) do
@@ -280,6 +282,18 @@ add("the end of a <close> block reports a lost lock, but does not replace an err
   fails("lost", run, os.time)
   check.contains(context.stderr_of(check.raises, "boom", run, boom), "lock 'l' was lost")
 end, "close")
+
+add("a second coroutine does not enter a reentrant lock", function(state)
+  local holder = coroutine.create(function()
+    state.with_lock("l", function()
+      state.with_lock("l", function() coroutine.yield() end, { reentrant = true })
+    end, { reentrant = true })
+  end)
+  check.truthy(coroutine.resume(holder))
+  check.raises("configure event_loop", state.with_lock, "l", boom, { reentrant = true })
+  check.truthy(coroutine.resume(holder))
+  check.equal(state.is_locked("l"), false)
+end)
 
 add("try_lock fails if the session has too many locks, because that lock may be free", function(state)
   check.contains(fails("refused", function()

@@ -92,7 +92,7 @@ add("a revert is conditional and fenced", function(s)
   check.equal(s.revert("k", with(first, { if_version = version, lock = lock })).new, 1)
   lock.release()
   check.equal(code_of(s.revert("k", { lock = lock })), "lost")
-  check.equal(code_of(s.revert_prefix("", { ago = 0, lock = lock })), "lost")
+  check.equal(code_of(s.revert_prefix("k", { ago = 0, lock = lock })), "lost")
   check.equal({ s.get("k"), s.versions("k")[1].event }, { 1, "revert" })
 end)
 

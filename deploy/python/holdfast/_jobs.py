@@ -264,6 +264,7 @@ class Job:
     def __init__(self, attempt: Attempt) -> None:
         fields = attempt.fields
         self._attempt = attempt
+        self._has_seen_stop = False
         self.id: str = fields["id"]
         self.payload: Any = decode(fields["payload"], fields["type"])
         self.token: int = fields["token"]
@@ -273,8 +274,9 @@ class Job:
         self.batch: str | None = fields["batch"]
 
     def stopping(self) -> bool:
-        """Return True if the worker is draining."""
-        return self._attempt.is_stopping()
+        """Return True if the worker is draining. A function that then returns None releases its job."""
+        self._has_seen_stop = self._attempt.is_stopping()
+        return self._has_seen_stop
 
     def alive(self) -> bool:
         """Ask the cluster whether this worker still holds the job."""

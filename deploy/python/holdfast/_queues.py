@@ -108,6 +108,9 @@ class Queue:
                 raise attempt.failure
             if attempt.ended:
                 return
+            if result is None and job._has_seen_stop:  # The function has probably stopped early.
+                attempt.give_back()
+                return
             check_finished(result)
             check_succeeded(result)
             try:

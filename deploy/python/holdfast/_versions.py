@@ -98,7 +98,7 @@ class VersionCalls:
 
     def keep_versions(self, prefix: Key, *, last: int | None = None, max_age: float | None = None) -> None:
         """Keep the `last` versions of each key with a prefix, for `max_age` seconds after they were replaced."""
-        self._send_versions("KEEP", self._full_prefix(prefix),
+        self._send_versions("KEEP", self._checked_prefix(prefix),
                             *options(LAST=last, FOR=duration("max_age", max_age, 0.001)), is_write=True)
 
     def stop_versions(self, prefix: Key) -> bool:
@@ -154,7 +154,7 @@ class VersionCalls:
         has a problem, unless you `skip` such keys. A dry run ignores both options. Keys that a second revert could not
         bring back, such as ephemeral keys, are always skipped. An empty prefix needs `if_unchanged`."""
         check_flags(skip=skip, dry_run=dry_run)
-        full, target = self._full_prefix(prefix), moment(revision, time, ago, is_required=True)
+        full, target = self._checked_prefix(prefix), moment(revision, time, ago, is_required=True)
         if dry_run:
             return self._preview(full, target)
         if not prefix and if_unchanged is None:
@@ -184,6 +184,12 @@ class VersionCalls:
         return Change(self._without_namespace(f["key"]), f["action"], f["problem"], f["key-version"],
                       _value(f["from-value"], f["from-type"]), _value(f["to-value"], f["to-type"]),
                       _seconds(f.get("from-ttl")), _seconds(f.get("to-ttl")), f.get("warning"))
+
+    def _checked_prefix(self, prefix: Key) -> bytes:
+        """A pattern in place of a prefix would match nothing."""
+        if (full := self._full_prefix(prefix)).endswith(b"*"):
+            raise ValueError(f"prefix: {prefix!r} is no pattern, so omit the *")
+        return full
 
     def _full_prefix(self, prefix: Key) -> bytes:
         return as_bytes(self._backend.settings.prefix) if prefix in ("", b"") else self._backend.name(prefix)

@@ -267,6 +267,7 @@ local function bind_versions(state, conn)
   end
 
   --- Atomically gives all keys with a prefix the state that they had at a moment. Keys that were created since are deleted.
+  --- An empty prefix needs `dry_run` or `if_unchanged`.
   ---
   --- Returns a table. Fails with `refused` if `if_unchanged` does not hold, or if a key has a `problem`. A dry run ignores
   --- `if_unchanged` and `skip`. Keys that a second revert could not bring back, such as ephemeral keys, have a `problem`
@@ -292,6 +293,8 @@ local function bind_versions(state, conn)
     local through = check.fenced(conn, "revert_prefix", options.lock, 2)
     if options.dry_run then
       return preview(conn, full, words)
+    elseif prefix == "" and options.if_unchanged == nil then
+      check.bad_argument(1, "revert_prefix", "an empty prefix covers all keys; pass the revision of a dry run as if_unchanged")
     end
     local reply, message, code = send(through, "write", "REVERTPREFIX", full, words)
     if not reply then

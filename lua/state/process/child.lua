@@ -12,6 +12,7 @@ local integers = require "state.runtime.integers"
 local link = require "state.session.link"
 local loop = require "state.session.loop"
 local owners = require "state.session.owners"
+local reasons = require "state.runtime.reasons"
 local threads = require "state.runtime.threads"
 
 local ipairs, next = ipairs, next
@@ -228,6 +229,8 @@ local function results_of(run, outcome, options)
     return nil, "the command was stopped because its supervisor received a signal", "failed", result
   elseif outcome.status ~= 0 and options.check ~= false then
     return nil, outcome.failure, "failed", result
+  elseif outcome.status ~= 0 then
+    reasons.note_failed_command(result)
   end
   return result
 end

@@ -35,6 +35,8 @@ function child_options.argv(command)
   local words, argv, bytes = type(command) == "string" and { "/bin/sh", "-c", command } or command, {}, 0
   if type(words) ~= "table" or words[1] == nil then
     check.bad_argument(1, "execute", check.expected("command (string, or nonempty array of arguments)", command))
+  elseif type(command) == "string" and not command:find("%S") then -- The shell would report a success.
+    check.bad_argument(1, "execute", "the command is empty")
   end
   for _ in next, words, nil do -- Visits as many positions as there are entries, so that a nil cannot cut the command.
     local word = check_text(words[#argv + 1], 1)

@@ -17,6 +17,8 @@ local HAS_ADDRESS = { table = true, ["function"] = true, thread = true, userdata
 
 local reasons = {}
 
+local failed_commands = setmetatable({}, { __mode = "k" }) -- The results of `execute` whose status is not 0.
+
 ---@class holdfast.Rendering
 ---@field n_left integer fields that may still be shown
 ---@field is_open table<table, boolean> the tables around the current value
@@ -132,6 +134,12 @@ function reasons.of_results(result, reason, code)
   return sub(reasons.text(reason) .. (code ~= nil and " (" .. reasons.text(code) .. ")" or ""), 1, TEXT_BYTES_MAX)
 end
 
+--- Makes a function fail that returns this result of `execute`.
+---@param result holdfast.ExecuteResult
+function reasons.note_failed_command(result)
+  failed_commands[result] = true
+end
+
 --- The one rule for whether a user's function has failed: see "Failures of your functions" in holdfast.lua.
 ---@param outcome holdfast.Outcome of errors.try
 ---@param may_answer? boolean a bare `false` is an answer
@@ -144,6 +152,8 @@ function reasons.of(outcome, may_answer)
     local how = result.exit_code and "exited with " .. reasons.text(result.exit_code) or "has failed"
     local output = type(result.stderr) == "string" and match(sub(result.stderr, -STDERR_BYTES_MAX), "%S.*%S")
     return "the function returned the result of a command that " .. how .. (output and ": " .. output or "")
+  elseif result and failed_commands[result] then
+    return "the function returned the result of a command that exited with " .. reasons.text(result.status)
   elseif result and result == outcome.watch.failed_status then
     return format("the function returned %d, the status of a failed os.execute", result)
   end

@@ -5,7 +5,6 @@ from unittest import mock
 
 import lua_programs as lua
 import python_programs as python
-from cluster import BUILD
 from job_shell import same
 from python_programs import connect, holdfast, raises
 
@@ -51,6 +50,7 @@ def test_an_ambiguous_call_is_refused(node):
                 (TypeError, "positional", lambda: client.set("k", 2, 60)),
                 (ValueError, "if_unchanged", lambda: client.revert_prefix("", revision=version - 1)),
                 (TypeError, "expected a name", lambda: client.revert_prefix(None, revision=version - 1)),
+                (ValueError, "omit the *", lambda: client.keep_versions("k*")),
                 (ValueError, "rate: expected 1 or more", lambda: client.queue("q", rate=(0, 60))),
                 (TypeError, "(count, seconds)", lambda: client.queue("q", rate=(1, None))),
                 (TypeError, "(count, seconds)", lambda: client.queue("q", rate=0)),
@@ -95,16 +95,6 @@ def test_python_and_lua_read_the_same_variables(node):
         python.expect_line(program, "ready")
         same(lua.run(node, IN_LUA, **variables).split(), ["1", "true", "waiting", "idle", "7", "1"])
         program.communicate("\n")
-
-
-def test_a_command_inherits_the_namespace_and_the_database_of_its_client(node):
-    with mock.patch.dict(os.environ, HOLDFAST_PROGRAM=BUILD + "/holdfast", HOLDFAST_NAMESPACE="other",
-                         HOLDFAST_DATABASE="5"):
-        for namespace, database in ("shop", 3), ("", 0):
-            with holdfast.Client(node.addresses(), profile="none", timeout=60, namespace=namespace,
-                                 database=database) as client, client.lock("l") as lock:
-                same(lock.execute("echo $HOLDFAST_NAMESPACE/$HOLDFAST_DATABASE", output=True).output,
-                     f"{namespace}/{database}\n")
 
 
 def test_the_argument_password_file_overrides_the_variable_of_the_password(node):

@@ -173,7 +173,8 @@ BLOCKS_IN_C = "m = ctypes.create_string_buffer(64); [ctypes.CDLL(None).pthread_m
 
 def test_sigterm_drains_a_worker(node):
     cases = [  # The rest of the job, the drain time, the signals, attempts, the exit status and the job afterward.
-        ("pass", 600, [signal.SIGTERM], 3, 0, ("done", 1)),
+        ("return True", 600, [signal.SIGTERM], 3, 0, ("done", 1)),
+        ("return", 600, [signal.SIGTERM], 3, 0, ("waiting", 0)),
         ("input()", 0.1, [signal.SIGTERM], 3, -signal.SIGTERM, ("waiting", 0)),
         ("input()", 0.1, [signal.SIGTERM], 1, -signal.SIGTERM, ("dead", 1)),
         (BLOCKS_IN_C, 0.1, [signal.SIGTERM], 3, -signal.SIGTERM, ("waiting", 0)),
