@@ -13,6 +13,6 @@ grep -rLxF 'local _ENV = require "state.runtime.standard"()' lua/holdfast.lua lu
     awk '{ print $0 " does not begin with the standard environment; see lua/state/runtime/standard.lua" } END { exit NR > 0 }'
 "${luacheck[@]}" --std lua54 tests deploy --exclude-files 'tests/lua/**'
 # These files are tasks as a workflow of Sloth Runner has them, with its globals.
-"${luacheck[@]}" --std min tests/lua/sloth --allow-defined-top --read-globals state
+"${luacheck[@]}" --std min tests/lua/sloth --allow-defined-top --read-globals state task
 find .ci deploy tests -name corpus -prune -o -type f ! -perm -u+x -exec awk '/^#!/ { print FILENAME " is not executable"; bad = 1 } { nextfile } END { exit bad }' {} +
 wait $python

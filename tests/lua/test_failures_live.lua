@@ -43,7 +43,8 @@ local KINDS = {
     return state.workflow_control(name).get().state == "failed" -- A failed undo step stops the run.
   end,
   workflow = function(state, name, fn)
-    return (runtime.pcall(state.workflow, name, fn))
+    local ok = runtime.pcall(state.workflow, name, fn)
+    return ok
   end,
   ["defined workflow"] = is_done,
   ["strict workflow"] = function(state, name, fn)

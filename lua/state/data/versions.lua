@@ -240,7 +240,7 @@ local function bind_versions(state, conn)
   --- Gives a key the state that it had at a moment, which may delete the key. Without a moment, the key gets its last
   --- state that differs from the current one, so a second revert undoes the first.
   ---
-  --- Returns the change. Fails with `no_version` if that state is not known. It is `refused` if `if_version` does not hold,
+  --- Returns the change. Fails with `no_version` if that state is not known. Fails with `refused` if `if_version` does not hold,
   --- the value is not kept or was ephemeral, or the key is a collection.
   ---
   --- ```lua

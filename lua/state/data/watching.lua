@@ -69,8 +69,6 @@ end
 --   deadline      in the time of core.now_ms, or nil
 --   has_started   a node has replied
 
----@param watch table
----@return number ms at most BLOCK_MS_MAX
 --- Calls the user's function. A failure that it returns ends the watch as an error of the function does.
 ---@param fn function
 ---@param change table
@@ -84,6 +82,8 @@ local function is_last(fn, change)
   return results[1] == false
 end
 
+---@param watch table
+---@return number ms at most BLOCK_MS_MAX
 local function time_left(watch)
   local left = watch.deadline and watch.deadline - core.now_ms() or BLOCK_MS_MAX
   return left < BLOCK_MS_MAX and left or BLOCK_MS_MAX

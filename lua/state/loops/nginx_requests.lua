@@ -45,8 +45,8 @@ end
 ---@param thread thread
 ---@return boolean
 local function is_anchored(thread)
-  for key, anchors in next, debug.getregistry() do
-    for _, anchored in next, type(key) == "userdata" and type(anchors) == "table" and anchors or {} do
+  for key, anchors in next, debug.getregistry(), nil do
+    for _, anchored in next, type(key) == "userdata" and type(anchors) == "table" and anchors or {}, nil do
       if rawequal(anchored, thread) then
         return true
       end

@@ -192,7 +192,7 @@ local function bind_gates(state, conn)
     ---
     --- ```lua
     --- local _, err = pcall(state.latch("shards_done", 5).await, { wait = 0.1 })
-  --- print(err.code) --> timeout
+    --- print(err.code) --> timeout
     --- ```
     ---@param timeout? number|{ wait: number? } seconds to wait; 0 checks once (default: 30)
     ---@return boolean ok

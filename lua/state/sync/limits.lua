@@ -340,7 +340,7 @@ local function bind_limits(state, conn)
     --- local circuit = state.circuit("payments", { failures = 1 })
     --- print(circuit.call(charge, 25)) --> nil cannot charge 25
     --- local _, err = pcall(circuit.call, charge, 25)
-  --- print(err.code, err.retry_after > 0) --> refused true
+    --- print(err.code, err.retry_after > 0) --> refused true
     --- ```
     ---@param fn function the call to protect
     ---@param ... any the arguments of `fn`
