@@ -34,7 +34,7 @@
 -- that the function would have added to the error, or the `cause`.
 --
 -- `state.flag` returns its default in place of that `nil`, and a `rate_limit` whose wait times out returns `false`. Invalid
--- arguments, the iterator of `scan` and an error of your function in a `transaction` still raise.
+-- arguments, the iterator of `scan`, and errors of your functions in calls such as `transaction` and `watch` still raise.
 --
 -- ### Failures of your functions
 --
@@ -42,14 +42,14 @@
 -- function has failed if it:
 --
 -- - raises an error;
--- - returns `nil, reason` or `false, reason`;
+-- - returns `nil, reason` or `false, reason`, where the counts in `nil, 0` and `false, 3` are no reasons;
 -- - returns the results of a command that has failed in `os.execute`, `execute` or Sloth Runner's `exec.run`;
 -- - returns a bare `false`. Only in a step, in `cached` and in a transaction is that an answer for the caller.
 --
 -- Any other result is a success, including `nil` and a table with a field such as `success` or `status`.
 --
--- In Lua 5.1, LuaJIT and gopher-lua, `os.execute` returns a number. A function has failed there if it returns the same number as
--- its last command, and that command has failed.
+-- The result of a failed `os.execute` is `nil`, or a number in Lua 5.1, LuaJIT and gopher-lua. A function has failed if it
+-- returns that value after its last command has failed.
 --
 -- ### Sessions and retries
 --
@@ -94,7 +94,7 @@
 -- A table must have either string keys or consecutive integer keys from 1, and can be nested 128 levels deep. Its
 -- strings must be valid UTF-8. Metatables are not stored. Storing nil, a function, a thread or a userdata raises an
 -- error. So does a table that contains a function, a thread, a userdata, NaN, infinity or a cycle. A JSON `null` inside
--- a table is read and written as `state.null`.
+-- a table is read and written as `state.null`, which is true in a condition.
 --
 -- A value that another client wrote with `SET` has no type. It is read as a number if the text is exactly how this
 -- client would store that number, and as a string otherwise: `2.1` is a float, but `1.10` and `true` are strings.

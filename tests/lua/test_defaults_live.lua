@@ -55,6 +55,7 @@ add("answers are returned, and what is missing is only nil", function(state, nam
   assert(other.lock("l") and other.semaphore("s", 1).acquire() and other.rate_limit("r", 1, 600))
   check.equal({ (state.compare_swap("k", 2, 3)), (state.set("k", 2, { if_absent = true })), (state.try_lock("l")),
     (state.semaphore("s", 1).try_acquire()), (state.rate_limit("r", 1, 600)) }, { false, false, false, false, false })
+  check.equal(state.with_lock("block", function() return state.try_lock("l") end), false)
 end)
 
 add("an ambiguous argument is refused with the form to use, and nothing is written", function(state)

@@ -106,6 +106,11 @@ fails("a failed os.execute whose results were kept", function()
   local status, how, number = os.execute("exit 1")
   return status, how, number
 end)
+fails("the first result of a failed os.execute", function()
+  local status = os.execute("exit 1")
+  return status
+end)
+fails("a denial with its count", returning(false, 2, 0.5), { step = true, ["strict step"] = true, cached = true, transaction = true })
 fails("a failed os.execute under a lock", function(state)
   return state.with_lock("lock", function() return os.execute("exit 1") end)
 end)

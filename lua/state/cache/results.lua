@@ -120,7 +120,7 @@ local function run(conn, job, lock)
   end
   local reason = reasons.of(got, not job.is_once)
   if reason then
-    return nil, not got[2] and got[3] or reason, "refused"
+    return nil, not got[2] and type(got[3]) == "table" and got[3] or reason, "refused"
   elseif job.is_once and got.n == 1 then
     return pack(true)
   elseif job.is_once and got[2] == nil then -- Ambiguous: `return response and response.id` means a failure.
@@ -378,9 +378,9 @@ local function refresh(conn, job, stale)
   end
   job.is_refresh = true
   local results, detail, code = attempt(conn, job, 0)
-  if results then
+  if results and (results[1] or job.is_gone) then
     return results, detail
-  elseif detail == nil or code == "refused" and not job.had_lock then
+  elseif results or detail == nil or code == "refused" and not job.had_lock then
     return stale.results, false
   elseif job.is_gone or core.now_ms() >= job.started_ms + stale.ttl_ms then
     return nil, detail, code

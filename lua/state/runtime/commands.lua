@@ -3,8 +3,8 @@
 -- system() ignores SIGINT in the calling process, so only the command's result shows the interrupt. While a watched
 -- function runs, os.execute is therefore a wrapper that checks each result, whatever the caller does with it.
 --
--- In Lua 5.1, LuaJIT and gopher-lua, os.execute() returns a number, which is true even if the command has failed. The
--- wrapper notes that number, so that the library can recognize a function that returns it.
+-- In Lua 5.1, LuaJIT and gopher-lua, os.execute() returns a number, which is true even if the command has failed.
+-- Elsewhere its first result is nil. The wrapper notes the results, so that the library recognizes a function that returns them.
 local _ENV = require "state.runtime.standard"()
 local modules = require "state.runtime.modules"
 
@@ -55,7 +55,7 @@ local function check_results(...)
   if (was_interrupted(...) or is_interrupt_status(status)) and mark_interrupted() then
     error("interrupted!", 0)
   end
-  mark("failed_status", type(status) == "number" and status ~= 0 and status or nil)
+  mark("failure", status ~= true and status ~= 0 and { ... } or nil)
   return ...
 end
 
@@ -83,7 +83,7 @@ local function unwatch(watch)
 end
 
 -- Until `unwatch(watch)`, an interrupted command raises "interrupted!" and sets watch.interrupted.
--- watch.failed_status is the number that the latest command has returned, if it has failed. watch.thread is nil in the main thread.
+-- watch.failure has the results of the latest command, if it has failed. watch.thread is nil in the main thread.
 local function watch_new()
   local thread, is_main
   if coroutine then

@@ -10,6 +10,7 @@ local find, format, gsub, match, sub = string.find, string.format, string.gsub, 
 
 local TEXT_BYTES_MAX = 4100 -- The server truncates to 4,096 bytes, between two characters.
 local STDERR_BYTES_MAX = 500 -- The end of a failed command's output.
+local RETURNED_FALSE = "the function returned false, which is a failure; to succeed, return nothing or another value"
 local DEPTH_MAX = 5
 local FIELDS_MAX = 100 -- Of a table and all tables inside it.
 local ESCAPES = { ['"'] = '\\"', ["\\"] = "\\\\", ["\n"] = "\\n" }
@@ -121,14 +122,14 @@ local function is_failed_run(result)
     and (type(rawget(result, "exit_code")) == "number" or type(rawget(result, "stderr")) == "string")
 end
 
---- The reason in the results `nil, reason` or `false, reason`. A 0 is none: it is a part of the answers of `average`,
---- `get_with_version` and `rate_limit`.
+--- The reason in the results `nil, reason` or `false, reason`. A count is none: `average` and `get_with_version` answer
+--- `nil, 0`, and `rate_limit` answers `false` and a number.
 ---@param result any
 ---@param reason any
 ---@param code any
 ---@return string?
 function reasons.of_results(result, reason, code)
-  if result or reason == nil or reason == 0 then
+  if result or reason == nil or reason == 0 or result == false and type(reason) == "number" then
     return nil
   end
   return sub(reasons.text(reason) .. (code ~= nil and " (" .. reasons.text(code) .. ")" or ""), 1, TEXT_BYTES_MAX)
@@ -145,7 +146,7 @@ end
 ---@param may_answer? boolean a bare `false` is an answer
 ---@return string? reason nil if the function has not failed; cut to about the length that the server stores
 function reasons.of(outcome, may_answer)
-  local result = outcome[2]
+  local result, command = outcome[2], outcome.watch.failure
   if not outcome[1] then
     return sub(reasons.of_error(result), 1, TEXT_BYTES_MAX)
   elseif is_failed_run(result) then
@@ -154,11 +155,12 @@ function reasons.of(outcome, may_answer)
     return "the function returned the result of a command that " .. how .. (output and ": " .. output or "")
   elseif result and failed_commands[result] then
     return "the function returned the result of a command that exited with " .. reasons.text(result.status)
-  elseif result and result == outcome.watch.failed_status then
-    return format("the function returned %d, the status of a failed os.execute", result)
+  elseif command and outcome.n > 1 and result == command[1] then
+    local how = result and reasons.text(result) or format("%s %s", reasons.text(command[2]), reasons.text(command[3]))
+    return format("the function returned the result of a failed os.execute (%s)", how)
   end
   local is_false = result == false and not may_answer
-  return reasons.of_results(result, outcome[3], outcome[4]) or is_false and "the function returned false" or nil
+  return reasons.of_results(result, outcome[3], outcome[4]) or is_false and RETURNED_FALSE or nil
 end
 
 --- The frames of this library, and of its protected calls, would bury those of the user's code. A long path loses its start.

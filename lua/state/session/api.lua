@@ -10,8 +10,9 @@ local sharing = require "state.runtime.sharing"
 local next, rawequal, select, type = next, rawequal, select, type
 local format, set_of = string.format, compat.set_of
 
--- For these functions, `false, message, "refused"` answers the caller's question and is not a failure.
-local MAY_BE_REFUSED = set_of "state.set state.try_lock semaphore.try_acquire"
+-- For these functions, `false, message, "refused"` answers the caller's question and is not a failure. The last two pass
+-- such an answer on from the user's function.
+local MAY_BE_REFUSED = set_of "state.set state.try_lock semaphore.try_acquire state.with_lock circuit.call"
 
 -- With `raise = false`, a flag still has its default, and a wait for a rate limit that times out is still a denial.
 local KEEPS_RESULT = set_of "state.flag state.rate_limit"
