@@ -1,6 +1,7 @@
 --- state/data/listing.lua - reads the keys with a prefix in order, with VLIST.
 local _ENV = require "state.runtime.standard"()
 local link = require "state.session.link"
+local restrictions = require "state.session.restrictions"
 
 local ipairs = ipairs
 local sub = string.sub
@@ -31,6 +32,9 @@ local function each(conn, prefix, with_values, fn)
     from, revision = page[2], revision or page[3]
     for _, entry in ipairs(page[1]) do
       local fields = with_values and entry or { entry }
+      if next(conn.restrictions) then
+        restrictions.note_reads(conn, { fields[1] })
+      end
       local key = sub(fields[1], #conn.prefix + 1)
       if fn({ key = key, bytes = fields[2] or nil, kind = fields[3] }, revision) == false then
         return revision

@@ -32,6 +32,11 @@ local KEYS_MAX = 1000 -- In one transaction, read or written.
 local PUTS_MAX = 1000
 local NO_WRITES = "the function of a transaction may run several times, and must write through tx instead of the client"
 
+---@param key string
+local function raise_stale_read(key)
+  raising.mistake(format("key '%s' was read outside the transaction, which would miss a later change; use tx.get", key))
+end
+
 local function refuse_unknown_sum()
   raising.mistake("the server adds to this key at the commit, so tx.increment has no result; call tx.get first")
 end
@@ -91,6 +96,9 @@ local function tx_new(conn, command)
 
   local function count(full)
     if not t.seen[full] and not t.queued[full] and not t.deltas[full] then
+      if t.client_reads[full] then
+        raise_stale_read(full:sub(#conn.prefix + 1))
+      end
       t.n = t.n + 1
       if t.n > KEYS_MAX then
         give_up(format("the transaction uses too many keys (limit: %d)", KEYS_MAX), "too_large")
@@ -115,10 +123,6 @@ local function tx_new(conn, command)
 
   -- The key's write, in place of an earlier one. kind nil: delete; the rest are the words of VSET after the type.
   local function queue(full, value, bytes, kind, ...)
-    if t.client_reads[full] and not t.seen[full] then
-      raising.mistake(format("key '%s' was read with state.get, so the transaction could overwrite a newer value; use tx.get",
-        full:sub(#conn.prefix + 1)))
-    end
     count(full)
     t.deltas[full] = nil
     t.queued[full] = { full = full, value = value, bytes = bytes, kind = kind, options = { ... } }

@@ -3,10 +3,9 @@ local _ENV = require "state.runtime.standard"()
 local check = require "state.session.check"
 local compat = require "state.runtime.compat"
 local link = require "state.session.link"
-local restrictions = require "state.session.restrictions"
 
 local format, unpack = string.format, compat.unpack
-local next, tostring, type = next, tostring, type
+local tostring, type = tostring, type
 local check_key, check_value, check_ttl, check_set_options = check.key, check.value, check.ttl, check.set_options
 local check_fence, fenced = check.fence, check.fenced
 local read, write, decode = link.read, link.write, link.decode
@@ -164,11 +163,7 @@ local function bind_values(state, conn)
   ---@return string? message
   ---@return holdfast.Code? code
   function s.get(key, default)
-    local full = check_key(conn, "get", key)
-    if next(conn.restrictions) then
-      restrictions.note_read(conn, full)
-    end
-    local ok, answer, code = read(conn, "VGET", full)
+    local ok, answer, code = read(conn, "VGET", check_key(conn, "get", key))
     if not ok then
       return nil, answer, code
     elseif answer then

@@ -13,6 +13,7 @@ local restrictions = require "state.session.restrictions"
 local next, setmetatable, tonumber, type = next, setmetatable, tonumber, type
 local format, sub = string.format, string.sub
 
+local READS_KEYS = compat.set_of "VGET VMGET EXISTS"
 local PAUSE_FIRST_MS, PAUSE_MAX_MS = 2, 128 -- Upper bounds of the random pauses between two tries.
 
 -- A conn is the state of a client: see options.lua and owners.lua. `prefix` comes before every key. A conn can also be a
@@ -83,11 +84,22 @@ local function send(conn, method, ...)
   end)
 end
 
+--- The arguments of a request, as one array.
+---@param ... any
+---@return any[]
+local function flatten(...)
+  local args = { ... }
+  local more = type(args[#args]) == "table" and table.remove(args)
+  return more and compat.move(more, 1, #more, #args + 1, args) or args
+end
+
 -- -> true, reply; or false, message, code
 local function read(conn, ...)
   local ok, message, code = ready(conn)
   if not ok then
     return false, message, code
+  elseif next(conn.restrictions) and READS_KEYS[(...)] then
+    restrictions.note_reads(conn, flatten(select(2, ...)))
   end
   return answered(conn, send(conn, "read", ...))
 end
@@ -125,18 +137,14 @@ local function key_positions(command, args)
   elseif command == "EVAL" then
     return 3, 2 + tonumber(args[2])
   end
-  return 1, 1
+  return 1, command == command:upper() and 1 or 0 -- state.command sends lower case, and has checked the keys itself.
 end
 
 -- The release of a lock, and the settings of a queue, which `tx.put` sends, are never restricted.
 local function check_restrictions(conn, command, ...)
-  local args = { ... }
+  local args = flatten(...)
   if command == "LOCK" or command == "QUEUE" and args[1] == "CONFIG" then
     return
-  end
-  local more = type(args[#args]) == "table" and table.remove(args)
-  if more then
-    compat.move(more, 1, #more, #args + 1, args)
   end
   local first, last = key_positions(command, args)
   restrictions.check_write(conn, compat.move(args, first, last, 1, {}))

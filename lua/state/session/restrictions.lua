@@ -10,7 +10,7 @@ local MAIN_THREAD = {}
 ---@class holdfast.Restriction
 ---@field refusal string the message for a forbidden write
 ---@field key? string only writes of this key are forbidden (default: all writes)
----@field reads? table<string, true> receives the keys that `state.get` reads
+---@field reads? table<string, true> receives the keys that the client reads
 ---@field outer? holdfast.Restriction of the call around this one
 
 local restrictions = {}
@@ -47,11 +47,12 @@ function restrictions.check_write(conn, keys)
 end
 
 ---@param conn table
----@param key string
-function restrictions.note_read(conn, key)
+---@param keys string[]
+function restrictions.note_reads(conn, keys)
   local restriction = conn.restrictions[threads.task(true) or MAIN_THREAD]
-  if restriction and restriction.reads then
-    restriction.reads[key] = true
+  local reads = restriction and restriction.reads
+  for _, key in ipairs(reads and keys or {}) do
+    reads[key] = true
   end
 end
 
