@@ -76,6 +76,19 @@ add("an ambiguous argument is refused with the form to use, and nothing is writt
       function() state.watch("k*", boom, { wait = 0 }) end, function() state.revert_prefix("k*", { revision = 1 }) end,
       function() state.schedules("k*") end, function() state.workflows("k*") end,
     },
+    ["put all options into one table"] = {
+      function() state.set("k", "new", { ttl = 5 }, { if_absent = true }) end,
+      function() state.with_lock("l", boom, 10, { ttl = 5 }) end,
+      function() state.revert("k", { ago = 0 }, { dry_run = true }) end,
+    },
+    ["boolean expected"] = {
+      function() state.set("k", "new", { if_present = "false" }) end, function() state.lock("l", { shared = "false" }) end,
+    },
+    ["use tx.get"] = {
+      function() state.transaction(function(tx) tx.set("k", state.get_many({ "k" }).k .. "!") end) end,
+      function() state.transaction(function(tx) tx.set("k", state.list("k").k .. "!") end) end,
+      function() state.transaction(function(tx) return state.exists("k") and tx.increment("k") end) end,
+    },
     ["as if_unchanged"] = { function() state.revert_prefix("", { revision = 1 }) end },
     ["the command is empty"] = { function() state.with_lock("l", function(lock) lock.execute(" ") end) end },
     ["end a prefix with *"] = { function() state.keys("k") end, function() state.clear("k") end },

@@ -15,7 +15,7 @@ local bad_argument, expected, check_key, check_value = check.bad_argument, check
 local check_fence = check.fence
 local read, write, decode, change = link.read, link.write, link.decode, link.change
 
-local PUSH_OPTIONS = { lock = true, redis_list = true }
+local PUSH_OPTIONS = { lock = true, redis_list = "flag" }
 
 --- Is the value a list? An empty object counts as one.
 ---@param value any

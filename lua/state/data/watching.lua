@@ -24,7 +24,7 @@ local read, wait_read = link.read, link.wait_read
 local BLOCK_MS_MAX = 10000
 local RETRY_PAUSE_MS = 200
 local PARTIAL_MAX = 64 -- A client remembers so many watches that ended between two changes of one version.
-local WATCH_OPTIONS = { from = true, initial = true, timeout = true, wait = true, values = true }
+local WATCH_OPTIONS = { from = true, initial = "flag", timeout = true, wait = true, values = "flag" }
 local OMITTED = { notstring = "wrong_type", toolarge = "too_large", compacted = "compacted" } -- By HISTORY's reason.
 
 ---@class holdfast.Change

@@ -114,6 +114,7 @@ function workers.check_options(options)
   check_seconds(options, "drain")
   check_type(options, "on_error", "function")
   check_type(options, "stop_when", "function")
+  check_type(options, "until_empty", "boolean")
   check_type(options, "signals", "boolean")
   return options
 end

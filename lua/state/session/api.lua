@@ -21,6 +21,25 @@ local KEEPS_RESULT = set_of "state.flag state.rate_limit"
 local DETAIL_FIELDS = { ["state.watch"] = "resume_version", ["queue.put_many"] = "ids", ["state.rate_limit"] = "retry_after",
   ["circuit.call"] = "retry_after", ["lock.execute"] = "result", ["job.execute"] = "result", ["step.execute"] = "result" }
 
+-- By the position of their last table of options. A further table, such as `{ lock = lock }`, must not be ignored.
+local OPTIONS_AT = {}
+for n, labels in ipairs({
+  [[state.configure state.stop_workers queue.take queue.retry_many queue.delete job.release batch.wait lock.extend control.wait
+    control.retry control.cancel control.delete election.campaign semaphore.acquire latch.await barrier.await circuit.allow
+    circuit.success circuit.failure circuit.state circuit.reset]],
+  [[state.delete state.clear state.set_many state.get_at state.revert state.revert_prefix state.keep_versions state.transaction
+    state.try_lock state.hold state.unlock state.circuit state.queue state.work queue.put queue.put_many queue.wait queue.work
+    job.fail job.execute step.fail step.execute lock.execute latch.count_down tx.revert w.lock w.patched]],
+  [[state.set state.set_ttl state.increment state.atomic_increment state.decrement state.average state.list_push state.list_pop
+    state.changed state.atomic_update state.wait state.watch state.lock state.with_lock state.due state.schedule state.workflow
+    state.define_workflow tx.set tx.increment tx.put job.complete workflow.start control.signal w.step w.sleep w.wait w.on_undo]],
+  "state.set_with_ttl state.append state.compare_swap state.compare_and_swap state.rate_limit state.once state.cached tx.start w.map",
+}) do
+  for label in labels:gmatch("%S+") do
+    OPTIONS_AT[label] = n
+  end
+end
+
 -- These functions work with a colon, because they ignore their first argument or accept anything.
 local COLON_WORKS = set_of [[state.close state.stats state.get_all state.version_rules state.array lock.alive lock.release tx.abort
   semaphore.release election.resign election.leader election.is_leader election.epoch latch.count latch.reset]]
@@ -56,10 +75,13 @@ end
 ---@return function
 local function wrap(conn, public, kind, name, fn)
   local label = kind .. "." .. name
-  local needs_dot = not COLON_WORKS[label]
+  local needs_dot, options_at = not COLON_WORKS[label], OPTIONS_AT[label]
   return function(...)
     if needs_dot and rawequal((...), public) then
       raising.mistake(format("use a dot, not a colon: %s(...) instead of %s:%s(...)", label, kind, name))
+    elseif options_at and select("#", ...) > options_at and type(select(options_at + 1, ...)) == "table" then
+      raising.mistake(format("bad argument #%d to '%s' (put all options into one table, as argument #%d)", options_at + 1, name,
+        options_at))
     end
     return results(conn, label, fn(...))
   end

@@ -164,10 +164,12 @@ local function check_ttl(name, seconds, n)
   return ms
 end
 
--- Only these fields may be in an options table: a misspelt one must not be ignored.
+-- Only these fields may be in an options table: a misspelt one must not be ignored. Text such as "false" is no flag.
 local function check_fields(name, options, n, known)
-  for field in next, options, nil do
-    if not known[field] then
+  for field, value in next, options, nil do
+    if known[field] == "flag" and type(value) ~= "boolean" then
+      bad_argument(n, name, field .. ": " .. expected("boolean", value))
+    elseif not known[field] then
       local meta = getmetatable(options)
       if known.lock and type(meta) == "table" and meta.__name == "holdfast.Lock" then
         bad_argument(n, name, "options expected, got a lock; to fence the write, pass { lock = lock }")
@@ -250,7 +252,7 @@ local function ttl_and_fence(conn, name, ttl, fence, n)
   return ttl.ttl, fence ~= nil and check_fence(conn, name, fence, n + 1) or fenced(conn, name, ttl.lock, n)
 end
 
-local SET_OPTIONS = { ttl = true, if_absent = true, if_present = true, if_version = true, ephemeral = true, lock = true }
+local SET_OPTIONS = { ttl = true, if_absent = "flag", if_present = "flag", if_version = true, ephemeral = "flag", lock = true }
 
 --- Accepts a version as any kind of integer, or as a float without a fraction.
 ---@param value any
@@ -340,7 +342,7 @@ local function check_delta(name, delta, n)
   if integers.is_big(number) then
     return number
   elseif type(number) ~= "number" then
-    bad_argument(n, name, expected("number", delta))
+    bad_argument(n, name, expected("number", delta) .. (type(delta) == "table" and "; options follow the amount, such as 1" or ""))
   elseif number - number ~= 0 then
     bad_argument(n, name, invalid("finite number", number))
   elseif not integers.ARE_NATIVE and name ~= "average" and abs(number) > integers.EXACT_MAX then

@@ -18,7 +18,7 @@ local check_ttl, check_fields = check.ttl, check.fields
 local check_lock_name, wait_milliseconds = check.lock_name, check.wait_milliseconds
 local acquire, while_held, lock_state, told_name = acquisition.acquire, acquisition.while_held, acquisition.lock_state, acquisition.told_name
 
-local LOCK_OPTIONS = { ttl = true, timeout = true, wait = true, reentrant = true, shared = true, owner = true, held = true }
+local LOCK_OPTIONS = { ttl = true, timeout = true, wait = true, reentrant = "flag", shared = "flag", owner = true, held = "flag" }
 local UNLOCK_OPTIONS = { owner = true }
 local OWNER_BYTES_MAX = 255
 
