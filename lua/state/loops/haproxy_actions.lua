@@ -36,7 +36,7 @@ end
 
 --- In an action, logs the error and replies with the status 500, or closes a TCP connection. It then never returns. After an
 --- error, HAProxy would continue with its next rule, and the request would succeed although its work was not done.
----@param err holdfast.Error
+---@param err any
 function actions.fail_request(err)
   local txn = txn_of[running()]
   if txn then

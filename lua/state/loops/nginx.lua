@@ -114,7 +114,7 @@ end
 raising.use_scheduler({
   runs = requests.is_entry_thread,
   on_uncaught = function(err)
-    if err.code == "stopped" and ngx.worker.exiting() and is_background() then
+    if raising.is_error(err) and err.code == "stopped" and ngx.worker.exiting() and is_background() then
       ngx.log(ngx.NOTICE, "holdfast: ending a timer: ", tostring(err))
       ngx.exit(ngx.OK)
     end

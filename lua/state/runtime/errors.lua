@@ -129,7 +129,7 @@ local function failure(conn, outcome)
   if conn.raises and raising.is_error(outcome[2]) then
     raising.throw(outcome[2])
   elseif conn.raises then
-    local err = raising.new("failed", describe(outcome), reasons.traceback(outcome))
+    local err = raising.new("failed", describe(outcome), outcome.traceback)
     err.cause = outcome[2]
     raising.throw(err)
   end

@@ -6,7 +6,7 @@ local hosts = require "state.runtime.hosts"
 local threads = require "state.runtime.threads"
 
 local error, getmetatable, pcall, setmetatable, tostring, type, xpcall = error, getmetatable, pcall, setmetatable, tostring, type, xpcall
-local format, gsub, sub = string.format, string.gsub, string.sub
+local find, format, gsub, sub = string.find, string.format, string.gsub, string.sub
 local getinfo, traceback = debug.getinfo, debug.traceback
 
 local TOP = gsub(getinfo(1, "S").source, "state/runtime/raising%.lua$", "")
@@ -70,14 +70,6 @@ function raising.is_new_place(topic)
   return is_new
 end
 
---- Raises a message about a caller's mistake.
----@param message string
-function raising.mistake(message)
-  local text = caller_position() .. message
-  bugs.note(text)
-  error(text, 0)
-end
-
 ---@class holdfast.Error
 ---@field code holdfast.Code the error code, or `"failed"` if your function raised an error
 ---@field message string the message that the call would have returned
@@ -107,13 +99,29 @@ function raising.is_error(value)
   return type(value) == "table" and getmetatable(value) == error_meta
 end
 
+--- The frames of this library, and of its protected calls, would bury those of the user's code. A long path loses its start.
+---@param line string
+---@return string?
+local function drop_library_frame(line)
+  local is_ours = find(line, "state/%a+/[%w_]+%.lua:%d+:") or find(line, "[C]: in function 'xpcall'", 1, true)
+    or find(line, "(...tail calls...)", 1, true)
+  return is_ours and "" or nil
+end
+
+---@param stack string a traceback
+---@return string frames those of the user's code
+function raising.own_frames(stack)
+  local frames = gsub(gsub(stack, "^%s+", ""), "\n[^\n]*", drop_library_frame)
+  return frames
+end
+
 ---@param code string
 ---@param message any
 ---@param stack? string a traceback (default: the current one)
 ---@return holdfast.Error
 function raising.new(code, message, stack)
-  local trimmed = gsub(stack or traceback("", 2), "^%s+", "")
-  local fields = { code = code, message = tostring(message), traceback = trimmed, position = caller_position() }
+  local frames = raising.own_frames(stack or traceback("", 2))
+  local fields = { code = code, message = tostring(message), traceback = frames, position = caller_position() }
   return setmetatable(fields, error_meta)
 end
 
@@ -132,7 +140,7 @@ end
 
 ---@class holdfast.Scheduler a host or an event loop that resumes coroutines, and reports their errors
 ---@field runs fun(thread: thread): boolean has it resumed this coroutine, which is running?
----@field on_uncaught? fun(err: holdfast.Error) may end the coroutine without an error
+---@field on_uncaught? fun(err: any) may end the coroutine without an error
 
 local scheduler ---@type holdfast.Scheduler?
 
@@ -163,16 +171,26 @@ end
 --- object. If either the host or the program may get the object, its text is logged.
 ---@param err any
 function raising.throw(err)
-  local to = raising.is_error(err) and receiver()
-  if to == "host" or to == "either" and hosts.crashes_on_object() then
-    if scheduler and scheduler.on_uncaught then
-      scheduler.on_uncaught(err)
-    end
+  local to = receiver()
+  if to == "host" and scheduler and scheduler.on_uncaught then
+    scheduler.on_uncaught(err)
+  end
+  if not raising.is_error(err) then
+    error(err, 0)
+  elseif to == "host" or to == "either" and hosts.crashes_on_object() then
     error(tostring(err), 0)
   elseif to == "either" then
     hosts.log("holdfast: error in a coroutine or callback: " .. tostring(err))
   end
   error(err, 0)
+end
+
+--- Raises a message about a caller's mistake.
+---@param message string
+function raising.mistake(message)
+  local text = caller_position() .. message
+  bugs.note(text)
+  raising.throw(text)
 end
 
 --- Raises a failure as an error object.

@@ -163,26 +163,13 @@ function reasons.of(outcome, may_answer)
   return reasons.of_results(result, outcome[3], outcome[4]) or is_false and RETURNED_FALSE or nil
 end
 
---- The frames of this library, and of its protected calls, would bury those of the user's code. A long path loses its start.
----@param line string
----@return string?
-local function drop_library_frame(line)
-  local is_ours = find(line, "state/%a+/[%w_]+%.lua:%d+:") or find(line, "[C]: in function 'xpcall'", 1, true)
-    or find(line, "(...tail calls...)", 1, true)
-  return is_ours and "" or nil
-end
-
 --- Where has a function raised its error? An error object keeps the place where it was first raised.
 ---@param outcome holdfast.Outcome
 ---@return string? traceback nil if the function has returned, or if the runtime provides none
 function reasons.traceback(outcome)
   local err = outcome[2]
   local stack = not outcome[1] and (raising.is_error(err) and err.traceback or outcome.traceback)
-  if not stack then
-    return nil
-  end
-  local trimmed = gsub(stack, "^%s+", "")
-  return sub((gsub(trimmed, "\n[^\n]*", drop_library_frame)), 1, TEXT_BYTES_MAX)
+  return stack and sub(raising.own_frames(stack), 1, TEXT_BYTES_MAX) or nil
 end
 
 return reasons

@@ -593,6 +593,14 @@ def test_haproxy_logs_an_uncaught_error_and_fails_its_request(node: SharedNode) 
             await_lock(node, "l", 0)
 
 
+def test_haproxy_fails_the_request_of_an_invalid_call(node: SharedNode) -> None:
+    source = """local state = require "state"
+        core.register_action("pay", { "http-req" }, function() state.set("paid", true, 60) end)"""
+    rules = "http-request lua.pay\nhttp-request return status 200"
+    with Haproxy(node, "lua-load", "insecure-fork-wanted", source=source, rules=rules) as proxy:
+        check_status(proxy, b"500", "")
+
+
 def test_haproxy_requests_exclude_each_other(node: SharedNode) -> None:
     """HAProxy switches coroutines inside the client too."""
     count = """return assert(state.with_lock("l", function()
