@@ -6,9 +6,11 @@ import os
 import sys
 import threading
 import weakref
+from collections.abc import Sequence
 from typing import Any
 
-from ._errors import Timeout, Unavailable
+from . import _commands
+from ._errors import CommandError, Denied, Timeout, Unavailable
 from ._link import Link
 from ._nodes import now
 from ._profile import Settings
@@ -48,6 +50,17 @@ class Backend:
         if not name:
             raise ValueError("the name is empty")
         return as_bytes(self.settings.prefix) + as_bytes(name)
+
+    def checked(self, command: Sequence[Word]) -> list[Word]:
+        """Check a command that the caller has written. Only a command that never names the namespace costs a request."""
+        words, prefix = _commands.checked(command), as_bytes(self.settings.prefix)
+        if len(words) == 1 or any(as_bytes(word).startswith(prefix) for word in words[1:]):
+            return words
+        try:
+            key = self.sessions.read(("COMMAND", "GETKEYS", *words), 0)[0]
+        except (CommandError, Denied, IndexError):  # The command has no keys, or the user may not ask.
+            return words
+        raise ValueError(f"key {key!r} is outside the namespace {self.settings.prefix[:-1]!r}; pass client.key(name)")
 
     def write(self, *words: Word, wait: float = 0) -> Any:
         return self.sessions.write(words, wait)

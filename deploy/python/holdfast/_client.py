@@ -153,12 +153,12 @@ class Client(VersionCalls):
 
     def read(self, *command: Word, wait: float = 0) -> Any:
         """Send a command that is safe to repeat. `wait` is the time for which the command may block."""
-        return self._backend.sessions.read(_commands.checked(command), check_seconds("wait", wait),
+        return self._backend.sessions.read(self._backend.checked(command), check_seconds("wait", wait),
                                            is_write=_commands.check_repeatable(command))
 
     def write(self, *command: Word, wait: float = 0, lock: Fence | None = None) -> Any:
         """Apply a write or a script exactly once. `wait` is the time for which the command may block."""
-        return _locks.write(self._backend, lock, _commands.checked(command), check_seconds("wait", wait))
+        return _locks.write(self._backend, lock, self._backend.checked(command), check_seconds("wait", wait))
 
     @contextlib.contextmanager
     def session(self) -> Iterator[Session]:

@@ -80,7 +80,7 @@ class Transaction:
 
     def write(self, *command: Word) -> None:
         """Add any command. Its keys do not get the namespace."""
-        self._commands.append(_commands.checked(command))
+        self._commands.append(self._backend.checked(command))
 
 
 def _add_writes(writes: list[list[Word]], transaction: Transaction) -> None:

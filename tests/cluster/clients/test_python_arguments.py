@@ -97,6 +97,14 @@ def test_python_and_lua_read_the_same_variables(node):
         program.communicate("\n")
 
 
+def test_a_command_with_a_key_outside_the_namespace_is_refused(node):
+    with connect(node, namespace="shop") as client:
+        for call in (lambda: client.read("GET", "n"), lambda: client.write("INCR", "n")):
+            with raises(ValueError, "client.key(name)"):
+                call()
+        same((client.write("INCR", client.key("n")), client.read("ECHO", "text"), client.get("n")), (1, "text", 1))
+
+
 def test_the_argument_password_file_overrides_the_variable_of_the_password(node):
     with mock.patch.dict(os.environ, HOLDFAST_PASSWORD="other"), raises(ValueError, "missing"):
         holdfast.Client(node.addresses(), profile="none", password_file=node.dir + "/missing")
