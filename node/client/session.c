@@ -273,6 +273,12 @@ static bool wait_was_revoked(struct client *c, const struct call *call)
     return is_valid;
 }
 
+/* Any other NOPERM can come from a script that has run. The text is that of Redis, and is fixed. */
+static bool was_once_denied(const struct client *c, const struct call *call, int rc)
+{
+    return lacks_permission(call, rc) && !call->maybe && strstr(c->message, "to run the 'once' command") != nullptr;
+}
+
 static int run_without_session(struct client *c, struct call *call, const struct client_request *request)
 {
     call->is_once = false;
@@ -291,7 +297,7 @@ int call_once(struct client *c, struct call *call, const struct client_request *
             return run_without_session(c, call, request);
         if (rc == 0)
             rc = run_once(c, call, request);
-        if (c->session->is_optional && lacks_permission(call, rc)) /* The user may lack only that for ONCE. */
+        if (c->session->is_optional && was_once_denied(c, call, rc))
             return run_without_session(c, call, request);
         if (rc != 0 && wait_was_revoked(c, call))
             rc = run_once(c, call, request);

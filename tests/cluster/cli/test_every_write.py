@@ -110,6 +110,12 @@ def test_a_write_needs_no_permission_for_sessions() -> None:
             sh("set", "k", "v", status=5, error="'set'")
 
 
+def test_a_script_that_replies_noperm_runs_once(node: SharedNode, sh: Shell) -> None:
+    sh("call", "EVAL", "redis.call('INCR', KEYS[1]) return redis.error_reply('NOPERM not yours')", 1, "n", status=5,
+       error="not yours")
+    same(node.call("GET", "n"), b"1")
+
+
 def test_a_user_over_its_quota_can_delete() -> None:
     with LockedCluster(1) as c:
         sh = Shell(c.addresses())
