@@ -73,10 +73,10 @@ static bool looks_full(const char *name)
  * then select another key or lock without any error. With --namespace, the user has said which is meant. */
 char *namespace_key(const char *key)
 {
+    if (is_from_variable && strchr(key, ':') != nullptr && is_inherited(key))
+        return join("", key);
     if (!looks_full(key))
         return join(prefix, key);
-    if (is_inherited(key))
-        return join("", key);
     exit(ctl_say(CTL_USAGE,
                  "'%s' is ambiguous, because HOLDFAST_NAMESPACE is '%s'; if it is a full name, omit '%s' or add "
                  "--namespace ''; if you mean '%s%s', add --namespace '%s'",

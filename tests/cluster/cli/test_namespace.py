@@ -69,6 +69,9 @@ def test_a_child_stays_in_the_namespace_of_its_parent_or_is_rejected(node: Share
     sh("queue", "put", "q", "x")
     run("queue work q --stop-after 1", '"$0" queue put "$HOLDFAST_JOB_QUEUE" y --id next')
     same(sh.json("queue", "show", "q", "next")[0]["payload"], "y")
+    sh("queue", "put", "q", "x", "--namespace", "other")
+    run("queue work q --stop-after 1 --namespace other", '"$0" queue put "$HOLDFAST_JOB_QUEUE" z --id next')
+    same(sh.json("queue", "show", "q", "next", "--namespace", "other")[0]["payload"], "z")
 
 
 def test_call_rejects_names_outside_the_namespace(node: SharedNode, sh: Shell) -> None:
