@@ -83,7 +83,8 @@ static enum ctl_exit run_command(struct command_line *o, const struct server_cod
     enum ctl_exit status = CTL_USAGE;
     status_note_users = user_note_differences;
     bool has_namespace = ctl_accepts(command, find_verb(command, o->argv[1]), "namespace");
-    if (check_usage(command, o) && (!has_namespace || namespace_select(o) == CTL_OK))
+    if (check_usage(command, o) && ctl_check_prefix(option_text(o, "prefix")) == CTL_OK &&
+        (!has_namespace || namespace_select(o) == CTL_OK))
         status = command->is_local ? command->run(&ctl) : run_with_client(command, &ctl);
     if (status == CTL_USAGE)
         suggest_correction(command, o);

@@ -13,6 +13,13 @@
 constexpr unsigned WRITE_SESSION_TTL_MS = 60000;
 constexpr int64_t SESSION_TTL_MS_DEFAULT = 10000;
 
+enum ctl_exit ctl_check_prefix(const char *prefix)
+{
+    if (prefix == nullptr || prefix[0] == '\0' || prefix[strlen(prefix) - 1] != '*')
+        return CTL_OK;
+    return ctl_say(CTL_USAGE, "the prefix '%s' ends with '*', but is not a pattern; omit the '*'", prefix);
+}
+
 enum ctl_exit ctl_unknown_verb(const char *command, const char *word)
 {
     return ctl_say(CTL_USAGE, "unknown subcommand '%s %s'; see 'holdfast help %s'", command, word, command);

@@ -48,6 +48,8 @@ struct client *ctl_open(const struct ctl *ctl, unsigned session_ttl_ms, unsigned
 struct client *ctl_open_writer(const struct ctl *ctl, enum ctl_exit *ret_status);
 /* Tell it on stderr; returns the status. */
 [[gnu::format(printf, 2, 3)]] enum ctl_exit ctl_say(enum ctl_exit status, const char *format, ...);
+/* Rejects a pattern in place of a prefix, which would select nothing. Accepts NULL. A failure has been reported. */
+enum ctl_exit ctl_check_prefix(const char *prefix);
 /* A client's error as an exit status, told on stderr. */
 enum ctl_exit ctl_failed(const struct ctl *ctl, int rc);
 /* One request, whose reply may be an error. A failure has been reported on stderr. */

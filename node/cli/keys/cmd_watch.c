@@ -235,6 +235,8 @@ static enum ctl_exit cmd_watch(struct ctl *ctl)
                       .from = option_number(o, "from", 0),
                       .replacements = UINT64_MAX};
     bool lists = option_given(o, "initial");
+    if (ctl_check_prefix(ctl->argv[0]) != CTL_OK)
+        return CTL_USAGE;
     if (lists && w.from != 0)
         return ctl_say(CTL_USAGE, "--initial and --from cannot be combined");
     enum ctl_exit status = w.command != NULL ? prepare_command(&w) : CTL_OK;

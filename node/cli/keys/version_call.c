@@ -56,10 +56,9 @@ static void advise(const struct ctl *ctl, const char *name)
 enum ctl_exit version_call_send(const struct ctl_request *r, struct resp_value **ret)
 {
     const char *name = r->argc > 2 ? r->argv[2] : "";
-    bool is_prefix = option_given(r->ctl->options, "prefix") || strcmp(r->argv[1], "KEEP") == 0;
     *ret = NULL;
-    if (is_prefix && name[0] != '\0' && name[strlen(name) - 1] == '*')
-        return ctl_say(CTL_USAGE, "the prefix '%s' ends with '*', but is not a pattern; omit the '*'", name);
+    if (strcmp(r->argv[1], "KEEP") == 0 && ctl_check_prefix(name) != CTL_OK)
+        return CTL_USAGE;
     enum ctl_exit status = fence_call(r->ctl, r->is_write, r->argc, r->argv, r->lens, ret);
     if (status != CTL_OK || (*ret)->type != RESP_ERROR)
         return status;

@@ -74,6 +74,12 @@ def test_a_child_stays_in_the_namespace_of_its_parent_or_is_rejected(node: Share
     same(sh.json("queue", "show", "q", "next", "--namespace", "other")[0]["payload"], "z")
 
 
+def test_a_pattern_is_no_prefix(node: SharedNode, sh: Shell) -> None:
+    for line in ("get --prefix", "del --yes --prefix", "export - --prefix", "watch", "versions keep",
+                 "lock break --yes --prefix"):
+        sh(*line.split(), "cache:*", status=USAGE, error="omit the '*'")
+
+
 def test_call_rejects_names_outside_the_namespace(node: SharedNode, sh: Shell) -> None:
     sh.env["HOLDFAST_NAMESPACE"] = "app"
     for line in ("INCR n", "MSET app:a 1 b 2", "SET k app:v", "EVAL return 1 k", "GUARD l 1 SET app:k v",
