@@ -31,12 +31,20 @@ static bool ends_in_bracket(struct bytes text)
     return text.len > 0 && starts_with(after(text, text.len - 1), "}]");
 }
 
+/* Such as [web1,web2], but not "[INFO] a, b". */
+static bool is_one_list(struct bytes text)
+{
+    const uint8_t *end = memchr(text.base, ']', text.len);
+    size_t len = end != nullptr ? (size_t)(end - text.base) : 0;
+    return memchr(text.base, ',', len) != nullptr && skip(after(text, len + 1), BLANKS).len == 0;
+}
+
 /* A shell removes the quotes of {"a":1} unless they are quoted too. Python prints {'a': 1}, and Lua writes {a = 1}. */
 static bool begins_like_json(struct bytes text)
 {
     struct bytes rest = skip(text, "[" BLANKS);
     if (!starts_with(rest, "{"))
-        return starts_with(rest, "\"");
+        return starts_with(rest, "\"'") || is_one_list(text);
     struct bytes name = skip(after(rest, 1), "'" BLANKS);
     for (rest = name; rest.len > 0 && (isalnum(rest.base[0]) || starts_with(rest, "_-"));)
         rest = after(rest, 1);

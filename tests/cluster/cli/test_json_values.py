@@ -12,9 +12,11 @@ from shared_node import SharedNode
 DOCUMENT = '{ "z": [1, 2.50], "dry_run": true }\n'
 DOCUMENTS = [DOCUMENT, "{}", "[]", " [1]\r\n", '{"a":1,"a":2}', '["\\u0000"]', '{"a":null}', f"[{10**30}]", '["é"]',
              "[" * 128 + "]" * 128]
-TEXTS = ["[INFO] x", "{a}", "{user:1}:name", "[1] done", "[::1]:7401", "{{ name }}", "{", "true", '"a"', "[1e999]",
+TEXTS = ["[INFO] a, b", "[ok]",
+         "{a}", "{user:1}:name", "[1] done", "[::1]:7401", "{{ name }}", "{", "true", '"a"', "[1e999]",
          '{"a":1}\n{"a":2}\n', "", "[\0]"]
-NEAR_MISSES = ['{"dry_run":true', "{dry_run:true}", "{'dry_run': True}", "{ dry_run = true }", '{"a":1}}', '["a",]',
+NEAR_MISSES = ["['a']", "[a,b]", "[1,2,]",
+               '{"dry_run":true', "{dry_run:true}", "{'dry_run': True}", "{ dry_run = true }", '{"a":1}}', '["a",]',
                '[{"a":1}', '{"a":1e999}', '{"\\u0000":1}', '["\\ud800"]', "[" * 129 + "]" * 129, "\ufeff{}"]
 
 
