@@ -27,7 +27,7 @@ local MISTAKES = {
   { "bad argument #1 to 'keys' (string expected, got table)", "keys", {} },
   { "bad argument #1 to 'list' (string expected, got boolean)", "list", true },
   { "bad argument #1 to 'clear' (string expected, got function)", "clear", print },
-  { "bad argument #2 to 'increment' (number expected, got table)", "increment", "k", {} },
+  { "bad argument #2 to 'increment' (number expected, got table; options follow the amount, such as 1)", "increment", "k", {} },
   { "bad argument #2 to 'increment' (number expected, got string)", "increment", "k", "many" },
   { "bad argument #2 to 'increment' (finite number expected, got NaN)", "increment", "k", 0 / 0 },
   { "bad argument #2 to 'decrement' (finite number expected, got -inf)", "decrement", "k", -runtime.INFINITY },

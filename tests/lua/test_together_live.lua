@@ -151,7 +151,7 @@ return context.with_clients(connect, {
     check.returns({ true, true }, a.once("nothing", function() end))
     check.returns({ nil, "no route", "refused", n = 3 }, a.once("fails", function() return nil, "no route" end))
     check.returns({ nil, "busy", "refused", n = 3 }, b.once("fails", function() return false, "busy" end))
-    check.returns({ nil, "the function returned false", "refused", n = 3 }, a.once("fails", function() return false end))
+    check.returns({ nil, "the function returned false, which is a failure; to succeed, return nothing or another value", "refused", n = 3 }, a.once("fails", function() return false end))
     check.returns({ { runs = 2 }, true }, b.once("fails", work)) -- Nobody had done it.
     check.returns({ nil, "no route", "refused", n = 3 }, a.cached("result", 3600, function() return nil, "no route" end))
     check.returns({ { runs = 3 } }, a.cached("result", 3600, work))

@@ -52,7 +52,7 @@ class Backend:
         return as_bytes(self.settings.prefix) + as_bytes(name)
 
     def checked(self, command: Sequence[Word]) -> list[Word]:
-        """Check a command that the caller has written. Only a command that never names the namespace costs a request."""
+        """Check a command that the caller has written. Only one that never names the namespace costs a request."""
         words, prefix = _commands.checked(command), as_bytes(self.settings.prefix)
         if len(words) == 1 or any(as_bytes(word).startswith(prefix) for word in words[1:]):
             return words

@@ -153,8 +153,8 @@ class Client(VersionCalls):
 
     def read(self, *command: Word, wait: float = 0) -> Any:
         """Send a command that is safe to repeat. `wait` is the time for which the command may block."""
-        return self._backend.sessions.read(self._backend.checked(command), check_seconds("wait", wait),
-                                           is_write=_commands.check_repeatable(command))
+        is_write = _commands.check_repeatable(command)
+        return self._backend.sessions.read(self._backend.checked(command), check_seconds("wait", wait), is_write)
 
     def write(self, *command: Word, wait: float = 0, lock: Fence | None = None) -> Any:
         """Apply a write or a script exactly once. `wait` is the time for which the command may block."""

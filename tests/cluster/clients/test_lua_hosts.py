@@ -595,9 +595,11 @@ def test_haproxy_logs_an_uncaught_error_and_fails_its_request(node: SharedNode) 
 
 def test_haproxy_fails_the_request_of_an_invalid_call(node: SharedNode) -> None:
     source = """local state = require "state"
-        core.register_action("pay", { "http-req" }, function() state.set("paid", true, 60) end)"""
+        core.register_action("pay", { "http-req" }, function() state.set("paid", true, 60) end)
+        core.register_task(function() core.Warning("started") end)"""
     rules = "http-request lua.pay\nhttp-request return status 200"
     with Haproxy(node, "lua-load", "insecure-fork-wanted", source=source, rules=rules) as proxy:
+        wait_for(lambda: "started" in proxy.log.read_text(), 20, "HAProxy to start")
         check_status(proxy, b"500", "")
 
 
