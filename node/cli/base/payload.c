@@ -61,10 +61,14 @@ enum ctl_exit payload_read_lines(struct buf *ret)
 
 /* ---- Types ---- */
 
+/* The value that payload_check() has last found to be JSON. Parsing is most of the cost of a large one. */
+static struct bytes checked_json;
+
 const char *payload_type(const struct ctl *ctl, struct bytes value)
 {
     const char *type = option_text(ctl->options, "type");
-    return type == nullptr && shape_of(value, nullptr) == SHAPE_JSON ? "json" : type;
+    bool is_checked = value.len > 0 && value.base == checked_json.base && value.len == checked_json.len;
+    return type == nullptr && (is_checked || shape_of(value, nullptr) == SHAPE_JSON) ? "json" : type;
 }
 
 /* Binary data can start with the bytes of a mark by chance. */
@@ -87,7 +91,9 @@ enum ctl_exit payload_check(const struct ctl *ctl, struct bytes value, const cha
                        "%s starts with a byte order mark; remove it, add --json to decode JSON from standard input, or "
                        "add --type str to store these bytes",
                        what);
-    if (shape_of(value, why) == SHAPE_NEAR_JSON)
+    enum shape shape = shape_of(value, why);
+    checked_json = shape == SHAPE_JSON ? value : (struct bytes){};
+    if (shape == SHAPE_NEAR_JSON)
         return ctl_say(CTL_INPUT,
                        "%s looks like JSON, but cannot be read (%s); correct it, or add --type str to store text", what,
                        why);

@@ -17,5 +17,6 @@ enum ctl_exit payload_read_lines(struct buf *ret);
 
 /* Returns the type to store a value with: that of --type, or else "json" for an object or array, or else NULL. */
 const char *payload_type(const struct ctl *ctl, struct bytes value);
-/* Without --type, rejects a value that was probably meant as JSON, but would be stored as text. `what` names it. */
+/* Without --type, rejects a value that was probably meant as JSON, but would be stored as text. `what` names it.
+ * The value must not change before payload_type() gets it. */
 enum ctl_exit payload_check(const struct ctl *ctl, struct bytes value, const char *what);
