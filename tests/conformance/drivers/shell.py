@@ -63,7 +63,7 @@ def finish(process: Process, text: str = "", allowed: tuple[int, ...] = (0,)) ->
 class Shell:
     def __init__(self, nodes: str, namespace: str, timeout: float, session_ttl: float, **login: str) -> None:
         self.namespace, self.timeout, self.session_ttl = namespace, timeout, session_ttl
-        self.variables = dict(os.environ, HOLDFAST_NODES=nodes, HOLDFAST_NAMESPACE=namespace)
+        self.variables = dict(os.environ, HOLDFAST_NODES=nodes)
         self.variables.update({"HOLDFAST_" + name.upper(): value for name, value in login.items()})
 
     def close(self) -> None:
@@ -92,7 +92,8 @@ class ShellActor(Actor):
 
     def start(self, command: str, *words: object, lock: str | None = None) -> Process:
         fence = {"HOLDFAST_LOCK": self.full(lock), "HOLDFAST_TOKEN": str(self.holds[lock].token)} if lock else {}
-        options = {"timeout": self.shell.timeout, "fenced": bool(lock) or None}
+        options = {"timeout": self.shell.timeout, "namespace": None if command == "call" else self.shell.namespace,
+                   "fenced": bool(lock) or None}
         self.processes.append(subprocess.Popen(
             [os.environ["HOLDFAST_PROGRAM"], *command.split(), *flags(options), *map(str, words)], encoding="utf-8",
             env=self.shell.variables | fence, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE))
@@ -142,7 +143,7 @@ class ShellActor(Actor):
         return results()
 
     def do_once(self, key: str, wait: float, ttl: float | None = None) -> Reply:
-        process, is_running = self.under_lock(key, {"wait": wait}, ONCE, "sh", key, *flags({"ttl": ttl}))
+        process, is_running = self.under_lock(key, {"wait": wait}, ONCE, "sh", self.full(key), *flags({"ttl": ttl}))
         if is_running:
             send(self.name, results("running"))
             try:
