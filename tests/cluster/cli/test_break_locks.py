@@ -59,7 +59,7 @@ def test_the_locks_under_a_write_only_pattern_are_reported() -> None:
 
 def test_the_selection_is_literal_and_explicit() -> None:
     with LockedCluster(1) as c, c.nodes[0].wire() as w:
-        leave_locks(w, ["n:*1", "n:x", "other"])
+        leave_locks(w, ["n:?1", "n:x", "other"])
         for words in ["--prefix", ""], ["--prefix", "", "--namespace", "n"], ["other", "--prefix", "n:"], []:
             run(c, "lock", "break", *words, status=USAGE)
         run(c, "lock", "l", "--prefix", "n:", "--", "true", status=USAGE, says="applies only")
@@ -70,7 +70,7 @@ def test_the_selection_is_literal_and_explicit() -> None:
         os.close(keyboard)
         os.close(terminal)
         for n in 1, 0:
-            run(c, "lock", "break", "--namespace", "n", "--prefix", "*", says=f"'n:*': {n}\n{n}\n")
+            run(c, "lock", "break", "--namespace", "n", "--prefix", "?", says=f"'n:?': {n}\n{n}\n")
         run(c, "lock", "break", "--namespace", "n", "--prefix", "", "--yes")
         expect(held(w) == [b"other"], "these are left: %s", held(w))
 
