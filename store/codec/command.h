@@ -92,7 +92,9 @@ enum command_op {
     OP_LOCK_RELEASE = 41, /* args: name; nums: session token (0: the oldest hold of the session); answers 1/0 */
     OP_LOCK_BREAK = 42,   /* args: name reason who; puts out all holders, answers how many */
     OP_LOCK_LEAVE = 43,   /* args: name; nums: session token; nobody waits for that request any more; answers 1/0 */
-    OP_GUARD = 44,        /* args: nested name; nums: token; the nested command's answer, or a refusal */
+    /* args: nested name, and from level 7 a name and a token of 8 bytes for each further lock; nums: token; the nested
+     * command's answer, or a refusal */
+    OP_GUARD = 44,
     OP_LOCK_DUE = 45, /* args: names; the leader names locks with a deadline that is over; answers how many changed */
     OP_LOCK_EXTEND = 46, /* args: name; nums: session token lease (ms); answers 1/0. Feature level 3 */
 

@@ -14,6 +14,7 @@ enum store_event_kind {
     STORE_WAIT_ENDED,     /* It does not wait any more: its node or session counts as gone. */
     STORE_ASKED_AGAIN,    /* Whoever waits with this token has asked for it once more, through ONCE. */
     STORE_LOCK_ABSENT,    /* A connection of this request has closed (lock_absence.h). */
+    STORE_LOCK_ENDED,     /* The lock no longer has this token, as a holder or as a waiter. */
 };
 
 struct store_event {

@@ -20,7 +20,8 @@ enum feature_level : unsigned {
     /* Version 0.6: absent lock waiters, the first lease of an owner's request, reservations of rate limits, and strict
      * workflows. */
     LEVEL_SIXTH = 6,
-    LEVEL_SEVENTH = 7, /* Version 0.7. */
+    /* Version 0.7: GUARD with several locks. */
+    LEVEL_SEVENTH = 7,
     /* Level N belongs to version 0.N. New replicated behavior goes into the newest level, until that is released. */
     LEVEL_NEWEST = LEVEL_SEVENTH,
     /* The level of the last release. The state machine replays every level, but a node serves only from this one. */

@@ -17,6 +17,7 @@
 /* The first lease of an owner's request that has waited without a connection. Its client may have died meanwhile. */
 #define LOCK_UNCLAIMED_MS 10000
 #define LOCK_QUEUE_MAX 20000 /* Waiters for one lock. */
+#define LOCK_GUARDS_MAX 64   /* Locks that one GUARD checks. */
 #define LOCK_PERMITS_MAX 1000000
 #define LOCK_REASON_BYTES_MAX 256
 #define LOCK_MS_MAX (100ll * 365 * 86400 * 1000)
@@ -50,3 +51,8 @@ void lock_leave(struct op_context *cx, const struct command *c);
 
 /* Checks the lock in this row (invariants.h). */
 void lock_check_invariants(struct invariants *c, const struct row *row);
+
+/* For a command that waits inside GUARD: encodes the locks and tokens. */
+void lock_save_guard(struct op_context *cx, const struct command *guard, struct buf *ret);
+/* Refuses the running command unless those tokens still hold their locks. Changes no lock. */
+[[nodiscard]] bool lock_check_saved_guard(struct op_context *cx, struct bytes saved);

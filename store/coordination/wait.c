@@ -38,7 +38,11 @@ bool wait_refuse_past_limits(struct op_context *cx, const struct wait *want)
 
 static void join_lists(struct op_context *cx, const struct wait *want, uint64_t token, int64_t until_ms)
 {
-    struct bytes value = waiter_build(cx, want, 0);
+    struct buf guard = {0};
+    if (cx->nesting.guard != nullptr && cx->level >= LEVEL_SEVENTH)
+        lock_save_guard(cx, cx->nesting.guard, &guard);
+    struct bytes value = waiter_build(cx, want, buf_bytes(&guard), 0);
+    buf_release(&guard);
     if (cx->out->failed)
         return;
     waiter_put(cx, token, value, until_ms);
@@ -86,6 +90,16 @@ void wait_serve(struct op_context *cx)
 
 /* ---- Taking ---- */
 
+static void take_from_list(struct op_context *cx, const struct waiter *w)
+{
+    if (w->guard.len > 0 && !lock_check_saved_guard(cx, w->guard)) {
+        list_waiters_leave(cx, w);
+        return;
+    }
+    waiter_delete(cx, w->token);
+    list_waiters_take(cx, w);
+}
+
 static void wait_take(struct op_context *cx, const struct command *c)
 {
     struct waiter w;
@@ -97,8 +111,7 @@ static void wait_take(struct op_context *cx, const struct command *c)
     size_t mark = cx->out->len;
     op_enter_database(cx, w.database); /* Until the command is over. */
     if (w.kind == WAIT_FOR_LIST) {
-        waiter_delete(cx, token);
-        list_waiters_take(cx, &w);
+        take_from_list(cx, &w);
     } else if (!wakeup_take(cx, &w)) {
         return;
     }

@@ -41,7 +41,7 @@ void waiter_parse(struct bytes value, uint64_t token, struct waiter *ret)
     const uint8_t *v = value.base;
     *ret = (struct waiter){.token = token,
                            .value = value,
-                           .kind = (enum wait_kind)(v[AT_FLAGS] >> WAITER_KIND_SHIFT),
+                           .kind = (enum wait_kind)((v[AT_FLAGS] & ~WAITER_GUARDED) >> WAITER_KIND_SHIFT),
                            .moves = (v[AT_FLAGS] & WAITER_MOVES) != 0,
                            .is_stamped = (v[AT_FLAGS] & WAITER_STAMPED) != 0,
                            .offered = v[AT_OFFERED] != 0,
@@ -59,6 +59,8 @@ void waiter_parse(struct bytes value, uint64_t token, struct waiter *ret)
         waiter_next_key(value, &ret->send_at);
     if (ret->is_stamped)
         ret->stamp = waiter_next_key(value, &ret->send_at);
+    if ((v[AT_FLAGS] & WAITER_GUARDED) != 0)
+        ret->guard = waiter_next_key(value, &ret->send_at);
 }
 
 bool waiter_load(struct op_context *cx, uint64_t token, struct waiter *ret)
@@ -113,11 +115,12 @@ size_t waiter_put_key(uint8_t *at, struct bytes key)
     return WAITER_LENGTH_BYTES + key.len;
 }
 
-struct bytes waiter_build(struct op_context *cx, const struct wait *want, size_t tail_len)
+struct bytes waiter_build(struct op_context *cx, const struct wait *want, struct bytes guard, size_t tail_len)
 {
     size_t len = WAITER_HEAD_BYTES + tail_len + (want->moves ? WAITER_LENGTH_BYTES + want->to.len : 0);
     bool is_stamped = cx->level >= LEVEL_THIRD;
     len += is_stamped ? WAITER_LENGTH_BYTES + cx->caller.stamp.len : 0;
+    len += guard.len > 0 ? WAITER_LENGTH_BYTES + guard.len : 0;
     for (uint32_t i = 0; i < want->n_keys; i++)
         len += WAITER_LENGTH_BYTES + want->keys[i].len;
     uint8_t *v = op_scratch(cx, SCRATCH_WAITER, len);
@@ -140,7 +143,11 @@ struct bytes waiter_build(struct op_context *cx, const struct wait *want, size_t
     if (want->moves)
         at += waiter_put_key(at, want->to);
     if (is_stamped)
-        waiter_put_key(at, cx->caller.stamp);
+        at += waiter_put_key(at, cx->caller.stamp);
+    if (guard.len > 0) {
+        v[AT_FLAGS] |= WAITER_GUARDED;
+        waiter_put_key(at, guard);
+    }
     return (struct bytes){.base = v, .len = len};
 }
 

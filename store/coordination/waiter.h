@@ -5,6 +5,7 @@
  *     u64 node, u64 start, u64 session, u64 serial;
  *     each key that it waits for, and the key that it moves to: u32 length and bytes;
  *     from level 3, with WAITER_STAMPED: the stamp of its request (user.h), in the same form;
+ *     from level 7, with WAITER_GUARDED: the GUARD around a pop from a list, without its command, in the same form;
  *     a tail, which list_waiters.c or wakeup.c defines */
 #pragma once
 #include "store/context/row_queue.h"
@@ -14,7 +15,8 @@
 #define WAITER_HEAD_BYTES 48
 #define WAITER_LENGTH_BYTES 4
 
-enum { WAITER_MOVES = 1, WAITER_STAMPED = 2, WAITER_KIND_SHIFT = 2 }; /* At AT_FLAGS, below the enum wait_kind. */
+/* At AT_FLAGS. The enum wait_kind lies between WAITER_STAMPED and WAITER_GUARDED. */
+enum { WAITER_MOVES = 1, WAITER_STAMPED = 2, WAITER_KIND_SHIFT = 2, WAITER_GUARDED = 0x80 };
 
 enum {
     AT_FLAGS = 0,
@@ -37,6 +39,7 @@ struct waiter {
     bool moves, is_stamped;
     bool offered; /* Or woken. */
     struct bytes stamp;
+    struct bytes guard; /* Empty without WAITER_GUARDED. */
     enum list_where where, to_where;
     unsigned database;
     uint32_t n_keys; /* Without the one it moves to. */
@@ -52,7 +55,7 @@ void waiter_parse(struct bytes value, uint64_t token, struct waiter *ret);
 /* False: there is no such waiter. */
 bool waiter_load(struct op_context *cx, uint64_t token, struct waiter *ret);
 /* The value for a new waiter, in the memory that waiter_load() uses. The caller fills in the tail. */
-struct bytes waiter_build(struct op_context *cx, const struct wait *want, size_t tail_len);
+struct bytes waiter_build(struct op_context *cx, const struct wait *want, struct bytes guard, size_t tail_len);
 void waiter_put(struct op_context *cx, uint64_t token, struct bytes value, int64_t until_ms);
 /* Also removes it from the queue of its session. */
 void waiter_delete(struct op_context *cx, uint64_t token);

@@ -143,7 +143,7 @@ void wakeup_join(struct op_context *cx, const struct wait *want, uint64_t token,
     struct buf command = {0};
     encode_running(cx, &command);
     size_t tail_len = TIMES_BYTES + WAITER_LENGTH_BYTES + want->group.len + command.len;
-    struct bytes value = waiter_build(cx, want, tail_len);
+    struct bytes value = waiter_build(cx, want, bytes_of_text(""), tail_len);
     if (!cx->out->failed) {
         struct waiter w;
         uint8_t *at = (uint8_t *)value.base + value.len - tail_len;

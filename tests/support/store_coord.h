@@ -44,6 +44,8 @@ static inline void coord_note(void *ctx, const struct store_event *e)
                                         "offered", "wait-over", "wait-ended", "asked-again", "absent"};
     struct coord *f = ctx;
     size_t len = strlen(f->events);
+    if (e->kind == STORE_LOCK_ENDED) /* The transcripts of LOCK WATCH cover it. */
+        return;
     if (e->kind == STORE_LOCK_BROKEN)
         snprintf(f->events + len, sizeof f->events - len, "broken %.*s: %.*s, %.*s;", (int)e->name.len, e->name.base,
                  (int)e->reason.len, e->reason.base, (int)e->who.len, e->who.base);

@@ -3,10 +3,13 @@
 #include "node/server/commands/commands_internal.h"
 #include "node/server/events/listeners.h"
 #include "node/server/member/node.h"
+#include "store/base/little.h"
 #include "store/coordination/lock.h"
 #include "store/ops/op_table.h"
 #include <stdcountof.h>
 #include <string.h>
+
+static constexpr size_t GUARD_WORDS = 3; /* GUARD name token */
 
 /* The lock's name at argv[i] as the next argument. */
 static int put_name(struct encoding *e, size_t i)
@@ -211,19 +214,23 @@ static int encode_lock_extend(struct encoding *e)
     return encode_op(e, OP_LOCK_EXTEND);
 }
 
-/* LOCK WATCH name token */
+/* LOCK WATCH name token [END] */
 static void run_lock_watch(struct call *call)
 {
     struct lock_watcher *watcher = conn_lock_watcher(call->conn);
     struct bytes name = call->args[2];
+    enum lock_watch_kind kind = call->n == 5 && arg_is(&call->args[4], "end") ? WATCH_END : WATCH_GRANT;
     int64_t token;
-    if (name.len == 0 || name.len > LOCK_NAME_BYTES_MAX)
+    if (call->n > 4 && kind != WATCH_END)
+        resp_error(call->out, REPLY_SYNTAX);
+    else if (name.len == 0 || name.len > LOCK_NAME_BYTES_MAX)
         resp_errorf(call->out, REPLY_LOCK_NAME, LOCK_NAME_BYTES_MAX, name.len);
     else if (!arg_int(&call->args[3], &token) || token <= 0)
         resp_error(call->out, REPLY_TOKEN);
     else if (watcher->n >= LOCK_WATCHES_MAX)
         resp_errorf(call->out, REPLY_LOCK_WATCHES, LOCK_WATCHES_MAX);
-    else if (!lock_watches_add(&node_listeners(call->node)->lock_watches, watcher, call->conn, name, (uint64_t)token))
+    else if (!lock_watches_add(&node_listeners(call->node)->lock_watches, watcher, call->conn, name, (uint64_t)token,
+                               kind))
         resp_error(call->out, REPLY_NO_MEMORY);
     else
         resp_simple(call->out, "OK");
@@ -260,22 +267,51 @@ static int encode_lock_list(struct encoding *e)
     return encode_op(e, OP_LOCK_LIST);
 }
 
-/* GUARD name token command... The loop thread is alone here, so one buffer serves all. */
+/* Reads the name and the token of the GUARD at the start of the arguments. */
+static int read_guard(struct encoding *e, struct bytes *ret_name, int64_t *ret_token)
+{
+    *ret_name = e->argv[1];
+    if (e->argc <= GUARD_WORDS)
+        return encode_refuse(e, REPLY_ARITY, e->row->name);
+    if (!arg_int(&e->argv[2], ret_token) || *ret_token <= 0)
+        return encode_refuse(e, REPLY_TOKEN);
+    if (ret_name->len == 0 || ret_name->len > LOCK_NAME_BYTES_MAX)
+        return encode_refuse(e, REPLY_LOCK_NAME, LOCK_NAME_BYTES_MAX, ret_name->len);
+    return 0;
+}
+
+/* GUARD name token [GUARD name token]... command... All locks go into one op, so that frames are two deep at most.
+ * The loop thread is alone here, so one set of buffers serves all. */
 static int encode_guard(struct encoding *e)
 {
     static struct buf buf;
+    static struct bytes args[2 * LOCK_GUARDS_MAX];
+    static uint8_t tokens[LOCK_GUARDS_MAX][sizeof(uint64_t)];
     enum command_op op;
-    int64_t token;
-    if (!arg_int(&e->argv[2], &token) || token <= 0)
-        return encode_refuse(e, REPLY_TOKEN);
-    if (encode_nested(e, 3, &buf, &op) != 0)
+    int64_t token = 0;
+    if (read_guard(e, &args[1], &token) != 0)
+        return -1;
+    encode_num(e, token);
+    size_t n = 1;
+    for (; arg_is(&e->argv[GUARD_WORDS], "guard"); n++) {
+        if (e->level < LEVEL_SEVENTH)
+            return encode_refuse(e, REPLY_ONE_GUARD);
+        if (n == LOCK_GUARDS_MAX)
+            return encode_refuse(e, REPLY_GUARDS, LOCK_GUARDS_MAX);
+        e->argv += GUARD_WORDS;
+        e->argc -= GUARD_WORDS;
+        if (read_guard(e, &args[2 * n], &token) != 0)
+            return -1;
+        little_put_u64(tokens[n], (uint64_t)token);
+        args[2 * n + 1] = bytes_at(tokens[n], sizeof tokens[n]);
+    }
+    if (encode_nested(e, GUARD_WORDS, &buf, &op) != 0)
         return -1;
     if (op_is(op, TRAIT_ALONE))
         return encode_refuse(e, REPLY_NOT_NESTED, "session", e->row->name);
-    encode_arg(e, bytes_at(buf.base, buf.len));
-    if (put_name(e, 1) != 0)
-        return -1;
-    encode_num(e, token);
+    args[0] = bytes_at(buf.base, buf.len);
+    e->args = args;
+    e->n_args = (uint32_t)(2 * n);
     return encode_op(e, OP_GUARD);
 }
 
@@ -292,9 +328,9 @@ const struct command_row locks_commands[] = {
      "name session [TTL milliseconds:int] [WAIT milliseconds:int] [MAXHOLD milliseconds:int] [REENTRANT] [SHARED | "
      "PERMITS count:int OF total:int] [OWNER owner [HELD] [ENTRY id:int] [FIRSTLEASE milliseconds:int]] [BLOCK]",
      .level = LEVEL_FIFTH, .reach = REACH_LOCK, .op = OP_LOCK_REQUEST, .permitted_as = "lock|acquire"},
-    {"lock|watch", 4, FAST | ROW_NOSCRIPT | ROW_NO_MULTI, NO_KEYS, LOCAL(run_lock_watch), "session", "7.2.0", "O(1)",
-     "Receive a message when a queued request is decided", "name token:int", .level = LEVEL_FIFTH, .reach = REACH_LOCK,
-     .view = VIEW_LOCKS, .permitted_as = "lock|acquire"},
+    {"lock|watch", -4, FAST | ROW_NOSCRIPT | ROW_NO_MULTI, NO_KEYS, LOCAL(run_lock_watch), "session", "7.2.0", "O(1)",
+     "Receive a message when a queued request is decided, or when a hold ends", "name token:int [END]",
+     .level = LEVEL_FIFTH, .reach = REACH_LOCK, .view = VIEW_LOCKS, .permitted_as = "lock|acquire"},
     {"lock|cancel", 6, WRITE | FAST | ROW_NOSCRIPT, NO_KEYS, DATA(encode_lock_release), "session", "7.2.0", "O(1)",
      "Take back a request, whether it is queued or has been granted", "name session TOKEN token:int",
      .level = LEVEL_FIFTH, .reach = REACH_LOCK, .op = OP_LOCK_CANCEL, .permitted_as = "lock|release"},

@@ -240,6 +240,9 @@
 #define REPLY_CLOCK_UNBLOCKED "UNBLOCKED the clock is still advancing"
 #define REPLY_CLOCK_ALONE "REFUSED a node with manual_clock cannot have other members; restart it without the setting"
 #define REPLY_NO_CHANCE "ERR the system's random number generator failed"
+/* Begins like the reply of version 0.6, by which clients know that they must send fewer locks. */
+#define REPLY_ONE_GUARD "ERR 'guard' cannot be used inside 'guard' below feature level 7"
+#define REPLY_GUARDS "ERR a command is guarded by too many locks (limit: %d)"
 #define REPLY_NOT_NESTED "ERR '%s' cannot be used inside '%s'"
 #define REPLY_ONCE_NEEDS_WRITE "ERR ONCE requires a write command; reads and SESSION commands cannot be used inside it"
 #define REPLY_SESSION_ID "ERR the session id must be a positive integer"

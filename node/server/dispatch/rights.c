@@ -563,7 +563,9 @@ static bool is_dry_run_of_revert(const struct command_row *row, const struct byt
 static bool allows_command_at(struct bytes rights, const struct command_row *row, unsigned level)
 {
     if (level < LEVEL_FOURTH && strcmp(row->name, "client|capa") == 0)
-        return rules_allow_command(rights, row); /* It needed a permission. */
+        return rules_allow_command(rights, row);                   /* It needed a permission. */
+    if (level >= LEVEL_SEVENTH && strcmp(row->name, "guard") == 0) /* Clients fence the writes of every holder. */
+        return rights_allow_any(rights, "guard lock|acquire workflow|lock");
     return allows_command(rights, row) || (level >= LEVEL_FIFTH && implies_role(rights, row));
 }
 

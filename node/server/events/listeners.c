@@ -96,7 +96,8 @@ void listeners_event(struct listeners *l, const struct store_event *event)
                           lock_watches_has(&l->lock_watches, event->token));
         return;
     }
-    lock_waiters_changed(&l->lock_waiters, event);
+    if (event->kind != STORE_LOCK_ENDED)
+        lock_waiters_changed(&l->lock_waiters, event);
     lock_watches_changed(&l->lock_watches, event);
 }
 

@@ -149,6 +149,7 @@ static void end_wait(struct lock_waiters *w, const struct waiting *x, const stru
         return;
     case STORE_ASKED_AGAIN:
     case STORE_LOCK_ABSENT:
+    case STORE_LOCK_ENDED:
         return;
     }
 }

@@ -1,5 +1,5 @@
 /* lock_watches.h - LOCK WATCH: the connections of this node that get a message when a queued request for a lock is
- * decided. A client can watch again at any node. After CLIENT LOCKGRACE, it must do so when a connection closes. Loop
+ * decided, or when a hold ends. A client can watch again at any node. After CLIENT LOCKGRACE, it must do so when a connection closes. Loop
  * thread. */
 #pragma once
 #include "node/server/events/absences.h"
@@ -23,11 +23,14 @@ struct lock_watcher {
     size_t n;
 };
 
-/* Sends the message at once if the request is decided. False: out of memory. */
+enum lock_watch_kind { WATCH_GRANT, WATCH_END };
+
+/* Sends the message at once if the event has already happened. False: out of memory. */
 bool lock_watches_add(struct lock_watches *w, struct lock_watcher *of, struct conn *c, struct bytes name,
-                      uint64_t token);
-/* The requests become absent, unless grace_ms is 0. */
+                      uint64_t token, enum lock_watch_kind kind);
+/* The watched requests become absent, unless grace_ms is 0. */
 void lock_watches_drop(struct lock_watches *w, struct lock_watcher *of, unsigned grace_ms);
+/* Does a connection wait for the grant of this request? */
 bool lock_watches_has(const struct lock_watches *w, uint64_t token);
 /* May be called while an entry is applied. */
 void lock_watches_changed(struct lock_watches *w, const struct store_event *event);

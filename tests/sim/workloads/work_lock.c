@@ -39,6 +39,7 @@ static struct worker {
     unsigned shunned;        /* Locks whose queue it left without a word: bits. */
     bool shunned_in_trouble; /* Before the cluster was calm: its node may have died with it. */
     uint64_t sleeps_until_us;
+    uint64_t hoarded, hoarded_token; /* One of the locks that it never releases; token 0: none. */
 
     /* Its hold, or its request under ONCE that is to be repeated. */
     bool pending, perhaps_done, held, releasing, release_unsure;
@@ -49,8 +50,11 @@ static struct worker {
     uint64_t trusts_until_us;
 } workers[CLIENTS];
 
+static unsigned level; /* The highest feature level that a client has seen. */
+
 static void begin(void)
 {
+    level = LEVEL_SERVED;
     memset(workers, 0, sizeof workers);
     memset(seen, 0, sizeof seen);
 }
@@ -194,7 +198,7 @@ static int choose_kind(struct worker *w)
         return KINDS;
     if (w->held)
         return choose_with_hold(w);
-    if (profile.crowd && percent(CHANCE_CLIENTS, 40))
+    if (percent(CHANCE_CLIENTS, profile.crowd ? 40 : w->hoarded_token == 0 ? 30 : 0))
         return HOARD;
     return percent(CHANCE_CLIENTS, 90) ? ACQUIRE : KEEPALIVE;
 }
@@ -202,6 +206,7 @@ static int choose_kind(struct worker *w)
 static void choose(struct op *op)
 {
     struct worker *w = &workers[op->client];
+    level = MAX(level, store_level(nodes[op->node].cluster->store));
     op->kind = choose_kind(w);
     op->is_write = op->kind != KINDS; /* While it sleeps, it reads something that says nothing. */
     op->key = w->session;
@@ -215,6 +220,8 @@ static void choose(struct op *op)
         op->value = below(CHANCE_CLIENTS, HOARD_MAX);
     else if (op->kind == EXTEND)
         op->value = percent(CHANCE_CLIENTS, 30) ? 1 : between(CHANCE_CLIENTS, 50, 900);
+    else if (op->kind == GUARD)
+        op->value = level >= LEVEL_SEVENTH ? w->hoarded_token : 0;
     if (op->kind == GUARD || op->kind == EXTEND)
         op->floor = seen[w->lock].newest;
     w->closing = w->closing || op->kind == CLOSE;
@@ -234,6 +241,17 @@ static long encode_acquire(const struct op *op, const struct worker *w, struct b
     if (w->pending)
         return words_format(buf, "ONCE %s %s LOCK ACQUIRE %s - %s", session, digits(w->serial), name, options);
     return words_format(buf, "LOCK ACQUIRE %s %s %s", name, session, options);
+}
+
+/* Each worker may have a second lock, which lasts as long as its session. It comes first, so that the lock in question
+ * is not the only one that is checked. */
+static long encode_guard(const struct op *op, const struct worker *w, struct buf *buf)
+{
+    const char *name = locks[w->lock].name;
+    if (op->value == 0)
+        return words_format(buf, "GUARD %s %s INCRBY g.%s 1", name, digits(w->token), name);
+    return words_format(buf, "GUARD h%s.%s %s GUARD %s %s INCRBY g.%s 1", digits(w->session), digits(w->hoarded),
+                        digits(op->value), name, digits(w->token), name);
 }
 
 static long encode(const struct op *op, struct buf *buf)
@@ -257,7 +275,7 @@ static long encode(const struct op *op, struct buf *buf)
     case HOARD:
         return words_format(buf, "LOCK ACQUIRE h%s.%s %s REENTRANT", session, digits(op->value), session);
     case GUARD:
-        return words_format(buf, "GUARD %s %s INCRBY g.%s 1", name, digits(w->token), name);
+        return encode_guard(op, w, buf);
     default:
         return words_encode(buf, WORDS("LOCK", "INFO", name));
     }
@@ -283,6 +301,14 @@ static void take_grant(const struct op *op, uint64_t token)
         return;
     check_alone(op->client);
     write_outside(op->client);
+}
+
+static void take_hoarded(const struct op *op, uint64_t token)
+{
+    struct worker *w = &workers[op->client];
+    w->hoarded = op->value;
+    w->hoarded_token = token;
+    renewed(w, op->began_us);
 }
 
 /* It has waited in vain. */
@@ -374,8 +400,10 @@ static void answered(struct op *op, struct response r)
         *w = (struct worker){.session = (uint64_t)o->n, .ttl_ms = op->value, .renewed_us = op->began_us};
     else if (op->kind == CLOSE && o->tag == OUTCOME_OK)
         session_ended(w, true);
-    else if ((op->kind == KEEPALIVE && o->tag == OUTCOME_OK) || (op->kind == HOARD && o->tag == OUTCOME_INT))
+    else if (op->kind == KEEPALIVE && o->tag == OUTCOME_OK)
         renewed(w, op->began_us);
+    else if (op->kind == HOARD && o->tag == OUTCOME_INT)
+        take_hoarded(op, (uint64_t)o->n);
     else if (op->kind == ACQUIRE && o->tag == OUTCOME_INT)
         take_grant(op, (uint64_t)o->n);
     else if (op->kind == ACQUIRE && o->tag == OUTCOME_NIL)
