@@ -40,7 +40,7 @@ function(fuzz target)
 endfunction()
 fuzz(batch SEEDED LINK fuzz_driver)
 fuzz(bridge LINK hf_node_cli_bridge WRAP client_open client_call client_call_wait client_read_many pipes_send pipes_send_reply pipes_keep_open
-  orphan_stop socket)
+  mailbox_open socket)
 fuzz(bundle LINK hf_node_cli_setup)
 fuzz(command SEEDED MUTATOR fuzz_command_mutator LINK fuzz_driver fuzz_export_lines)
 fuzz(config LINK hf_node_settings WRAP settings_read_secret access)

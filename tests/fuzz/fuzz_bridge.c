@@ -4,8 +4,8 @@
  * The linker redirects the calls that would open files or connections to this file. The reply to a command is its last
  * argument, parsed as RESP. */
 #include "node/cli/bridge/body.h"
-#include "node/cli/bridge/orphan.h"
 #include "node/cli/bridge/worker.h"
+#include "node/cli/spawn/mailbox.h"
 #include "node/client/client.h"
 #include "tests/fuzz/fuzz.h"
 #include <unistd.h>
@@ -17,7 +17,7 @@ typeof(client_read_many) __wrap_client_read_many;
 typeof(pipes_send) __wrap_pipes_send;
 typeof(pipes_send_reply) __wrap_pipes_send_reply;
 typeof(pipes_keep_open) __wrap_pipes_keep_open;
-typeof(orphan_stop) __wrap_orphan_stop;
+typeof(mailbox_open) __wrap_mailbox_open;
 int __wrap_socket(int domain, int type, int protocol);
 
 /* ---- In place of the cluster ---- */
@@ -111,9 +111,10 @@ bool __wrap_pipes_send_reply(struct pipes *p, const char *head, struct bytes bod
     return true;
 }
 
-void __wrap_orphan_stop(const char *directory)
+int __wrap_mailbox_open(const char *path)
 {
-    (void)directory;
+    (void)path;
+    return -1;
 }
 
 /* The input must end. */

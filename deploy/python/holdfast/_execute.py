@@ -1,18 +1,18 @@
 """Runs a command that must not outlive a lock, a job or a step.
 
 `holdfast supervise` kills the command before a deadline, and this module keeps moving that deadline. So the command
-also ends in time if this process stalls. docs/internals/client.md describes the files that the two exchange."""
+also ends in time if this process stalls. docs/internals/client.md describes the mailbox that the two share."""
 import contextlib
+import ctypes
+import fcntl
 import math
 import os
 import shutil
 import subprocess
-import tempfile
 import threading
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from pathlib import Path
 
 from ._errors import Error, Failed, Lost, Timeout, Unavailable
 from ._link import Link
@@ -22,7 +22,11 @@ from ._values import Storable, Word, as_bytes, as_text, check_flags, duration
 CommandLine = str | Sequence[str | os.PathLike[str]]
 Deadline = tuple[str, float, float]  # The kind, the end according to `now`, and the full length of the period.
 
-_PROTOCOL = "1"
+_PROTOCOL = "2"
+_STOP_AT, _STATE_AT, _DEADLINES_AT, _BODY_AT = 16, 17, 32, 512
+_DEADLINES_BYTES = 240
+_NEW, _DONE = b"\0", b"d"
+_MFD_CLOEXEC = 1
 _STOPS: dict[str, tuple[type[Error], str]] = {
     "expiring": (Lost, "{} was about to expire"), "revoked": (Lost, "{} is no longer held"),
     "timeout": (Timeout, "{} ran out of time")}
@@ -37,13 +41,39 @@ class ExecuteResult(Storable):
     truncated: bool
 
 
+def _create_mailbox() -> int:
+    """Some builds of Python lack os.memfd_create. The result is above 2, even if a standard stream is closed."""
+    fd = ctypes.CDLL(None, use_errno=True).memfd_create(b"holdfast-mailbox", _MFD_CLOEXEC)
+    if fd < 0:
+        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+    try:
+        return fcntl.fcntl(fd, fcntl.F_DUPFD_CLOEXEC, 3)
+    finally:
+        os.close(fd)
+
+
 class Supervisor:
+    """A process of `holdfast supervise`, and its mailbox: a file in memory that has no name."""
+
     def __init__(self) -> None:
-        self.directory = Path(tempfile.mkdtemp(prefix="holdfast-"))
+        self.mailbox = open(_create_mailbox(), "r+b", buffering=0)
         self.process: subprocess.Popen[bytes] | None = None
-        self.has_files = True
         self._is_stopped = False
-        self._starting = threading.RLock()  # A signal handler may call `stop` while `stop` runs.
+        self._lock = threading.RLock()  # A signal handler may call `stop` while `stop` runs.
+
+    def write(self, at: int, data: bytes) -> None:
+        with self._lock:
+            rest = memoryview(data)
+            while rest and not self.mailbox.closed:
+                rest = rest[os.pwrite(self.mailbox.fileno(), rest, at + len(data) - len(rest)):]
+
+    def state(self) -> bytes:
+        with self._lock:
+            return _DONE if self.mailbox.closed else os.pread(self.mailbox.fileno(), 1, _STATE_AT)
+
+    def close(self) -> None:
+        with self._lock:
+            self.mailbox.close()
 
     def start(self, argv: Sequence[str | os.PathLike[str]], environment: Mapping[str, bytes]) -> None:
         """Create the process, unless `stop` was called first.
@@ -53,9 +83,10 @@ class Supervisor:
 
         def create() -> None:
             try:
-                with self._starting:
+                with self._lock:
                     if not self._is_stopped:
-                        self.process = subprocess.Popen(argv, stdin=subprocess.DEVNULL, env=environment)
+                        self.process = subprocess.Popen(argv, stdin=subprocess.DEVNULL, env=environment,
+                                                        pass_fds=[self.mailbox.fileno()])
             except Exception as error:
                 errors.append(error)
 
@@ -67,19 +98,18 @@ class Supervisor:
 
     def stop(self) -> bool:
         """Ask for the end of the command, and return whether it still runs. Any thread may call this method."""
-        with self._starting:
+        with self._lock:
             self._is_stopped = True
-        if not self.process or self.process.poll() is not None or (self.directory / "result").exists():
+        if not self.process or self.process.poll() is not None or self.state() == _DONE:
             return False
         with contextlib.suppress(OSError):
-            (self.directory / "stop").touch()
+            self.write(_STOP_AT, b"s")
         return True
 
     def set_deadlines(self, deadlines: list[Deadline]) -> None:
         lines = [f"{kind} {int(end * 1000)} {math.ceil(span * 1000)}\n" for kind, end, span in deadlines
                  if end < math.inf]
-        (self.directory / "deadline.new").write_text("".join(lines))
-        (self.directory / "deadline.new").replace(self.directory / "deadline")
+        self.write(_DEADLINES_AT, 2 * "".join(lines).encode().ljust(_DEADLINES_BYTES, b"\0"))
 
 
 @dataclass
@@ -95,6 +125,14 @@ class Hold:
     supervisors: set[Supervisor]  # The holder stops them before it gives up the hold.
 
 
+@contextlib.contextmanager
+def _reporting_start() -> Iterator[None]:
+    try:
+        yield
+    except OSError as error:
+        raise Failed(f"cannot start the command: {error}") from error
+
+
 def execute(hold: Hold, command: CommandLine, *, input: str | bytes = b"", output: bool = False,
             env: Mapping[str, Word] | None = None, grace: float | None = None, check: bool = True) -> ExecuteResult:
     check_flags(output=output, check=check)
@@ -106,32 +144,30 @@ def execute(hold: Hold, command: CommandLine, *, input: str | bytes = b"", outpu
     environment = {name: as_bytes(value) for name, value in variables.items() if value is not None}
     if not (program := shutil.which(os.environ.get("HOLDFAST_PROGRAM") or "holdfast")):
         raise Failed("execute needs the holdfast program; add its directory to PATH, or set HOLDFAST_PROGRAM to it")
-    supervisor = Supervisor()
-    directory = supervisor.directory
+    with _reporting_start():
+        supervisor = Supervisor()
     not_started = Lost(f"the command was not started because {hold.label} is no longer held")
     try:
         hold.supervisors.add(supervisor)
         if hold.is_over() or not hold.is_held(hold.link.settings.timeout) or hold.is_over():
             raise not_started
-        (directory / "input").write_bytes(as_bytes(input))
-        if output:
-            (directory / "output").touch()
-        supervisor.set_deadlines(hold.deadlines())
-        supervisor.start(
-            [program, "supervise", _PROTOCOL, str(os.getpid()), "--grace", f"{grace_ms}ms", directory, "--", *argv],
-            environment)
+        with _reporting_start():
+            supervisor.write(_BODY_AT, b"%d\0%s" % (output, as_bytes(input)))
+            supervisor.set_deadlines(hold.deadlines())
+            supervisor.start([program, "supervise", _PROTOCOL, str(os.getpid()), "--grace", f"{grace_ms}ms",
+                              f"/proc/self/fd/{supervisor.mailbox.fileno()}", "--", *argv], environment)
         if not supervisor.process:
             raise not_started
         _attend(hold, supervisor, supervisor.process)
-        return _result(hold, directory, check)
+        return _result(hold, supervisor, supervisor.process.returncode, check)
     finally:
         try:
             supervisor.stop()
             if supervisor.process:
                 supervisor.process.wait()
-        finally:  # After a second interrupt, the missing deadline kills the command.
-            shutil.rmtree(directory, ignore_errors=True)
-            supervisor.has_files = False
+        finally:  # After a second interrupt, an expired deadline kills the command.
+            supervisor.set_deadlines([])
+            supervisor.close()
         hold.supervisors.discard(supervisor)
 
 
@@ -153,16 +189,20 @@ def _attend(hold: Hold, supervisor: Supervisor, process: "subprocess.Popen[bytes
         time.sleep(0.2)
 
 
-def _result(hold: Hold, directory: Path, check: bool) -> ExecuteResult:
-    try:
-        cause, status, truncated = (directory / "result").read_text().split()
-    except (OSError, ValueError):
-        raise Failed("'holdfast supervise' ended without a result; execute needs the holdfast program of the same "
-                     "release in PATH or in HOLDFAST_PROGRAM") from None
+def _result(hold: Hold, supervisor: Supervisor, exit_code: int, check: bool) -> ExecuteResult:
+    if supervisor.state() == _NEW and exit_code in (0, 1, 2):  # Other statuses are failures of the right program.
+        raise Failed("cannot start 'holdfast supervise'; execute needs the holdfast program of the same release in "
+                     "PATH or in HOLDFAST_PROGRAM")
+    if supervisor.state() != _DONE:
+        raise Failed("the command's supervisor ended without a result; it was killed, or has printed the reason")
+    supervisor.mailbox.seek(_BODY_AT)
+    line, _, body = supervisor.mailbox.readall().partition(b"\n")
+    cause, status, truncated, failure_len = line.decode().split()
+    failure, output = body[:int(failure_len)], body[int(failure_len):]
     if cause != "none":
         kind, reason = _STOPS.get(cause, (Failed, "its supervisor received a signal"))
         outage = Unavailable("the hold was not renewed in time") if cause == "expiring" else None  # Costs no attempt.
         raise kind("the command was stopped because " + reason.format(hold.label)) from outage
     if check and int(status):
-        raise Failed((directory / "failure").read_text(errors="replace"))
-    return ExecuteResult(int(status), as_text((directory / "output").read_bytes()), truncated == "1")
+        raise Failed(failure.decode(errors="replace"))
+    return ExecuteResult(int(status), as_text(output), truncated == "1")

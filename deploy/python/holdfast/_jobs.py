@@ -253,8 +253,8 @@ class Attempt:
                 self.ended = "released" if reason is None else "failed"
                 if reason is not None:
                     self.report(as_bytes(reason).decode())
-                while any([each.stop() or each.has_files for each in list(self._supervisors)]):
-                    time.sleep(0.01)  # A drain ends the process next, so `execute` must clean up first.
+                while any([each.stop() for each in list(self._supervisors)]):
+                    time.sleep(0.01)
                 self.backend.link.call("QUEUE", *words, timeout=self.backend.link.cleanup_timeout())
 
 

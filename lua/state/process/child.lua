@@ -121,7 +121,7 @@ local function attend(run)
       update_deadlines(run)
       local is_time_to_ask = now_ms >= asked_ms + ask_every_ms
       if not run.is_revoked and (run.covers[1].is_over() or is_time_to_ask and ask_gone(run)) then
-        run.is_revoked = child_process.write(run.process, "stop", "")
+        run.is_revoked = child_process.stop(run.process)
       end
       if is_time_to_ask then
         asked_ms = core.now_ms()
@@ -143,11 +143,11 @@ end
 
 --- A Go host may close the Lua state without running any cleanup, so the bridge must know of the command.
 ---@param run holdfast.Execution
----@param directory string
-local function register_with_bridge(run, directory)
+---@param mailbox string
+local function register_with_bridge(run, mailbox)
   local handle = run.covers[1].owner.handle
   if handle and handle.set_command then
-    handle:set_command(directory)
+    handle:set_command(mailbox)
   end
 end
 
@@ -155,9 +155,7 @@ end
 --- has ended.
 ---@param run holdfast.Execution
 local function clean_up(run)
-  if child_process.is_running(run.process) ~= false then
-    child_process.write(run.process, "stop", "")
-  end
+  child_process.stop(run.process)
   while not run.process.pipe and child_process.is_running(run.process) do
     core.sleep(10)
   end
@@ -171,7 +169,7 @@ end
 --- The host has ended the task. As `clean_up`, but yields while the command ends.
 ---@param run holdfast.Execution
 local function abandon(run)
-  child_process.write(run.process, "stop", "")
+  child_process.stop(run.process)
   while child_process.is_running(run.process) do
     loop.sleep(run.conn, 10)
   end
@@ -179,28 +177,19 @@ local function abandon(run)
 end
 
 ---@param run holdfast.Execution
----@param files table<string, string?>
----@param argv string[]
----@param grace_ms string
+---@param request holdfast.ChildRequest
 ---@return holdfast.ChildOutcome? outcome
 ---@return string? message
-local function supervise(run, files, argv, grace_ms)
-  for name, bytes in next, files, nil do
-    local ok, message = child_process.write(run.process, name, bytes)
-    if not ok then
-      return nil, message
-    end
-  end
+local function supervise(run, request)
   local ok, message = update_deadlines(run)
   if ok then
-    ok, message = child_process.start(run.process, argv, grace_ms)
+    ok, message = child_process.start(run.process, request)
   end
   if not ok then
     return nil, message
   end
   attend(run)
-  return await_outcome(run), format("'%s supervise' ended without a result; execute needs the holdfast program of the same "
-    .. "release in PATH or in HOLDFAST_PROGRAM", child_process.program())
+  return await_outcome(run), "its supervisor ended without a result; it was killed, or has printed the reason"
 end
 
 ---@param run holdfast.Execution
@@ -273,8 +262,8 @@ function child.execute(cover, command, given)
   local ttl_ms = conn.options.session_ttl_ms
   local grace_ms = options.grace and check.ttl("execute", options.grace, 2)
     or integers.text(max(min(floor(ttl_ms / 4), GRACE_MS_DEFAULT_MAX), 1))
-  local files = { environment = child_options.environment(cover.variables, options.env), input = options.input,
-    output = options.output and "" or nil }
+  local request = { argv = argv, grace_ms = grace_ms, environment = child_options.environment(cover.variables, options.env),
+    input = options.input or "", keeps_output = options.output }
   local covers = { cover, cover.within }
   for _, each in ipairs(covers) do
     local ok, why, code = confirm(each)
@@ -288,9 +277,9 @@ function child.execute(cover, command, given)
   local run, outcome = { covers = covers, conn = conn, ttl_ms = ttl_ms, process = process }, nil
   if process then
     local cleanups = threads.on_end(run, abandon, "command")
-    register_with_bridge(run, process.directory)
+    register_with_bridge(run, process.path)
     outcome, message = errors.finally(function()
-      return supervise(run, files, argv, grace_ms --[[@as string]])
+      return supervise(run, request)
     end, function()
       cleanups[run] = nil
       clean_up(run)

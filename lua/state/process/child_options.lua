@@ -66,7 +66,7 @@ function child_options.check(options)
   return options
 end
 
---- The contents of the supervisor's file `environment`.
+--- The changes to the command's environment, as the supervisor reads them.
 ---@param own table<string, string|false> the variables that describe the hold; false removes a variable
 ---@param given? table the option `env`, which overrides them
 ---@return string

@@ -61,7 +61,7 @@ end
 ---@return file*? file
 ---@return string? message
 ---@return integer? errno
-local function open_above_streams(path, mode)
+function descriptors.open_above_streams(path, mode)
   local fillers = {}
   for _ = 1, N_STANDARD_STREAMS do
     fillers[#fillers + 1] = io.open("/dev/null", "r")
@@ -86,7 +86,7 @@ function descriptors.open(path, mode, earlier)
     return nil, "the pipe is gone", errno
   end
   local file, message
-  file, message, errno = open_above_streams(path, mode)
+  file, message, errno = descriptors.open_above_streams(path, mode)
   if not file then
     return nil, message, errno
   end

@@ -254,9 +254,9 @@ function Handle:set_cleanup(on)
 end
 
 --- The bridge stops this command of `execute` before it closes the sessions of a Lua state that has gone.
----@param directory string "" for none
-function Handle:set_command(directory)
-  ask_if_attached(self, "set_command", directory)
+---@param mailbox string the path of its mailbox, or "" for none
+function Handle:set_command(mailbox)
+  ask_if_attached(self, "set_command", mailbox)
 end
 
 ---@param ms integer

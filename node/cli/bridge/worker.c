@@ -3,8 +3,8 @@
 #include "node/cli/bridge/worker.h"
 #include "node/cli/bridge/handle.h"
 #include "node/cli/bridge/interrupt.h"
-#include "node/cli/bridge/orphan.h"
 #include "node/cli/bridge/body.h"
+#include "node/cli/spawn/mailbox.h"
 #include "node/client/channel.h"
 #include "store/base/buf.h"
 #include <assert.h>
@@ -13,6 +13,7 @@
 #include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #define HANDLES_MAX 4096
 #define FIRST_REQUEST_SECONDS_MAX 60
@@ -32,7 +33,7 @@ struct worker {
     size_t n_handles, handles_cap;
     struct buf parts; /* A large request, as far as it has arrived. */
     struct buf body;
-    char command_directory[PATH_MAX]; /* Of the command that `execute` is running; "": none. */
+    int mailbox_fd; /* Of the command that `execute` is running, or -1. */
 };
 
 /* A request without its name, and without the handle's number if it has one. */
@@ -170,8 +171,11 @@ static void run_sentinel(struct job *job)
 
 static void run_set_command(struct job *job)
 {
-    struct bytes path = job->rest.args[0];
-    snprintf(job->worker->command_directory, PATH_MAX, "%.*s", (int)path.len, (const char *)path.base);
+    char path[PATH_MAX];
+    snprintf(path, sizeof path, "%.*s", (int)job->rest.args[0].len, (const char *)job->rest.args[0].base);
+    if (job->worker->mailbox_fd >= 0)
+        close(job->worker->mailbox_fd);
+    job->worker->mailbox_fd = mailbox_open(path);
 }
 
 static void run_keep(struct job *job)
@@ -302,7 +306,7 @@ static bool await_first_request(struct worker *w)
 
 void worker_run(struct pipes *pipes, const struct host *host)
 {
-    struct worker w = {.pipes = pipes, .host = host};
+    struct worker w = {.pipes = pipes, .host = host, .mailbox_fd = -1};
     int timeout_ms = IDLE_MS;
     for (bool is_open = await_first_request(&w); is_open;) {
         struct request request;
@@ -313,8 +317,10 @@ void worker_run(struct pipes *pipes, const struct host *host)
     for (size_t i = 0; i < w.n_handles; i++)
         if (w.handles[i] != NULL)
             handle_warn_of_locks(w.handles[i]);
-    if (w.command_directory[0] != '\0')
-        orphan_stop(w.command_directory);
+    if (w.mailbox_fd >= 0) { /* The locks of the state must outlast its command. */
+        mailbox_stop(w.mailbox_fd);
+        close(w.mailbox_fd);
+    }
     for (size_t i = 0; i < w.n_handles; i++)
         handle_close(w.handles[i]);
     free(w.handles);

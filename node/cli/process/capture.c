@@ -12,8 +12,9 @@
 #define POLL_MS 100
 #define PIPE_BYTES_MAX ((size_t)1 << 20) /* The default of /proc/sys/fs/pipe-max-size. */
 
-/* An error, such as a closed pipe, must not fail the command: its output is still needed as the result. */
-static void echo(struct capture *c, const char *bytes, size_t len)
+/* An error, such as a closed pipe, must not fail the command: its output is still needed as the result. A full disk
+ * may have space again for the next bytes. */
+static void echo(const struct capture *c, const char *bytes, size_t len)
 {
     while (c->echo_fd >= 0 && len > 0) {
         ssize_t n = write(c->echo_fd, bytes, len);
@@ -23,7 +24,7 @@ static void echo(struct capture *c, const char *bytes, size_t len)
         } else if (errno == EAGAIN) {
             poll(&(struct pollfd){.fd = c->echo_fd, .events = POLLOUT}, 1, -1);
         } else if (errno != EINTR) {
-            c->echo_fd = -1;
+            return;
         }
     }
 }

@@ -3,7 +3,6 @@ import contextlib
 import os
 import signal
 import subprocess
-import tempfile
 from pathlib import Path
 
 import cli
@@ -57,11 +56,11 @@ def test_queue_work(node):
 def test_supervise(node):
     for command in COMMANDS:
         for end in "stop", "host", "supervisor":
-            directory = tempfile.mkdtemp(dir=node.dir)
-            Path(directory, "deadline").write_text("expiring %d 10000\n" % 2**52, encoding="ascii")
-            with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as host, \
-                    stopping(node, "supervise", 1, host.pid, directory, "--grace", "100ms", "--", *command) as process:
-                {"stop": Path(directory, "stop").touch, "host": host.kill, "supervisor": process.kill}[end]()
+            mailbox = Path(node.dir, "mailbox")
+            mailbox.write_bytes(bytes(32) + 2 * (b"session %d 10000\n" % 2**52).ljust(240, b"\0"))
+            with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as host, mailbox.open("r+b", 0) as file, \
+                    stopping(node, "supervise", 2, host.pid, mailbox, "--grace", "100ms", "--", *command) as process:
+                {"stop": lambda: os.pwrite(file.fileno(), b"s", 16), "host": host.kill, "supervisor": process.kill}[end]()
 
 
 def test_test(node):

@@ -1,12 +1,11 @@
 """`execute` in Lua: the command ends when its process is killed, paused, interrupted or cut off."""
 import contextlib
-import glob
 import os
 import signal
 import subprocess
 
 import lua_programs
-from cluster import BUILD, PATIENCE, Cluster, expect, wait_for
+from cluster import BUILD, PATIENCE, Cluster, expect
 from lua_runtimes import GOPHER, REFERENCE, Runtime
 from matrix import sample
 from process_tree import TREE, is_running, read_tree, wait_ended
@@ -23,14 +22,13 @@ print(err.code or error(err))"""
 @contextlib.contextmanager
 def host(c, runtime, ttl, program=UNDER_LOCK):
     """Yields a Lua process in a process group of its own, and the processes of its command."""
-    variables = dict(runtime.environment(c.addresses(), BUILD), TREE=TREE, HOLDFAST_SESSION_TTL=ttl, HOLDFAST_TIMEOUT="2", TMPDIR=c.dir)
+    variables = dict(runtime.environment(c.addresses(), BUILD), TREE=TREE, HOLDFAST_SESSION_TTL=ttl, HOLDFAST_TIMEOUT="2")
     with subprocess.Popen([runtime.interpreter(), "-e", program], env=variables, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                           stderr=subprocess.STDOUT, text=True, start_new_session=True, preexec_fn=lua_programs.prepare_process) as process:
         try:
             yield process, read_tree(process)
         finally:
             process.kill()
-    wait_for(lambda: not glob.glob(c.dir + "/holdfast-*"), 20, "the directory of the command to be removed")
 
 
 def rest_of_output(process):

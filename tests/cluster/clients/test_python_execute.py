@@ -1,7 +1,6 @@
 """`execute` in Python: the command ends before its lock, job or run can go to another holder."""
 import asyncio
 import contextlib
-import glob
 import os
 import signal
 from concurrent.futures import ThreadPoolExecutor
@@ -41,12 +40,11 @@ def connect(c, **options):
 def host(c, program, ttl="3600"):
     """Yields a Python process, and the processes of its command."""
     with python.start(c, PRELUDE + program, TREE=TREE, HOLDFAST_SESSION_TTL=ttl, HOLDFAST_TIMEOUT="2",
-                      HOLDFAST_PROGRAM=PROGRAM, TMPDIR=c.dir) as process:
+                      HOLDFAST_PROGRAM=PROGRAM) as process:
         try:
             yield process, read_tree(process)
         finally:
             process.kill()
-    wait_for(lambda: not glob.glob(c.dir + "/holdfast-*"), 20, "the directory of the command to be removed")
 
 
 def succeed(c, program):
