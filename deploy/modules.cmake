@@ -202,6 +202,9 @@ module(node/cli/bridge node/resp node/client node/cli/spawn lib_sockets)
 # downloading backups, atomic file creation, progress of long jobs, cleanup after signals
 module(node/cli/transfer store/files node/resp node/client lib_sockets)
 
+# the enclosing locks of a command, and the `GUARD` that they put around its writes
+module(node/cli/fences node/resp node/client)
+
 # offline recovery: choosing the best source, building a new data directory
 module(node/cli/recover store/text store/codec store/rows store/files store/salvage store raft/io raft/log raft
   node/settings node/server/joining node/server/guards node/server/member/identity node/server/commands
@@ -209,10 +212,11 @@ module(node/cli/recover store/text store/codec store/rows store/files store/salv
 
 # import and export of keys and jobs: backups, JSON, Redis, etcd, Consul and Sloth Runner
 module(node/cli/import store/text store/codec store/dump node/resp node/values node/settings node/client
-  node/cli/spawn node/cli/transfer lib_sqlite lib_xxhash lib_ssl lib_jansson lib_sockets)
+  node/cli/spawn node/cli/transfer node/cli/fences lib_sqlite lib_xxhash lib_ssl lib_jansson lib_sockets)
 
 # what all CLI commands share: options, errors, tables, JSON output and prompts
-module(node/cli/base store/rows store/files node/resp node/client node/cli/import lib_jansson lib_sockets)
+module(node/cli/base store/rows store/files node/resp node/client node/cli/fences node/cli/import lib_jansson
+  lib_sockets)
 
 # running a child process, and stopping it and its descendants
 module(node/cli/process node/client node/cli/spawn node/cli/bridge node/cli/base lib_sockets)
@@ -242,7 +246,7 @@ module(node/cli/jobs store/text store/codec node/resp node/values node/client no
 
 # the commands for keys and their versions, locks, sessions, limits and watches
 module(node/cli/keys store/text store/codec node/resp node/values node/client node/cli/import node/cli/base
-  node/cli/process node/cli/cluster)
+  node/cli/fences node/cli/process node/cli/cluster)
 
 # starting a node on the loopback address, for `dev` and `test`
 module(node/cli/local node/resp node/client node/cli/spawn node/cli/transfer node/cli/base lib_sockets)

@@ -71,7 +71,7 @@ static enum ctl_exit run_command(struct command_line *o, const struct server_cod
         print_command_help(command, o->argv[1]);
         return CTL_OK;
     }
-    if (!command->help.is_offline && variables_read(o) != CTL_OK)
+    if (!command->help.is_offline && (variables_read(o) != CTL_OK || variables_read_fences(o, command) != CTL_OK))
         return CTL_USAGE;
     struct ctl ctl = {.command = command,
                       .options = o,

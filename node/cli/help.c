@@ -31,6 +31,8 @@ static const char environment[] =
     "HOLDFAST_TIMEOUT\tThe time for one request, wherever that is 5 s by default. It does not limit a wait.\n"
     "HOLDFAST_SESSION_TTL\tThe default for --ttl of lock, ephemeral and queue work.\n"
     "HOLDFAST_NAME\tThe name that others see for a lock's holder or a worker (default: host name and process ID).\n"
+    "HOLDFAST_FENCES\tThe enclosing locks, which fence every write. 'holdfast lock' and the 'execute' functions of the "
+    "libraries set it. Pass it on unchanged through sudo, ssh or a container.\n"
     "HOLDFAST_USER\tThe default for --user.\n"
     "HOLDFAST_PASSWORD\tThe password to log in with.\n"
     "HOLDFAST_PASSWORD_FILE\tA file with the password on one line. HOLDFAST_PASSWORD overrides it.\n"
@@ -54,7 +56,7 @@ static const char exit_statuses[] =
     "8\tA value, or an input file, directory or source, is unusable. Nothing was changed.\n"
     "9\tA job, batch or workflow did not finish within --timeout.\n"
     "10\tThe condition of an --if option of set or del was not met. Nothing was changed.\n"
-    "121-127\tSee 'holdfast help lock' and 'holdfast help queue work'. A write with --fenced exits with 122 if its "
+    "121-127\tSee 'holdfast help lock' and 'holdfast help queue work'. Any write exits with 122 if an enclosing "
     "lock was lost.";
 
 /* ---- Layout ---- */

@@ -7,10 +7,11 @@ import socket
 import socketserver
 import subprocess
 import threading
+from collections.abc import Iterator
 
 from cluster import HOLDFAST, PATIENCE, expect
 
-NO, USAGE, UNAVAILABLE, REFUSED, PROTOCOL, INPUT, TIMED_OUT = 1, 2, 3, 5, 6, 8, 9
+NO, USAGE, UNAVAILABLE, REFUSED, PROTOCOL, INPUT, TIMED_OUT, LOST = 1, 2, 3, 5, 6, 8, 9, 122
 # An escape sequence, a line break, a C1 control character and a byte that is not UTF-8, and how they are shown.
 HOSTILE, ESCAPED = b"\x1b[2J\n\xc2\x9b\xff\xc3\xa9", r"\x1b[2J\x0a\xc2\x9b\xffé"
 
@@ -50,6 +51,21 @@ def pairs(reply):
 
 def same(got, wanted):
     expect(got == wanted, "got %.2000r, expected %.2000r", got, wanted)
+
+
+@contextlib.contextmanager
+def under_lock(sh: Shell, *words: object) -> Iterator[Shell]:
+    """Yields a shell with the environment of a command under `holdfast lock WORDS`. The shell outlives the lock."""
+    with sh.start("lock", "--ttl", "1h", *words, "--", "sh", "-c", "env -0; printf '\\0'; cat") as holder:
+        text = b""
+        while not text.endswith(b"\0\0"):
+            more = holder.stdout.read1()
+            expect(more, "the command did not run under lock %s", words)
+            text += more
+        inner = Shell(sh.nodes)
+        inner.env = dict(entry.split("=", 1) for entry in os.fsdecode(text[:-2]).split("\0"))
+        yield inner
+        holder.communicate()
 
 
 class Relay(socketserver.BaseRequestHandler):

@@ -270,18 +270,19 @@ static enum ctl_exit load(struct ctl *ctl, bool (*how)(struct carry *c, struct l
         return status;
     if (!c.sink.skips && c.sink.first_skip[0] != '\0')
         summary_print_omissions(stderr, "--skip would leave out:\n", &c.sink.omissions);
+    enum ctl_exit partial = status == CTL_LOCK_LOST ? status : CTL_UNKNOWN;
     if (l.users.has_begun)
-        return ctl_say(CTL_UNKNOWN, USERS_ARE_PARTIAL, l.users.n_written);
+        return ctl_say(partial, USERS_ARE_PARTIAL, l.users.n_written);
     if (l.versions.is_writing)
-        return ctl_say(CTL_UNKNOWN, VERSIONS_ARE_PARTIAL, l.retry_options);
+        return ctl_say(partial, VERSIONS_ARE_PARTIAL, l.retry_options);
     if (l.has_filled || l.jobs.has_begun)
-        return ctl_say(CTL_UNKNOWN,
+        return ctl_say(partial,
                        "the keys are in place, and at least %" PRIu64 " of %" PRIu64 " " JOB_KINDS
                        " were written, each atomically; run the same command again%s to write the rest",
                        l.jobs.n_written, l.jobs.n, l.retry_options);
     if (l.n_written == 0 && status != CTL_UNKNOWN)
         return ctl_say(status, "no key was written");
-    return ctl_say(CTL_UNKNOWN,
+    return ctl_say(partial,
                    "at least %" PRIu64 " of %" PRIu64
                    " keys were written, each atomically; run the same command again%s to write the rest",
                    l.n_written, l.n, l.retry_options);

@@ -176,9 +176,9 @@ bool errand_verify(struct errand *e, const char *path)
 enum ctl_exit errand_end(struct errand *e)
 {
     static const enum ctl_exit statuses[] = {
-        [JOB_INPUT] = CTL_INPUT,     [JOB_OUTPUT] = CTL_OUTPUT,   [JOB_UNAVAILABLE] = CTL_UNAVAILABLE,
-        [JOB_UNKNOWN] = CTL_UNKNOWN, [JOB_REFUSED] = CTL_REFUSED, [JOB_BUSY] = CTL_REFUSED,
-        [JOB_USAGE] = CTL_USAGE};
+        [JOB_INPUT] = CTL_INPUT,     [JOB_OUTPUT] = CTL_OUTPUT,      [JOB_UNAVAILABLE] = CTL_UNAVAILABLE,
+        [JOB_UNKNOWN] = CTL_UNKNOWN, [JOB_REFUSED] = CTL_REFUSED,    [JOB_BUSY] = CTL_REFUSED,
+        [JOB_USAGE] = CTL_USAGE,     [JOB_LOCK_LOST] = CTL_LOCK_LOST};
     cleanup_stop();
     progress_end(&e->progress);
     report_release(&e->report);

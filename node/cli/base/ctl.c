@@ -1,6 +1,7 @@
 /* ctl.c - what all commands share: opening a client, reporting errors and printing usage. */
 #include "node/cli/base/ctl.h"
 #include "node/cli/base/operator.h"
+#include "node/cli/fences/fenced_call.h"
 #include "node/client/codes.h"
 #include "node/client/leader_conn.h"
 #include "store/base/escape.h"
@@ -79,7 +80,11 @@ enum ctl_exit ctl_say(enum ctl_exit status, const char *format, ...)
 
 enum ctl_exit ctl_failed(const struct ctl *ctl, int rc)
 {
+    if (rc == FENCED_CALL_ELOST)
+        return ctl_say(CTL_LOCK_LOST, "%s", fenced_call_message());
     ctl_say(CTL_OK, "%s", rc == CLIENT_ENOMEM ? "out of memory" : client_message(ctl->client));
+    if (rc == CLIENT_EDENIED && fenced_call_message()[0] != '\0')
+        ctl_say(CTL_OK, "%s", fenced_call_message());
     if (rc != CLIENT_ENOMEM && rc != CLIENT_EINVAL && rc != CLIENT_EUNKNOWN && rc != CLIENT_EDENIED &&
         client_ignored_profile(ctl->client))
         ctl_say(CTL_OK, "the client profile %s " CLIENT_PROFILE_IGNORED, client_ignored_profile(ctl->client));

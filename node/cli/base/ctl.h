@@ -19,7 +19,7 @@ enum ctl_exit {
     CTL_CONFLICT = 10,   /* The condition of an --if option was not met. */
     /* Of `holdfast lock` and `holdfast ephemeral`, which otherwise exit as their command does: */
     CTL_LOCK_TAKEN = 121,  /* Not got in time; the command was not run. */
-    CTL_LOCK_LOST = 122,   /* The lock was not held until the command ended. */
+    CTL_LOCK_LOST = 122,   /* The lock was not held until the command ended. Also for a fenced write. */
     CTL_LOCK_FAILED = 123, /* The cluster could not be asked, or refused; the command was not run. */
     CTL_NOT_RUN = 126,     /* The command cannot be run. */
     CTL_NOT_FOUND = 127,   /* There is no such command. */
@@ -50,9 +50,9 @@ struct client *ctl_open_writer(const struct ctl *ctl, enum ctl_exit *ret_status)
 [[gnu::format(printf, 2, 3)]] enum ctl_exit ctl_say(enum ctl_exit status, const char *format, ...);
 /* Rejects a pattern in place of a prefix, which would select nothing. Accepts NULL. A failure has been reported. */
 enum ctl_exit ctl_check_prefix(const char *prefix);
-/* A client's error as an exit status, told on stderr. */
+/* An error of a client or of fenced_call() as an exit status, told on stderr. */
 enum ctl_exit ctl_failed(const struct ctl *ctl, int rc);
-/* One request, whose reply may be an error. A failure has been reported on stderr. */
+/* One request, whose reply may be an error. A write is fenced (fenced_call.h). A failure has been reported on stderr. */
 enum ctl_exit ctl_call(const struct ctl *ctl, bool is_write, int argc, const char *const *argv, const size_t *lens,
                        struct resp_value **ret);
 /* One request whose reply must be no error; anything but CTL_OK has been told on stderr. lens NULL: C strings. */

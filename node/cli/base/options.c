@@ -23,6 +23,9 @@ const struct option_row global_options[] = {
     {"timeout", "TIME", OPTION_DURATION, .letter = 't',
      .help = "Give up after TIME, including retries (default: HOLDFAST_TIMEOUT or 5 s, unless the command's help "
              "gives another value)."},
+    {"unfenced",
+     .help = "Ignore the enclosing locks, so that a write succeeds even if they were lost. The programs that the "
+             "command runs ignore those locks too."},
     {"help", .letter = 'h', .help = "Show the help."},
     {"version", .letter = 'V', .help = "Show the version."},
     {NULL},

@@ -1,6 +1,7 @@
 /* patience.c - a thread for each call, since clients block; it sleeps until the call is over, or a second is. */
 #include "node/cli/base/patience.h"
 #include "node/cli/base/operator.h"
+#include "node/cli/fences/fenced_call.h"
 #include "node/client/channel.h"
 #include <inttypes.h>
 #include <unistd.h>
@@ -42,7 +43,8 @@ enum ctl_exit ctl_call(const struct ctl *ctl, bool is_write, int argc, const cha
     if (is_write)
         operator_sign(ctl->client);
     patience_begin(&patience, ctl, ctl->timeout_ms);
-    int rc = client_call(ctl->client, is_write, argc, argv, lens, ret);
+    int rc = is_write ? fenced_call(ctl->client, true, 0, &(struct client_request){argc, argv, lens}, ret)
+                      : client_call(ctl->client, false, argc, argv, lens, ret);
     patience_end(&patience);
     return rc == 0 ? CTL_OK : ctl_failed(ctl, rc);
 }

@@ -6,3 +6,6 @@
 
 /* Stores HOLDFAST_TIMEOUT, HOLDFAST_SESSION_TTL and HOLDFAST_NAME in the command line. A failure has been reported. */
 enum ctl_exit variables_read(struct command_line *line);
+/* Adopts the enclosing locks (fences.h), unless the command is administrative. With --unfenced, removes them from the
+ * environment instead. A failure has been reported. */
+enum ctl_exit variables_read_fences(const struct command_line *line, const struct ctl_command *command);

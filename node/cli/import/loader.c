@@ -2,6 +2,7 @@
  * at a time, under a lock's token. A value too large for one request grows under another name and is renamed.
  * To fill a cluster they go to databases that are not in use, which then take their places (OP_STAGED). */
 #include "node/cli/import/loader_internal.h"
+#include "node/cli/fences/fenced_call.h"
 #include "node/client/fields.h"
 #include "node/client/leader_conn.h"
 #include "node/settings/config.h"
@@ -121,8 +122,9 @@ static int send_request(struct loader *l, bool is_write, unsigned wait_ms)
     for (size_t i = 0, first = 0; rc == 0 && p != NULL && i < p->n; first += (size_t)p->requests[i++].argc)
         p->requests[i] = (struct client_request){p->requests[i].argc, argv + first, lens + first};
     if (rc == 0)
-        rc = p != NULL ? client_read_many(l->client, p->n, p->requests, p->replies)
-                       : client_call_wait(l->client, is_write, wait_ms, argc, argv, lens, &l->reply);
+        rc = p != NULL  ? client_read_many(l->client, p->n, p->requests, p->replies)
+             : is_write ? fenced_call(l->client, true, wait_ms, &(struct client_request){argc, argv, lens}, &l->reply)
+                        : client_call_wait(l->client, false, wait_ms, argc, argv, lens, &l->reply);
     free(argv);
     free(lens);
     return rc;
@@ -137,6 +139,10 @@ bool loader_ask(struct loader *l, bool is_write, unsigned wait_ms)
     l->n_args = 0;
     if (rc == CLIENT_ENOMEM)
         return job_fail(l->job, JOB_OUTPUT, "out of memory");
+    if (rc == FENCED_CALL_ELOST)
+        return job_fail(l->job, JOB_LOCK_LOST, "%s", fenced_call_message());
+    if (rc == CLIENT_EDENIED && is_write && fenced_call_message()[0] != '\0')
+        return job_fail(l->job, JOB_REFUSED, "%s; %s", client_message(l->client), fenced_call_message());
     if (rc != 0)
         return job_fail(l->job,
                         rc == CLIENT_EUNKNOWN  ? JOB_UNKNOWN
@@ -173,6 +179,18 @@ static bool read_limit(struct loader *l, const char *name, int64_t *ret)
                    config_bytes_from_text(l->reply->parts[1].bytes, &n);
     *ret = (int64_t)n;
     return is_told || job_fail(l->job, JOB_REFUSED, "%s is not a Holdfast node", client_node(l->client));
+}
+
+/* The fences take their share of every request. */
+static bool read_limits(struct loader *l)
+{
+    int64_t n_fence_args, fence_bytes;
+    fenced_call_overhead(&n_fence_args, &fence_bytes);
+    bool ok = read_limit(l, "max_key_bytes", &l->key_max) && read_limit(l, "max_value_bytes", &l->value_max) &&
+              read_limit(l, "max_request_bytes", &l->bytes_max) && read_limit(l, "max_args", &l->args_max);
+    l->args_max -= n_fence_args;
+    l->bytes_max -= fence_bytes;
+    return ok;
 }
 
 static bool is_past(int64_t n, int64_t most, const char *what, const char *limit, char why[WHY_BYTES])
@@ -287,9 +305,7 @@ bool loader_open(struct loader *l, struct sink *sink)
     sink->put_rule = l->takes_versions ? loader_versions_take_rule : NULL;
     sink->put_version = l->takes_versions ? loader_versions_take : NULL;
     sink->ctx = l;
-    return draft_open_unnamed(l->job, &l->spool) && read_limit(l, "max_key_bytes", &l->key_max) &&
-           read_limit(l, "max_value_bytes", &l->value_max) && read_limit(l, "max_request_bytes", &l->bytes_max) &&
-           read_limit(l, "max_args", &l->args_max) && read_info(l);
+    return draft_open_unnamed(l->job, &l->spool) && read_limits(l) && read_info(l);
 }
 
 void loader_close(struct loader *l)

@@ -7,8 +7,10 @@
 #include "node/cli/base/show.h"
 #include "node/cli/base/text.h"
 #include "node/cli/base/view.h"
+#include "node/cli/fences/fenced_call.h"
 #include "node/cli/keys/route.h"
 #include "node/cli/process/stop_request.h"
+#include <fnmatch.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -65,10 +67,29 @@ static enum ctl_exit report_failure(const struct ctl *ctl, enum route_kind kind,
     return status;
 }
 
+/* The server rejects only local and administrative commands in this way. The text is fixed. */
+static bool cannot_be_guarded(const struct resp_value *reply)
+{
+    return reply->type == RESP_ERROR && fnmatch("ERR '*' cannot be used inside 'guard'", reply->bytes, 0) == 0;
+}
+
+/* A command of an unknown kind may be a write, so it is fenced if the server allows that. */
+static int call(struct client *client, enum route_kind kind, unsigned wait_ms, const struct client_request *r,
+                struct resp_value **ret)
+{
+    bool is_write = kind != ROUTE_READ && kind != ROUTE_IDEMPOTENT;
+    if (kind != ROUTE_READ && kind != ROUTE_ADMIN) {
+        int rc = fenced_call(client, is_write, wait_ms, r, ret);
+        if (rc != 0 || kind != ROUTE_UNKNOWN || !cannot_be_guarded(*ret))
+            return rc;
+        resp_value_free(*ret);
+    }
+    return client_call_wait(client, is_write, wait_ms, r->argc, r->argv, r->lens, ret);
+}
+
 /* A signal closes the session, so that the cluster does not hand an item to a blocked command whose process is gone. */
 static enum ctl_exit send_request(const struct ctl *ctl, enum route_kind kind, const struct client_request *r)
 {
-    bool is_write = kind != ROUTE_READ && kind != ROUTE_IDEMPOTENT;
     unsigned wait_ms = route_wait_ms(r);
     struct resp_value *reply;
     struct patience patience;
@@ -76,7 +97,7 @@ static enum ctl_exit send_request(const struct ctl *ctl, enum route_kind kind, c
     if (kind == ROUTE_WRITE && wait_ms > 0)
         stop_request_watch();
     patience_begin(&patience, ctl, ctl->timeout_ms + wait_ms);
-    int rc = client_call_wait(ctl->client, is_write, wait_ms, r->argc, r->argv, r->lens, &reply);
+    int rc = call(ctl->client, kind, wait_ms, r, &reply);
     patience_end(&patience);
     stop_request_interrupts(NULL);
     if (rc != 0)

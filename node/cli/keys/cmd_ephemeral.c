@@ -5,6 +5,7 @@
 #include "node/cli/base/payload.h"
 #include "node/cli/base/request.h"
 #include "node/cli/base/view.h"
+#include "node/cli/fences/fenced_call.h"
 #include "node/cli/process/hold.h"
 #include "node/cli/process/stop_request.h"
 #include <inttypes.h>
@@ -19,7 +20,7 @@ static int write_key(const struct ctl *ctl, const struct hold *h, struct resp_va
     const char *nx = option_given(ctl->options, "replace") ? NULL : "NX";
     const struct ctl_request *r = NEW_WRITE(ctl, "VSET %s %.*s SESSION - TYPE %s [%s]", h->name, (int)value->len,
                                             value->text, type != NULL ? type : "raw", nx);
-    return client_call(h->client, true, r->argc, r->argv, r->lens, ret);
+    return fenced_call(h->client, true, 0, &(struct client_request){r->argc, r->argv, r->lens}, ret);
 }
 
 /* Writes the key. If the key exists, waits a while for its removal and returns CTL_NO. */
@@ -133,7 +134,8 @@ const struct ctl_command ephemeral_command = {
         .examples = "holdfast ephemeral web:1 10.0.0.7:8080 -- holdfast get web:1",
         .exits = "N\tCOMMAND exited with status N.\n"
                  "121\tThe key still existed after --wait. COMMAND did not run.\n"
-                 "122\tThe key was lost. COMMAND was stopped, or its status is ignored.\n"
+                 "122\tThe key was lost. COMMAND was stopped, or its status is ignored. Or an enclosing lock "
+                 "was lost, and COMMAND did not run.\n"
                  "123\tThe cluster is unavailable or rejected the request. COMMAND did not run.\n"
                  "126\tCOMMAND could not be executed.\n"
                  "127\tCOMMAND was not found.\n"

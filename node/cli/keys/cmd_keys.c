@@ -19,11 +19,6 @@
     "local row = redis.call('VGET', KEYS[1]) "                                                                         \
     "return row and row[3] == tonumber(ARGV[1]) and redis.call('DEL', KEYS[1]) or 0"
 
-static enum ctl_exit send_fenced(const struct ctl_request *r, struct resp_value **ret)
-{
-    return fence_ask(r->ctl, r->is_write, r->argc, r->argv, r->lens, ret);
-}
-
 /* ---- set ---- */
 
 static bool reports_version(const struct ctl *ctl)
@@ -54,11 +49,12 @@ static enum ctl_exit set_value(const struct ctl *ctl, struct condition condition
     const char *type = payload_type(ctl, buf_bytes(value));
     type = type != nullptr && strcasecmp(type, "raw") == 0 ? nullptr : type; /* The permission for SET is enough. */
     const char *command = type != nullptr || reports_version(ctl) ? "VSET" : "SET";
-    const struct ctl_request *set =
-        NEW_WRITE(ctl, "%s $1 %.*s [TYPE %s] [PX $ttl] [KEEPTTL $keep-ttl] [%s] [%s]", command, (int)value->len,
-                  value->text, type, condition.word, condition.operand);
+    struct ctl_request *set = NEW_WRITE(ctl, "%s $1 %.*s", command, (int)value->len, value->text);
+    if (type != nullptr)
+        ctl_request_add(set, "TYPE %s", type);
+    ctl_request_add(set, "[PX $ttl] [KEEPTTL $keep-ttl] [%s] [%s]", condition.word, condition.operand);
     struct resp_value *reply;
-    enum ctl_exit status = fence_call(ctl, true, set->argc, set->argv, set->lens, &reply);
+    enum ctl_exit status = ctl_request_call(set, &reply);
     if (status == CTL_REFUSED && type != option_text(ctl->options, "type") && type != nullptr)
         ctl_say(status, "a JSON value needs the permission to run VSET; without it, add --type raw to store text");
     if (status != CTL_OK || (status = ctl_reply(&reply)) != CTL_OK)
@@ -89,7 +85,7 @@ static enum ctl_exit cmd_set(struct ctl *ctl)
 static enum ctl_exit write_integer(const struct ctl *ctl, int argc, const char *const *argv, int64_t *ret)
 {
     struct resp_value *reply;
-    enum ctl_exit status = fence_ask(ctl, true, argc, argv, NULL, &reply);
+    enum ctl_exit status = ctl_ask(ctl, true, argc, argv, NULL, &reply);
     if (status != CTL_OK)
         return status;
     *ret = reply->n;
@@ -239,7 +235,7 @@ const struct ctl_command set_command = {
         .examples = "holdfast set greeting hello\n"
                     "holdfast set cache:report ready --ttl 10m --if-absent\n"
                     "holdfast set cache:report sent --if-value ready --keep-ttl --with-version\n"
-                    "holdfast lock deploy -- holdfast set release v2 --fenced\n"
+                    "holdfast lock deploy -- holdfast set release v2\n"
                     "printf '{\"replicas\": 3}' | holdfast set config -",
         .exits = "0\tThe key was set.\n"
                  "1\tThe condition of --nx or --xx was not met.\n"
@@ -248,7 +244,7 @@ const struct ctl_command set_command = {
 
 const struct ctl_command incr_command = {
     .name = "incr", .usage = "KEY [BY]", .group = GROUP_KEYS, .run = action_run, .args_min = 1, .args_max = 2,
-    .has_json = true, .send = send_fenced,
+    .has_json = true,
     .action = ACTION(.prepare = prepare_incr, .write = "INCRBY $1 $VALUE", .print = action_print_integer,
                      .json_name = "value"),
     .options = OPTIONS(OPTION_FENCED, OPTION_DATABASE, OPTION_NAMESPACE),
@@ -291,7 +287,7 @@ const struct ctl_command del_command = {
         .summary = "Delete keys and print how many were deleted",
         .details = "With --prefix or --match, the command first counts the matching keys. It then deletes them in "
                    "batches of up to 500, so the deletion is not atomic. On a terminal it asks for confirmation. In "
-                   "a script it does not ask, but requires --yes if the selection could be every key. With --fenced, "
+                   "a script it does not ask, but requires --yes if the selection could be every key. Under a lock, "
                    "the deletion stops at the first batch after the lock is lost.\n"
                    "An --if option needs a single KEY that holds a string. The comparison and the deletion are "
                    "atomic. --if-version and --if-type need the permission to run EVAL.",

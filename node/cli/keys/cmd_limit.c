@@ -1,6 +1,7 @@
 /* cmd_limit.c - one more of something that is limited in rate. */
 #include "node/cli/base/namespace.h"
 #include "node/cli/base/outage.h"
+#include "node/cli/fences/fenced_call.h"
 #include "node/client/channel.h"
 #include <errno.h>
 #include <inttypes.h>
@@ -56,7 +57,7 @@ static enum ctl_exit ask(const struct ctl *ctl, struct resp_value **ret)
         if (left_ms <= 0)
             return ctl_call(ctl, true, 8, argv, NULL, ret);
         snprintf(reserve, sizeof reserve, "%" PRId64, left_ms);
-        rc = client_call(ctl->client, true, 10, argv, NULL, ret);
+        rc = fenced_call(ctl->client, true, 0, &(struct client_request){10, argv}, ret);
     } while (outage_should_retry(&outage, ctl->client, rc));
     return rc == 0 ? CTL_OK : ctl_failed(ctl, rc);
 }

@@ -305,9 +305,15 @@ const struct ctl_command lock_command = {
         OPTIONS_OF_REQUEST),
     .help = {
         .summary = "Run a command under a lock, or manage locks",
-        .details = "Acquires the lock NAME, runs COMMAND, and releases the lock when COMMAND exits. COMMAND "
-                   "receives the lock's full name, with any namespace, in HOLDFAST_LOCK and its fencing token in "
-                   "HOLDFAST_TOKEN. HOLDFAST_LOCK_PREFIX has the namespace and its colon, or is empty. "
+        .details = "Acquires the lock NAME, runs COMMAND, and releases the lock when COMMAND exits.\n"
+                   "Every holdfast command inside COMMAND fences its writes: the cluster applies a write only while "
+                   "this lock and all enclosing locks are held, and otherwise that command exits with 122. This also "
+                   "holds for a background process that outlives COMMAND. --unfenced writes without the locks. Reads, "
+                   "administrative commands, and commands for locks, sessions or another cluster are not fenced.\n"
+                   "COMMAND receives the lock's full name, with any namespace, in HOLDFAST_LOCK, and its fencing token "
+                   "in HOLDFAST_TOKEN, with which it can fence other systems. HOLDFAST_LOCK_PREFIX has the namespace "
+                   "and its colon, or is empty. COMMAND does not inherit options, so select the cluster and the "
+                   "namespace for both with HOLDFAST_NODES and HOLDFAST_NAMESPACE.\n"
                    "Signals are forwarded to COMMAND, so closing the terminal sends it "
                    "SIGHUP unless you use nohup. If holdfast is terminated while it waits for the lock, it leaves the "
                    "wait queue.\n"
@@ -331,7 +337,7 @@ const struct ctl_command lock_command = {
         .omits_output = true,
         .examples = "holdfast lock deploy -- sh -c 'echo \"fencing token: $HOLDFAST_TOKEN\"'\n"
                     "holdfast lock builders --permits 1/4 --wait 5m -- uname -n\n"
-                    "holdfast lock migrate --owner run-42 --ttl 1m -- holdfast set step 2 --fenced",
+                    "holdfast lock migrate --owner run-42 --ttl 1m -- holdfast set step 2",
         .exits = "N\tCOMMAND exited with status N.\n"
                  "121\tThe lock was not acquired within --wait. COMMAND did not run.\n"
                  "122\tThe lock was lost before its release. COMMAND was stopped, or its status is ignored. "

@@ -3,7 +3,7 @@
 #include "node/cli/keys/condition.h"
 #include "node/cli/base/json.h"
 #include "node/cli/keys/entry.h"
-#include "node/cli/keys/fence.h"
+#include "node/cli/fences/fenced_call.h"
 #include "node/client/channel.h"
 #include "node/values/value_text.h"
 #include "store/codec/command.h"
@@ -89,13 +89,16 @@ static bool has_value(const struct entry *stored, int type, struct bytes wanted)
            is_same_json(stored->value, wanted, type == VALUE_FLOAT ? JSON_DECODE_INT_AS_REAL : 0);
 }
 
-/* Returns the key's version if the key exists, and has the value of any --if-value. */
+/* Returns the key's version if the key exists, and has the value of any --if-value. The read is part of a write,
+ * so it is fenced too: a lost lock must not look like a conflict. */
 static enum ctl_exit compare(const struct ctl *ctl, int64_t *ret_version)
 {
     const char *type = compared_type(ctl->options), *key = ctl->argv[0], *old = option_text(ctl->options, "if-value");
     struct resp_value *reply;
     struct entry stored;
-    enum ctl_exit status = fence_ask(ctl, false, 2, (const char *const[]){"VGET", key}, NULL, &reply);
+    int rc =
+        fenced_call(ctl->client, false, 0, &(struct client_request){2, (const char *const[]){"VGET", key}}, &reply);
+    enum ctl_exit status = rc == 0 ? ctl_reply(&reply) : ctl_failed(ctl, rc);
     if (status != CTL_OK)
         return status;
     if (reply->type == RESP_NIL)

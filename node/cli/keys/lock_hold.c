@@ -5,6 +5,7 @@
 #include "node/client/leader_conn.h"
 #include "node/cli/base/patience.h"
 #include "node/cli/base/view.h"
+#include "node/cli/fences/fences.h"
 #include "node/cli/process/hold.h"
 #include "node/cli/process/stop_request.h"
 #include "store/base/entropy.h"
@@ -20,6 +21,9 @@
 
 /* The reply to LOCK REQUEST. */
 enum { STATE, TOKEN, REQUESTED_MS, GRANTED_MS, N_FIELDS };
+
+/* The variables that the command receives. */
+enum { LOCK_VARIABLE, TOKEN_VARIABLE, FENCES_OF_COMMAND, N_VARIABLES };
 
 struct grant {
     const char *owner;    /* NULL: the lock belongs to the session. */
@@ -211,7 +215,9 @@ static enum ctl_exit read_grant(struct hold *h, const struct resp_value *reply)
     g->lease_end_ms = g->sent_ms + (waited_ms > 0 ? waited_ms : 0) + (g->needs_extension ? FIRST_LEASE_MS : h->ttl_ms);
     h->session = client_session(h->client);
     snprintf(g->token_variable, sizeof g->token_variable, "HOLDFAST_TOKEN=%" PRId64, g->token);
-    return CTL_OK;
+    free(h->variables[FENCES_OF_COMMAND]);
+    h->variables[FENCES_OF_COMMAND] = fences_variable_with(client_cluster(h->client), g->token, h->name);
+    return h->variables[FENCES_OF_COMMAND] != nullptr ? CTL_OK : ctl_say(CTL_LOCK_FAILED, "out of memory");
 }
 
 /* Has the grant taken much longer than a write usually does? */
@@ -270,7 +276,7 @@ enum ctl_exit lock_hold(struct ctl *ctl, const char *name, char **command, int64
         "lock", "it was released or broken, or its lease has expired", acquire, extend, release, lease_end_ms};
     const struct command_line *o = ctl->options;
     struct grant g = {.owner = option_text(o, "owner")};
-    char *name_variable;
+    char *variables[N_VARIABLES + 1] = {[TOKEN_VARIABLE] = g.token_variable};
     snprintf(g.entry, sizeof g.entry, "%" PRIu64, ((uint64_t)entropy_u32() << 30 ^ entropy_u32()) + 1);
     if (option_given(o, "shared") && option_given(o, "permits"))
         return ctl_say(CTL_USAGE, "--shared and --permits cannot be used together");
@@ -278,12 +284,12 @@ enum ctl_exit lock_hold(struct ctl *ctl, const char *name, char **command, int64
         return ctl_say(CTL_USAGE, "--owner needs --ttl, because only its lease ends a lock that is never released");
     if (g.owner == NULL && option_given(o, "held"))
         return ctl_say(CTL_USAGE, "--held needs --owner");
-    if (asprintf(&name_variable, "HOLDFAST_LOCK=%s", name) < 0)
+    if (asprintf(&variables[LOCK_VARIABLE], "HOLDFAST_LOCK=%s", name) < 0)
         return ctl_say(CTL_LOCK_FAILED, "out of memory");
-    struct hold h = {g.owner != NULL ? &of_owner : &of_session, name, (char *[]){g.token_variable, name_variable, NULL},
-                     &g};
+    struct hold h = {g.owner != NULL ? &of_owner : &of_session, name, variables, &g};
     enum ctl_exit status = hold_run(ctl, &h, command);
-    free(name_variable);
+    free(variables[LOCK_VARIABLE]);
+    free(variables[FENCES_OF_COMMAND]);
     *ret_token = g.token;
     return status;
 }

@@ -2,11 +2,11 @@
  * INFO does not report. lua/state/session/routes.lua does the same for the Lua client. */
 #include "node/cli/keys/route.h"
 #include "node/cli/base/namespace.h"
+#include "node/cli/fences/request_words.h"
 #include <math.h>
 #include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 
 #define WAIT_MS_MAX INT32_MAX /* About 24 days. */
 
@@ -46,66 +46,31 @@ static const struct wait_rule {
 };
 // clang-format on
 
-/* ---- The words of a request ---- */
-
-static bool word_is(const struct client_request *r, int i, const char *text, size_t len)
-{
-    return i < r->argc && r->lens[i] == len && strncasecmp(r->argv[i], text, len) == 0;
-}
-
-static bool has_word(const struct client_request *r, int i, const char *text)
-{
-    return word_is(r, i, text, strlen(text));
-}
-
-/* `names` is a list with spaces between the names. A subcommand is written as "command|subcommand". */
-static bool is_command(const struct client_request *r, const char *names)
-{
-    for (const char *name = names; *name != '\0'; name += strspn(name, " ")) {
-        size_t len = strcspn(name, " "), first = strcspn(name, " |");
-        if (word_is(r, 0, name, first) && (first == len || word_is(r, 1, name + first + 1, len - first - 1)))
-            return true;
-        name += len;
-    }
-    return false;
-}
-
-/* The command inside ONCE and GUARD. */
-static struct client_request innermost(const struct client_request *r)
-{
-    int at = 0;
-    if (has_word(r, 0, "once"))
-        at = has_word(r, 3, "ack") ? 5 : 3;
-    if (has_word(r, at, "guard"))
-        at += 3;
-    return at < r->argc ? (struct client_request){r->argc - at, r->argv + at, r->lens + at} : *r;
-}
-
 /* ---- Commands that cannot work ---- */
 
 static bool holds_for_own_session(const struct client_request *r)
 {
-    for (int i = 4; is_command(r, "lock|request") && i < r->argc; i++)
-        if (has_word(r, i, "owner"))
+    for (int i = 4; request_is_command(r, "lock|request") && i < r->argc; i++)
+        if (request_has_word(r, i, "owner"))
             return false;
-    if (is_command(r, "lock|acquire lock|request queue|take workflow|start"))
-        return has_word(r, 3, "-");
-    for (int i = 3; is_command(r, "vset") && i < r->argc; i++)
-        if (has_word(r, i, "session") && has_word(r, i + 1, "-"))
+    if (request_is_command(r, "lock|acquire lock|request queue|take workflow|start"))
+        return request_has_word(r, 3, "-");
+    for (int i = 3; request_is_command(r, "vset") && i < r->argc; i++)
+        if (request_has_word(r, i, "session") && request_has_word(r, i + 1, "-"))
             return true;
-    return is_command(r, "queue|takeany") && has_word(r, 2, "-");
+    return request_is_command(r, "queue|takeany") && request_has_word(r, 2, "-");
 }
 
 enum ctl_exit route_check(const struct client_request *request)
 {
-    struct client_request r = innermost(request);
-    bool has_subcommand = is_command(&r, "client") && r.argc > 1;
+    struct client_request r = request_innermost(request);
+    bool has_subcommand = request_is_command(&r, "client") && r.argc > 1;
     for (size_t i = 0; i < countof(stateful); i++)
-        if (is_command(&r, stateful[i].names))
+        if (request_is_command(&r, stateful[i].names))
             return ctl_say(CTL_USAGE, "%s%s%s needs a connection that stays open, but 'call' sends one command; %s",
                            r.argv[0], has_subcommand ? " " : "", has_subcommand ? r.argv[1] : "",
                            stateful[i].alternative);
-    if (!is_command(request, "once") && holds_for_own_session(&r))
+    if (!request_is_command(request, "once") && holds_for_own_session(&r))
         return ctl_say(CTL_USAGE, "the session '-' would end as soon as 'call' exits; give an ID from SESSION OPEN, or "
                                   "use 'holdfast lock', 'holdfast ephemeral' or 'holdfast queue work'");
     return CTL_OK;
@@ -124,11 +89,12 @@ static enum ctl_exit check_name(const char *name, size_t len)
 /* Returns the position of a name or prefix that COMMAND GETKEYS does not report, or 0. */
 static int name_position(const struct client_request *r)
 {
-    if (r->argc > 1 && is_command(r, "history vlist"))
+    if (r->argc > 1 && request_is_command(r, "history vlist"))
         return 1;
-    bool has_name = is_command(r, "lock queue workflow schedule versions") &&
-                    !is_command(r, "lock|list queue|list queue|takeany workflow|list workflow|counts schedule|list "
-                                   "versions|rules");
+    bool has_name =
+        request_is_command(r, "lock queue workflow schedule versions") &&
+        !request_is_command(r, "lock|list queue|list queue|takeany workflow|list workflow|counts schedule|list "
+                               "versions|rules");
     return r->argc > 2 && has_name ? 2 : 0;
 }
 
@@ -163,13 +129,13 @@ static enum ctl_exit check_keys(const struct ctl *ctl, const struct client_reque
 
 enum ctl_exit route_check_names(const struct ctl *ctl, const struct client_request *request)
 {
-    struct client_request r = innermost(request);
-    int at = name_position(&r), guard = request->argc - r.argc - 3;
+    struct client_request r = request_innermost(request);
+    int at = name_position(&r);
     if (namespace_prefix()[0] == '\0' || r.argc == 1)
         return CTL_OK;
-    if (guard >= 0 && has_word(request, guard, "guard") &&
-        check_name(request->argv[guard + 1], request->lens[guard + 1]) != CTL_OK)
-        return CTL_USAGE;
+    for (int guard = request_once_words(request); guard < request->argc - r.argc; guard += GUARD_WORDS)
+        if (check_name(request->argv[guard + 1], request->lens[guard + 1]) != CTL_OK)
+            return CTL_USAGE;
     return at != 0 ? check_name(r.argv[at], r.lens[at]) : check_keys(ctl, &r);
 }
 
@@ -190,15 +156,15 @@ static double timeout_ms_at(const struct client_request *r, int i, const struct 
 /* A value that looks like the keyword can only lengthen the result, and so only the retries during an outage. */
 unsigned route_wait_ms(const struct client_request *request)
 {
-    struct client_request r = innermost(request);
+    struct client_request r = request_innermost(request);
     double ms = 0;
     for (const struct wait_rule *w = wait_rules; w < wait_rules + countof(wait_rules); w++) {
-        if (!is_command(&r, w->names))
+        if (!request_is_command(&r, w->names))
             continue;
         if (w->keyword == NULL)
             ms = timeout_ms_at(&r, w->at < 0 ? r.argc - 1 : w->at, w);
         for (int i = 1; w->keyword != NULL && i < r.argc; i++)
-            if (has_word(&r, i, w->keyword))
+            if (request_has_word(&r, i, w->keyword))
                 ms = fmax(ms, timeout_ms_at(&r, i + 1, w));
     }
     return (unsigned)ms;
@@ -210,8 +176,8 @@ unsigned route_wait_ms(const struct client_request *request)
 static bool sort_stores(const struct client_request *r)
 {
     int i = 2;
-    while (i < r->argc && !has_word(r, i, "store"))
-        i += has_word(r, i, "by") || has_word(r, i, "get") ? 2 : 1;
+    while (i < r->argc && !request_has_word(r, i, "store"))
+        i += request_has_word(r, i, "by") || request_has_word(r, i, "get") ? 2 : 1;
     return i < r->argc;
 }
 
@@ -236,12 +202,12 @@ static enum route_kind kind_of(const struct client_request *r, const struct resp
         return ROUTE_ADMIN;
     const struct resp_value *subcommands = &info->parts[INFO_SUBCOMMANDS];
     for (const struct resp_value *sub = subcommands->parts; sub < subcommands->parts + subcommands->n; sub++)
-        if (is_info(sub) && is_command(r, sub->parts[INFO_NAME].bytes))
+        if (is_info(sub) && request_is_command(r, sub->parts[INFO_NAME].bytes))
             info = sub;
-    if ((is_command(r, "getex") && r->argc == 2) || (is_command(r, "sort") && !sort_stores(r)))
+    if ((request_is_command(r, "getex") && r->argc == 2) || (request_is_command(r, "sort") && !sort_stores(r)))
         return ROUTE_READ;
-    if (has_flag(info, "write") || is_command(r, "eval evalsha publish spublish script|load script|flush"))
-        return is_command(r, "once session") ? ROUTE_IDEMPOTENT : ROUTE_WRITE;
+    if (has_flag(info, "write") || request_is_command(r, "eval evalsha publish spublish script|load script|flush"))
+        return request_is_command(r, "once session") ? ROUTE_IDEMPOTENT : ROUTE_WRITE;
     return has_flag(info, "admin") ? ROUTE_ADMIN : ROUTE_READ;
 }
 

@@ -4,7 +4,6 @@
 #include "node/cli/base/namespace.h"
 #include "node/cli/base/operator.h"
 #include "node/cli/import/record.h"
-#include "node/cli/keys/fence.h"
 #include "store/base/escape.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -79,7 +78,7 @@ static enum ctl_exit delete_some(const struct ctl *ctl, struct doomed *d)
         argv[argc] = (const char *)key.base;
         lens[argc] = key.len;
     }
-    enum ctl_exit status = fence_ask(ctl, true, argc, argv, lens, &reply);
+    enum ctl_exit status = ctl_ask(ctl, true, argc, argv, lens, &reply);
     if (status == CTL_OK)
         d->deleted += reply->n;
     else if (status == CTL_LOCK_LOST)

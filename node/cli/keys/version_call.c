@@ -1,6 +1,5 @@
 /* version_call.c - the third word of a request is the key or prefix that it concerns. */
 #include "node/cli/keys/version_call.h"
-#include "node/cli/keys/fence.h"
 #include "node/client/leader_conn.h"
 #include "store/base/escape.h"
 #include <inttypes.h>
@@ -59,7 +58,7 @@ enum ctl_exit version_call_send(const struct ctl_request *r, struct resp_value *
     *ret = NULL;
     if (strcmp(r->argv[1], "KEEP") == 0 && ctl_check_prefix(name) != CTL_OK)
         return CTL_USAGE;
-    enum ctl_exit status = fence_call(r->ctl, r->is_write, r->argc, r->argv, r->lens, ret);
+    enum ctl_exit status = ctl_request_call(r, ret);
     if (status != CTL_OK || (*ret)->type != RESP_ERROR)
         return status;
     bool is_unknown = leader_conn_reply_is(*ret, "NOVERSION");

@@ -8,7 +8,7 @@
 
 /* Adds the value of --`option` as a target of two words. Returns CTL_USAGE, with a message, if it is invalid. */
 enum ctl_exit version_call_target(struct ctl_request *r, const char *option);
-/* fence_ask(), which also prints the command to run next after the error NOVERSION. */
+/* ctl_request_ask(), which also prints the command to run next after the error NOVERSION. */
 enum ctl_exit version_call_send(const struct ctl_request *r, struct resp_value **ret);
 
 struct version_limits {

@@ -30,7 +30,7 @@ struct hold {
     /* Set by the caller. */
     const struct hold_kind *kind;
     const char *name;
-    char **variables; /* For the command, as in struct spawn. acquire() may still write the strings. */
+    char **variables; /* For the command, as in struct spawn. acquire() may still complete them. */
     void *ctx;
 
     /* Set by hold_run(). */

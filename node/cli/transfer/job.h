@@ -11,7 +11,8 @@ enum job_fault {
     JOB_UNKNOWN,     /* It did not say what became of a write. */
     JOB_USAGE,       /* An option does not suit the input. */
     JOB_REFUSED,
-    JOB_BUSY, /* Refused for now: somebody else does the same. */
+    JOB_BUSY,      /* Refused for now: somebody else does the same. */
+    JOB_LOCK_LOST, /* An enclosing lock was lost, so a write was rejected. */
 };
 
 struct job {

@@ -3,7 +3,7 @@ import shlex
 
 import help_pages
 from cluster import expect, wait_for
-from job_shell import Shell, losing_reply, same
+from job_shell import LOST, Shell, losing_reply, same, under_lock
 from logins import LockedCluster, set_user
 from shared_node import SharedNode
 
@@ -54,6 +54,7 @@ WRITES = [
 ]
 READS = {"get", "keys", "wait", "watch", "list", "info", "show", "jobs", "errors", "now"}
 WITHOUT_NAMES = {"session", "test"}
+NEVER_FENCED = ("lock ", "versions ", "queue work ")
 
 
 def prepare_runs(node: SharedNode) -> None:
@@ -89,6 +90,28 @@ def test_the_variable_puts_every_write_into_its_namespace(node: SharedNode, sh: 
     sh.env.update(HOLDFAST_USER="app", HOLDFAST_PASSWORD="hush")
     for line, _, output in WRITES:
         printed = sh(*shlex.split(line)).strip()
+        expect(output in (None, printed), "%s printed %r", line, printed)
+
+
+def test_a_held_lock_admits_every_write(node: SharedNode, sh: Shell) -> None:
+    prepare_runs(node)
+    with under_lock(sh, "outer") as outer, under_lock(outer, "inner") as inner:
+        for line, _, output in WRITES:
+            printed = inner("--namespace=app", *shlex.split(line)).strip()
+            expect(output in (None, printed), "%s printed %r", line, printed)
+
+
+def test_a_lost_lock_rejects_every_write(node: SharedNode, sh: Shell) -> None:
+    """Many of the outputs would be different if the rejected write had taken effect."""
+    prepare_runs(node)
+    with under_lock(sh, "gone") as late:
+        late.env["HOLDFAST_NAMESPACE"] = "app"
+    for line, _, output in WRITES:
+        words = shlex.split(line)
+        if not line.startswith(NEVER_FENCED):
+            late(*words, status=LOST, error="lock 'gone' is no longer held")
+            words.insert(0, "--unfenced")
+        printed = late(*words).strip()
         expect(output in (None, printed), "%s printed %r", line, printed)
 
 
