@@ -479,7 +479,8 @@ static void fill_members(struct replica_member members[NODES_MAX])
 static unsigned level_max_of(const struct sim_node *n)
 {
     bool is_first_start = n->level_max == 0 && n->join == NULL;
-    bool is_held = world.seed % 3 == 2 || (world.seed % 3 == 1 && is_first_start);
+    uint64_t draw = workload_runs(&work_schedule) ? world.seed / 3 : world.seed; /* The remainder has selected it. */
+    bool is_held = draw % 3 == 2 || (draw % 3 == 1 && is_first_start);
     return is_held && !profile.directed ? LEVEL_SERVED : LEVEL_NEWEST;
 }
 
