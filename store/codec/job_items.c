@@ -290,6 +290,8 @@ static const struct field_row due_fields[] = {
     NAME("name"),
     {"period_at", FIELD_STARTED_AT, UNIX_TIME, REQUIRED},
     {"keep_ms", FIELD_KEEP, INTEGER(0, 2 * JOB_MS_MAX), REQUIRED},
+    {"claimed_at", FIELD_CREATED_AT, UNIX_TIME, .level = LEVEL_SEVENTH},
+    {"called_at", FIELD_CHANGED_AT, UNIX_TIME, .level = LEVEL_SEVENTH},
     {NULL},
 };
 

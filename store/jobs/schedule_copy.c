@@ -118,14 +118,32 @@ bool period_claim_export(struct job_export *e, struct bytes name)
     job_export_begin(e, ITEM_DUE, name);
     job_export_number(e, FIELD_STARTED_AT, claim.start_ms);
     job_export_number(e, FIELD_KEEP, claim.keep_ms);
+    if (claim.has_moments) {
+        job_export_number(e, FIELD_CREATED_AT, claim.claimed.unix_ms);
+        job_export_number(e, FIELD_CHANGED_AT, claim.called.unix_ms);
+    }
     return job_export_end(e);
 }
 
-/* The claim of a later period is never replaced, because its task would then run again. */
+static bool is_later(const struct period_claim *a, const struct period_claim *b)
+{
+    if (a->start_ms != b->start_ms)
+        return a->start_ms > b->start_ms;
+    return a->has_moments && a->claimed.unix_ms >= b->claimed.unix_ms;
+}
+
+/* A later claim is never replaced, because its task would then run again. */
 bool period_claim_import(struct op_context *cx, const struct job_stage *unused, const struct job_item *item)
 {
-    struct period_claim own, claim = {.start_ms = item->number[FIELD_STARTED_AT], .keep_ms = item->number[FIELD_KEEP]};
+    struct period_claim own;
+    const struct period_claim claim = {
+        .start_ms = item->number[FIELD_STARTED_AT],
+        .keep_ms = item->number[FIELD_KEEP],
+        .has_moments = item->has[FIELD_CREATED_AT],
+        .claimed = {item->number[FIELD_CREATED_AT], jobs_after_ms(cx, 0)},
+        .called = {item->number[FIELD_CHANGED_AT], jobs_after_ms(cx, 0)},
+    };
     (void)unused;
-    return (period_claim_load(cx, item->text[FIELD_NAME], &own) && own.start_ms > claim.start_ms) ||
+    return (period_claim_load(cx, item->text[FIELD_NAME], &own) && is_later(&own, &claim)) ||
            period_claim_restore(cx, item->text[FIELD_NAME], &claim);
 }

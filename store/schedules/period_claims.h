@@ -5,9 +5,17 @@
 
 #define PERIOD_CLAIMS_MAX 100000
 
+/* A moment on both clocks, because the Unix time can step back, and the replicated clock stops during an outage. */
+struct period_moment {
+    int64_t unix_ms, clock_ms;
+};
+
 struct period_claim {
     int64_t start_ms; /* The Unix time at which the period begins. */
     int64_t keep_ms;  /* How much longer the record is kept. */
+    bool has_moments; /* False for a claim that was made before feature level 7. */
+    struct period_moment claimed;
+    struct period_moment called; /* The latest call, whatever its reply. */
 };
 
 /* False: there is none. */

@@ -237,10 +237,10 @@ local function bind_schedules(state, conn)
   ---@class holdfast.State
   local s = state
 
-  --- Elects one caller per period, for a task that crontab starts on several hosts. Periods are aligned to the cluster's
-  --- Unix time, so a period of 86400 begins at midnight UTC. Each begins `early` seconds sooner, so that hosts whose
-  --- clocks are slightly early or late call in the same period. If the elected host crashes, no other host runs the task in
-  --- that period; use `state.schedule` if that matters.
+  --- Elects one caller per period, for a task that crontab starts on several hosts. The crontab line can have any
+  --- time of day, and daylight saving time neither skips nor repeats the task. For a caller that polls, a period of 86400
+  --- begins `early` seconds before midnight UTC. [`SCHEDULE DUE`](commands/schedules.md#schedule-due) has the exact rule.
+  --- If the elected host crashes, no other host runs the task in that period; use `state.schedule` if that matters.
   ---
   --- Returns `true` for the first caller in each period, and `false` for the others. After `unknown`, this call may have
   --- claimed the period.

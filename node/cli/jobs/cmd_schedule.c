@@ -175,15 +175,16 @@ static const struct ctl_verb due_verb = {
     .action = ACTION(.prepare = read_period, .write = "SCHEDULE DUE $1 $VALUE [EARLY $early]", .print = print_due),
     .options = OPTIONS(
         {"early", "TIME", OPTION_DURATION_OR_ZERO,
-         .help = "Begin each period TIME sooner, to allow for hosts whose clocks are ahead (default: 30 s, or half "
-                 "the period if that is less)."},
+         .help = "Begin each aligned period TIME sooner (default: 30 s, or half the period if that is less)."},
         OPTION_NAMESPACE),
     .help = {
         .summary = "Succeed for one caller in each period",
         .details = "Use this command when crontab starts the same task on several hosts. It needs no schedule, and "
-                   "prints only errors. PERIOD is a TIME, and periods are aligned to the cluster's Unix time.\n"
-                   "The task runs at most once per period: no other host repeats it if the caller crashes. For "
-                   "retries, use 'holdfast schedule set' with 'holdfast queue work'.",
+                   "prints only errors. PERIOD is a TIME: the interval of the crontab line. The line can have any "
+                   "time of day, and daylight saving time neither skips nor repeats the task. For a caller that "
+                   "polls, periods are aligned to the cluster's Unix time.\n"
+                   "No other host repeats the task if the caller crashes. For retries, use 'holdfast schedule set' "
+                   "with 'holdfast queue work'.",
         .examples = "holdfast schedule due report 1h && echo 'run the report'",
         .exits = "0\tThe task is due, and this caller must run it.\n"
                  "1\tThe task is not due, because an earlier call has claimed this period.\n"

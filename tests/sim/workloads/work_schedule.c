@@ -2,7 +2,7 @@
  * each job, count its slot in the hash "fired:SCHEDULE", and remove the job, so that its ID hides no second job.
  *   - No slot gets two jobs, or a job before its time.
  *   - Every slot gets a job, unless MISSED or NOOVERLAP forbids it. Then it gets none, and is counted.
- *   - SCHEDULE DUE returns 1 exactly if no call has claimed this period or a later one.
+ *   - SCHEDULE DUE follows the rule of the feature level at which its latest claim was made.
  *   - The cluster's time follows the majority of the wall clocks.
  * schedule_probes.h adds the remaining ops. */
 #include "tests/sim/wall.h"
@@ -49,6 +49,7 @@ static struct state {
     bool is_drained[2];
     uint64_t calm_s; /* The wall clock when the cluster was calm. */
     uint64_t completed;
+    unsigned level; /* The highest that a node has had. */
 } all;
 
 static void begin(void)
@@ -61,17 +62,35 @@ static void begin(void)
 
 /* ---- Calls ---- */
 
-/* The script returns the period, the reply of SCHEDULE DUE, and the latest period that was claimed before. */
+/* The cluster has at least this feature level. */
+static unsigned known_level(void)
+{
+    for (int i = 0; i < profile.n_nodes; i++)
+        if (node_is_open(&nodes[i]) && store_level(nodes[i].cluster->store) > all.level)
+            all.level = store_level(nodes[i].cluster->store);
+    return all.level;
+}
+
+/* The script keeps its own record of the calls, and reads the replicated clock from a TTL. It returns the reply of
+ * SCHEDULE DUE, the period, the period and the least level of the latest claim, and the times since that claim and
+ * since the latest call. The first name of each period is polled, and the others get few calls. */
 static void plan_due(struct worker *w)
 {
     unsigned period_ms = percent(CHANCE_CLIENTS, 50) ? 1000 : 3000, early_ms = period_ms / 10;
+    unsigned name = percent(CHANCE_CLIENTS, 60) ? 0 : 1 + (unsigned)below(CHANCE_CLIENTS, 4);
     w->call.kind = DUE;
+    w->call.number = period_ms;
     worker_command(w,
-                   "EVAL local\tp=math.floor((redis.call('SCHEDULE','NOW')+ARGV[2])/ARGV[1]);"
-                   "local\tdue=redis.call('SCHEDULE','DUE',KEYS[1],ARGV[1],'EARLY',ARGV[2]);"
-                   "local\tlatest=redis.call('GET',KEYS[1]);if\tdue==1\tthen\tredis.call('SET',KEYS[1],p)end;"
-                   "return{p,due,latest} 1 due%u %u %u",
-                   period_ms, period_ms, early_ms);
+                   "EVAL local\tk,call=KEYS[1],redis.call;local\tnow=call('SCHEDULE','NOW');"
+                   "local\tfunction\tget(f)return\ttonumber(call('HGET',k,f))or\t0\tend;"
+                   "local\tfunction\tsince(f)return\tmath.max(now-get(f),ARGV[1]-call('PTTL',f))end;"
+                   "local\tfunction\tmark(f)call('HSET',k,f,now);call('SET',f,0,'PX',ARGV[1])end;"
+                   "local\tdue=call('SCHEDULE','DUE',k,ARGV[1],'EARLY',ARGV[2]);"
+                   "local\tp=math.floor((now+ARGV[2])/ARGV[1]);"
+                   "local\tr={due,p,get('p'),get('level'),since(k..':claimed'),since(k..':called')};"
+                   "if\tdue==1\tthen\tcall('HSET',k,'p',p,'level',ARGV[3]);mark(k..':claimed')end;"
+                   "mark(k..':called');return\tr 1 due%u:%u %u %u %u",
+                   period_ms, name, period_ms, early_ms, known_level());
 }
 
 static void plan_coordinator(struct worker *w)
@@ -166,13 +185,18 @@ static void judge_get(const struct call *call, struct response r)
     s->end_s = (next_ms != 0 ? next_ms : now_ms) / 1000;
 }
 
-static void judge_due(struct response r)
+static void judge_due(const struct call *call, struct response r)
 {
-    uint64_t period = response_number(response_at(r, 0)), latest = response_number(response_at(r, 2));
-    bool is_due = response_number(response_at(r, 1)) == 1;
-    if (is_due != (period > latest))
-        fail("schedule: SCHEDULE DUE returns %d in period %llu, and the latest claim was in period %llu", is_due,
-             (unsigned long long)period, (unsigned long long)latest);
+    bool is_due = response_number(response_at(r, 0)) == 1;
+    uint64_t period = response_number(response_at(r, 1)), latest = response_number(response_at(r, 2));
+    uint64_t claim_level = response_number(response_at(r, 3)), period_ms = call->number;
+    uint64_t age_ms = response_number(response_at(r, 4)), pause_ms = response_number(response_at(r, 5));
+    bool is_next = period > latest, is_early = age_ms >= period_ms - period_ms / 6 && pause_ms >= period_ms / 2;
+    bool fits_level_6 = claim_level < LEVEL_SEVENTH && is_due == is_next;
+    bool fits_level_7 = known_level() >= LEVEL_SEVENTH && is_due == (is_early || (is_next && age_ms >= period_ms / 2));
+    if (!fits_level_6 && !fits_level_7)
+        fail("schedule: SCHEDULE DUE returns %d in period %llu, %llu ms after a claim in period %llu", is_due,
+             (unsigned long long)period, (unsigned long long)age_ms, (unsigned long long)latest);
     tally(is_due ? "schedule: periods claimed" : "schedule: calls not due", 1);
 }
 
@@ -233,7 +257,7 @@ static void judge(struct worker *w, struct response r)
     else if (call->kind == PAUSE && s->end_s != 0 && s->paused == 0)
         s->paused = clients_order();
     else if (call->kind == DUE)
-        judge_due(r);
+        judge_due(call, r);
     else if (call->kind == TAKE)
         judge_take(w, r);
 }
