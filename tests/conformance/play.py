@@ -163,9 +163,10 @@ class Play:
             is_only_waiter = list(self.pending) == [actor] and self.members(self.pending[actor], "waiters")
             if is_only_waiter:  # No node can notice the death of a waiter before its first LOCK WATCH.
                 wait_for(self.has_waiting_connection, WAIT_S, "a connection that waits")
+            before = self.waiting_connections() - self.earlier_connections  # A holder keeps its watch.
             driver.kill()
             if is_only_waiter:
-                wait_for(lambda: not self.has_waiting_connection(), WAIT_S, "the connection to close")
+                wait_for(lambda: before - self.waiting_connections(), WAIT_S, "the connection to close")
             self.pending.pop(actor, None)
         elif call == "exit":
             expect(driver.exit() == 0, "the driver's exit status is not 0")

@@ -9,13 +9,14 @@ import weakref
 from collections.abc import Sequence
 from typing import Any
 
-from . import _commands
+from . import _commands, _scope
 from ._errors import CommandError, Denied, Timeout, Unavailable
+from ._fences import Fence
 from ._link import Link
 from ._nodes import now
 from ._profile import Settings
 from ._sessions import Sessions
-from ._values import Key, Word, as_bytes, check_seconds, milliseconds
+from ._values import Key, Word, as_bytes, check_wait, milliseconds
 
 _READ_WAIT_MAX_S = 10  # Of one request.
 
@@ -62,12 +63,13 @@ class Backend:
             return words
         raise ValueError(f"key {key!r} is outside the namespace {self.settings.prefix[:-1]!r}; pass client.key(name)")
 
-    def write(self, *words: Word, wait: float = 0) -> Any:
-        return self.sessions.write(words, wait)
+    def write(self, *words: Word, wait: float = 0, lock: Fence = None) -> Any:
+        _scope.check_unreserved(self, words)
+        return self.sessions.write(words, wait, lock=lock)
 
     def wait_for(self, what: str, seconds: float, *words: Word) -> Any:
         """Repeat a read whose last argument is the time to block, until it has a reply. Outages do not end the wait."""
-        deadline = now() + check_seconds("wait", seconds)
+        deadline = now() + check_wait(seconds)
         while True:
             wait = min(max(deadline - now(), 0), _READ_WAIT_MAX_S)
             try:

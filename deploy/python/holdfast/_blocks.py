@@ -9,8 +9,9 @@ import weakref
 from collections.abc import Callable, Iterator
 from typing import Any, ParamSpec, TypeVar, cast
 
-from . import _deadlocks
-from ._errors import Error
+from . import _deadlocks, _fences
+from ._claims import Claim
+from ._errors import Error, Lost
 from ._locks import Lock
 from ._sessions import log
 
@@ -22,6 +23,8 @@ class Block:
     """The result of `Client.lock`: a context manager for one use, or a decorator."""
 
     _lock: Lock
+    _entry: _fences.Entry
+    _canceler: "_Canceler"
 
     def __init__(self, create: Callable[[], Lock]) -> None:
         self._create, self._manager = create, _locked(create)
@@ -41,30 +44,39 @@ class Block:
         self._manager.__exit__(*exception)
 
     async def __aenter__(self) -> Lock:
-        if _deadlocks.current_task() is None:
+        if (task := _deadlocks.current_task()) is None:
             raise RuntimeError("`async with client.lock()` needs asyncio; with trio or another event loop, use "
                                "`with client.lock()` in a worker thread")
         self._enter_once()
         self._lock = self._create()
+        self._entry = _fences.Entry(self._lock._claim)
         try:
             _deadlocks.enter_block(self._lock._claim)
             await self._lock._acquire_async()
+            self._entry.enter()
+            self._canceler = _Canceler(task, self._lock._claim)
         except BaseException as error:
+            self._entry.leave()
             await self._abandon(type(error))
             raise
         return self._lock
 
     async def __aexit__(self, kind: type[BaseException] | None, *exception: Any) -> None:
-        if kind and not issubclass(kind, Exception):
+        self._entry.leave()
+        is_canceled_by_loss = self._canceler.end() and kind is asyncio.CancelledError
+        if kind and not issubclass(kind, Exception) and not is_canceled_by_loss:
             await self._abandon(kind)
             return
         try:
-            await self._lock._release_async()
+            await self._lock._release_async(lifts=kind is None)
         except Error as error:
             await self._abandon(Error)
             if kind is None:
                 raise
-            log.warning("%s", error)
+            if not is_canceled_by_loss:
+                log.warning("%s", error)
+        if is_canceled_by_loss:
+            raise Lost(f"lock {self._lock.name!r} was lost, so its block was canceled") from self._lock._claim.outage
 
     def __call__(self, function: Callable[P, T]) -> Callable[P, T]:
         self._note_use()
@@ -97,6 +109,34 @@ class Block:
             await self._lock._await_cleanup(operation)
 
 
+class _Canceler:
+    """Cancels a task whose lock is lost, as `asyncio.timeout` does. Python 3.10 does not count cancellations."""
+
+    def __init__(self, task: "asyncio.Task[Any]", claim: Claim) -> None:
+        self._task: Any = task
+        self._claim = claim
+        self._n_earlier = self._task.cancelling() if hasattr(task, "cancelling") else 0
+        self._is_inside, self._has_canceled = True, False
+        loop, cancel = task.get_loop(), weakref.WeakMethod(self._cancel)  # A forgotten task can still be collected.
+
+        def on_loss() -> None:
+            with contextlib.suppress(RuntimeError):  # The loop is closed.
+                loop.call_soon_threadsafe(cancel() or (lambda: None))
+
+        self._listener = on_loss
+        claim.listen(on_loss)
+
+    def _cancel(self) -> None:
+        if self._is_inside and not self._claim.ended.locked():
+            self._has_canceled = self._task.cancel(f"lock {self._claim.name!r} was lost")
+
+    def end(self) -> bool:
+        """Return whether the loss, and nothing else, has canceled the task."""
+        self._is_inside = False
+        self._claim.unlisten(self._listener)
+        return self._has_canceled and (not hasattr(self._task, "uncancel") or self._task.uncancel() <= self._n_earlier)
+
+
 @functools.cache
 def _warn_unused(place: str) -> None:
     log.warning("%s: client.lock() was never entered, so it locked nothing; use `with client.lock(name):` or "
@@ -106,19 +146,23 @@ def _warn_unused(place: str) -> None:
 @contextlib.contextmanager
 def _locked(create: Callable[[], Lock]) -> Iterator[Lock]:
     lock = create()
+    entry = _fences.Entry(lock._claim)
     try:
         _deadlocks.enter_block(lock._claim)
         lock._acquire()
         try:
+            entry.enter()
             yield lock
+            entry.leave()
         except Exception:
             try:
-                lock._release(only_entry=True)
+                lock._release(only_entry=True, lifts=False)
             except Error as error:
                 log.warning("%s", error)
             raise
         lock._release(only_entry=True)
     finally:
+        entry.leave()
         lock._abandon()
 
 

@@ -6,7 +6,7 @@ import contextlib
 import math
 import secrets
 import threading
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -14,10 +14,11 @@ from ._backend import Backend
 from ._dispatcher import Pause, Steps
 from ._errors import TEMPORARY, Denied, Error, Lost, Refused, SessionExpired, Timeout, Unavailable
 from ._execute import Supervisor
+from ._fences import Guard
 from ._link import Request, encode, unwrap
 from ._nodes import now
 from ._sessions import Lease, log
-from ._values import Key, Word, as_bytes, as_dict, check_flags, check_seconds, duration, flags, milliseconds, options
+from ._values import Key, Word, as_bytes, as_dict, check_flags, check_wait, duration, flags, milliseconds, options
 from ._watches import Watch
 
 _RENEWALS_MAX = 6  # Of a late grant. Only a lease that is shorter than a few commits needs them all.
@@ -39,7 +40,6 @@ class Terms:
 
     def words(self) -> list[Word]:
         """Check the options, and return those that every request repeats."""
-        check_seconds("wait", self.wait)
         check_flags(shared=self.shared, held=self.held)
         words = options(TTL=duration("ttl", self.ttl, 0.001)) + flags(SHARED=self.shared)
         if self.permits is not None:
@@ -65,22 +65,21 @@ def check_owner(owner: Key) -> bytes:
     return data
 
 
-class Claim:
+class Claim(Guard):
     """It exists before its request, so that `abandon` can clean up after an interrupt at any point."""
 
     def __init__(self, backend: Backend, name: Key, terms: Terms) -> None:
-        self.name, self.full_name, self.terms = name, backend.name(name), terms
-        self._words = terms.words()
-        self.backend, self.pool = backend, backend.sessions
+        super().__init__(backend.sessions, name, backend.name(name), 0)
+        self.backend, self.terms, self._words = backend, terms, terms.words()
         self.dispatcher = self.pool.dispatcher
-        self.deadline = now() + terms.wait
-        self.token = 0
+        self.deadline = now() + check_wait(terms.wait)
         self.expires_at = math.inf
-        self.is_granted = self.is_lost = False
+        self.is_granted = False
         self.outage: Unavailable | None = None  # The cause of a loss for which a job or step loses no attempt.
         self.follows_loss = False  # The owner's earlier grant has ended without a release by this client.
         self.ended = threading.Lock()  # Only the first release acquires it.
         self.supervisors: set[Supervisor] = set()
+        self.listeners: list[Callable[[], None]] = []  # Any thread may call them, so they must not block.
         self.thread = threading.current_thread()
         self._timeout = backend.settings.timeout
         self._lease: Lease | None = None
@@ -97,6 +96,21 @@ class Claim:
         if self._session_left() <= 0 or now() >= self.expires_at:
             self.is_lost = True
         return not self.is_lost
+
+    def listen(self, listener: Callable[[], None]) -> None:
+        """Call `listener` once if the lock is lost, or has been."""
+        self.listeners.append(listener)
+        if not self.alive() and self.is_lost:
+            self.report_loss()
+
+    def unlisten(self, listener: Callable[[], None]) -> None:
+        with contextlib.suppress(ValueError):  # It has been called.
+            self.listeners.remove(listener)
+
+    def report_loss(self) -> None:
+        with contextlib.suppress(IndexError):  # Two threads can notice the loss at once.
+            while self.fence == "up":
+                self.listeners.pop(0)()
 
     def needs_cleanup(self) -> bool:
         return not self.pool.is_inherited() and (self._lease is not None or self._entry != 0)
@@ -132,6 +146,7 @@ class Claim:
             self._put_back()
         else:
             self.pool.claims.add(self)
+        self.pool.losses.add(self)
 
     def renew(self, ttl: float) -> Steps[None]:
         """Extend the lease and the session, or set `is_lost`."""
@@ -143,8 +158,10 @@ class Claim:
             self.is_lost = True
             return
         self.expires_at = max(self.expires_at, sent_at + ttl)
-        if self.terms.owner:  # Another process may have kept the lease going.
-            self.is_lost = False
+        if self.terms.owner:
+            if self.is_lost:  # Another process has kept the lease going.
+                self.is_lost = False
+                self.pool.losses.add(self)
         elif lease:
             lease.renewed(sent_at)
 
@@ -154,8 +171,17 @@ class Claim:
         if all(as_dict(holder)["token"] != self.token for holder in as_dict(unwrap(info)).get("holders", ())):
             self.is_lost = True
 
-    def release(self, was_reported_lost: bool, was_alive: bool, only_entry: bool) -> Steps[None]:
-        """Raise `Lost` unless the lock was still held."""
+    def release(self, was_reported_lost: bool, was_alive: bool, only_entry: bool, lifts: bool) -> Steps[None]:
+        """Raise `Lost` unless the lock was still held. With `lifts`, a success also lifts the fence."""
+        try:
+            with self.lifting() if lifts else contextlib.nullcontext():
+                yield from self._release(was_reported_lost, was_alive, only_entry)
+        except Lost:
+            self.is_lost = True
+            self.report_loss()
+            raise
+
+    def _release(self, was_reported_lost: bool, was_alive: bool, only_entry: bool) -> Steps[None]:
         yield from self._end()
         if self.terms.owner:
             try:
@@ -163,6 +189,8 @@ class Claim:
             except Error:
                 if not was_reported_lost:
                     raise
+        elif was_reported_lost:  # The cause may be an outage, which must not delay the report.
+            yield from self.abandon()
         else:
             try:
                 words: list[Word] = ["LOCK", "RELEASE", self.full_name, "-", "TOKEN", self.token]
@@ -185,6 +213,7 @@ class Claim:
             self.is_lost = self._session_left() <= 0 or now() >= self.expires_at
         if self.is_lost:
             log.warning("lock %r was lost before it was released", self.name)
+            self.report_loss()
 
     def abandon(self) -> Steps[None]:
         """Free the lock or the place in its queue: now if possible, and otherwise by expiry."""

@@ -7,14 +7,15 @@ from typing import Any, Literal
 from . import _commands, _limits, _locks, _once
 from ._backend import Backend
 from ._blocks import Block
-from ._claims import Terms
+from ._claims import Claim, Terms
 from ._errors import Refused, SessionExpired
-from ._locks import Fence, Lock
+from ._fences import Fence
+from ._locks import Lock
 from ._profile import Settings
 from ._queues import Handler, Queue, rate_options
 from ._sessions import Session
-from ._values import (Backoff, Key, Word, as_text, check_flags, check_seconds, decode, duration, flags, is_spelling_of,
-                      milliseconds, options, retry_options)
+from ._values import (Backoff, Key, Word, as_text, check_flags, check_seconds, check_wait, decode, duration, flags,
+                      is_spelling_of, milliseconds, options, retry_options)
 from ._versions import VersionCalls
 from ._workers import Counts, Worker
 from ._workflows import Definition, WorkflowFunction
@@ -65,7 +66,7 @@ class Client(VersionCalls):
 
     def set(self, key: Key, value: object, *, ttl: float | None = None, if_absent: bool = False,
             if_present: bool = False, if_version: int | None = None, ephemeral: bool = False,
-            lock: Fence | None = None) -> int:
+            lock: Fence = None) -> int:
         """Store a value, and return the key's new version. Raises `Refused` if a condition is not met."""
         check_flags(if_absent=if_absent, if_present=if_present, ephemeral=ephemeral)
         if if_absent and if_present:
@@ -73,39 +74,39 @@ class Client(VersionCalls):
         words = [*_commands.set_value(self._backend.name(key), value, ttl), *flags(NX=if_absent, XX=if_present),
                  *options(IFVER=if_version)]
         version: int | None = self._set_ephemeral(words, lock) if ephemeral \
-            else _locks.write(self._backend, lock, words)
+            else self._backend.write(*words, lock=lock)
         if version is None:
             raise Refused(f"key {key!r} " + ("already exists" if if_absent or if_version == 0 else "does not exist"
                                              if if_present else f"does not have version {if_version}"))
         return version
 
-    def _set_ephemeral(self, words: list[Word], lock: Fence | None) -> Any:
+    def _set_ephemeral(self, words: list[Word], lock: Fence) -> Any:
         sessions = self._backend.sessions
         owner = sessions.for_keys()
         try:
-            return _locks.write(self._backend, lock, [*words, "SESSION", owner.id])
+            return self._backend.write(*words, "SESSION", owner.id, lock=lock)
         except SessionExpired:
             sessions.forget(owner)
-            return _locks.write(self._backend, lock, [*words, "SESSION", sessions.for_keys().id])
+            return self._backend.write(*words, "SESSION", sessions.for_keys().id, lock=lock)
 
-    def delete(self, key: Key, *, lock: Fence | None = None) -> bool:
+    def delete(self, key: Key, *, lock: Fence = None) -> bool:
         """Delete a key, and return whether it existed."""
-        return bool(_locks.write(self._backend, lock, ("DEL", self._backend.name(key))))
+        return bool(self._backend.write("DEL", self._backend.name(key), lock=lock))
 
-    def increment(self, key: Key, by: float = 1, *, ttl: float | None = None, lock: Fence | None = None) -> Any:
+    def increment(self, key: Key, by: float = 1, *, ttl: float | None = None, lock: Fence = None) -> Any:
         """Add to a number, and return the sum. `ttl` applies only if the key has no TTL."""
-        text, kind = _locks.write(self._backend, lock, _commands.increment(self._backend.name(key), by, ttl))
+        text, kind = self._backend.write(*_commands.increment(self._backend.name(key), by, ttl), lock=lock)
         return decode(text, kind)
 
     def compare_swap(self, key: Key, old: object, new: object, *, ttl: float | None = None,
-                     lock: Fence | None = None) -> bool:
+                     lock: Fence = None) -> bool:
         """Atomically replace the value `old` by `new`, and return whether the key had that value and its type.
 
         None stands for a missing key. The key keeps its TTL unless you give a new one."""
         name, expected = self._backend.name(key), _commands.encode_or_absent(old)
         if old is None and new is None:
             return not self.read("EXISTS", name)
-        if _locks.write(self._backend, lock, _commands.compare_swap(name, expected, new, ttl)):
+        if self._backend.write(*_commands.compare_swap(name, expected, new, ttl), lock=lock):
             return True
         found = None if old is None else self.read("VGET", name)
         if not found or not is_spelling_of(found[0], found[1], expected):
@@ -117,7 +118,7 @@ class Client(VersionCalls):
         left: int = self.read("PTTL", self._backend.name(key))
         return left if left < 0 else left / 1000
 
-    def set_ttl(self, key: Key, ttl: float, *, lock: Fence | None = None) -> bool:
+    def set_ttl(self, key: Key, ttl: float, *, lock: Fence = None) -> bool:
         """Set the TTL of a key, or remove it if `ttl` is 0. Return whether the key exists."""
         name = self._backend.name(key)
         if isinstance(ttl, (int, float)) and ttl < 0:
@@ -128,15 +129,15 @@ class Client(VersionCalls):
         return bool(self.write("PERSIST", name, lock=lock) or self.read("EXISTS", name))
 
     def rate_limit(self, key: Key, limit: int, window: float, *, cost: int = 1, algo: _limits.Algorithm = "window",
-                   burst: int | None = None, wait: float | None = None) -> _limits.RateLimit:
+                   burst: int | None = None, wait: float | None = None, lock: Fence = None) -> _limits.RateLimit:
         """Count a call against a limit of `limit` calls in `window` seconds. The result is true if it is allowed.
 
         The call counts as `cost` calls. `algo="gcra"` spaces calls evenly, and allows `burst` calls at once. With
         `wait`, sleep until the next free slot, in arrival order. Raise `Timeout` at once if no slot is free in time."""
         words = _limits.arguments(limit, window, cost, algo, burst)
         if wait is None:
-            return _limits.take(self._backend, key, words)
-        return _limits.take_within(self._backend, key, words, wait)
+            return _limits.take(self._backend, key, words, lock)
+        return _limits.take_within(self._backend, key, words, wait, lock)
 
     def once(self, key: Key, function: Callable[[Lock], object], *, ttl: float | None = None, wait: float = 30,
              record_timeout: float = 300) -> tuple[Any, bool]:
@@ -154,11 +155,11 @@ class Client(VersionCalls):
     def read(self, *command: Word, wait: float = 0) -> Any:
         """Send a command that is safe to repeat. `wait` is the time for which the command may block."""
         is_write = _commands.check_repeatable(command)
-        return self._backend.sessions.read(self._backend.checked(command), check_seconds("wait", wait), is_write)
+        return self._backend.sessions.read(self._backend.checked(command), check_wait(wait), is_write)
 
-    def write(self, *command: Word, wait: float = 0, lock: Fence | None = None) -> Any:
+    def write(self, *command: Word, wait: float = 0, lock: Fence = None) -> Any:
         """Apply a write or a script exactly once. `wait` is the time for which the command may block."""
-        return _locks.write(self._backend, lock, self._backend.checked(command), check_seconds("wait", wait))
+        return self._backend.write(*self._backend.checked(command), wait=check_wait(wait), lock=lock)
 
     @contextlib.contextmanager
     def session(self) -> Iterator[Session]:
@@ -178,12 +179,15 @@ class Client(VersionCalls):
              permits: tuple[int, int] | None = None, owner: Key | None = None, held: bool = False) -> Block:
         """Hold a lock during a `with` or `async with` block, whose end raises `Lost` if the lock was lost.
 
-        Raises `Timeout` after `wait` seconds, or `Refused` if `wait` is 0. `ttl` is a lease, after which the lock is
-        lost unless it is extended. `permits=(count, total)` uses the lock as a semaphore.
+        The block fences the writes that its task sends through this client, except those with `lock=False`. A loss
+        cancels an `async with` block, which then raises `Lost`.
+
+        Raises `Timeout` after `wait` seconds, which may be `math.inf`, or `Refused` if `wait` is 0. `ttl` is a lease,
+        after which the lock is lost unless it is extended. `permits=(count, total)` uses the lock as a semaphore.
 
         With `owner` and `ttl`, the lock belongs to that name and outlives the process. If the owner already holds the
         lock, the block enters it and does not free it. With `held`, the block only enters, or raises `Lost`."""
-        block = Block(lambda: Lock(self._backend, name, Terms(wait, ttl, shared, permits, owner, held)))
+        block = Block(lambda: Lock(Claim(self._backend, name, Terms(wait, ttl, shared, permits, owner, held))))
         block._warn_unless_used()
         return block
 

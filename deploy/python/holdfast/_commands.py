@@ -26,6 +26,11 @@ _WRITES = re.compile(
 _OTHER_WRITES = re.compile(rb"(ONCE|SESSION (OPEN|KEEPALIVE|CLOSE)|ACL (SET|DEL)USER|CONFIG SET|SCRIPT (LOAD|FLUSH)|"
                            rb"MEMBER (?!LIST|DISCOVER|HELP)\S+)(?= |$)")
 
+# The writes that a block never fences: those that acquire, release or record work that is done.
+_UNFENCED = re.compile(
+    rb"LOCK |QUEUE (TAKE|TAKEANY|COMPLETE|FAIL|RELEASE|PROGRESS)$|WORKFLOW (RESUME|STEP|CHECKPOINT|COMPLETE|FAIL|"
+    rb"SLEEP|AWAIT|MAP|ONUNDO|PATCH|LOCK|UNLOCK|FINISH|ABORT|RELEASE)$")
+
 
 def _name(command: Sequence[Word]) -> bytes:
     return b" ".join(as_bytes(word)[:32].upper() for word in command[:2])
@@ -59,9 +64,20 @@ def check_repeatable(command: Sequence[Word]) -> bool:
     return bool(_OTHER_WRITES.match(_name(command)))
 
 
+def _unguarded_name(command: Sequence[Word]) -> bytes:
+    at = 0
+    while _name(command[at:at + 1]) == b"GUARD":
+        at += 3
+    return _name(command[at:at + 2])
+
+
+def is_fenced(command: Sequence[Word]) -> bool:
+    name = _unguarded_name(command)
+    return bool(_WRITES.match(name)) and not _UNFENCED.match(name)
+
+
 def is_script(command: Sequence[Word]) -> bool:
-    name = as_bytes(command[0]).upper() if command else b""
-    return is_script(command[3:]) if name == b"GUARD" else name in (b"EVAL", b"EVALSHA")
+    return _unguarded_name(command).partition(b" ")[0] in (b"EVAL", b"EVALSHA")
 
 
 def set_value(key: bytes, value: object, ttl: float | None) -> list[Word]:

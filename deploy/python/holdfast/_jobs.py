@@ -11,7 +11,7 @@ from datetime import datetime
 from functools import partial
 from typing import TYPE_CHECKING, Any, Literal, TypeVar
 
-from . import _commands
+from . import _commands, _fences
 from ._backend import Backend
 from ._errors import TEMPORARY, Error, Lost, Refused, Unavailable, Unknown
 from ._execute import CommandLine, ExecuteResult, Hold, Supervisor, execute
@@ -139,8 +139,11 @@ class Attempt:
         """With `effects`, the command must be one that the server rejects when it is repeated."""
         if effects is None:
             return self.persist(partial(self.backend.write, *words, wait=wait))
-        commands = [encode(command) for command in (words, *self._collect(effects), ["EXEC"])]
-        request = Request(commands, self.backend.settings.timeout, is_write=True, is_transaction=True)
+        return _fences.send(self.backend.sessions, None, [words, *self._collect(effects)], self._transact)
+
+    def _transact(self, commands: list[list[Word]]) -> list[Any]:
+        request = Request([*map(encode, commands), [b"EXEC"]], self.backend.settings.timeout, is_write=True,
+                          is_transaction=True)
         return self.persist(lambda: [unwrap(reply) for reply in self.backend.link.send(request)])
 
     def _collect(self, effects: Effects) -> list[list[Word]]:
@@ -153,7 +156,7 @@ class Attempt:
         """After any error, an ordinary completion decides. If the session is then in doubt, the worker's next take
         repeats its sequence number, and so receives the job."""
         next_words = self.next_words() if takes_next and not self.ended else []
-        if not (next_words and self._lease):
+        if not (next_words and self._lease) or effects and _fences.current():  # A script cannot call GUARD.
             return self.end("done", "COMPLETE", *words, effects=effects)
         command: list[Word] = ["QUEUE", "COMPLETE", *self.held, *words, *next_words]
         if effects is not None:
@@ -208,7 +211,8 @@ class Attempt:
                     ends[i] = min(ends[i], sent_at + min(record["due-in"], spans[i]) / 1000)
             return is_current
 
-        return Hold(f"step {step['name']!r} of workflow {run[0]!r}" if step else str(self), link, variables,
+        return Hold(f"step {step['name']!r} of workflow {run[0]!r}" if step else str(self), link,
+                    variables | {"HOLDFAST_FENCES": _fences.variable()},
                     lambda: bool(self.ended) or not lease.is_usable(), is_held,
                     lambda: [("session", now() + lease.left(), lease.pool.ttl),
                              *(("timeout", end, span / 1000) for end, span in zip(ends, spans) if span)],

@@ -4,8 +4,9 @@ from typing import Literal, NamedTuple
 
 from ._backend import Backend
 from ._errors import CommandError, Timeout, TooLarge, Unavailable, WrongType
+from ._fences import Fence
 from ._nodes import now
-from ._values import Key, Word, check_count, check_seconds, milliseconds, options
+from ._values import Key, Word, check_count, check_seconds, check_wait, milliseconds, options
 
 Algorithm = Literal["window", "gcra"]
 
@@ -41,20 +42,20 @@ def arguments(limit: int, window: float, cost: int, algo: Algorithm, burst: int 
     return options(ALGO=algo, RATE=limit, PER=milliseconds(window), BURST=burst, COST=cost)
 
 
-def take(backend: Backend, key: Key, words: list[Word]) -> RateLimit:
+def take(backend: Backend, key: Key, words: list[Word], lock: Fence) -> RateLimit:
     try:
-        allowed, remaining, retry_ms, _ = backend.write("LIMIT", backend.name(key), *words)
+        allowed, remaining, retry_ms, _ = backend.write("LIMIT", backend.name(key), *words, lock=lock)
     except CommandError as error:  # The key has a limit with the other algorithm.
         raise WrongType(f"rate limit {key!r}: {error}") from None
     return RateLimit(allowed == 1, remaining, retry_ms / 1000)
 
 
-def take_within(backend: Backend, key: Key, words: list[Word], wait: float) -> RateLimit:
+def take_within(backend: Backend, key: Key, words: list[Word], wait: float, lock: Fence) -> RateLimit:
     """Reserve a slot, and sleep until its time. An outage does not end the wait."""
-    deadline = now() + check_seconds("wait", wait)
+    deadline = now() + check_wait(wait)
     while True:
         try:
-            result = take(backend, key, [*words, "RESERVE", max(int((deadline - now()) * 1000), 0)])
+            result = take(backend, key, [*words, "RESERVE", max(int((deadline - now()) * 1000), 0)], lock)
             break
         except Unavailable:
             if now() >= deadline:

@@ -334,7 +334,7 @@ class _Race:
 
     def _exchange(self, attempt: _Attempt) -> Io[list[Any]]:
         request, connection = self._request, attempt.connection
-        if not connection.has_declared_capa and _may_be_script(request.commands[0]):
+        if not connection.has_declared_capa and (request.is_script or _may_be_script(request.commands[0])):
             yield from connection.call(b"CLIENT", b"CAPA", b"script-errors")  # A script can write and return any error.
             connection.has_declared_capa = True
         if request.is_write or request.is_batch or self._name == b"SESSION":

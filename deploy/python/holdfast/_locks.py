@@ -1,38 +1,66 @@
 """A lock as its holder sees it, and the choice of the thread that runs the lock's operations."""
 import asyncio
+import contextlib
+import contextvars
+import math
 import threading
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
-from . import _abandoned, _deadlocks, _scope
+from . import _abandoned, _deadlocks, _fences, _scope
 from ._backend import Backend
 from ._claims import Claim, Terms, check_owner
 from ._connection import has_green_sockets
 from ._dispatcher import Operation, Steps, run_here
 from ._errors import Lost
 from ._execute import CommandLine, ExecuteResult, Hold, execute
+from ._fences import Guard, Holder
 from ._nodes import now
 from ._sessions import log
-from ._values import Key, Word, as_bytes, check_seconds
+from ._values import Key, Word, as_bytes, check_function, check_seconds, check_wait
 
 _OWNED_MAX = 1000  # A program may leave any number of locks to other processes.
+_POLL_S = 0.1  # How soon `wait_lost` notices a release by another thread.
 
 
-class Lock:
+class Lock(Holder):
     """A lock that the client has acquired. `token` is its fencing token."""
 
-    def __init__(self, backend: Backend, name: Key, terms: Terms) -> None:
-        self.name, self.token = name, 0
-        self._claim = Claim(backend, name, terms)
+    def __init__(self, claim: Claim) -> None:
+        self.name, self.token = claim.name, 0
+        self._guard = self._claim = claim
         self._acquiring: Operation | None = None
 
     def alive(self) -> bool:
         """Return False if the lock may be lost, and from then on. Sends no request."""
         return self._claim.alive()
 
+    def on_lost(self, function: Callable[["Lock"], object]) -> None:
+        """Call `function(lock)` once, in a new thread, if the lock is lost or has been. Its writes are not fenced."""
+        check_function("function", function)
+
+        def start() -> None:
+            try:
+                threading.Thread(target=contextvars.Context().run, args=(function, self), daemon=False).start()
+            except RuntimeError as error:  # The interpreter is exiting, or the process has too many threads.
+                log.warning("cannot call the function of on_lost for lock %r: %s", self.name, error)
+
+        self._claim.listen(start)
+
+    def wait_lost(self, seconds: float | None = None) -> bool:
+        """Wait until the lock is lost or released, and return True. Return False if `seconds` pass first."""
+        deadline, lost = now() + check_wait(math.inf if seconds is None else seconds), threading.Event()
+        try:
+            self._claim.listen(lost.set)
+            while self.alive() and now() < deadline and not lost.wait(min(deadline - now(), _POLL_S)):
+                pass
+        finally:
+            self._claim.unlisten(lost.set)
+        return lost.is_set() or not self.alive()
+
     def check(self) -> None:
-        """Ask the cluster, and raise `Lost` unless the lock is still held. This also detects `LOCK BREAK`."""
+        """Ask the cluster, and raise `Lost` unless the lock is still held."""
         self.extend(0.001)
 
     def extend(self, ttl: float) -> None:
@@ -46,6 +74,11 @@ class Lock:
 
     def release(self) -> None:
         """Release the lock, and raise `Lost` if it was lost before. A second call does nothing."""
+        claim = self._claim
+        if claim.terms.owner and self.alive():
+            for block in _own_blocks(claim.backend, claim.full_name, claim.terms.owner):
+                if block._claim is not claim and block._claim.token == claim.token:
+                    block._release(only_entry=True)
         self._release(only_entry=False)
 
     def execute(self, command: CommandLine, **options: Any) -> ExecuteResult:
@@ -75,8 +108,9 @@ class Lock:
             run_here(link, claim.verify(timeout))
             return not claim.is_lost
 
-        variables: dict[str, Word] = {"HOLDFAST_LOCK": claim.full_name, "HOLDFAST_TOKEN": self.token,
-                                      "HOLDFAST_LOCK_PREFIX": claim.backend.settings.prefix}
+        variables: dict[str, Word | None] = {
+            "HOLDFAST_LOCK": claim.full_name, "HOLDFAST_TOKEN": self.token,
+            "HOLDFAST_LOCK_PREFIX": claim.backend.settings.prefix, "HOLDFAST_FENCES": _fences.variable(claim)}
         return Hold(f"lock {self.name!r}", link, variables, lambda: is_canceled() or not self.alive(), is_held,
                     lambda: [("session", now() + claim._session_left(), claim.pool.ttl),
                              ("lease", claim.expires_at, claim.terms.ttl or 0)], claim.supervisors)
@@ -99,16 +133,16 @@ class Lock:
             await self._wait_async(self._acquiring)
         self.token, self._acquiring = self._claim.token, None
 
-    def _release(self, only_entry: bool) -> None:
-        if steps := self._begin_release(only_entry):
+    def _release(self, only_entry: bool, lifts: bool = True) -> None:
+        if steps := self._begin_release(only_entry, lifts):
             try:
                 self._run(steps)
             except BaseException:
                 self._abandon()
                 raise
 
-    async def _release_async(self) -> None:
-        if steps := self._begin_release(only_entry=True):
+    async def _release_async(self, lifts: bool) -> None:
+        if steps := self._begin_release(only_entry=True, lifts=lifts):
             operation = Operation(steps, asyncio.get_running_loop())
             try:
                 await self._wait_async(operation)
@@ -118,14 +152,14 @@ class Lock:
                     log.warning("%s", operation.error)
                 raise
 
-    def _begin_release(self, only_entry: bool) -> Steps[None] | None:
+    def _begin_release(self, only_entry: bool, lifts: bool) -> Steps[None] | None:
         claim = self._claim
         was_reported_lost, was_alive = claim.is_lost, claim.alive()
         if not claim.ended.acquire(blocking=False):
             return None
         if claim.pool.is_inherited():
             raise Lost(f"lock {self.name!r} belongs to the parent process")
-        return claim.release(was_reported_lost, was_alive, only_entry)
+        return claim.release(was_reported_lost, was_alive, only_entry, lifts)
 
     def _abandon(self) -> None:
         """Free the lock without letting an outage delay the caller."""
@@ -178,12 +212,12 @@ class Lock:
         operation.check()
 
 
-class RunLock:
+class RunLock(Holder):
     """A lock that a workflow's run owns. `token` is its fencing token. See `Workflow.lock`."""
 
-    def __init__(self, name: Key, full_name: bytes, token: int, unlock: Callable[[], None]) -> None:
-        self.name, self.token = name, token
-        self._full_name, self._unlock, self._is_released = full_name, unlock, False
+    def __init__(self, guard: Guard, unlock: Callable[[], None]) -> None:
+        self.name, self.token = guard.name, guard.token
+        self._guard, self._unlock, self._is_released = guard, unlock, False
 
     def release(self) -> None:
         """Record a step that releases the lock. A second call does nothing."""
@@ -200,15 +234,12 @@ class RunLock:
             self.release()
 
 
-Fence = Lock | RunLock
-
-
 def _is_main() -> bool:
     return threading.get_ident() == threading.main_thread().ident
 
 
 def hold(backend: Backend, name: Key, terms: Terms) -> Lock:
-    lock = Lock(backend, name, terms)
+    lock = Lock(Claim(backend, name, terms))
     _scope.note_claim(lock._claim, outlasts_suspension=terms.owner is not None)
     try:
         lock._acquire()
@@ -227,28 +258,20 @@ def hold(backend: Backend, name: Key, terms: Terms) -> Lock:
 
 
 def unlock(backend: Backend, name: Key, owner: Key) -> bool:
-    was_held = bool(backend.write("LOCK", "RELEASE", backend.name(name), "OWNER", check_owner(owner)))
-    claim = backend.sessions.owned.pop((backend.name(name), as_bytes(owner)), None)
+    key = full_name, full_owner = backend.name(name), check_owner(owner)
+    blocks, claim = _own_blocks(backend, full_name, owner), backend.sessions.owned.get(key)
+    for block in blocks:
+        block._release(only_entry=True)
+    with claim.lifting() if claim else contextlib.nullcontext():  # This end of the hold is no loss.
+        was_held = bool(backend.write("LOCK", "RELEASE", full_name, "OWNER", full_owner) or blocks)
+    backend.sessions.owned.pop(key, None)
     if claim and (claim.follows_loss or not was_held) and not claim.ended.locked():
         raise Lost(f"lock {name!r} was lost, or another client has released it")
     return was_held
 
 
-def write(backend: Backend, lock: Fence | None, words: Sequence[Word], wait: float = 0) -> Any:
-    """Apply a write once, and only while `lock` is held if there is one."""
-    _scope.check_unreserved(backend, words)
-    if lock is None:
-        return backend.sessions.write(words, wait)
-    if not isinstance(lock, (Lock, RunLock)):
-        raise TypeError(f"lock: expected a holdfast.Lock, got {type(lock).__name__}")
-    if wait:
-        raise ValueError("a command that waits cannot be fenced, because the lock could be lost during the wait")
-    full_name = lock._claim.full_name if isinstance(lock, Lock) else lock._full_name
-    try:
-        return backend.write("GUARD", full_name, lock.token, *words)
-    except Lost as error:
-        if str(error).rpartition(" ")[0] == "STALETOKEN " + full_name.decode(errors="replace"):
-            if isinstance(lock, Lock):
-                lock._claim.is_lost = True
-            error.args = (f"lock {lock.name!r} is no longer held, so the write was rejected",)
-        raise
+def _own_blocks(backend: Backend, full_name: bytes, owner: Key) -> list[Lock]:
+    """A task that frees an owner's lock first releases its own entries, so that their blocks report no loss."""
+    return [Lock(claim) for claim in reversed(_fences.current())
+            if isinstance(claim, Claim) and (claim.backend, claim.full_name) == (backend, full_name)
+            and as_bytes(claim.terms.owner or b"") == as_bytes(owner) and claim.alive()]

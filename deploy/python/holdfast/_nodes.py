@@ -55,7 +55,7 @@ class Nodes:
         self._failed_at: dict[Address, float] = {}
         self._stalled_at = -math.inf
         self._stays_until = math.inf
-        self._cluster = ""  # Its ID, and then its identity if that is known.
+        self.cluster = ""  # Its ID, and then its identity if that is known.
         self._cluster_at = self.current
 
     def usable(self) -> list[Address]:
@@ -80,6 +80,9 @@ class Nodes:
                 if connection.is_quiet():
                     return connection
                 connection.close()
+        return self.create(address)
+
+    def create(self, address: Address) -> Connection:
         connection = Connection(address)
         self._open.add(weakref.ref(connection, self._open.discard))
         return connection
@@ -189,12 +192,12 @@ class Nodes:
         """A client that used two clusters in turn would get no guarantee from either."""
         if not cluster and address not in self.settings.access.nodes:
             raise NodeFailed("the server at this advertised address is not a member of the cluster")
-        if self._cluster.startswith(cluster):
+        if self.cluster.startswith(cluster):
             return
-        if _supersedes(self._cluster, cluster):
+        if _supersedes(self.cluster, cluster):
             raise NodeFailed("a recovery has superseded this node's cluster")
         is_replaced = address == self._cluster_at and address in self.settings.access.nodes
-        if not (cluster.startswith(self._cluster) or is_replaced or _supersedes(cluster, self._cluster)):
+        if not (cluster.startswith(self.cluster) or is_replaced or _supersedes(cluster, self.cluster)):
             raise NodeFailed(f"this node and {self._cluster_at} belong to different clusters; correct the node list")
-        self._cluster, self._cluster_at = cluster, address
+        self.cluster, self._cluster_at = cluster, address
         self.disconnect()

@@ -1,4 +1,5 @@
 """Runs a step once. As in Lua, the step runs under the lock with its key's name, and the key records its result."""
+import contextvars
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
@@ -8,7 +9,7 @@ from ._locks import Lock
 from ._nodes import now
 from ._results import UNSTORABLE, as_stored, check_finished, check_succeeded
 from ._sessions import log
-from ._values import Key, check_function, check_seconds, duration, encode, is_none
+from ._values import Key, check_function, check_seconds, check_wait, duration, encode, is_none
 
 if TYPE_CHECKING:
     from ._client import Client
@@ -27,7 +28,7 @@ def run(client: "Client", key: Key, function: Callable[[Lock], object], ttl: flo
     duration("ttl", ttl, 0.001)
     check_seconds("record_timeout", record_timeout)
     started_at = now()
-    deadline = started_at + check_seconds("wait", wait)
+    deadline = started_at + check_wait(wait)
     value, ran = client.get(key, _MISSING), False
     while value is _MISSING:
         is_releasing = False
@@ -98,7 +99,8 @@ def _record(client: "Client", key: Key, value: object, ttl: float | None, lock: 
     while True:
         try:
             try:
-                client.set(key, value, ttl=ttl, if_absent=True, lock=lock)
+                # The empty context leaves out the fences of enclosing blocks.
+                contextvars.Context().run(client.set, key, value, ttl=ttl, if_absent=True, lock=lock)
                 return
             except Refused:
                 is_equal = may_be_written and (found := client.get(key)) is not None and encode(found) == encode(value)

@@ -4,9 +4,10 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any, Literal
 
-from . import _commands, _locks
+from . import _commands
 from ._backend import Backend
 from ._errors import Unavailable, Unknown
+from ._fences import Fence
 from ._jobs import Attempt, Job, describe
 from ._link import Stop
 from ._results import UNSTORABLE, check_done, check_finished, check_succeeded, result_words
@@ -55,14 +56,13 @@ class Queue:
     def put(self, payload: object, *, id: Word | None = None, delay: float | None = None, priority: int | None = None,
             group: Word | None = None, batch: Word | None = None, attempts: int | None = None,
             timeout: float | None = None, unique: Word | None = None, replace: bool = False,
-            max_delay: float | None = None, start_timeout: float | None = None,
-            lock: _locks.Fence | None = None) -> str:
+            max_delay: float | None = None, start_timeout: float | None = None, lock: Fence = None) -> str:
         """Add a job exactly once, and return its ID. Nothing is added while the queue has a job with this `id`."""
         command = _commands.put(self._full_name, payload, id=id, delay=delay, priority=priority, group=group,
                                 batch=batch, attempts=attempts, timeout=timeout, unique=unique, replace=replace,
                                 max_delay=max_delay, start_timeout=start_timeout)
-        self._configure()
-        job_id: str = _locks.write(self._backend, lock, command)[0]
+        self._configure(lock=lock)
+        job_id: str = self._backend.write(*command, lock=lock)[0]
         return job_id
 
     def get(self, id: Word) -> JobInfo | None:
@@ -77,9 +77,9 @@ class Queue:
         check_done(self._label(id), job["state"], job["error"])
         return decode_field(job, "result")
 
-    def cancel(self, id: Word) -> bool:
+    def cancel(self, id: Word, *, lock: Fence = None) -> bool:
         """Cancel the job. Return False if it had finished."""
-        return bool(self._backend.write("QUEUE", "CANCEL", self._full_name, id))
+        return bool(self._backend.write("QUEUE", "CANCEL", self._full_name, id, lock=lock))
 
     def work(self, handler: Handler, *, until_empty: bool = False, limit: int | None = None, drain: float = 25,
              stop: threading.Event | None = None) -> Counts:
@@ -89,11 +89,11 @@ class Queue:
     def _label(self, id: Word) -> str:
         return f"job {id!r} of queue {self.name!r}"
 
-    def _configure(self, stop: Stop | None = None) -> None:
+    def _configure(self, stop: Stop | None = None, lock: Fence = None) -> None:
         """Send the queue's settings before its first write."""
         if settings := self._unsent_settings:
             try:
-                self._backend.sessions.write(("QUEUE", "CONFIG", self._full_name, *settings), stop=stop)
+                self._backend.sessions.write(("QUEUE", "CONFIG", self._full_name, *settings), stop=stop, lock=lock)
             except Unknown as error:  # The caller's own write has not been sent.
                 raise Unavailable(f"cannot configure queue {self.name!r}: {error}") from None
             self._unsent_settings = []

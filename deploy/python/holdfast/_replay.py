@@ -1,5 +1,6 @@
 """The object that a workflow's function receives. A Lua worker can continue what it records."""
 import contextlib
+import math
 import sys
 from collections import defaultdict, deque
 from collections.abc import Callable, Iterable, Iterator
@@ -7,6 +8,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Any, Literal, NoReturn
 
+from . import _fences
 from ._errors import Error, Failed, FailedItem, Lost, Timeout
 from ._execution import OPTIONAL, Bug, Decision, Execution, Exit, Record, StepFailed, StepId, identify
 from ._locks import RunLock
@@ -62,6 +64,7 @@ class Workflow:
         # By position: the user's function, and what executes the undo step with that function and the step's record.
         self._undo: dict[int, tuple[Closure, Callable[[Any, Record], object]]] = {}
         self._locks: dict[Key, tuple[RunLock, StepId]] = {}  # By full name, with the step that unlocks each.
+        self._guards: dict[bytes, _fences.Guard] = {}  # The fences of steps. A run may keep a lock that it unlocks.
         self._late_unlocks: list[Callable[[], None]] = []  # They take effect if the function continues.
         self._outer_error = sys.exc_info()[1]
         self._patched: dict[str, bool] = {}
@@ -93,7 +96,7 @@ class Workflow:
              on_failure: OnFailure = None) -> Any:
         """Free the worker until a signal arrives, and return its payload or None. Fails after `wait` seconds."""
         _check_on_failure(on_failure)
-        words = ["*", signal, *options(KEY=key, TIMEOUT=duration("wait", wait))]
+        words = ["*", signal, *options(KEY=key, TIMEOUT=_timeout(wait))]
         step = self._reach("wait", signal, key, lambda _: self._execution.begin("AWAIT", *words), suspends=wait != 0)
         self._waits[signal] = step
         if step.get("state") == "expired":
@@ -122,7 +125,7 @@ class Workflow:
         full_name = as_text(execution.attempt.backend.name(name))
         if full_name in self._locks:
             raise RuntimeError(f"the run already holds the lock {name!r}; call w.unlock first")
-        words = [full_name, *options(KEY=key, TIMEOUT=duration("wait", wait))]
+        words = [full_name, *options(KEY=key, TIMEOUT=_timeout(wait))]
         step = self._reach("lock", full_name, key, lambda _: execution.begin("LOCK", *words), suspends=wait != 0)
         if step.get("state") == "expired":
             self._report(Timeout(f"timed out waiting for lock {name!r}"), step, on_failure)
@@ -138,9 +141,14 @@ class Workflow:
                                  lambda _: execution.record("UNLOCK", full_name, *options(KEY=key)))
             if record.get("state") != "skipped":
                 execution.scope.run_locks.discard(as_bytes(full_name))
+                guard.fence = "lifted"
             del self._locks[full_name]
 
-        lock = RunLock(name, as_bytes(full_name), decode_field(step, "result") or 0, unlock)
+        guard = _fences.Guard(execution.attempt.backend.sessions, name, as_bytes(full_name),
+                              decode_field(step, "result") or 0)
+        if guard.token:  # The step may have been skipped.
+            self._guards[guard.full_name] = guard
+        lock = RunLock(guard, unlock)
         execution.scope.run_locks.add(as_bytes(full_name))
         self._locks[full_name] = lock, identify("unlock", full_name, key)
         return lock
@@ -328,7 +336,8 @@ class Workflow:
                 return record
             step = Step(execution, record, key, undoes)
             try:
-                step._run(function)
+                with _fences.scope(self._guards.values()):
+                    step._run(function)
             finally:
                 if timer:
                     timer.cancel()
@@ -390,7 +399,8 @@ class Workflow:
             if recorded["began"]:
                 item = decode(recorded["payload"], recorded["type"])
                 try:
-                    payload = function(item, self._item_result(recorded))
+                    with _fences.scope(self._guards.values()):
+                        payload = function(item, self._item_result(recorded))
                     if payload is None:
                         raise TypeError("the function returned None; return the payload of the job that reverses the "
                                         "item, or False if there is nothing to undo")
@@ -440,6 +450,9 @@ class Workflow:
     def _run_undos(self) -> None:
         """The server ends the run with the last undo step, or stops the run if one fails."""
         self._late_unlocks.clear()
+        for record in self._execution.unreached():  # The replay may have ended before a lock's release.
+            if (record["kind"], record["state"]) == ("unlock", "done"):
+                self._guards.pop(as_bytes(record["name"]), None)
         if shared := find_loop_variable(closure for closure, _ in self._undo.values()):
             log.warning("run %r: the undo functions of a loop share the variable %r, so all of them see its last "
                         "value; if each needs its own, use step.key or a default argument", self.name, shared)
@@ -460,6 +473,10 @@ def _triple(payload: object, group: Group, item: object) -> Triple:
     data, kind = encode(payload)
     item_group = group(item) if callable(group) else group
     return kind, b"" if item_group is None else as_bytes(item_group), data
+
+
+def _timeout(wait: float | None) -> int | None:
+    return None if wait == math.inf else duration("wait", wait)
 
 
 def _check_on_failure(on_failure: OnFailure) -> OnFailure:

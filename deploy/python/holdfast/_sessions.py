@@ -15,14 +15,16 @@ import time
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
-from . import _scope
+from . import _fences, _scope
 from ._commands import is_script
 from ._connection import Command
 from ._dispatcher import Dispatcher, run_here
 from ._errors import CommandError, Denied, Error, SessionExpired, Unavailable, Unknown, from_reply
+from ._fences import Fence
 from ._link import Link, Request, Stop, encode, unwrap
+from ._losses import Losses
 from ._nodes import now
-from ._values import Word, check_seconds, milliseconds
+from ._values import Word, check_wait, milliseconds
 
 if TYPE_CHECKING:
     from ._claims import Claim
@@ -49,10 +51,10 @@ class Session:
         """Return False if the session may have ended. Sends no request."""
         return self._lease.left() > 0
 
-    def write(self, *command: Word, wait: float = 0) -> Any:
+    def write(self, *command: Word, wait: float = 0, lock: Fence = None) -> Any:
         """Apply a command once. `-` stands for this session. After `Unknown`, the session is closed."""
         with self._mutex:
-            return self._lease.write(command, check_seconds("wait", wait))
+            return self._lease.write(command, check_wait(wait), lock=lock)
 
 
 class Lease:
@@ -77,10 +79,12 @@ class Lease:
     def renewed(self, sent_at: float) -> None:
         self.renewed_at = max(self.renewed_at, sent_at)
 
-    def write(self, words: Sequence[Word], wait: float = 0, stop: Stop | None = None) -> Any:
-        """Close the session unless the outcome is known, because the write may have acquired something."""
+    def write(self, words: Sequence[Word], wait: float = 0, stop: Stop | None = None, lock: Fence = None) -> Any:
+        """Every write of the program passes here, except the effects of a completion.
+
+        Close the session unless the outcome is known, because the write may have acquired something."""
         try:
-            return self.write_or_repeat(words, wait, stop)
+            return _fences.send(self.pool, lock, [words], lambda fenced: self.write_or_repeat(fenced[0], wait, stop))
         finally:
             if self.in_doubt:
                 self.close()
@@ -139,7 +143,7 @@ class Sessions:
 
     def __init__(self, link: Link) -> None:
         self.link, self.ttl, self.pid = link, link.settings.session_ttl, os.getpid()
-        self.dispatcher = Dispatcher(link)
+        self.dispatcher, self.losses = Dispatcher(link), Losses(self)
         self.is_closed = False
         self.has_held = False  # A write has named its session, as it does to get a lock or a job.
         self.claims: set[Claim] = set()  # The held locks that end with their sessions.
@@ -147,7 +151,7 @@ class Sessions:
         self._mutex = threading.RLock()  # The garbage collector can end a `with client.lock` at any point.
         self._idle: list[Lease] = []
         self._in_use: set[Lease] = set()
-        self._readers: set[object] = set()  # One entry for each read that blocks.
+        self._readers: set[object] = set()  # Whatever needs heartbeats without a session, such as a blocked read.
         self._is_renewing = False
         self._for_keys: Lease | None = None
         self._for_keys_mutex = threading.Lock()
@@ -205,13 +209,13 @@ class Sessions:
         if request.in_doubt:
             raise Unknown("the session ended before the write's outcome was known")
 
-    def write(self, words: Sequence[Word], wait: float = 0, stop: Stop | None = None) -> Any:
+    def write(self, words: Sequence[Word], wait: float = 0, stop: Stop | None = None, lock: Fence = None) -> Any:
         """Apply a write once, in any session."""
         deadline = now() + self.link.settings.timeout
         while True:
             lease = self.take(stop)
             try:
-                return lease.write(words, wait, stop)
+                return lease.write(words, wait, stop, lock)
             except SessionExpired as error:
                 if lease.is_usable():
                     raise
@@ -224,12 +228,17 @@ class Sessions:
         """Send a command that is safe to repeat. It needs no session, but it needs heartbeats while it blocks."""
         reader = object()
         try:
-            if wait:
-                with self._mutex:
-                    self._readers.add(reader)
-                    self._start_renewing()
+            self.want_heartbeats(reader, wait > 0)
             return self.link.call(*words, wait=wait, is_write=is_write)
         finally:
+            self._readers.discard(reader)
+
+    def want_heartbeats(self, reader: object, is_wanted: bool) -> None:
+        if is_wanted:
+            with self._mutex:
+                self._readers.add(reader)
+                self._start_renewing()
+        else:
             self._readers.discard(reader)
 
     def for_keys(self) -> Lease:

@@ -223,6 +223,11 @@ def check_seconds(name: str, seconds: float, least: float = 0, most: float = _SE
     return seconds
 
 
+def check_wait(seconds: float) -> float:
+    """`math.inf` becomes the longest wait that the cluster accepts, which is 100 years."""
+    return _SECONDS_MAX if seconds == math.inf else check_seconds("wait", seconds)
+
+
 def milliseconds(seconds: float) -> int:
     """Round up, so that nothing expires early. The first rounding removes the error of the multiplication."""
     return max(math.ceil(round(seconds * 1000, 3)), int(seconds > 0))

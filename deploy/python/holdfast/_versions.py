@@ -3,11 +3,10 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any
 
-from . import _locks
 from ._backend import Backend
 from ._commands import moment
 from ._errors import NoVersion, Refused, WrongType
-from ._locks import Fence
+from ._fences import Fence
 from ._values import Key, Word, as_bytes, as_dict, as_text, check_flags, decode, duration, flags, options
 
 _LAST_MAX = 10_000
@@ -96,14 +95,15 @@ class VersionCalls:
 
     _backend: Backend
 
-    def keep_versions(self, prefix: Key, *, last: int | None = None, max_age: float | None = None) -> None:
+    def keep_versions(self, prefix: Key, *, last: int | None = None, max_age: float | None = None,
+                      lock: Fence = None) -> None:
         """Keep the `last` versions of each key with a prefix, for `max_age` seconds after they were replaced."""
         self._send_versions("KEEP", self._checked_prefix(prefix),
-                            *options(LAST=last, FOR=duration("max_age", max_age, 0.001)), is_write=True)
+                            *options(LAST=last, FOR=duration("max_age", max_age, 0.001)), is_write=True, lock=lock)
 
-    def stop_versions(self, prefix: Key) -> bool:
+    def stop_versions(self, prefix: Key, *, lock: Fence = None) -> bool:
         """Remove a rule, and delete the versions that no other rule covers. Return whether the rule existed."""
-        return bool(self._send_versions("STOP", self._full_prefix(prefix), is_write=True))
+        return bool(self._send_versions("STOP", self._full_prefix(prefix), is_write=True, lock=lock))
 
     def version_rules(self) -> list[VersionRule]:
         """Return the rules whose prefix is inside the client's namespace."""
@@ -134,7 +134,7 @@ class VersionCalls:
 
     def revert(self, key: Key, *, revision: int | None = None, time: float | datetime | None = None,
                ago: float | None = None, if_version: int | None = None, dry_run: bool = False,
-               lock: Fence | None = None) -> Change:
+               lock: Fence = None) -> Change:
         """Give a key its state at a moment, or else its last state that differs. This may delete the key.
 
         Raises `NoVersion` if that state is not known, and `Refused` for a problem or an unmet `if_version`."""
@@ -147,7 +147,7 @@ class VersionCalls:
 
     def revert_prefix(self, prefix: Key, *, revision: int | None = None, time: float | datetime | None = None,
                       ago: float | None = None, if_unchanged: int | None = None, skip: bool = False,
-                      dry_run: bool = False, lock: Fence | None = None) -> PrefixRevert:
+                      dry_run: bool = False, lock: Fence = None) -> PrefixRevert:
         """Atomically give all keys with a prefix their state at a moment. Keys that were created since are deleted.
 
         Raises `Refused` if a key has changed after `if_unchanged`, which is the `revision` of a dry run, or if a key
@@ -166,9 +166,9 @@ class VersionCalls:
             raise Refused(f"a key with the prefix {prefix!r} has changed after revision {if_unchanged}")
         return PrefixRevert(*reply)
 
-    def erase_versions(self, key: Key) -> int:
+    def erase_versions(self, key: Key, *, lock: Fence = None) -> int:
         """Delete the versions of a key, and return their number. The key keeps its current value."""
-        return int(self._send_versions("ERASE", self._backend.name(key), is_write=True))
+        return int(self._send_versions("ERASE", self._backend.name(key), is_write=True, lock=lock))
 
     def _preview(self, prefix: bytes, target: list[Word]) -> PrefixRevert:
         """Further pages use the time of the first page, because AGO would name a later moment each time."""
@@ -197,7 +197,7 @@ class VersionCalls:
     def _without_namespace(self, full: Key) -> Key:
         return as_text(as_bytes(full).removeprefix(self._full_prefix("")))
 
-    def _send_versions(self, *words: Word, is_write: bool = False, lock: Fence | None = None) -> Any:
+    def _send_versions(self, *words: Word, is_write: bool = False, lock: Fence = None) -> Any:
         if is_write:
-            return _locks.write(self._backend, lock, ("VERSIONS", *words))
+            return self._backend.write("VERSIONS", *words, lock=lock)
         return self._backend.link.call("VERSIONS", *words)

@@ -1,7 +1,7 @@
-"""The one connection on which a process learns the outcome of its queued lock requests.
+"""One connection on which a process learns the outcome of its queued lock requests, or else the end of its holds.
 
-The requests belong to their sessions. After a failure, it is therefore enough to watch them again on another node.
-The connection sends no probes, but follows the heartbeats of _sessions.py."""
+Requests and holds do not belong to the connection. After a failure, it is therefore enough to watch them again on
+another node. The connection sends no probes, but follows the heartbeats of _sessions.py."""
 from collections import deque
 from typing import Any, NamedTuple
 
@@ -9,14 +9,14 @@ from ._connection import Connection, Io, NodeFailed
 from ._errors import Error
 from ._link import Link, encode
 from ._nodes import now
-from ._values import as_bytes
+from ._values import as_bytes, flags
 
 _UNANSWERED_MAX = 1000
-_RECONNECT_S = 0.05
+_RECONNECT_S, _RECONNECT_ENDS_S = 0.05, 0.25
 
 
 class Watch(NamedTuple):
-    """A queued request. Its outcome is the pair `(state, granted)`."""
+    """A queued request or a hold. Its outcome is the pair `(state, granted)`."""
 
     name: bytes
     token: int
@@ -27,9 +27,9 @@ class Watches:
 
     _steps: Io[None]
 
-    def __init__(self, link: Link) -> None:
+    def __init__(self, link: Link, of_ends: bool = False) -> None:
         self.connection: Connection | None = None
-        self._link = link
+        self._link, self._of_ends = link, of_ends
         self._wanted: set[Watch] = set()
         self._unsent: deque[Watch] = deque()
         self._unanswered: deque[Watch] = deque()
@@ -52,7 +52,8 @@ class Watches:
                 self.close()
             self._followed_at = now()
         if not self.connection and self._wanted and now() >= self._connect_at:
-            self.connection, self._followed_at = nodes.take(nodes.current), now()
+            connect = nodes.create if self._of_ends else nodes.take  # The release will need the idle connection.
+            self.connection, self._followed_at = connect(nodes.current), now()
             self._unsent.clear()
             self._steps = self._listen(self.connection)
         if connection := self.connection:
@@ -62,7 +63,7 @@ class Watches:
             except (NodeFailed, Error):
                 self.close()
                 nodes.leave(connection.address)
-                self._connect_at = now() + _RECONNECT_S
+                self._connect_at = now() + (_RECONNECT_ENDS_S if self._of_ends else _RECONNECT_S)
         outcomes, self._outcomes = self._outcomes, []
         return outcomes
 
@@ -76,7 +77,8 @@ class Watches:
         if not connection.is_checked:
             self._n_connections += 1
             yield from self._link.nodes.check(connection, self._n_connections - 1)
-        connection.set_lock_grace(self._link.nodes.latency.get("round trip", 0))
+        if not self._of_ends:
+            connection.set_lock_grace(self._link.nodes.latency.get("round trip", 0))
         self._unsent = deque(self._wanted)
         while True:
             self._send(connection)
@@ -86,11 +88,12 @@ class Watches:
             elif not self._unanswered:
                 raise NodeFailed(str(reply))
             elif (watch := self._unanswered.popleft()) and isinstance(reply, Error):
-                if reply.reply_code not in ("NOPERM", "OVERLOADED"):
+                if reply.reply_code not in ("NOPERM", "OVERLOADED", *flags(ERR=self._of_ends)):
                     raise reply
                 self._outcomes.append((watch, reply))
 
     def _send(self, connection: Connection) -> None:
         if connection.is_checked and not self._unanswered:
             self._unanswered.extend(self._unsent.popleft() for _ in range(min(len(self._unsent), _UNANSWERED_MAX)))
-            connection.send([encode(["LOCK", "WATCH", *watch]) for watch in self._unanswered])
+            connection.send([encode(["LOCK", "WATCH", *watch, *flags(END=self._of_ends)])
+                             for watch in self._unanswered])

@@ -8,6 +8,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
+from . import _fences
 from ._backend import Backend
 from ._drain import Drain
 from ._errors import TEMPORARY, Error, Lost, Refused
@@ -147,7 +148,8 @@ class Worker:
             if self._is_stopping():
                 attempt.end("released", "RELEASE")
             else:
-                self._sources[-1].run(attempt)
+                with _fences.scope():
+                    self._sources[-1].run(attempt)
         except BaseException as error:
             if os.getpid() != self._pid or isinstance(error, KeyboardInterrupt):
                 raise

@@ -11,6 +11,7 @@ from . import _check, _scope
 from ._backend import Backend
 from ._errors import TEMPORARY, Error, Lost, StepsChanged
 from ._execution import Bug, Decision, Execution, Exit, StepFailed
+from ._fences import Fence
 from ._jobs import Attempt, Ending, describe
 from ._link import Stop
 from ._queues import Queue
@@ -65,10 +66,10 @@ class Run:
         self.name = self._full_name.decode(errors="surrogateescape").removeprefix(backend.settings.prefix)
         self._label = f"workflow {self.name!r}"
 
-    def signal(self, signal: str, payload: object = None, *, id: Word | None = None) -> None:
+    def signal(self, signal: str, payload: object = None, *, id: Word | None = None, lock: Fence = None) -> None:
         """Send a signal for `w.wait`. The run ignores a second signal with the same `id`."""
         self._backend.write("WORKFLOW", "SIGNAL", self._full_name, signal, *optional("PAYLOAD", payload),
-                            *options(ID=id))
+                            *options(ID=id), lock=lock)
 
     def get(self) -> RunInfo | None:
         """Return the run, or None if there is no such run."""
@@ -89,16 +90,16 @@ class Run:
         check_done(self._label, run["state"], run["error"])
         return decode_field(run, "result")
 
-    def cancel(self, *, force: bool = False) -> bool:
+    def cancel(self, *, force: bool = False, lock: Fence = None) -> bool:
         """Cancel the run; with `force`, without its undo steps. Return False if the run had finished."""
         check_flags(force=force)
-        return bool(self._backend.write("WORKFLOW", "CANCEL", self._full_name, *flags(FORCE=force)))
+        return bool(self._backend.write("WORKFLOW", "CANCEL", self._full_name, *flags(FORCE=force), lock=lock))
 
-    def retry(self, *, from_step: int | None = None) -> bool:
+    def retry(self, *, from_step: int | None = None, lock: Fence = None) -> bool:
         """Let a stopped run continue. Return False if there is nothing to retry.
 
         Only the older rules allow `from_step`, and the retry of a failed or canceled run."""
-        return bool(self._backend.write("WORKFLOW", "RETRY", self._full_name, *options(FROMSTEP=from_step)))
+        return bool(self._backend.write("WORKFLOW", "RETRY", self._full_name, *options(FROMSTEP=from_step), lock=lock))
 
 
 class Definition:
@@ -115,13 +116,15 @@ class Definition:
         self._mismatch_delays: dict[Word, int] = {}
 
     def start(self, id: Word | None = None, input: object = None, *, delay: float | None = None,
-              priority: int | None = None, group: Word | None = None, deadline: float | None = None) -> Run:
+              priority: int | None = None, group: Word | None = None, deadline: float | None = None,
+              lock: Fence = None) -> Run:
         """Create a run, unless a run with this ID exists. Without an ID, the server generates one."""
         words = [*optional("INPUT", input), *self._keep,
                  *options(ID=id, DELAY=duration("delay", delay), PRIORITY=priority, GROUP=group)]
         deadline_ms = duration("deadline", deadline, 0.001) or self._deadline
-        self.queue._configure()
-        return self.run(self._send(self._backend.write, deadline_ms, "CREATE", self.queue._full_name, *words)["id"])
+        self.queue._configure(lock=lock)
+        write = partial(self._backend.write, lock=lock)
+        return self.run(self._send(write, deadline_ms, "CREATE", self.queue._full_name, *words)["id"])
 
     def run(self, id: Word) -> Run:
         """Return a handle for the run with this ID. Sends no request."""

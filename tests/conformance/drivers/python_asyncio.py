@@ -34,8 +34,9 @@ class TaskActor:
         return request.arguments[0] if request and request.arguments else None
 
     async def do_lock(self, name: str, **options: Any) -> Reply:
-        block = contextlib.AsyncExitStack()
-        lock = await block.enter_async_context(self.client.lock(name, **self.blocking.convert(options)))
+        """Another task enters the block, because `lock` neither fences the actor's writes nor cancels it."""
+        block, manager = contextlib.AsyncExitStack(), self.client.lock(name, **self.blocking.convert(options))
+        lock = await asyncio.create_task(block.enter_async_context(manager))
         if "owner" in options:  # The end of the block would leave only its own entry.
             block.push_async_callback(lambda: asyncio.to_thread(lock.release))
         self.blocks[name], self.blocking.locks[name] = block, lock
@@ -49,7 +50,12 @@ class TaskActor:
         async with self.client.lock(name, **self.blocking.convert(options)) as lock:
             self.blocking.locks[name] = lock
             send(self.name, results(lock.token))
-            await self.serve()
+            outer, self.task = self.task, asyncio.create_task(self.serve())
+            while not self.task.done():
+                with contextlib.suppress(asyncio.CancelledError):  # A case goes on inside the block after a loss.
+                    await asyncio.wait([self.task])
+            inner, self.task = self.task, outer
+            inner.result()
         return results()
 
     async def do_once(self, key: str, **options: Any) -> Reply:
@@ -64,8 +70,9 @@ async def main() -> None:
     async def end_actors() -> None:
         while actors:
             _, actor = actors.popitem()
-            actor.inbox.put_nowait(None)
-            await actor.task
+            while not actor.task.done():  # Each of its blocks ends first.
+                actor.inbox.put_nowait(None)
+                await actor.task
 
     actors: dict[str, TaskActor] = {}
     source = requests()
