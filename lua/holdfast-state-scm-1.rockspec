@@ -105,6 +105,7 @@ build.install = {
     ["state.process.child_covers"] = "lua/state/process/child_covers.lua",
     ["state.process.child_options"] = "lua/state/process/child_options.lua",
     ["state.process.child_process"] = "lua/state/process/child_process.lua",
+    ["state.process.running"] = "lua/state/process/running.lua",
     ["state.runtime.bugs"] = "lua/state/runtime/bugs.lua",
     ["state.runtime.commands"] = "lua/state/runtime/commands.lua",
     ["state.runtime.compat"] = "lua/state/runtime/compat.lua",

@@ -25,7 +25,7 @@ Deadline = tuple[str, float, float]  # The kind, the end according to `now`, and
 _PROTOCOL = "2"
 _STOP_AT, _STATE_AT, _DEADLINES_AT, _BODY_AT = 16, 17, 32, 512
 _DEADLINES_BYTES = 240
-_NEW, _DONE = b"\0", b"d"
+_NEW, _KILLING, _DONE = b"\0", b"k", b"d"
 _MFD_CLOEXEC = 1
 _STOPS: dict[str, tuple[type[Error], str]] = {
     "expiring": (Lost, "{} was about to expire"), "revoked": (Lost, "{} is no longer held"),
@@ -60,6 +60,7 @@ class Supervisor:
         self.process: subprocess.Popen[bytes] | None = None
         self._is_stopped = False
         self._lock = threading.RLock()  # A signal handler may call `stop` while `stop` runs.
+        _open_supervisors.add(self)
 
     def write(self, at: int, data: bytes) -> None:
         with self._lock:
@@ -74,6 +75,7 @@ class Supervisor:
     def close(self) -> None:
         with self._lock:
             self.mailbox.close()
+        _open_supervisors.discard(self)
 
     def start(self, argv: Sequence[str | os.PathLike[str]], environment: Mapping[str, bytes]) -> None:
         """Create the process, unless `stop` was called first.
@@ -110,6 +112,15 @@ class Supervisor:
         lines = [f"{kind} {int(end * 1000)} {math.ceil(span * 1000)}\n" for kind, end, span in deadlines
                  if end < math.inf]
         self.write(_DEADLINES_AT, 2 * "".join(lines).encode().ljust(_DEADLINES_BYTES, b"\0"))
+
+
+_open_supervisors: set[Supervisor] = set()
+os.register_at_fork(after_in_child=_open_supervisors.clear)
+
+
+def has_survivors() -> bool:
+    """Does a process of some command still run after SIGKILL? No job may start then, because it could be the retry."""
+    return any(supervisor.state() == _KILLING for supervisor in list(_open_supervisors))
 
 
 @dataclass
@@ -196,13 +207,16 @@ def _result(hold: Hold, supervisor: Supervisor, exit_code: int, check: bool) -> 
     if supervisor.state() != _DONE:
         raise Failed("the command's supervisor ended without a result; it was killed, or has printed the reason")
     supervisor.mailbox.seek(_BODY_AT)
-    line, _, body = supervisor.mailbox.readall().partition(b"\n")
+    line, survivors, body = supervisor.mailbox.readall().split(b"\n", 2)
     cause, status, truncated, failure_len = line.decode().split()
     failure, output = body[:int(failure_len)], body[int(failure_len):]
     if cause != "none":
         kind, reason = _STOPS.get(cause, (Failed, "its supervisor received a signal"))
         outage = Unavailable("the hold was not renewed in time") if cause == "expiring" else None  # Costs no attempt.
-        raise kind("the command was stopped because " + reason.format(hold.label)) from outage
+        reason = reason.format(hold.label)
+        if survivors:
+            raise kind(f"the command had to end because {reason}, but {survivors.decode()}") from outage
+        raise kind(f"the command was stopped because {reason}") from outage
     if check and int(status):
         raise Failed(failure.decode(errors="replace"))
     return ExecuteResult(int(status), as_text(output), truncated == "1")

@@ -3,6 +3,7 @@ import contextlib
 import math
 import os
 import threading
+import time
 from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -12,6 +13,7 @@ from . import _fences
 from ._backend import Backend
 from ._drain import Drain
 from ._errors import TEMPORARY, Error, Lost, Refused
+from ._execute import has_survivors
 from ._jobs import COMBINES_WRITES, NO_JOB, Attempt, describe
 from ._link import Interrupted, Stop
 from ._mismatches import CHECK_S, Mismatch, Mismatches
@@ -20,6 +22,7 @@ from ._values import Word, as_bytes, as_dict, as_text, check_count, check_flags,
 
 _QUEUES_MAX = 64
 _WAIT_S = 60  # Of one request for a job.
+_SURVIVORS_POLL_S = 0.05
 
 
 @dataclass
@@ -107,6 +110,9 @@ class Worker:
         n_failures = 0
         with contextlib.suppress(Interrupted):
             while not self._is_stopping():
+                if has_survivors():
+                    time.sleep(_SURVIVORS_POLL_S)
+                    continue
                 is_repeated = False
                 try:
                     for source in self._sources:
@@ -146,6 +152,9 @@ class Worker:
     def _run_attempt(self, attempt: Attempt) -> str:
         try:
             if self._is_stopping():
+                attempt.end("released", "RELEASE")
+            elif has_survivors():  # Of a command in another thread.
+                self._n_left += 1
                 attempt.end("released", "RELEASE")
             else:
                 with _fences.scope():

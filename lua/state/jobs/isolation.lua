@@ -11,6 +11,7 @@ local core = require "state.transport"
 local attempts = require "state.jobs.attempts"
 local job_link = require "state.session.job_link"
 local loop = require "state.session.loop"
+local running = require "state.process.running"
 local stopping = require "state.jobs.stopping"
 
 local next = next
@@ -85,7 +86,9 @@ end
 ---@param seat holdfast.Seat?
 ---@return boolean
 function isolation.excludes(seat)
-  if not seat or not process.claim then
+  if seat and running.has_survivors() then
+    return true
+  elseif not seat or not process.claim then
     return false
   end
   review(process.claim)

@@ -192,6 +192,16 @@ local function supervise(run, request)
   return await_outcome(run), "its supervisor ended without a result; it was killed, or has printed the reason"
 end
 
+---@param outcome holdfast.ChildOutcome
+---@param reason string
+---@return string
+local function describe_stop(outcome, reason)
+  if outcome.survivors ~= "" then
+    return format("the command had to end because %s, but %s", reason, outcome.survivors)
+  end
+  return "the command was stopped because " .. reason
+end
+
 ---@param run holdfast.Execution
 ---@param outcome holdfast.ChildOutcome
 ---@param options holdfast.ExecuteOptions
@@ -205,17 +215,17 @@ local function results_of(run, outcome, options)
     result.output, result.truncated = outcome.output, outcome.is_truncated
   end
   if outcome.cause == "timeout" then
-    return nil, format("the command was stopped because %s ran out of time", label), "timeout", result
+    return nil, describe_stop(outcome, label .. " ran out of time"), "timeout", result
   elseif outcome.cause == "expiring" then
     local end_ms, span_ms = run.covers[1].limit()
     if not (end_ms and span_ms and end_ms - core.now_ms() <= span_ms / 2) then -- No lease is to blame, but the session.
       owners.count_unserved(run.conn, false, nil, "unavailable") -- A job or step around a lock then loses no attempt.
     end
-    return nil, format("the command was stopped because %s was about to expire", label), "lost", result
+    return nil, describe_stop(outcome, label .. " was about to expire"), "lost", result
   elseif outcome.cause == "revoked" then
-    return nil, format("the command was stopped because %s is no longer held", label), "lost", result
+    return nil, describe_stop(outcome, label .. " is no longer held"), "lost", result
   elseif outcome.cause ~= "none" then
-    return nil, "the command was stopped because its supervisor received a signal", "failed", result
+    return nil, describe_stop(outcome, "its supervisor received a signal"), "failed", result
   elseif outcome.status ~= 0 and options.check ~= false then
     return nil, outcome.failure, "failed", result
   elseif outcome.status ~= 0 then

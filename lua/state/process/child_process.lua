@@ -4,6 +4,7 @@
 local _ENV = require "state.runtime.standard"()
 local compat = require "state.runtime.compat"
 local descriptors = require "state.transport.descriptors"
+local running = require "state.process.running"
 
 local ipairs, tonumber, tostring = ipairs, tonumber, tostring
 local format = string.format
@@ -11,7 +12,7 @@ local format = string.format
 local PROTOCOL = 2
 local PID_AT, STOP_AT, STATE_AT, DEADLINES_AT, BODY_AT = 0, 16, 17, 32, 512
 local DEADLINES_BYTES = 240
-local DONE = "d"
+local KILLING, DONE = "k", "d"
 local EINTR = 4
 
 ---@class holdfast.ChildProcess
@@ -33,6 +34,7 @@ local EINTR = 4
 ---@field cause string why the supervisor stopped the command, or "none"
 ---@field status integer
 ---@field is_truncated boolean
+---@field survivors string "", or a clause about the processes that could not be stopped
 ---@field output string
 ---@field failure string
 
@@ -91,6 +93,16 @@ local function state_of(process)
   return read_at(process, 0, DEADLINES_AT):sub(STATE_AT + 1, STATE_AT + 1)
 end
 
+--- Runs in another task, which may have interrupted `read_at` or `write_at`.
+---@param process holdfast.ChildProcess
+---@return boolean
+local function is_killing(process)
+  local position = process.mailbox:seek("cur")
+  local state = state_of(process)
+  process.mailbox:seek("set", position)
+  return state == KILLING
+end
+
 ---@param lender file*
 ---@return string? path
 ---@return string? message
@@ -131,7 +143,9 @@ function child_process.new()
     return nil, message
   end
   mailbox:setvbuf("no")
-  return { mailbox = mailbox, path = path, lender = lender }, nil
+  local process = { mailbox = mailbox, path = path, lender = lender }
+  running.add(process, is_killing)
+  return process, nil
 end
 
 --- If this fails, the old deadlines stand.
@@ -209,9 +223,9 @@ function child_process.outcome(process)
     return nil
   end
   local body = read_at(process, BODY_AT, "*a")
-  local cause, status, truncated, failure_len, failure_at = body:match("^(%a+) (%d+) (%d) (%d+)\n()")
+  local cause, status, truncated, failure_len, survivors, failure_at = body:match("^(%a+) (%d+) (%d) (%d+)\n([^\n]*)\n()")
   local output_at = failure_at + tonumber(failure_len)
-  return { cause = cause, status = tonumber(status), is_truncated = truncated == "1",
+  return { cause = cause, status = tonumber(status), is_truncated = truncated == "1", survivors = survivors,
     failure = body:sub(failure_at, output_at - 1), output = body:sub(output_at) }
 end
 
@@ -223,6 +237,7 @@ function child_process.close(process)
   end
   reap(process, "pipe")
   reap(process, "lender")
+  running.remove(process)
   process.mailbox:close()
 end
 

@@ -22,6 +22,21 @@ static void tell(const struct taken_job *job, const char *what)
     ctl_say(CTL_OK, "job '%s' of queue '%s', attempt %" PRId64 ": %s", id, job->queue, job->attempt, what);
 }
 
+struct stop_text {
+    char text[sizeof((struct supervisor *)nullptr)->survivors + 128];
+};
+
+/* `why` is a phrase that starts with "because". */
+static struct stop_text describe_stop(const struct supervisor *s, const char *why)
+{
+    struct stop_text t;
+    if (s->survivors[0] != '\0')
+        snprintf(t.text, sizeof t.text, "the command had to end %s, but %s", why, s->survivors);
+    else
+        snprintf(t.text, sizeof t.text, "the command was stopped %s", why);
+    return t;
+}
+
 /* Starts the request that ends an attempt. */
 #define NEW_ENDING(w, job, subcommand)                                                                                 \
     NEW_WRITE((w)->ctl, "QUEUE " subcommand " %s %.*s %s", (job)->queue, (int)(job)->id->len, (job)->id->bytes,        \
@@ -74,7 +89,7 @@ static enum ctl_exit fail(struct job_worker *w, const struct taken_job *job, con
     char reason[EXECUTION_FAILURE_BYTES], summary[EXECUTION_FAILURE_BYTES], trace[EXECUTION_TRACE_BYTES];
     size_t len = execution_describe(e, how, reason), trace_len = execution_trace(e, trace);
     snprintf(summary, sizeof summary, "%.*s", (int)strcspn(reason, ":"), reason);
-    tell(job, summary);
+    tell(job, how != nullptr ? how : summary);
     struct ctl_request *call = ctl_request_add(NEW_ENDING(w, job, "FAIL"), "%.*s", (int)len, reason);
     if (trace_len > 0)
         ctl_request_add(call, "TRACE %.*s", (int)trace_len, trace);
@@ -127,10 +142,10 @@ static enum ctl_exit fail_unless_outage(struct job_worker *w, const struct taken
  * session expires, and the attempt counts. */
 static enum ctl_exit report_unrenewed(struct job_worker *w, const struct taken_job *job, const struct supervisor *s)
 {
-    const char *why = "the command was stopped because the session was not renewed in time";
+    struct stop_text why = describe_stop(s, "because the session was not renewed in time");
     if (!job->may_repeat || s->was_paused)
-        return abandon(w, job, why);
-    tell(job, why);
+        return abandon(w, job, why.text);
+    tell(job, why.text);
     return attempt_release(w, job);
 }
 
@@ -138,7 +153,7 @@ static enum ctl_exit report_unrenewed(struct job_worker *w, const struct taken_j
 static enum ctl_exit report_disturbed(struct job_worker *w, const struct taken_job *job, const struct execution *e)
 {
     if (stop_request_signal() == GUARD_GONE)
-        return abandon(w, job, "the command was stopped because the worker was killed");
+        return abandon(w, job, describe_stop(&e->supervisor, "because the worker was killed").text);
     if (!job->may_repeat)
         return fail(w, job, e, "the worker shut down, and the interrupted command may not have finished (see --drain)");
     tell(job, "the worker is shutting down, and releases the job");
@@ -158,9 +173,9 @@ enum ctl_exit attempt_report(struct job_worker *w, const struct taken_job *job, 
     if (s->cause == STOP_EXPIRING)
         return report_unrenewed(w, job, s);
     if (s->cause == STOP_TIMEOUT)
-        return fail_unless_outage(w, job, e, "the command was stopped because of the job's timeout");
+        return fail_unless_outage(w, job, e, describe_stop(s, "because of the job's timeout").text);
     if (s->cause == STOP_REVOKED) {
-        tell(job, "the command was stopped because the job was canceled or lost");
+        tell(job, describe_stop(s, "because the job was canceled or lost").text);
         return CTL_OK;
     }
     if (s->child.was_disturbed || (s->child.ended_by != 0 && s->child.ended_by == stop_request_signal()))

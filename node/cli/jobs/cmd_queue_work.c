@@ -65,7 +65,8 @@ static enum ctl_exit work_on(struct job_worker *w, const struct resp_value *repl
                             .client = client,
                             .session = client_session(client),
                             .ttl_ms = w->ttl_ms,
-                            .grace_ms = w->grace_ms};
+                            .grace_ms = w->grace_ms,
+                            .gate = w->gate};
     if (!taken_job_read(&job, reply))
         return ctl_surprised();
     if (job.is_run) {
@@ -225,8 +226,11 @@ const struct ctl_verb queue_work_verb = {
                    "Processes that COMMAND leaves behind are stopped.\n"
                    "COMMAND and its descendants receive SIGTERM and then SIGKILL when the job is canceled, before "
                    "its timeout passes, and before the worker's session can expire. They are killed if the worker "
-                   "is killed. This does not include processes that run as another user, or that a service such as "
-                   "Docker or systemd started for COMMAND.\n"
+                   "is killed. This does not include processes that a service such as Docker or systemd started for "
+                   "COMMAND.\n"
+                   "If some processes cannot be stopped, as after sudo, the worker prints them, and starts no job "
+                   "until they have ended. Workers that were started separately can still start the retry after the "
+                   "job's timeout. A signal after that message ends the wait and the worker.\n"
                    "With --parallel, a job whose previous attempt was lost with its worker runs alone, so that a job "
                    "that crashes the whole worker cannot use up the attempts of other jobs.\n"
                    "The worker waits out elections and outages. On SIGTERM, SIGINT, SIGHUP or SIGQUIT, it forwards "

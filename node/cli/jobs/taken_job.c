@@ -4,6 +4,7 @@
 #include "node/client/descriptor.h"
 #include "node/client/leader_conn.h"
 #include "node/cli/base/view.h"
+#include "node/cli/process/gate.h"
 #include "store/codec/job_args.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -110,6 +111,13 @@ static struct deadline job_deadline(void *ctx)
     return holdwatch_gone(job->watch) ? deadline_min(d, deadline_now(STOP_REVOKED, job->grace_ms)) : d;
 }
 
+/* Another worker of the pool must not start the retry alongside a process that survives. */
+static void block_pool(void *ctx, bool is_killing)
+{
+    const struct taken_job *job = ctx;
+    gate_block(job->gate, is_killing);
+}
+
 /* A file rather than a pipe, so that nothing blocks if the command does not read. -1: errno is set. */
 static int open_input(const struct resp_value *payload)
 {
@@ -146,7 +154,11 @@ void taken_job_run(struct taken_job *job, char **argv, struct execution *ret)
                          NULL};
     int64_t span_ms = job->timeout_ms != 0 && job->timeout_ms < job->ttl_ms ? job->timeout_ms : job->ttl_ms;
     *ret = (struct execution){
-        .supervisor = {.deadline = job_deadline, .ctx = job, .span_ms = span_ms, .grace_ms = job->grace_ms},
+        .supervisor = {.deadline = job_deadline,
+                       .on_killing = block_pool,
+                       .ctx = job,
+                       .span_ms = span_ms,
+                       .grace_ms = job->grace_ms},
         .argv = argv,
         .variables = variables,
         .input_fd = open_input(job->payload),

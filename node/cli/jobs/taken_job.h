@@ -11,6 +11,7 @@ struct taken_job {
     int64_t ttl_ms, grace_ms;
     int64_t timeout_at_ms; /* Only with a timeout: no later than the cluster's deadline. */
     struct holdwatch *watch;
+    struct gate *gate;
 
     /* Set by taken_job_read(). The strings are borrowed from the reply. */
     const struct resp_value *id, *group, *payload;

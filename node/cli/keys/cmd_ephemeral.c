@@ -134,7 +134,7 @@ const struct ctl_command ephemeral_command = {
         .examples = "holdfast ephemeral web:1 10.0.0.7:8080 -- holdfast get web:1",
         .exits = "N\tCOMMAND exited with status N.\n"
                  "121\tThe key still existed after --wait. COMMAND did not run.\n"
-                 "122\tThe key was lost. COMMAND was stopped, or its status is ignored. Or an enclosing lock "
+                 "122\tThe key was lost. The status of COMMAND is ignored. Or an enclosing lock "
                  "was lost, and COMMAND did not run.\n"
                  "123\tThe cluster is unavailable or rejected the request. COMMAND did not run.\n"
                  "126\tCOMMAND could not be executed.\n"

@@ -331,7 +331,9 @@ const struct ctl_command lock_command = {
                    "status of COMMAND. A break since the last reply of the cluster then goes unnoticed.\n"
                    "When the lock is lost, or holdfast is terminated or killed, all descendants of COMMAND are "
                    "stopped too, even those in another process group or session. This does not include processes "
-                   "that run as another user or that a service such as at, Docker or systemd started for COMMAND. "
+                   "that a service such as at, Docker or systemd started for COMMAND. If some processes cannot be "
+                   "stopped, as after sudo, holdfast prints them and waits until they have ended. It keeps the lock "
+                   "meanwhile, unless that is lost. A signal after that message ends the wait.\n"
                    "If COMMAND exits by itself, its background processes keep running without the lock. A command "
                    "that is suspended with Ctrl-Z keeps the lock.",
         .omits_output = true,
@@ -340,7 +342,7 @@ const struct ctl_command lock_command = {
                     "holdfast lock migrate --owner run-42 --ttl 1m -- holdfast set step 2",
         .exits = "N\tCOMMAND exited with status N.\n"
                  "121\tThe lock was not acquired within --wait. COMMAND did not run.\n"
-                 "122\tThe lock was lost before its release. COMMAND was stopped, or its status is ignored. "
+                 "122\tThe lock was lost before its release. The status of COMMAND is ignored. "
                  "With --held, OWNER did not hold the lock, and COMMAND did not run.\n"
                  "123\tThe cluster is unavailable or rejected the request. COMMAND did not run.\n"
                  "126\tCOMMAND could not be executed.\n"

@@ -145,7 +145,13 @@ static void pass_on(struct child *c, int signal, bool by_kernel)
     c->is_to_end |= ends;
     if (ends) {
         c->stop_signal = signal;
+        c->n_stop_signals++;
+    }
+    if (c->pid == 0)
+        return;
+    if (ends) {
         c->was_disturbed = c->was_disturbed || !offspring_are_immune(c->pid, signal);
+        c->is_unreachable = !(by_kernel && c->at_terminal) && kill(c->pid, 0) != 0;
     }
     if (!by_kernel || !c->at_terminal) /* A terminal's go to the whole job. */
         signal_all(c, signal);
@@ -153,8 +159,7 @@ static void pass_on(struct child *c, int signal, bool by_kernel)
         signal_all(c, SIGCONT);
 }
 
-/* Returns false if no signal has arrived in time. */
-static bool take_signal(struct child *c, int wait_ms)
+bool child_take_signal(struct child *c, int wait_ms)
 {
     const struct timespec time = {.tv_sec = wait_ms / 1000, .tv_nsec = wait_ms % 1000 * 1000000L};
     siginfo_t info;
@@ -175,19 +180,20 @@ bool child_wait(struct child *c, int wait_ms)
     siginfo_t info = {0};
     waitid(P_PID, (id_t)c->pid, &info, WEXITED | WSTOPPED | WNOHANG | WNOWAIT);
     if (info.si_pid != 0 && info.si_code != CLD_STOPPED) {
-        while (take_signal(c, 0)) /* A signal to the whole group may be the reason for the exit. */
+        while (child_take_signal(c, 0)) /* A signal to the whole group may be the reason for the exit. */
             continue;
         return true;
     }
     if (info.si_pid != 0)
         waitid(P_PID, (id_t)c->pid, &info, WSTOPPED | WNOHANG); /* Or it would be told again. */
-    take_signal(c, wait_ms);
+    child_take_signal(c, wait_ms);
     return false;
 }
 
 int child_status(struct child *c)
 {
     int status = spawn_wait(c->pid);
+    c->pid = 0;
     eventfd_t error = 0;
     c->error = eventfd_read(c->error_fd, &error) == 0 ? (int)error : 0;
     close(c->error_fd);

@@ -9,7 +9,7 @@
 
 struct child {
     const char *program;
-    pid_t pid;
+    pid_t pid; /* 0 after child_status(). */
     bool at_terminal;
     bool interrupted; /* Ended by Ctrl-C. */
     bool is_to_end;   /* A signal that asks for the end was passed on, or has ended it. */
@@ -19,8 +19,10 @@ struct child {
     /* A forwarded signal or SIGKILL may have cut the command short, so its exit status says nothing about its work. */
     bool was_disturbed;
     int stop_signal; /* The last forwarded signal that asks for the end, or 0. */
-    int ended_by;    /* The signal that has ended the command, or 0. */
-    int error;       /* Why the command could not be executed (an errno value), or 0. */
+    int n_stop_signals;
+    bool is_unreachable; /* Such a signal could not be forwarded, because the command runs as another user. */
+    int ended_by;        /* The signal that has ended the command, or 0. */
+    int error;           /* Why the command could not be executed (an errno value), or 0. */
     int error_fd;
 };
 
@@ -36,5 +38,7 @@ int child_find_program(const char *name);
 bool child_start(struct child *c, const struct spawn *command);
 /* Waits for wait_ms at most, passes signals on. True: it has ended, and child_status() is to follow. */
 bool child_wait(struct child *c, int wait_ms);
+/* Takes one signal, which is only noted once the child has been reaped. False: none has arrived within wait_ms. */
+bool child_take_signal(struct child *c, int wait_ms);
 /* The exit status as a shell tells it. */
 int child_status(struct child *c);

@@ -116,6 +116,12 @@ static void await_deadlines(struct supervision *s)
 
 /* ---- The request and the result ---- */
 
+static void show_killing(void *ctx, bool is_killing)
+{
+    const struct supervision *s = ctx;
+    mailbox_set_state(s->mailbox_fd, is_killing ? MAILBOX_KILLING : MAILBOX_OPENED);
+}
+
 /* Returns a file of its own for the rest of the mailbox, or -1 with errno. */
 static int copy_input(int mailbox_fd, off_t at)
 {
@@ -158,8 +164,8 @@ static bool write_result(const struct supervision *s, const struct execution *e)
     if (cause == STOP_NONE && e->supervisor.child.stop_signal != 0)
         cause = STOP_SIGNAL;
     snprintf(line, sizeof line, "%s %d %d %zu\n", cause_names[cause], e->status, e->output.is_truncated, failure_len);
-    const struct bytes parts[] = {bytes_of_text(line), bytes_at(failure, failure_len),
-                                  bytes_at(e->output.bytes, e->output.len)};
+    const struct bytes parts[] = {bytes_of_text(line), bytes_of_text(e->supervisor.survivors), bytes_of_text("\n"),
+                                  bytes_at(failure, failure_len), bytes_at(e->output.bytes, e->output.len)};
     return mailbox_write_result(s->mailbox_fd, parts, countof(parts));
 }
 
@@ -167,7 +173,11 @@ static enum ctl_exit run(struct supervision *s, char **argv)
 {
     char *variables[VARIABLES_MAX + 1] = {nullptr};
     struct execution e = {
-        .supervisor = {.deadline = current_deadline, .ctx = s, .span_ms = SPAN_MS, .grace_ms = s->grace_ms},
+        .supervisor = {.deadline = current_deadline,
+                       .on_killing = show_killing,
+                       .ctx = s,
+                       .span_ms = SPAN_MS,
+                       .grace_ms = s->grace_ms},
         .argv = argv,
         .variables = variables,
         .input_fd = -1,

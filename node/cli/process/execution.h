@@ -3,7 +3,7 @@
 #include "node/cli/process/capture.h"
 #include "node/cli/process/supervisor.h"
 
-#define EXECUTION_FAILURE_BYTES 2200
+#define EXECUTION_FAILURE_BYTES 3000
 #define EXECUTION_TRACE_BYTES 4096
 
 struct execution {

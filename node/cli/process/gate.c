@@ -24,6 +24,7 @@ struct shared {
     /* How often in a row an owner did not get its job back, as when a queue serves groups in rotation. Each miss
      * doubles the jobs that the next owner runs before it gives up, so that such a job cannot starve. */
     atomic_int n_misses;
+    atomic_int n_blockers;
     struct {
         _Atomic pid_t pid;
         _Atomic enum activity activity;
@@ -86,7 +87,7 @@ static enum activity clear_others(const struct gate *g)
 static bool try_enter(struct gate *g)
 {
     int owner = g->shared->owner;
-    if (owner == g->number ? clear_others(g) != IDLE : owner != NOBODY)
+    if (g->shared->n_blockers > 0 || (owner == g->number ? clear_others(g) != IDLE : owner != NOBODY))
         return false;
     announce(g, TAKING);
     if (g->shared->owner == owner)
@@ -136,7 +137,7 @@ static bool admit_with_others(struct gate *g)
 
 bool gate_admit(struct gate *g, bool must_run_alone)
 {
-    bool is_admitted = must_run_alone ? admit_alone(g) : admit_with_others(g);
+    bool is_admitted = g->shared->n_blockers == 0 && (must_run_alone ? admit_alone(g) : admit_with_others(g));
     if (is_admitted)
         announce(g, RUNNING);
     return is_admitted;
@@ -148,6 +149,12 @@ void gate_leave(struct gate *g)
     if (is_owner(g) && !g->keeps_gate)
         g->shared->owner = NOBODY;
     g->keeps_gate = false;
+}
+
+/* A take that is already waiting goes on, but gate_admit() rejects its job. */
+void gate_block(struct gate *g, bool is_blocked)
+{
+    g->shared->n_blockers += is_blocked ? 1 : -1;
 }
 
 void gate_close(struct gate *g)

@@ -1,4 +1,5 @@
 /* gate.h - lets one worker of a pool run a job alone: no other worker of the pool holds a job meanwhile.
+ * It also keeps all workers from starting jobs while the processes of an earlier job have not ended.
  * Each round of a worker is gate_enter(), the take, gate_admit() if there is a job, and gate_leave(). The waits end
  * when stop_request_is_closing(). Call stop_request_watch() before gate_enter(). */
 #pragma once
@@ -17,3 +18,5 @@ bool gate_enter(struct gate *g);
 /* May the job run now? If not, the caller releases the job, and waits in the next gate_enter() without holding it. */
 bool gate_admit(struct gate *g, bool must_run_alone);
 void gate_leave(struct gate *g);
+/* While any worker blocks the gate, no worker takes or starts a job. */
+void gate_block(struct gate *g, bool is_blocked);

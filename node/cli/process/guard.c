@@ -2,6 +2,7 @@
 #include "node/cli/process/guard.h"
 #include "node/client/channel.h"
 #include "node/cli/process/offspring.h"
+#include "node/cli/process/survivors.h"
 #include <stdcountof.h>
 #include <stddef.h>
 #include <stdlib.h>
@@ -117,7 +118,7 @@ static void stand_guard(pid_t child, int64_t drain_ms)
         } else if (info.si_code == CLD_EXITED) {
             _exit(info.si_status);
         } else {
-            offspring_kill(0);
+            survivors_kill_or_report();
             guard_end_by(info.si_status);
         }
         offspring_reap(child);

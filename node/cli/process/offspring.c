@@ -1,19 +1,20 @@
 /* offspring.c - the tree of processes as /proc has it. */
 #include "node/cli/process/offspring.h"
 #include "node/cli/spawn/proc_stat.h"
+#include "store/base/escape.h"
 #include "store/base/file.h"
 #include <dirent.h>
 #include <errno.h>
+#include <pwd.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
 
-#define KILL_ROUNDS 500 /* Of 10 ms. */
+constexpr size_t DESCRIPTION_BYTES = 160; /* Of one process. */
 
 struct process {
     pid_t pid, parent;
@@ -94,6 +95,13 @@ size_t offspring_signal(int signal)
     return n + p.has_gaps;
 }
 
+static bool read_status(pid_t pid, char *ret, size_t size)
+{
+    char path[64];
+    snprintf(path, sizeof path, "/proc/%ld/status", (long)pid);
+    return file_read_text(path, ret, size) > 0;
+}
+
 /* `field` starts a line of /proc/PID/status that holds a set of signals. */
 static bool has_signal(const char *status, const char *field, int signal)
 {
@@ -104,9 +112,8 @@ static bool has_signal(const char *status, const char *field, int signal)
 /* A zombie still shows its handlers. A process that uses sigwait() or signalfd() has the signal blocked instead. */
 static bool is_immune(const struct process *one, int signal)
 {
-    char path[64], status[8192];
-    snprintf(path, sizeof path, "/proc/%ld/status", (long)one->pid);
-    if (file_read_text(path, status, sizeof status) <= 0)
+    char status[8192];
+    if (!read_status(one->pid, status, sizeof status))
         return proc_stat_of(one->pid).state == PROCESS_EXITED; /* It may have been reaped meanwhile. */
     if (has_signal(status, "\nSigIgn:", signal))
         return true;
@@ -143,11 +150,62 @@ void offspring_reap(pid_t but)
     }
 }
 
-void offspring_kill(pid_t but)
+/* A subreaper that has a descendant also has a child. */
+bool offspring_remain(void)
 {
-    const struct timespec pause = {.tv_nsec = 10 * 1000000L};
-    for (int i = 0; i < KILL_ROUNDS && offspring_signal(SIGKILL) > 0; i++) {
-        nanosleep(&pause, NULL);
-        offspring_reap(but);
+    pid_t pid;
+    while ((pid = waitpid(-1, nullptr, WNOHANG)) > 0)
+        continue;
+    return pid == 0;
+}
+
+static bool describe(pid_t pid, char ret[DESCRIPTION_BYTES])
+{
+    char status[8192], raw_name[64] = "", name[64], user[40];
+    unsigned uid;
+    const char *uid_line = read_status(pid, status, sizeof status) ? strstr(status, "\nUid:") : nullptr;
+    if (uid_line == nullptr || sscanf(uid_line, "\nUid: %u", &uid) != 1)
+        return false;
+    sscanf(status, "Name:%*1[\t]%63[^\n]", raw_name);
+    const struct passwd *account = getpwuid(uid);
+    if (account != nullptr)
+        escape_line(bytes_of_text(account->pw_name), user, sizeof user);
+    else
+        snprintf(user, sizeof user, "%u", uid);
+    snprintf(ret, DESCRIPTION_BYTES, "PID %d (%s, user %s)", pid,
+             escape_line(bytes_of_text(raw_name), name, sizeof name), user);
+    return true;
+}
+
+static bool has_only_live_children(void)
+{
+    siginfo_t info = {0};
+    return waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) == 0 && info.si_pid == 0;
+}
+
+bool offspring_describe(char *ret, size_t size)
+{
+    struct processes p = {0};
+    size_t len = 0, n_omitted = 0;
+    bool is_denied = false;
+    list(&p);
+    find_ours(&p);
+    ret[0] = '\0';
+    for (size_t i = 0; i < p.n; i++) {
+        char one[DESCRIPTION_BYTES];
+        if (!p.all[i].is_ours || p.all[i].has_ended || !describe(p.all[i].pid, one))
+            continue;
+        is_denied |= kill(p.all[i].pid, 0) != 0 && errno == EPERM;
+        if (len + strlen(one) + sizeof ",  and 4194304 more" <= size)
+            len += (size_t)snprintf(ret + len, size - len, "%s%s", len > 0 ? ", " : "", one);
+        else
+            n_omitted++;
     }
+    free(p.all);
+    if (n_omitted > 0)
+        snprintf(ret + len, size - len, " and %zu more", n_omitted);
+    if (len > 0 || !has_only_live_children())
+        return is_denied;
+    snprintf(ret, size, "processes that /proc does not show"); /* As with the mount option hidepid. */
+    return true;
 }

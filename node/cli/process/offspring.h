@@ -17,5 +17,8 @@ bool offspring_are_immune(pid_t child, int signal);
 void offspring_catch_up(pid_t child);
 /* Orphans that have ended; not this child. */
 void offspring_reap(pid_t but);
-/* Kill them, and what they start meanwhile, until none is left, or those that are do not let themselves be killed. */
-void offspring_kill(pid_t but);
+/* Reaps all children that have ended. Is a descendant left? This also counts those that /proc hides. */
+bool offspring_remain(void);
+/* Lists the live descendants, as in "PID 7 (sleep, user root), PID 9 (cp, user root)". The text is empty if there is
+ * none. Returns true if this process may not signal one of them. */
+bool offspring_describe(char *ret, size_t size);

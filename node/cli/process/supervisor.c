@@ -1,12 +1,13 @@
 /* supervisor.c - checks the deadline at short intervals while the command runs. No other client can get a hold before
  * its end by our own clock, so a command that is dead by then never ran alongside another holder. Nothing is printed
- * while the command runs, because a write to stderr may block. */
+ * before SIGKILL has been sent, because a write to stderr may block. */
 #include "node/cli/process/supervisor.h"
 #include "node/client/channel.h"
 #include "node/cli/base/ctl.h"
 #include "node/cli/process/offspring.h"
 #include "store/base/minmax.h"
 #include <errno.h>
+#include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
@@ -51,6 +52,8 @@ struct run {
     bool has_timer;
     timer_t timer;
     int64_t wake_ms; /* When the timer fires. */
+    struct survivors survivors;
+    int n_early_signals; /* The requests to stop that arrived before the survivors were printed. */
 };
 
 /* ---- The timer that resumes a stopped supervisor ---- */
@@ -68,6 +71,56 @@ static void timer_move(struct run *r)
     r->wake_ms = r->s->cause != STOP_NONE ? d->kill_ms : d->term_ms + (d->kill_ms - d->term_ms) / 2;
     const struct itimerspec at = {.it_value = {r->wake_ms / 1000, r->wake_ms % 1000 * 1000000L}};
     timer_settime(r->timer, TIMER_ABSTIME, &at, NULL);
+}
+
+/* ---- SIGKILL ---- */
+
+static const char *const kill_reasons[] = {
+    [STOP_NONE] = "the command has exited",
+    [STOP_EXPIRING] = "the session or lease is about to expire",
+    [STOP_TIMEOUT] = "the command has run out of time",
+    [STOP_REVOKED] = "the command was canceled or has lost its lock, key or job",
+    [STOP_SIGNAL] = "the command was interrupted",
+    [STOP_ABANDONED] = "the owner of the command was killed",
+};
+
+static void kill_all(struct run *r)
+{
+    struct supervisor *s = r->s;
+    if (!r->survivors.is_killing && s->on_killing != nullptr)
+        s->on_killing(s->ctx, true);
+    if (!survivors_kill(&r->survivors))
+        return;
+    while (child_take_signal(&s->child, 0))
+        continue;
+    r->n_early_signals = s->child.n_stop_signals;
+    s->child.passed_ms = 0; /* The next signal is no duplicate of these. */
+    ctl_say(CTL_OK, "%s, but some of its processes cannot be stopped; waiting until they end: %s",
+            kill_reasons[s->cause == STOP_NONE && s->child.is_to_end ? STOP_SIGNAL : s->cause], r->survivors.names);
+}
+
+static bool gives_up(const struct run *r)
+{
+    return survivors_were_found(&r->survivors) && r->s->child.n_stop_signals > r->n_early_signals;
+}
+
+static void leave_survivors(struct run *r)
+{
+    struct supervisor *s = r->s;
+    snprintf(s->survivors, sizeof s->survivors, "%s could not be stopped and may still be running", r->survivors.names);
+    ctl_say(CTL_OK, "no longer waiting, because of signal %d: %s", s->child.stop_signal, s->survivors);
+}
+
+static void finish_killing(struct run *r)
+{
+    struct supervisor *s = r->s;
+    if (r->survivors.is_killing && s->on_killing != nullptr)
+        s->on_killing(s->ctx, false);
+    if (!survivors_were_found(&r->survivors))
+        return;
+    snprintf(s->survivors, sizeof s->survivors, "%s could not be stopped and ran for another %" PRId64 " s",
+             r->survivors.names, (channel_now_ms() - r->survivors.began_ms + 999) / 1000);
+    ctl_say(CTL_OK, "the last process of the command has ended");
 }
 
 /* ---- The checks ---- */
@@ -94,7 +147,18 @@ static void update_deadline(struct run *r)
     r->deadline = s->cause != STOP_NONE || s->was_paused ? deadline_min(r->deadline, next) : next;
 }
 
-static void check(struct run *r, pid_t unreaped)
+static bool is_kill_due(const struct run *r)
+{
+    const struct supervisor *s = r->s;
+    int64_t now_ms = channel_now_ms();
+    if (s->child.unguarded || r->survivors.is_killing)
+        return true;
+    if (s->cause != STOP_NONE)
+        return now_ms >= r->deadline.kill_ms;
+    return s->child.is_unreachable && now_ms >= s->child.passed_ms + s->grace_ms;
+}
+
+static void check(struct run *r)
 {
     struct supervisor *s = r->s;
     update_deadline(r);
@@ -106,32 +170,45 @@ static void check(struct run *r, pid_t unreaped)
     }
     if (r->has_timer)
         timer_move(r);
-    if ((s->cause != STOP_NONE && channel_now_ms() >= r->deadline.kill_ms) || s->child.unguarded) {
-        s->child.was_disturbed |= unreaped != 0;
-        offspring_kill(unreaped);
+    if (s->was_started && is_kill_due(r)) {
+        s->child.was_disturbed |= s->child.pid != 0;
+        kill_all(r);
     }
+}
+
+static void await_survivors(struct run *r)
+{
+    while (offspring_remain()) {
+        if (gives_up(r)) {
+            leave_survivors(r);
+            return;
+        }
+        kill_all(r);
+        if (survivors_were_found(&r->survivors))
+            child_take_signal(&r->s->child, INTERVAL_MS_MAX);
+        else
+            channel_pause(SURVIVORS_POLL_MS);
+    }
+    finish_killing(r);
 }
 
 /* While the hold lasts, the processes that the command has left get a grace period too. */
 static void end_descendants(struct run *r)
 {
-    const struct timespec pause = {.tv_nsec = check_interval_ms(r->s->span_ms) * 1000000L};
     int64_t until_ms = channel_now_ms() + r->s->grace_ms;
-    if (!r->is_terminating && offspring_signal(0) > 0)
+    if (!r->is_terminating && offspring_remain())
         terminate_all();
-    while (!r->is_terminating && channel_now_ms() < until_ms && offspring_signal(0) > 0) {
-        nanosleep(&pause, NULL);
-        offspring_reap(0);
-        check(r, 0);
+    while (!r->is_terminating && channel_now_ms() < until_ms && offspring_remain()) {
+        channel_pause(check_interval_ms(r->s->span_ms));
+        check(r);
     }
-    offspring_kill(0);
-    offspring_reap(0);
+    await_survivors(r);
 }
 
 static int run_command(struct run *r, const struct spawn *command)
 {
     struct supervisor *s = r->s;
-    check(r, 0); /* This process may have been stopped since it got the hold. */
+    check(r); /* This process may have been stopped since it got the hold. */
     if (s->cause != STOP_NONE)
         return CTL_NOT_RUN;
     s->was_started = child_start(&s->child, command);
@@ -141,7 +218,11 @@ static int run_command(struct run *r, const struct spawn *command)
         return CTL_NOT_RUN;
     }
     while (!child_wait(&s->child, check_interval_ms(s->span_ms))) {
-        check(r, s->child.pid);
+        if (gives_up(r)) {
+            leave_survivors(r);
+            return CTL_SIGNALLED + s->child.stop_signal;
+        }
+        check(r);
         offspring_reap(s->child.pid);
     }
     int status = child_status(&s->child);

@@ -1,7 +1,10 @@
 /* supervisor.h - runs a command, and ends it with all its descendants before the lock, job or workflow that covers it
- * can go to another client. Call guard_begin() and child_block_signals() first. Times are those of channel_now_ms(). */
+ * can go to another client. Call guard_begin() and child_block_signals() first. Times are those of channel_now_ms().
+ * If some of those processes survive SIGKILL, the supervisor prints them and waits for their end. Its caller meanwhile
+ * keeps the hold, and starts no other work. Only another signal that asks for the end cuts that wait short. */
 #pragma once
 #include "node/cli/process/child.h"
+#include "node/cli/process/survivors.h"
 
 enum stop_cause {
     STOP_NONE,
@@ -31,6 +34,9 @@ struct deadline deadline_min(struct deadline a, struct deadline b);
 struct supervisor {
     /* Called before the command starts, and at each check. Must not block or print. */
     struct deadline (*deadline)(void *ctx);
+    /* Optional. Called with true before the first SIGKILL, which precedes the end of the hold, and with false when all
+     * processes have ended. */
+    void (*on_killing)(void *ctx, bool is_killing);
     void *ctx;
     int64_t span_ms; /* The shortest span of the deadlines. It sets how often they are checked. */
     int64_t grace_ms;
@@ -43,6 +49,8 @@ struct supervisor {
     bool was_started;
     bool was_paused;    /* This process did not run for so long that the timer fired. */
     struct child child; /* child.error is set if the command could not be executed. */
+    /* Empty, or a clause such as "PID 7 (sleep, user root) could not be stopped and ran for another 12 s". */
+    char survivors[SURVIVORS_NAMES_BYTES + 64];
 };
 
 /* Returns the command's exit status as a shell reports it, or CTL_NOT_RUN if no process was started. */

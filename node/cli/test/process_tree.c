@@ -5,6 +5,7 @@
 #include "node/cli/process/child.h"
 #include "node/cli/process/guard.h"
 #include "node/cli/process/offspring.h"
+#include "node/cli/process/survivors.h"
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -25,7 +26,7 @@ static int keep(const struct spawn *command, bool is_foreground, pid_t owner)
         offspring_reap(child.pid);
     kill(child.pid, SIGKILL); /* First, so that it cannot react to the death of its children. */
     int status = child_status(&child);
-    offspring_kill(0);
+    survivors_kill_or_report();
     return status;
 }
 

@@ -1,5 +1,6 @@
 /* test_cli_processes.c - a process whose state cannot be read has not exited. */
 #include "node/cli/process/offspring.h"
+#include "node/cli/process/survivors.h"
 #include "node/cli/spawn/proc_stat.h"
 #include "node/cli/spawn/spawn.h"
 #include <setjmp.h>
@@ -55,7 +56,7 @@ static void a_lack_of_descriptors_is_no_exit(void **state)
         assert_int_equal(seen, PROCESS_RUNNING);
         assert_true(n_alive > 0);
     }
-    offspring_kill(0);
+    survivors_kill_or_report();
     assert_int_equal(proc_stat_of(pid).state, PROCESS_EXITED);
 }
 
