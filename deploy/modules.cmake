@@ -193,7 +193,7 @@ module(node/server raft/io raft/net node/settings node/server/logging node/serve
   node/server/member node/server/member/identity node/server/member/status node/server/member/lifecycle node/server/conn
   node/server/monitor node/server/commands node/server/web lib_uv lib_sockets)
 
-# starting another program: its environment, streams and exit status; whether a process has exited
+# starting another program: its environment, streams and exit status; whether a process has exited; the mailbox of `execute`
 module(node/cli/spawn)
 
 # `holdfast bridge`, which serves Lua hosts that cannot load C modules

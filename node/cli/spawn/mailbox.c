@@ -4,7 +4,6 @@
 #include "node/cli/spawn/proc_stat.h"
 #include <dirent.h>
 #include <fcntl.h>
-#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -93,7 +92,7 @@ void mailbox_stop(int fd)
     write_at(fd, bytes_of_text("s"), STOP_AT); /* If this fails, the last deadline stops the command. */
     pid_t pid;
     for (int ms = 0; (pid = mailbox_read_header(fd).pid) < 0 && ms < START_MS_MAX; ms += POLL_MS)
-        poll(nullptr, 0, POLL_MS);
+        usleep(POLL_MS * 1000);
     while (proc_stat_of(pid).state != PROCESS_EXITED)
-        poll(nullptr, 0, POLL_MS);
+        usleep(POLL_MS * 1000);
 }

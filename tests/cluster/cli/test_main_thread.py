@@ -60,7 +60,8 @@ def test_supervise(node):
             mailbox.write_bytes(bytes(32) + 2 * (b"session %d 10000\n" % 2**52).ljust(240, b"\0"))
             with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as host, mailbox.open("r+b", 0) as file, \
                     stopping(node, "supervise", 2, host.pid, mailbox, "--grace", "100ms", "--", *command) as process:
-                {"stop": lambda: os.pwrite(file.fileno(), b"s", 16), "host": host.kill, "supervisor": process.kill}[end]()
+                {"stop": lambda: os.pwrite(file.fileno(), b"s", 16), "host": host.kill,
+                 "supervisor": process.kill}[end]()
 
 
 def test_test(node):

@@ -16,7 +16,8 @@ LUA = """
 local state = require("holdfast").connect({ raise = false })
 for _, how in ipairs({ "fails", "stops" }) do
   local lock = assert(state.hold(os.getenv("NAME") .. how))
-  local _, message, code, result = lock.execute({ "sh", "-c", os.getenv("COMMAND"), how }, { input = "in", output = true })
+  local command = { "sh", "-c", os.getenv("COMMAND"), how }
+  local _, message, code, result = lock.execute(command, { input = "in", output = true })
   print(code .. "|" .. message .. "|" .. (result and result.output or ""))
 end"""
 PYTHON = python.PRELUDE + """

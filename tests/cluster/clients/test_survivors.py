@@ -136,6 +136,12 @@ def is_locked(c: Cluster) -> bool:
     return not is_free
 
 
+def expect_no_start(c: Cluster, s: Scene) -> None:
+    c.nodes[0].call("SET", "timer", 1, "PX", 500)
+    wait_for(lambda: not c.nodes[0].call("EXISTS", "timer"), 20, "a chance for a job to start")
+    expect((s.dir / "starts").read_text() == "\n", "a job has started alongside: %s", s.said())
+
+
 def times_out(argv: list[str], shape: str = IN_FOREGROUND, is_stuck: bool = False) -> None:
     with Cluster(1) as c:
         node = c.nodes[0]
@@ -144,9 +150,7 @@ def times_out(argv: list[str], shape: str = IN_FOREGROUND, is_stuck: bool = Fals
         with scene(c, argv, shape, is_stuck) as s:
             s.await_report()
             wait_for(lambda: job_state(c) != b"active", 20, "the attempt to time out")
-            node.call("SET", "timer", 1, "PX", 500)
-            wait_for(lambda: not node.call("EXISTS", "timer"), 20, "a chance for the retry to start")
-            expect((s.dir / "starts").read_text() == "\n", "the retry has started alongside: %s", s.said())
+            expect_no_start(c, s)
             s.end_survivor()
             s.finish(0, "could not be stopped and ran for another")
             expect(job_state(c) == b"done", "the retry has not run: %s", s.said())
@@ -159,6 +163,19 @@ def test_queue_work_starts_no_retry() -> None:
 
 def test_queue_work_starts_no_retry_while_a_process_is_stuck() -> None:
     times_out(cli("queue work q --until-empty --parallel 2"), is_stuck=True)
+
+
+def test_a_pool_starts_no_other_job() -> None:
+    with Cluster(1) as c:
+        c.nodes[0].call("QUEUE", "PUT", "q", "x", "ID", "canceled")
+        with scene(c, cli("queue work q --stop-after 2 --parallel 2 --grace 100ms")) as s:
+            c.nodes[0].call("QUEUE", "CANCEL", "q", "canceled")
+            s.await_report()
+            c.nodes[0].call("QUEUE", "PUT", "q", "x", "ID", "j")
+            expect_no_start(c, s)
+            s.end_survivor()
+            s.finish(0, "because the job was canceled or lost, but PID")
+            expect(job_state(c) == b"done", "the other job has not run: %s", s.said())
 
 
 def test_lua_workers_start_no_retry() -> None:
