@@ -162,7 +162,8 @@ end
 ---@param process holdfast.ChildProcess
 ---@return boolean ok
 function child_process.stop(process)
-  return (write_at(process, STOP_AT, "s"))
+  local ok = write_at(process, STOP_AT, "s")
+  return ok
 end
 
 --- Closing a pipe of io.popen waits for its process.

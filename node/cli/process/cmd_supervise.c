@@ -246,7 +246,7 @@ static enum ctl_exit cmd_supervise(struct ctl *ctl)
 
 // clang-format off
 const struct ctl_command supervise_command = {
-    .name = "supervise", .usage = "PROTOCOL PID [FILE [OPTION...] -- COMMAND [ARGUMENT...]]", .group = GROUP_OTHER,
+    .name = "supervise", .usage = "PROTOCOL PID [FILE [OPTION...] -- COMMAND...]", .group = GROUP_OTHER,
     .run = cmd_supervise, .args_min = 2, .args_max = INT_MAX, .is_local = true,
     .options = OPTIONS(
         {"grace", "TIME", OPTION_DURATION, .help = "Wait at most TIME between SIGTERM and SIGKILL (default: 2 s)."}),
