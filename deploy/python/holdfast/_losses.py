@@ -64,8 +64,9 @@ class Losses:
     def _receive(self) -> None:
         """A node of 0.6 rejects the watch. It is then sent again only on another connection."""
         for watch, outcome in self._watches.poll():
-            if not isinstance(outcome, Exception):
-                for claim in self._held(self._watched.get(watch, ())):
+            for claim in self._held(self._watched.get(watch, ())):
+                # A claim whose grant has expired before its first use has requested another token.
+                if claim.token == watch.token and not isinstance(outcome, Exception):
                     claim.alive()  # It records an outage as the cause.
                     claim.is_lost = True
                     claim.report_loss()
