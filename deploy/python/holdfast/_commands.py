@@ -64,20 +64,20 @@ def check_repeatable(command: Sequence[Word]) -> bool:
     return bool(_OTHER_WRITES.match(_name(command)))
 
 
-def _unguarded_name(command: Sequence[Word]) -> bytes:
-    at = 0
-    while _name(command[at:at + 1]) == b"GUARD":
-        at += 3
-    return _name(command[at:at + 2])
+def _unguarded(command: Sequence[Word]) -> Sequence[Word]:
+    while command and as_bytes(command[0]).upper() == b"GUARD":
+        command = command[3:]
+    return command
 
 
 def is_fenced(command: Sequence[Word]) -> bool:
-    name = _unguarded_name(command)
+    name = _name(_unguarded(command))
     return bool(_WRITES.match(name)) and not _UNFENCED.match(name)
 
 
 def is_script(command: Sequence[Word]) -> bool:
-    return _unguarded_name(command).partition(b" ")[0] in (b"EVAL", b"EVALSHA")
+    command = _unguarded(command)
+    return bool(command) and as_bytes(command[0]).upper() in (b"EVAL", b"EVALSHA")
 
 
 def set_value(key: bytes, value: object, ttl: float | None) -> list[Word]:

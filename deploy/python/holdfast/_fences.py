@@ -20,6 +20,7 @@ if TYPE_CHECKING:
     from ._sessions import Sessions
 
 _ONLY_ONE_GUARD = "ERR 'guard' cannot be used inside 'guard'"  # Below feature level 7. The text never changes.
+_THREADS_INHERIT = getattr(sys.flags, "thread_inherit_context", False)
 
 
 class Guard:
@@ -66,7 +67,7 @@ _thread = threading.local()
 def _drop_inherited() -> None:
     """From Python 3.14, a thread may begin with a copy of its creator's context. A pool's thread would then fence all
     its later tasks with the block that happened to start it. No public attribute names a thread's first context."""
-    if getattr(sys.flags, "thread_inherit_context", False) and not hasattr(_thread, "is_clean"):
+    if not hasattr(_thread, "is_clean"):
         first = getattr(threading.current_thread(), "_context", None)
         _probe.set(marker := object())
         if first is not None and first.get(_probe) is marker:
@@ -76,7 +77,8 @@ def _drop_inherited() -> None:
 
 def current() -> tuple[Guard, ...]:
     """Return the running task's fences, outermost first. A forked child does not hold the locks of its parent."""
-    _drop_inherited()
+    if _THREADS_INHERIT:
+        _drop_inherited()
     return tuple(guard for guard in _guards.get()
                  if not (guard.fence == "lifted" or guard.is_stray or guard.pool.is_inherited()))
 
@@ -122,10 +124,12 @@ def variable(*own: Guard) -> bytes | None:
 
 
 def send(pool: "Sessions", lock: Fence, commands: Sequence[Sequence[Word]],
-         send_all: Callable[[list[list[Word]]], Any]) -> Any:
+         send_all: Callable[[Sequence[Sequence[Word]]], Any]) -> Any:
     """Pass the commands to `send_all`, each with its GUARD prefix. `send_all` must apply all of them or none."""
     if not (lock is None or lock is False or isinstance(lock, Holder)):
         raise TypeError(f"lock: expected a holdfast.Lock or False, got {type(lock).__name__}")
+    if lock is None and not _guards.get():
+        return send_all(commands)
     explicit = [lock._guard] if lock else []
     automatic = [] if lock is False else [guard for guard in current() if guard.pool is pool]
     while True:

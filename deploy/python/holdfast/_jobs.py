@@ -6,7 +6,7 @@ import threading
 import time
 import traceback
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from datetime import datetime
 from functools import partial
 from typing import TYPE_CHECKING, Any, Literal, TypeVar
@@ -141,7 +141,7 @@ class Attempt:
             return self.persist(partial(self.backend.write, *words, wait=wait))
         return _fences.send(self.backend.sessions, None, [words, *self._collect(effects)], self._transact)
 
-    def _transact(self, commands: list[list[Word]]) -> list[Any]:
+    def _transact(self, commands: Sequence[Sequence[Word]]) -> list[Any]:
         request = Request([*map(encode, commands), [b"EXEC"]], self.backend.settings.timeout, is_write=True,
                           is_transaction=True)
         return self.persist(lambda: [unwrap(reply) for reply in self.backend.link.send(request)])

@@ -183,7 +183,14 @@ with contextlib.suppress(holdfast.Lost), client.lock("l"):
     client.write("LOCK", "BREAK", "l")
     for call in ([contextvars.copy_context().run], [], [contextvars.copy_context().run]):
         print(type(pool.submit(*call, client.increment, "n").exception()).__name__)
-""", PYTHON_THREAD_INHERIT_CONTEXT="1").split(), ["Lost", "NoneType", "Lost"])
+
+@client.lock("own")
+def write_after_loss():
+    client.write("LOCK", "BREAK", "own")
+    client.set("late", 1)
+
+print(type(concurrent.futures.ThreadPoolExecutor(1).submit(write_after_loss).exception()).__name__, client.get("late"))
+""", PYTHON_THREAD_INHERIT_CONTEXT="1").split(), ["Lost", "NoneType", "Lost", "Lost", "None"])
 
 
 def test_a_task_that_outlives_its_block_stays_fenced_unless_the_release_was_normal(node):
