@@ -17,7 +17,7 @@
 /* The first lease of an owner's request that has waited without a connection. Its client may have died meanwhile. */
 #define LOCK_UNCLAIMED_MS 10000
 #define LOCK_QUEUE_MAX 20000 /* Waiters for one lock. */
-#define LOCK_GUARDS_MAX 64   /* Locks that one GUARD checks. */
+#define LOCK_GUARDS_MAX 1024 /* Locks that one GUARD checks: as many as a session can hold. */
 #define LOCK_PERMITS_MAX 1000000
 #define LOCK_REASON_BYTES_MAX 256
 #define LOCK_MS_MAX (100ll * 365 * 86400 * 1000)
