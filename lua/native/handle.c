@@ -10,6 +10,7 @@
 #include "lua/native/request.h"
 #include "node/client/at_exit.h"
 #include "node/client/channel.h"
+#include "node/client/hold_watches.h"
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
@@ -27,6 +28,7 @@ struct undo {
 struct handle {
     struct client *client; /* NULL once it is closed and no call is in progress. */
     struct client_queue *queue;
+    struct hold_watches watches;
     struct at_exit *at_exit; /* os.exit() runs no finalizers unless it is asked to close the state. */
     bool is_closed;
     unsigned n_calls; /* Blocking calls in progress. */
@@ -78,6 +80,7 @@ static void release(struct handle *h)
         return;
     }
     at_exit_remove(h->at_exit);
+    hold_watches_release(&h->watches);
     client_queue_close(h->queue);
     client_close(h->client);
     *h = (struct handle){.is_closed = true};
@@ -243,6 +246,44 @@ static int handle_pending(lua_State *L)
 static int handle_busy_ms(lua_State *L)
 {
     integer_push(L, client_queue_busy_ms(handle_check(L)->queue));
+    return 1;
+}
+
+/* ---- Holds: see hold_watches.h ---- */
+
+/* handle:watch_hold(name, token) */
+static int handle_watch_hold(lua_State *L)
+{
+    size_t len;
+    const char *name = luaL_checklstring(L, 2, &len);
+    uint64_t token = (uint64_t)integer_check(L, 3);
+    struct handle *h = handle_check(L);
+    hold_watches_add(&h->watches, h->queue, bytes_at(name, len), token);
+    return 0;
+}
+
+/* handle:unwatch_hold(token) */
+static int handle_unwatch_hold(lua_State *L)
+{
+    uint64_t token = (uint64_t)integer_check(L, 2);
+    hold_watches_remove(&handle_check(L)->watches, token);
+    return 0;
+}
+
+/* handle:ended_holds() -> an array of some of the tokens whose holds have ended, each of them once; false if there is none. */
+static int handle_ended_holds(lua_State *L)
+{
+    uint64_t tokens[HOLD_WATCHES_ENDED_MAX];
+    size_t n = hold_watches_take_ended(&handle_check(L)->watches, tokens);
+    if (n == 0) {
+        lua_pushboolean(L, false);
+        return 1;
+    }
+    lua_createtable(L, (int)n, 0);
+    for (size_t i = 0; i < n; i++) {
+        integer_push(L, (int64_t)tokens[i]);
+        lua_rawseti(L, -2, (int)i + 1);
+    }
     return 1;
 }
 
@@ -414,6 +455,9 @@ void handle_init(lua_State *L)
         {"send_later", handle_send_later},
         {"pending", handle_pending},
         {"busy_ms", handle_busy_ms},
+        {"watch_hold", handle_watch_hold},
+        {"unwatch_hold", handle_unwatch_hold},
+        {"ended_holds", handle_ended_holds},
         {"set_timeout", handle_set_timeout},
         {"set_cleanup", handle_set_cleanup},
         {"on_interrupt", handle_on_interrupt},

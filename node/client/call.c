@@ -294,8 +294,10 @@ int call_run(struct client *c, struct call *call)
 /* An argument that looks like the name of a command only costs one more command. */
 void call_note_request(struct client *c, const struct client_request *request)
 {
-    for (int i = 0; i < request->argc && i <= COMMAND_NAME_AT_MAX; i++) {
+    for (int i = 0, last = COMMAND_NAME_AT_MAX; i < request->argc && i <= last; i++) {
         size_t len = request->lens != NULL ? request->lens[i] : strlen(request->argv[i]);
+        if (bytes_is_word(bytes_at(request->argv[i], len), "GUARD")) /* Further locks move the command's name. */
+            last = i + COMMAND_NAME_AT_MAX;
         c->has_script |= len >= 4 && strncasecmp(request->argv[i], "EVAL", 4) == 0;
         c->has_lock |= len == 4 && strncasecmp(request->argv[i], "LOCK", 4) == 0;
     }

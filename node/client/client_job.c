@@ -66,6 +66,11 @@ unsigned client_job_timeout_ms(const struct client_job *job)
     return job->timeout_ms != 0 ? job->timeout_ms : CLIENT_TIMEOUT_MS_DEFAULT;
 }
 
+bool client_job_is_watch(const struct client_job *job)
+{
+    return job->kind == CLIENT_JOB_WATCH_LOCK || job->kind == CLIENT_JOB_WATCH_HOLD;
+}
+
 bool client_job_requests_lock(const struct client_job *job)
 {
     const struct client_request *args = &job->args;

@@ -12,6 +12,7 @@ enum client_job_kind {
     /* Only for a client_queue. The arguments are those of LOCK WATCH. The reply is the node's message, or there is none
      * if wait_ms and the timeout have passed. */
     CLIENT_JOB_WATCH_LOCK,
+    CLIENT_JOB_WATCH_HOLD, /* The same with END, and without a deadline. It is sent only after a moment. */
 };
 
 struct client_job {
@@ -24,6 +25,7 @@ struct client_job {
 };
 
 unsigned client_job_timeout_ms(const struct client_job *job);
+bool client_job_is_watch(const struct client_job *job);
 /* Is this a LOCK REQUEST that does not block? Such jobs reach the cluster in their order, even from different queues. */
 bool client_job_requests_lock(const struct client_job *job);
 

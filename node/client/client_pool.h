@@ -23,7 +23,8 @@ struct client_task {
         struct hashtable_link in_index;
         LIST_ENTRY(client_task) in_queue;
         size_t slot; /* In the last round that has sent it. */
-    } watch;         /* For lock_watcher.c. */
+        bool is_young;
+    } watch; /* For lock_watcher.c. */
     struct client_result result;
     _Atomic bool is_done; /* From then on the task belongs to its caller, and its queue may be gone. */
 };

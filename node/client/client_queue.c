@@ -166,9 +166,9 @@ struct client_task *client_queue_submit(struct client_queue *q, const struct cli
     task->bell = bell_share(bell);
     task->id = id;
     struct client_pool *p = lock(q);
-    q->was_used = true;
+    q->was_used |= !client_job_is_watch(job);
     task->submitted_ms = client_pool_now_ms(p);
-    if (job->kind == CLIENT_JOB_WATCH_LOCK)
+    if (client_job_is_watch(job))
         lock_watcher_add(p, task);
     else
         client_pool_add(p, task);
@@ -197,7 +197,7 @@ static bool withdraw(struct client_task *task)
     if (is_running) {
         task->is_cancelled = true;
         client_pool_interrupt(task->queue->worker, false);
-    } else if (!task->is_done && task->job.kind == CLIENT_JOB_WATCH_LOCK) {
+    } else if (!task->is_done && client_job_is_watch(&task->job)) {
         lock_watcher_remove(p->watcher, task);
     } else if (!task->is_done) {
         TAILQ_REMOVE(&p->tasks, task, link);

@@ -1,5 +1,6 @@
 /* lock_watcher.c - the thread sends new watches in rounds, and listens for their messages between the rounds. The
  * connection follows the group's heartbeat, which notices a failed node. A new connection gets all watches again.
+ * The watch of a hold waits among the `young` at first, so that a short hold needs neither a request nor a connection.
  * Invariant: the connection has received the watches before `unsent`, or they are in the current round.
  * The pool's mutex protects everything but the connection and the fields after it, which belong to the thread. */
 #include "node/client/lock_watcher.h"
@@ -14,6 +15,7 @@
 #define ROUND_WATCHES_MAX 256
 #define EXPIRE_EVERY_MS 1000
 #define RETRY_MS 50
+#define YOUNG_MS 200
 #define IDLE_MS_MAX 5000
 #define DROPPED_MAX 1024 /* The node may keep this many dropped watches, and one more for each that is pending. */
 
@@ -23,7 +25,8 @@ struct lock_watcher {
     struct waker waker;
     bool is_running;
     TAILQ_HEAD(, client_task) tasks; /* Oldest first. */
-    struct hashtable index;          /* The same tasks, by name and token. */
+    TAILQ_HEAD(, client_task) young; /* Likewise. */
+    struct hashtable index;          /* The tasks of both lists, by name and token. */
     struct client_task *unsent;
     struct client_task *round[ROUND_WATCHES_MAX]; /* NULL where a task has left. */
     int64_t used_ms;                              /* When a task last left. */
@@ -50,12 +53,18 @@ static uint64_t hash_of_watch(struct bytes name, struct bytes token)
     return hash_of(name) ^ hash_of_number(hash_of(token));
 }
 
-static struct client_task *find(const struct lock_watcher *w, struct bytes name, struct bytes token)
+static bool watches_hold(const struct client_task *task)
+{
+    return task->job.kind == CLIENT_JOB_WATCH_HOLD;
+}
+
+static struct client_task *find(const struct lock_watcher *w, struct bytes name, struct bytes token, bool is_hold)
 {
     for (struct hashtable_link *x = hashtable_first(&w->index, hash_of_watch(name, token)); x != NULL;
          x = hashtable_next(x)) {
         struct client_task *task = hashtable_entry(x, struct client_task, watch.in_index);
-        if (bytes_equal(argument(task, 0), name) && bytes_equal(argument(task, 1), token))
+        if (bytes_equal(argument(task, 0), name) && bytes_equal(argument(task, 1), token) &&
+            watches_hold(task) == is_hold)
             return task;
     }
     return NULL;
@@ -67,10 +76,32 @@ void lock_watcher_remove(struct lock_watcher *w, struct client_task *task)
         w->unsent = TAILQ_NEXT(task, link);
     if (w->round[task->watch.slot] == task)
         w->round[task->watch.slot] = NULL;
-    TAILQ_REMOVE(&w->tasks, task, link);
+    if (task->watch.is_young)
+        TAILQ_REMOVE(&w->young, task, link);
+    else
+        TAILQ_REMOVE(&w->tasks, task, link);
     LIST_REMOVE(task, watch.in_queue);
     hashtable_remove(&w->index, &task->watch.in_index);
     w->used_ms = channel_now_ms();
+}
+
+static void add_unsent(struct lock_watcher *w, struct client_task *task)
+{
+    TAILQ_INSERT_TAIL(&w->tasks, task, link);
+    if (w->unsent == NULL) {
+        w->unsent = task;
+        waker_wake(&w->waker);
+    }
+}
+
+static void promote_young(struct lock_watcher *w)
+{
+    int64_t before_ms = client_pool_now_ms(w->pool) - YOUNG_MS;
+    for (struct client_task *task; (task = TAILQ_FIRST(&w->young)) != nullptr && task->submitted_ms <= before_ms;) {
+        TAILQ_REMOVE(&w->young, task, link);
+        task->watch.is_young = false;
+        add_unsent(w, task);
+    }
 }
 
 /* Takes ownership of the reply, which may be NULL. So may the task. */
@@ -96,7 +127,8 @@ static void expire(struct lock_watcher *w)
     int64_t now_ms = client_pool_now_ms(w->pool);
     for (struct client_task *task = TAILQ_FIRST(&w->tasks), *next; task != NULL; task = next) {
         next = TAILQ_NEXT(task, link);
-        if (now_ms - task->submitted_ms >= (int64_t)task->job.wait_ms + client_job_timeout_ms(&task->job))
+        if (!watches_hold(task) &&
+            now_ms - task->submitted_ms >= (int64_t)task->job.wait_ms + client_job_timeout_ms(&task->job))
             finish(w, task, NULL);
     }
 }
@@ -123,9 +155,10 @@ static bool take_message(struct lock_watcher *w, struct resp_value *v)
     if (v->type != RESP_ARRAY || v->n < 5 || !bytes_is_word(bytes_at(v->parts[0].bytes, v->parts[0].len), "lock"))
         return false;
     snprintf(token, sizeof token, "%" PRId64, v->parts[2].n);
+    bool is_hold = bytes_is_word(bytes_at(v->parts[3].bytes, v->parts[3].len), "ended");
     w->n_at_node--;
     pthread_mutex_lock(&w->pool->mutex);
-    finish(w, find(w, bytes_at(v->parts[1].bytes, v->parts[1].len), bytes_of_text(token)), v);
+    finish(w, find(w, bytes_at(v->parts[1].bytes, v->parts[1].len), bytes_of_text(token), is_hold), v);
     pthread_mutex_unlock(&w->pool->mutex);
     return true;
 }
@@ -176,8 +209,9 @@ static bool send_round(struct lock_watcher *w)
     pthread_mutex_lock(&w->pool->mutex);
     for (; w->unsent != NULL && w->n_sent < ROUND_WATCHES_MAX; w->unsent = TAILQ_NEXT(w->unsent, link)) {
         const struct client_request *args = &w->unsent->job.args;
-        leader_conn_encode(&out, 4, (const char *const[]){"LOCK", "WATCH", args->argv[0], args->argv[1]},
-                           (const size_t[]){strlen("LOCK"), strlen("WATCH"), args->lens[0], args->lens[1]});
+        const char *const argv[] = {"LOCK", "WATCH", args->argv[0], args->argv[1], "END"};
+        const size_t lens[] = {strlen("LOCK"), strlen("WATCH"), args->lens[0], args->lens[1], strlen("END")};
+        leader_conn_encode(&out, watches_hold(w->unsent) ? 5 : 4, argv, lens);
         w->unsent->watch.slot = w->n_sent;
         w->round[w->n_sent++] = w->unsent;
     }
@@ -256,7 +290,17 @@ static int serve(struct lock_watcher *w)
 
 static bool is_needed(const struct lock_watcher *w)
 {
-    return w->index.n > 0 || (w->conn != NULL && channel_now_ms() < w->used_ms + IDLE_MS_MAX);
+    return w->index.n > 0 || channel_now_ms() < w->used_ms + IDLE_MS_MAX;
+}
+
+/* Runs without the mutex, while there is neither a connection nor a watch to send. */
+static int rest(struct lock_watcher *w)
+{
+    struct pollfd wake;
+    w->is_listening = true;
+    channel_poll(&wake, 0, channel_now_ms() + YOUNG_MS);
+    w->is_listening = false;
+    return 0;
 }
 
 static void *watcher_main(void *arg)
@@ -272,8 +316,10 @@ static void *watcher_main(void *arg)
         }
         if (w->n_at_node > 2 * w->index.n + DROPPED_MAX) /* Watches end only with their connection. */
             disconnect(w);
+        promote_young(w);
+        bool has_work = w->conn != nullptr || !TAILQ_EMPTY(&w->tasks);
         pthread_mutex_unlock(&p->mutex);
-        int rc = serve(w);
+        int rc = has_work ? serve(w) : rest(w);
         pthread_mutex_lock(&p->mutex);
         while (rc == CLIENT_EDENIED && !TAILQ_EMPTY(&w->tasks))
             fail(w, TAILQ_FIRST(&w->tasks), rc, w->leader_conn.message);
@@ -297,6 +343,7 @@ static struct lock_watcher *watcher_new(struct client_pool *p, struct client_gro
     w->waker = WAKER_CLOSED;
     thread_init(&w->thread);
     TAILQ_INIT(&w->tasks);
+    TAILQ_INIT(&w->young);
     leader_conn_init(&w->leader_conn, group);
     w->leader_conn.nodes.allows_learned = true;
     return w;
@@ -323,13 +370,13 @@ void lock_watcher_add(struct client_pool *p, struct client_task *task)
         client_task_complete(task);
         return;
     }
-    TAILQ_INSERT_TAIL(&w->tasks, task, link);
     LIST_INSERT_HEAD(&task->queue->watches, task, watch.in_queue);
     hashtable_add(&w->index, &task->watch.in_index, hash_of_watch(argument(task, 0), argument(task, 1)));
-    if (w->unsent == NULL) {
-        w->unsent = task;
-        waker_wake(&w->waker);
-    }
+    task->watch.is_young = watches_hold(task);
+    if (task->watch.is_young)
+        TAILQ_INSERT_TAIL(&w->young, task, link);
+    else
+        add_unsent(w, task);
 }
 
 void lock_watcher_abort(struct lock_watcher *w, struct client_queue *q)
@@ -344,6 +391,8 @@ void lock_watcher_close(struct lock_watcher *w)
         return;
     while (!TAILQ_EMPTY(&w->tasks))
         lock_watcher_abort(w, TAILQ_FIRST(&w->tasks)->queue);
+    while (!TAILQ_EMPTY(&w->young))
+        lock_watcher_abort(w, TAILQ_FIRST(&w->young)->queue);
     waker_wake(&w->waker);
     while (w->is_running)
         pthread_cond_wait(&w->pool->changed, &w->pool->mutex);

@@ -1,4 +1,4 @@
-/* lock_watcher.h - runs all tasks of the kind CLIENT_JOB_WATCH_LOCK of a pool, with one thread and one connection. The
+/* lock_watcher.h - runs all watches of locks of a pool, with one thread and one connection. The
  * thread starts with the first task, and exits when it has been idle for a few seconds. Such a task is not ordered with
  * the others of its queue, and is not counted among them. Call every function under the pool's mutex. */
 #pragma once

@@ -4,6 +4,7 @@
 #include "node/cli/bridge/body.h"
 #include "node/cli/bridge/unreleased.h"
 #include "node/client/codes.h"
+#include "node/client/hold_watches.h"
 #include "node/client/leader_conn.h"
 #include <inttypes.h>
 #include <limits.h>
@@ -22,6 +23,8 @@ struct command {
 
 struct handle {
     struct client *client;
+    struct client_queue *queue; /* For the watches. NULL before the first. */
+    struct hold_watches watches;
     struct pipes *pipes;
     const struct host *host;
     struct command undo; /* argc 0: none. */
@@ -138,6 +141,8 @@ void handle_close(struct handle *h)
     if (h == NULL)
         return;
     unreleased_reset(&h->unreleased);
+    hold_watches_release(&h->watches);
+    client_queue_close(h->queue);
     client_close(h->client);
     command_release(&h->undo);
     buf_release(&h->undo_bytes);
@@ -283,6 +288,31 @@ void handle_status(struct handle *h, char ret[HANDLE_STATUS_MAX])
     snprintf(ret, HANDLE_STATUS_MAX, "%" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64 " %s", client_session(c),
              client_sessions_lost(c) + h->n_lost_at_rest, client_replacements(c),
              client_failures(c) + h->n_lost_at_rest, client_node(c));
+}
+
+/* ---- Holds ---- */
+
+void handle_watch_hold(struct handle *h, struct bytes name, uint64_t token)
+{
+    if (h->queue == nullptr)
+        h->queue = client_queue_open(h->client, nullptr);
+    if (h->queue != nullptr)
+        hold_watches_add(&h->watches, h->queue, name, token);
+}
+
+void handle_unwatch_hold(struct handle *h, uint64_t token)
+{
+    hold_watches_remove(&h->watches, token);
+}
+
+void handle_ended_holds(struct handle *h, struct buf *body)
+{
+    uint64_t tokens[HOLD_WATCHES_ENDED_MAX];
+    size_t n = hold_watches_take_ended(&h->watches, tokens);
+    if (n > 0)
+        resp_array(body, n);
+    for (size_t i = 0; i < n; i++)
+        resp_int(body, (int64_t)tokens[i]);
 }
 
 /* ---- What a session owns ---- */

@@ -22,6 +22,10 @@ void handle_lengths(struct handle *h, struct request keys, struct buf *body);
 void handle_on_interrupt(struct handle *h, struct request command);
 /* While on, all calls together get one second. */
 void handle_set_cleanup(struct handle *h, bool on);
+/* See hold_watches.h. The result is an array of tokens, or is left empty. */
+void handle_watch_hold(struct handle *h, struct bytes name, uint64_t token);
+void handle_unwatch_hold(struct handle *h, uint64_t token);
+void handle_ended_holds(struct handle *h, struct buf *body);
 /* The session, the three counters and the last node, as one line. */
 void handle_status(struct handle *h, char ret[HANDLE_STATUS_MAX]);
 /* Closes the connection, and the session if it owns nothing. Returns whether the handle now has no session. */

@@ -114,6 +114,21 @@ static void run_alive(struct job *job)
     resp_bool(job->body, RESP3, left_ms > (int64_t)number_at(job, 1));
 }
 
+static void run_watch_hold(struct job *job)
+{
+    handle_watch_hold(*job->handle, job->rest.args[0], number_at(job, 1));
+}
+
+static void run_unwatch_hold(struct job *job)
+{
+    handle_unwatch_hold(*job->handle, number_at(job, 0));
+}
+
+static void run_ended_holds(struct job *job)
+{
+    handle_ended_holds(*job->handle, job->body);
+}
+
 static void run_on_interrupt(struct job *job)
 {
     handle_on_interrupt(*job->handle, job->rest);
@@ -193,6 +208,9 @@ static const struct request_type {
     {"write", true, 2, run_write},
     {"sleep", false, 1, run_sleep},
     {"alive", true, 2, run_alive},
+    {"watch_hold", true, 2, run_watch_hold},
+    {"unwatch_hold", true, 1, run_unwatch_hold},
+    {"ended_holds", true, 0, run_ended_holds},
     {"lengths", true, 0, run_lengths},
     {"on_interrupt", true, 1, run_on_interrupt},
     {"set_cleanup", true, 1, run_set_cleanup},
