@@ -75,9 +75,10 @@
 --
 -- ### Fenced writes
 --
--- A parameter named `fence` accepts the table `{ lock = lock }`, where `lock` is a lock object of the same client.
--- `set` and `compare_swap` accept `lock` among their options. The cluster applies a fenced write only while the lock is
--- held. Otherwise the call fails with the code `lost`, however long the worker was paused.
+-- A block such as `state.with_lock` [fences](#fences) its writes. Outside a block, a parameter named `fence` accepts the
+-- table `{ lock = lock }`, where `lock` is a lock object of the same client. `set` and `compare_swap` accept `lock` among their
+-- options. The cluster applies a fenced write only while the lock is held. Otherwise the call fails with the code `lost`,
+-- however long the worker was paused.
 --
 -- ## Value types
 --

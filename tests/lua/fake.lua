@@ -110,6 +110,9 @@ local function handle_new(wire)
       return call(true, handle, ...)
     end,
     on_interrupt = function() end,
+    watch_hold = function() end,
+    unwatch_hold = function() end,
+    ended_holds = function() return false end,
     wait_read = function(handle, ms, ...)
       wire.waited = ms
       return call(false, handle, ...)

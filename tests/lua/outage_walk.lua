@@ -60,7 +60,7 @@ local CALLS = {
   job = { alive = {}, complete = {}, execute = { "true" }, fail = { "why" }, progress = { 1 }, release = {},
     stopping = works() },
   latch = { await = {}, count = {}, count_down = {}, reset = {} },
-  lock = { alive = works(), execute = { "true" }, extend = { 60 }, on_lost = works(yes), release = {} },
+  lock = { alive = works(), execute = { "true" }, extend = { 60 }, on_lost = works(yes), release = {}, wait_lost = works(0) },
   queue = { batch = works("b"), cancel = { "j" }, counts = {}, delete = {}, errors = {}, get = { "j" }, jobs = { "dead" },
     pause = {}, put = { 1 }, put_many = detailed({ 1 }), remove = { "j" }, resume = {}, retry = { "j" }, retry_many = {}, take = {},
     wait = { "j" }, work = { yes, { idle = 1 } } },

@@ -184,7 +184,7 @@ add("coroutines run a step once, even if it loses its lock", function(_, namespa
       seen.runs = seen.runs + 1
       context.call("LOCK", "BREAK", namespace .. ":k")
       s.sleep(0.02)
-      return s.set("log", "written") and "done"
+      return s.set("log", "written", { lock = false }) and "done"
     end, nil, { timeout = 100 })
     check.equal(value, "done")
     seen.ran = seen.ran + (ran and 1 or 0)

@@ -563,4 +563,18 @@ add_by_hand("an event loop needs the C module", "bridge", function(connect)
   check.raises("an event loop needs the C module", connect, { event_loop = yield_to_test })
 end)
 
+add("on_lost runs while its coroutine sleeps in the loop", function(s, loop, other)
+  local seen = {}
+  loop.run({ function()
+    s.hold("l").on_lost(function()
+      seen.is_lost = s.set("lost", true)
+    end)
+    other.command("LOCK", "BREAK", s.key("l"))
+    pass_until(loop, function() return seen.is_lost end)
+  end, function()
+    s.hold("left", { owner = "o", ttl = 3600 }).on_lost(error) -- The loop must not wait for this lock.
+  end })
+  check.equal(other.get("lost"), true)
+end)
+
 return tests

@@ -13,6 +13,7 @@ local acquisition = require "state.sync.acquisition"
 local check = require "state.session.check"
 local compat = require "state.runtime.compat"
 local errors = require "state.runtime.errors"
+local fences = require "state.session.fences"
 local flights = require "state.cache.flights"
 local link = require "state.session.link"
 local lock_objects = require "state.sync.lock_objects"
@@ -163,7 +164,7 @@ end
 local function store(conn, job, lock, how)
   local deadline, maybe_written = core.now_ms() + job.record_ms, false
   while true do
-    local through = how.unfenced and conn or fenced(conn, "once", lock)
+    local through = fenced(fences.without_blocks(conn), "once", not how.unfenced and lock or nil)
     local ok, written, code = records.store(through, job.full, how.record, job.ttl_ms, how)
     if ok and written then
       return true

@@ -7,6 +7,7 @@ local _ENV = require "state.runtime.standard"()
 local check = require "state.session.check"
 local compat = require "state.runtime.compat"
 local integers = require "state.runtime.integers"
+local fences = require "state.session.fences"
 local link = require "state.session.link"
 local serial = require "state.cache.serial"
 
@@ -26,7 +27,7 @@ function shared_failures.publish(conn, full, lock, reason, code)
   if left_out or #text > BYTES_MAX then
     text = serial.encode(compat.pack(tostring(reason):sub(1, BYTES_MAX), code))
   end
-  link.write(check.fenced(conn, "cached", lock), "VSET", full .. shared_failures.SUFFIX, text, "TYPE", "str",
+  link.write(check.fenced(fences.without_blocks(conn), "cached", lock), "VSET", full .. shared_failures.SUFFIX, text, "TYPE", "str",
     "PX", TTL_MS)
 end
 

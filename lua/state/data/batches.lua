@@ -78,7 +78,7 @@ end
 
 ---@class holdfast.SetManyOptions
 ---@field ttl? number seconds until each key expires (default: no TTL)
----@field lock? holdfast.Lock write only while this lock is held
+---@field lock? holdfast.Lock|false write only while this lock is held
 
 ---@param state table
 ---@param conn table

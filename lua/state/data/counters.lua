@@ -21,7 +21,7 @@ local INCREMENT_OPTIONS = { ttl = true, lock = true }
 
 ---@class holdfast.IncrementOptions
 ---@field ttl? number seconds until the key expires, if the key has no TTL yet
----@field lock? holdfast.Lock write only while this lock is held
+---@field lock? holdfast.Lock|false write only while this lock is held
 
 --- Checks the options of increment or decrement, and sends the request.
 ---@param conn table

@@ -165,7 +165,7 @@ end
 
 ---@class holdfast.PushOptions
 ---@field redis_list? boolean push to a Redis list, and create one if the key is missing (default: false)
----@field lock? holdfast.Lock write only while this lock is held
+---@field lock? holdfast.Lock|false write only while this lock is held
 
 local function bind_lists(state, conn)
   ---@class holdfast.State

@@ -361,6 +361,8 @@ local function tx_new(conn, command)
     local meta = getmetatable(sharing.own(workflow))
     if type(meta) ~= "table" or meta.__name ~= "holdfast.Definition" or meta.queue.conn.main ~= conn.main then
       check.bad_argument(1, "start", check.expected("a defined workflow of this client", workflow))
+    elseif type(options) == "table" and options.lock ~= nil then
+      check.bad_argument(4, "start", "the option lock applies to the whole transaction; pass it to state.transaction")
     end
     add_job(meta.queue, meta.create_command(meta, 2, id, input, options))
   end

@@ -39,10 +39,10 @@ local read, write, decode = link.read, link.write, link.decode
 ---@field if_present? boolean write only if the key exists
 ---@field if_version? integer write only if the key has this version; 0 means that the key must not exist
 ---@field ephemeral? boolean delete the key when the client's session ends
----@field lock? holdfast.Lock write only while this lock is held
+---@field lock? holdfast.Lock|false write only while this lock is held
 
 ---@class holdfast.Fence
----@field lock? holdfast.Lock write only while this lock is held; otherwise the call fails with the code `lost`
+---@field lock? holdfast.Lock|false write only while this lock is held, or fail with `lost`; `false` ignores the locks of enclosing blocks
 
 -- What people write for yes and no, at a prompt or with another client.
 local SWITCHES = {

@@ -21,7 +21,7 @@ local KEEP = { last = rules.integer("LAST", 0, LAST_MAX), max_age = rules.rule("
 ---@class holdfast.RevertOptions: holdfast.Moment
 ---@field if_version? integer write only if the key has this version; 0 means that the key must not exist
 ---@field dry_run? boolean only report the change
----@field lock? holdfast.Lock write only while this lock is held
+---@field lock? holdfast.Lock|false write only while this lock is held
 
 local REVERT = { if_version = version_link.revision_rule("IFVER"), dry_run = rules.flag("DRYRUN"), lock = rules.none }
 
@@ -29,7 +29,7 @@ local REVERT = { if_version = version_link.revision_rule("IFVER"), dry_run = rul
 ---@field if_unchanged? integer write only if no key with the prefix has changed after this `revision` of a dry run
 ---@field skip? boolean leave out the keys that have a `problem`, instead of failing
 ---@field dry_run? boolean only report the changes
----@field lock? holdfast.Lock write only while this lock is held
+---@field lock? holdfast.Lock|false write only while this lock is held
 
 local REVERT_PREFIX = { if_unchanged = version_link.revision_rule("UNCHANGED"), skip = rules.flag("SKIP"),
   dry_run = rules.flag(nil), lock = rules.none }

@@ -124,7 +124,7 @@ local function bind_waiting(state, conn)
     if not ms then
       bad_argument(1, "sleep", why)
     end
-    loop.sleep(conn, ms, shutdown.is_due)
+    loop.idle(conn, ms)
     if shutdown.is_due() then
       return nil, shutdown.interrupt()
     end

@@ -9,6 +9,7 @@ local core = require "state.transport"
 local compat = require "state.runtime.compat"
 local errors = require "state.runtime.errors"
 local holds = require "state.session.holds"
+local fences = require "state.session.fences"
 local integers = require "state.runtime.integers"
 local job_link = require "state.session.job_link"
 local job_options = require "state.session.job_options"
@@ -210,7 +211,7 @@ local function finish(attempt, how, send)
     if how == "done" then
       return true, nil, nil
     end
-  elseif ok or code == "lost" or code == "unknown" then
+  elseif ok or code == "unknown" or code == "lost" and not fences.has_rejected(reply) then
     attempts.mark_ended(attempt, ok and how or code --[[@as "lost"|"unknown"]])
   end
   return ok, reply, code
@@ -451,7 +452,7 @@ function attempts.take(queues, owner, wait_ms, until_empty, should_end)
   if owner.handle then
     owner.conn.takers[owner.handle] = true
   end
-  if should_end then
+  if should_end or loop.can_report_losses(owner.conn) then
     ok, reply, code = job_link.translate(owners.wait_unless(owner, should_end, wait_ms, words))
   else
     ok, reply, code = job_link.translate(owners.send(owner, "wait", wait_ms, words))

@@ -136,12 +136,13 @@ local function definition_new(conn, meta, queue)
   ---@return holdfast.Code? code
   function workflow.start(id, input, options)
     local words, fault = create_command(meta, 1, id, input, options)
+    local through = check.fenced(conn, "start", options and options.lock, 3)
     if fault then
       return nil, fault, "too_large"
     end
     local ok, reply, code = job_link.configure(meta.queue)
     if ok then
-      ok, reply, code = job_link.write(conn, words)
+      ok, reply, code = job_link.write(through, words)
     end
     if not ok then
       return nil, reply, code

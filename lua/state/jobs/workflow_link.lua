@@ -34,6 +34,7 @@ local WAIT_MS_MAX = job_link.WAIT_MS_MAX
 ---@field replay holdfast.Replay
 ---@field undo table<integer, holdfast.UndoStep> by position
 ---@field locks table<string, true> see workflow_locks.lua
+---@field grants table<string, table> by lock: the step that has its token
 ---@field sections table<string, holdfast.Section>
 ---@field patched table<string, boolean> the answers of `w.patched`
 ---@field waits table<string, table> by signal: the step of the latest `w.wait`

@@ -4,6 +4,7 @@
 -- and not yet unlocked. The two differ during a replay.
 local _ENV = require "state.runtime.standard"()
 local compat = require "state.runtime.compat"
+local integers = require "state.runtime.integers"
 local job_link = require "state.session.job_link"
 local raising = require "state.runtime.raising"
 local workflow_link = require "state.jobs.workflow_link"
@@ -36,7 +37,7 @@ end
 ---@return table step
 function workflow_locks.acquire(hold, full, words)
   local step = workflow_link.reach(hold, "LOCK", compat.move(words, 1, #words, 2, { full }))
-  hold.locks[full] = step.state ~= "expired" or nil
+  hold.locks[full], hold.grants[full] = step.state ~= "expired" or nil, step
   return step
 end
 
@@ -85,6 +86,35 @@ function workflow_locks.enter(hold, full, key, step)
   end }
   setmetatable(lock, { __name = "holdfast.Lock", hold = { owner = hold.owner, full = full, token = token } })
   return lock
+end
+
+--- The latest grant of a lock that the run had before this start.
+---@param hold holdfast.WorkflowHold
+---@param full string
+---@return table? step
+local function recorded_grant(hold, full)
+  local records = hold.replay.records
+  for i = #records, 1, -1 do
+    if records[i].kind == "lock" and records[i].name == full and records[i].result then
+      return records[i]
+    end
+  end
+  return nil
+end
+
+--- The locks that fence the writes of a step or an undo step, in the order of their grants.
+---@param hold holdfast.WorkflowHold
+---@return holdfast.Fenced[]
+function workflow_locks.held(hold)
+  local locks = {}
+  for full in pairs(hold.locks) do
+    local step = assert(hold.grants[full] or recorded_grant(hold, full))
+    hold.grants[full], locks[#locks + 1] = step, { full = full, token = job_link.value(step.result, step["result-type"]) }
+  end
+  table.sort(locks, function(a, b)
+    return integers.less(a.token, b.token)
+  end)
+  return locks
 end
 
 --- Call it before the worker executes a step. New code must not run in a section whose lock the run has given up.

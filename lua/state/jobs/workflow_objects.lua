@@ -426,12 +426,14 @@ local function add_locks(hold, object)
   --- ends. The lock excludes other runs, `state.with_lock` and `holdfast lock`. Waiting for it frees the worker, as `w.wait`
   --- does.
   ---
-  --- Returns a table that fences a write, as the option `lock`. A timeout is reported as by `w.wait`.
+  --- While the run holds the lock, it [fences](#fences) the writes of each step and undo step.
+  ---
+  --- Returns a table with the lock's `name`, its `token` and the function `release`. A timeout is reported as by `w.wait`.
   ---
   --- ```lua
   --- state.workflow("deploy:v6", function(w)
-  ---   local lock = w.lock("production")
-  ---   w.step("switch", function() return state.set("live", "v6", { lock = lock }) end)
+  ---   w.lock("production")
+  ---   w.step("switch", function() return state.set("live", "v6") end)
   --- end)
   --- print(state.get("live"), (state.is_locked("production"))) --> v6 false
   --- ```

@@ -98,9 +98,10 @@ workflow_options.DEFINITION = { strict = no_words, keep = no_words, deadline = n
 ---@field priority? integer as for `queue.put`
 ---@field group? holdfast.Key as for `queue.put`
 ---@field deadline? number overrides that of the definition
+---@field lock? holdfast.Lock|false as for `queue.put`
 
 workflow_options.START = { delay = job_options.PUT.delay, priority = job_options.PUT.priority, group = job_options.PUT.group,
-  deadline = deadline }
+  deadline = deadline, lock = no_words }
 workflow_options.RESUME = { keep = duration("KEEP"), deadline = deadline, strict = flag("STRICT") }
 
 ---@class holdfast.StepFailOptions

@@ -12,6 +12,7 @@ local child = require "state.process.child"
 local child_covers = require "state.process.child_covers"
 local compat = require "state.runtime.compat"
 local errors = require "state.runtime.errors"
+local fences = require "state.session.fences"
 local integers = require "state.runtime.integers"
 local job_link = require "state.session.job_link"
 local job_options = require "state.session.job_options"
@@ -22,6 +23,7 @@ local shutdown = require "state.loops.shutdown"
 local threads = require "state.runtime.threads"
 local transaction = require "state.data.transaction"
 local workflow_link = require "state.jobs.workflow_link"
+local workflow_locks = require "state.jobs.workflow_locks"
 local workflow_options = require "state.jobs.workflow_options"
 local workflow_values = require "state.jobs.workflow_values"
 
@@ -373,7 +375,9 @@ local function run_attempt(hold, fields, fn, undoes)
   local attempt = { hold = hold, fields = fields, position = integers.text(fields.position),
     checkpoint = { fields.checkpoint, fields["checkpoint-type"] }, n_unserved = hold.conn.n_unserved, undoes = undoes }
   local outcome = shutdown.finishing(function(step)
-    return errors.try(fn, step)
+    return fences.within(hold.conn, workflow_locks.held(hold), function()
+      return errors.try(fn, step)
+    end)
   end, step_new(attempt))
   bugs.note(nil) -- A bug inside a step is an ordinary failure.
   workflow_link.check_held(hold)

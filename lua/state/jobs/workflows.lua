@@ -7,6 +7,7 @@ local attempts = require "state.jobs.attempts"
 local check = require "state.session.check"
 local compat = require "state.runtime.compat"
 local errors = require "state.runtime.errors"
+local fences = require "state.session.fences"
 local integers = require "state.runtime.integers"
 local job_link = require "state.session.job_link"
 local job_options = require "state.session.job_options"
@@ -70,8 +71,10 @@ local function start_once(call, wait_ms)
     owners.tie_to_task(owner, "call")
     call.owner = owner
   end
-  return job_link.translate(owners.send(call.owner, "wait", wait_ms, "WORKFLOW", "START", call.full, "-", "WAIT",
-    integers.text(wait_ms), call.words))
+  local command = compat.move(call.words, 1, #call.words, 7, { "WORKFLOW", "START", call.full, "-", "WAIT", integers.text(wait_ms) })
+  return job_link.translate(fences.send(call.conn, command, function(words)
+    return owners.send(call.owner, "wait", wait_ms, words)
+  end))
 end
 
 ---@param call holdfast.WorkflowCall

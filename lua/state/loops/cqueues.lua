@@ -33,6 +33,18 @@ function loop.can_yield()
   return controller ~= nil and (is_resumed_by_controller or threads.is_nested())
 end
 
+---@param seconds number
+---@param fn fun(): boolean
+---@return boolean
+function loop.repeat_while(seconds, fn)
+  local controller = cqueues.running()
+  return controller ~= nil and controller:wrap(function()
+    repeat
+      cqueues.sleep(seconds)
+    until not fn()
+  end) ~= nil
+end
+
 ---@return holdfast.Waiter|false waiter
 ---@return string? message
 ---@return holdfast.Code? code

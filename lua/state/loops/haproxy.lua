@@ -24,6 +24,28 @@ end)
 loop.has_descriptor_per_waiter, loop.never_raises = false, true
 loop.can_yield = tasks.can_yield
 
+local repeated ---@type (fun(): boolean)|false|nil nil before the first call of `repeat_while`
+
+--- One task serves all calls and never ends, because HAProxy 2.6 never frees the function of a task.
+---@param seconds number
+---@param fn fun(): boolean
+---@return boolean
+function loop.repeat_while(seconds, fn)
+  if repeated == nil then
+    haproxy.register_task(function()
+      while true do
+        haproxy.msleep(math.ceil(seconds * 1000))
+        local running = repeated
+        if running and not running() and repeated == running then
+          repeated = false
+        end
+      end
+    end)
+  end
+  repeated = fn
+  return true
+end
+
 ---@return holdfast.Waiter
 function loop.take()
   return { request = core.request(false) }

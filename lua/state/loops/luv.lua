@@ -95,6 +95,24 @@ function loop.follow(conn)
   end
 end
 
+--- The timer does not keep the loop running. Each call has a coroutine of its own, because it may yield.
+---@param seconds number
+---@param fn fun(): boolean
+---@return boolean
+function loop.repeat_while(seconds, fn)
+  local timer, ms = uv.new_timer(), math.ceil(seconds * 1000)
+  local function call()
+    if not fn() and not timer:is_closing() then
+      timer:close()
+    end
+  end
+  timer:unref()
+  timer:start(ms, ms, function()
+    coroutine.wrap(call)()
+  end)
+  return true
+end
+
 ---@return boolean
 function loop.can_yield()
   return true

@@ -86,6 +86,17 @@ function loop.sleep(seconds)
   ngx.sleep(min(max(seconds, 0.001), SLEEP_SECONDS_MAX))
 end
 
+---@param seconds number
+---@param fn fun(): boolean
+---@return boolean
+function loop.repeat_while(seconds, fn)
+  return ngx.get_phase() ~= "init" and ngx.timer.at(0, function()
+    repeat
+      ngx.sleep(seconds)
+    until not fn()
+  end) ~= nil
+end
+
 ---@return holdfast.Waiter|false waiter
 ---@return string? message
 ---@return holdfast.Code? code

@@ -18,6 +18,8 @@ local IDLE_MAX = 1024
 ---@field wait fun(waiter: holdfast.Waiter, seconds: number) until the request rings; may return early
 ---@field recycle fun(waiter: holdfast.Waiter) the request is idle again
 ---@field follow? fun(conn: table) the client is about to yield to the loop
+---@field repeat_while? fun(seconds: number, fn: fun(): boolean): boolean starts a task that pauses and calls `fn`, until that
+---returns false; returns whether it has started
 ---@field has_descriptor_per_waiter? boolean
 ---@field never_raises? boolean `wait` returns or never does, so a short call needs no cleanup
 

@@ -5,6 +5,7 @@
 local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local check = require "state.session.check"
+local child_fences = require "state.process.child_fences"
 local child_options = require "state.process.child_options"
 local child_process = require "state.process.child_process"
 local errors = require "state.runtime.errors"
@@ -30,6 +31,7 @@ local BISECTIONS = 5
 ---@field label string such as "lock 'deploy'"
 ---@field owner holdfast.Owner
 ---@field session? integer nil if the hold does not end with a session
+---@field lock? holdfast.Fenced if the hold is a lock
 ---@field variables table<string, string|false>
 ---@field is_over fun(): boolean has the client given up the hold? It must not send a request.
 ---@field limit fun(): number?, number?, string? the end and the length in ms of a "lease" or a "timeout", if there is one
@@ -272,6 +274,10 @@ function child.execute(cover, command, given)
   local ttl_ms = conn.options.session_ttl_ms
   local grace_ms = options.grace and check.ttl("execute", options.grace, 2)
     or integers.text(max(min(floor(ttl_ms / 4), GRACE_MS_DEFAULT_MAX), 1))
+  local is_fenced, problem, cause = child_fences.add(conn, cover.variables, cover.lock)
+  if not is_fenced then
+    return nil, problem, cause
+  end
   local request = { argv = argv, grace_ms = grace_ms, environment = child_options.environment(cover.variables, options.env),
     input = options.input or "", keeps_output = options.output }
   local covers = { cover, cover.within }

@@ -2,6 +2,7 @@
 local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local compat = require "state.runtime.compat"
+local fences = require "state.session.fences"
 local integers = require "state.runtime.integers"
 local raising = require "state.runtime.raising"
 local sharing = require "state.runtime.sharing"
@@ -156,6 +157,17 @@ local function wait_milliseconds(seconds)
   return floor(seconds * 1000 + 0.5)
 end
 
+--- The same for a wait for a lock, which may have any length, including math.huge.
+---@param seconds any
+---@return number? ms
+---@return string? reason
+local function lock_wait_milliseconds(seconds)
+  if type(seconds) ~= "number" or seconds ~= seconds or seconds < 0 then
+    return nil, invalid("0 or more seconds", seconds)
+  end
+  return seconds > TTL_MAX and compat.INFINITY or floor(seconds * 1000 + 0.5), nil
+end
+
 local function check_ttl(name, seconds, n)
   local ms, why = milliseconds(seconds)
   if not ms then
@@ -197,27 +209,29 @@ end
 ---@param name string the function
 ---@param value any
 ---@param n integer the argument's position
+---@param to_milliseconds? function (default: wait_milliseconds)
 ---@return integer ms
-local function check_wait(name, value, n)
-  local ms, why = wait_milliseconds(option_or_value(name, value, n, "wait") or WAIT_DEFAULT)
+local function check_wait(name, value, n, to_milliseconds)
+  local ms, why = (to_milliseconds or wait_milliseconds)(option_or_value(name, value, n, "wait") or WAIT_DEFAULT)
   if not ms then
     bad_argument(n, name, why)
   end
   return ms --[[@as integer]]
 end
 
--- What a write goes through: the client itself, or with a lock one whose writes the cluster refuses when the lock has
--- gone to somebody else (link.lua).
+-- What a write goes through: the client itself, or a view with the option `lock` (fences.lua).
 local function fenced(conn, name, lock, n)
   if lock == nil then
     return conn
+  elseif lock == false then
+    return fences.without_blocks(conn)
   end
   local meta, foreign = getmetatable(lock), sharing.foreign_lock_name(lock)
   local hold = type(meta) == "table" and meta.__name == "holdfast.Lock" and meta.hold
   if not foreign and (not hold or hold.owner.conn.main ~= conn.main) then
     bad_argument(n, name, "lock: " .. expected("a lock object acquired by this client", lock))
   end
-  local fence = { name = foreign or hold.full, token = integers.text(foreign and lock.token or hold.token) }
+  local fence = { full = foreign or hold.full, token = foreign and lock.token or hold.token }
   return setmetatable({ fence = fence }, { __index = conn, __newindex = conn })
 end
 
@@ -417,6 +431,7 @@ return {
   prefix = check_prefix,
   lock_name = check_lock_name,
   wait_milliseconds = wait_milliseconds,
+  lock_wait_milliseconds = lock_wait_milliseconds,
   WAIT_DEFAULT = WAIT_DEFAULT,
   wait = check_wait,
   option_or_value = option_or_value,

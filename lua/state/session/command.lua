@@ -5,6 +5,7 @@ local check = require "state.session.check"
 local compat = require "state.runtime.compat"
 local dry_runs = require "state.session.dry_runs"
 local errors = require "state.runtime.errors"
+local fences = require "state.session.fences"
 local integers = require "state.runtime.integers"
 local link = require "state.session.link"
 local loop = require "state.session.loop"
@@ -113,7 +114,9 @@ local function send(conn, words, route, wait_ms)
   end
   restrictions.check_write(conn, route.names)
   if wait_ms then
-    return link.wait(conn, wait_ms, words)
+    return fences.send(conn, words, function(guarded)
+      return link.wait(conn, wait_ms, guarded)
+    end)
   end
   -- link.write knows the key positions of the upper-case names that the library sends, and trusts their arguments.
   return link.write(conn, lower(words[1]), compat.move(words, 2, #words, 1, {}))
@@ -131,15 +134,14 @@ local function run(conn, words)
     bad_argument(1, "command", fault)
   end
   local wait_ms = routes.wait_ms(request)
-  if wait_ms and conn.fence then
-    bad_argument(#words + 1, "command",
-      "a command that waits cannot be fenced, because the lock could be lost during the wait")
-  end
   local route, message, code = routes.find(conn, request)
   if not route then
     return nil, message, code
   end
   check_namespace(conn, route)
+  if wait_ms and conn.fence and route.kind ~= "write" then
+    bad_argument(#words + 1, "command", "a read that waits cannot be fenced; omit the option lock")
+  end
   local ok, reply, why = send(conn, words, route, wait_ms)
   if ok then
     return reply
@@ -164,7 +166,7 @@ local function bind_command(state, conn)
   --- - The call sends keys as they are. If the client has a namespace, pass `state.key(name)` for each key and lock
   ---   name, or the call raises an error. Commands without keys, such as `SCAN` and `FLUSHDB`, see the whole database.
   --- - A blocking command such as `BLPOP` gets its wait in addition to `timeout`. The wait must end within 86,400
-  ---   seconds, so 0 cannot mean "forever". A command that waits cannot be fenced.
+  ---   seconds, so 0 cannot mean "forever".
   --- - Commands that change the connection, such as `MULTI`, `SUBSCRIBE` and `SELECT`, raise an error that names the
   ---   alternative.
   ---

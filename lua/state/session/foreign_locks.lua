@@ -21,7 +21,7 @@ end
 
 --- Does not wait, because the home may have been closed.
 ---@param lock table
----@param event "releasing"|"release_failed"|"extended"
+---@param event "releasing"|"released"|"release_failed"|"extended"
 ---@param until_ms? number the new end of the lease
 local function report(lock, event, until_ms)
   local item = { lock = lock, event = event, until_ms = until_ms }
@@ -67,6 +67,7 @@ function calls.release(lock)
   report(lock, "releasing") -- First, so that the home never counts on a lock that is free.
   local ok, message, code = change(lock, "RELEASE")
   if ok then
+    report(lock, "released")
     return true
   elseif code ~= "lost" then
     report(lock, "release_failed")
@@ -95,6 +96,8 @@ local function apply(item)
   if item.event == "releasing" then
     holds.drop(hold)
     lease.over, lease.has_ended = true, true
+  elseif item.event == "released" then
+    lease.is_released = true
   elseif item.event == "release_failed" then
     holds.abandon(hold)
   elseif hold.until_ms then

@@ -7,6 +7,8 @@ local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local compat = require "state.runtime.compat"
 local errors = require "state.runtime.errors"
+local fences = require "state.session.fences"
+local hold_news = require "state.session.hold_news"
 local integers = require "state.runtime.integers"
 local owners = require "state.session.owners"
 local threads = require "state.runtime.threads"
@@ -33,6 +35,8 @@ local INFINITY = compat.INFINITY
 ---@field releasing? boolean
 ---@field has_ended? boolean the program has ended the hold, so a later loss is not reported
 ---@field over? boolean the lock is no longer alive
+---@field is_revoked? boolean the cluster has reported the end of the hold
+---@field is_released? boolean the program has released the lock while it was held
 ---@field is_reported? boolean `lock.alive`, `lock.extend` or an on_lost callback has reported the loss to the program
 ---@field dropped? boolean the lock is no longer in `owner.held`
 
@@ -171,7 +175,7 @@ function holds.watch(hold)
   elseif watch.session ~= hold.session then
     watch.session = false -- No session matches, so the next request checks each hold.
   end
-  watch.until_ms = min(watch.until_ms or INFINITY, hold.until_ms or INFINITY)
+  watch.until_ms = min(watch.until_ms or INFINITY, hold.is_revoked and 0 or hold.until_ms or INFINITY)
   watch.has_callbacks = watch.has_callbacks or hold.on_lost[1] ~= nil
 end
 
@@ -199,6 +203,7 @@ function holds.add(hold)
   owner.held[hold.full], owner.n_held = held, owner.n_held + 1
   holds.note_task(hold, true)
   holds.watch(hold)
+  hold_news.watch(hold)
 end
 
 --- Forgets a hold.
@@ -207,6 +212,7 @@ function holds.drop(hold)
   local owner = hold.owner
   local held = owner.held[hold.full] or {}
   hold.over, hold.dropped, task_of[hold] = true, true, nil
+  hold_news.unwatch(hold)
   for i = #held, 1, -1 do
     if held[i] == hold then
       remove(held, i)
@@ -232,17 +238,20 @@ end
 --- Forgets a hold that the cluster may still have. It is given back later.
 ---@param hold holdfast.Hold
 function holds.abandon(hold)
-  if session_may_exist(hold) then
+  if session_may_exist(hold) and not hold.is_revoked then
     holds.add_doubt(hold.owner, hold.full, hold.lease_ms)
   end
   holds.drop(hold)
 end
 
+--- A callback can run inside any call, so the blocks around that call do not fence its writes.
 ---@param hold holdfast.Hold
 function holds.call_on_lost(hold)
   for _, fn in ipairs(hold.on_lost) do
     hold.is_reported = true
-    fn(hold.lock)
+    fences.outside(hold.owner.conn, function()
+      fn(hold.lock)
+    end)
   end
 end
 
@@ -251,7 +260,11 @@ end
 function holds.remember(hold)
   local conn, kept = hold.owner.conn, { hold }
   for _, older in ipairs(conn.unreleased) do
-    kept[#kept + 1] = #kept < UNRELEASED_MAX and not older.has_ended and older ~= hold and older or nil
+    if #kept < UNRELEASED_MAX then
+      kept[#kept + 1] = not older.has_ended and older ~= hold and older or nil
+    elseif not older.pinned then
+      hold_news.unwatch(older)
+    end
   end
   conn.unreleased = kept
 end
@@ -327,10 +340,12 @@ end
 ---@return boolean
 function holds.is_alive(hold)
   local handle = hold.owner.handle
-  return not hold.over and (hold.named ~= nil or handle ~= nil and handle:alive(hold.session)) and not lease_has_expired(hold)
+  hold_news.collect(hold.owner.conn)
+  return not (hold.over or hold.is_revoked) and (hold.named ~= nil or handle ~= nil and handle:alive(hold.session))
+    and not lease_has_expired(hold)
 end
 
---- Only the cluster knows of LOCK BREAK. The client is closing, so the request gets little time, and its failure is ignored.
+--- The news of LOCK BREAK may not have arrived yet. The client is closing, so the request gets little time, and may fail.
 ---@param owner? holdfast.Owner
 ---@return table<string, true> names the session's locks that the cluster no longer has; none if it does not reply
 local function find_broken(owner)
@@ -403,7 +418,8 @@ end
 ---@param now number
 ---@return boolean
 local function is_lost(hold, session, is_alive, now)
-  return hold.session ~= session or now >= (hold.until_ms or INFINITY) or not is_alive and hold.on_lost[1] ~= nil
+  return hold.is_revoked or hold.session ~= session or now >= (hold.until_ms or INFINITY)
+    or not is_alive and hold.on_lost[1] ~= nil
 end
 
 --- The keepalive thread cannot run Lua, so each request checks for lost locks.

@@ -276,7 +276,7 @@ end
 ---@field unique? holdfast.Key add nothing while a job with this key is waiting or delayed; also the default of `group`
 ---@field replace? boolean with `unique`: give that job this payload and this delay
 ---@field max_delay? number with `replace`: the delay ends at most so many seconds after the first put (default: no limit)
----@field lock? holdfast.Lock put only while this lock is held
+---@field lock? holdfast.Lock|false put only while this lock is held; `false` ignores the locks of enclosing blocks
 
 job_options.PUT = put_rules({ id = own_id, unique = unique, replace = replace, max_delay = max_delay, lock = no_words })
 job_options.PUT_MANY = put_rules({ lock = no_words })

@@ -3,6 +3,8 @@ local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local compat = require "state.runtime.compat"
 local dry_runs = require "state.session.dry_runs"
+local fences = require "state.session.fences"
+local hold_news = require "state.session.hold_news"
 local lock_holds = require "state.session.holds"
 local integers = require "state.runtime.integers"
 local lines = require "state.session.lines"
@@ -37,6 +39,7 @@ local function ready(conn)
       return false, message, code
     end
   end
+  hold_news.collect(conn)
   local own = conn.main
   if conn.event_loop then
     owners.sweep_if_due(conn)
@@ -118,20 +121,10 @@ local function lengths(conn, keys)
   return send(conn, "lengths", keys)
 end
 
--- Replaces the server's message about a stale token with a message that names the lock.
-local function fence_words(conn, ok, message, code)
-  if not ok and code == "lost" then
-    message = format("lock '%s' is no longer held, so the write was rejected", sub(conn.fence.name, #conn.prefix + 1))
-  end
-  return ok, message, code
-end
-
 -- In which keys does a write store a value? -> the first and the last position, after the command's name
 local function key_positions(command, args)
   if command == "DEL" or command == "QUEUE" or command == "WORKFLOW" or command == "SCHEDULE" then
     return 1, 0
-  elseif command == "GUARD" then
-    return 4, 4
   elseif command == "VERSIONS" then
     return 2, args[1] == "REVERT" and 2 or 0
   elseif command == "EVAL" then
@@ -150,7 +143,7 @@ local function check_restrictions(conn, command, ...)
   restrictions.check_write(conn, compat.move(args, first, last, 1, {}))
 end
 
--- As read, done once however often it has to be sent; and under a lock (check.fenced) only while that is held.
+-- As read, done once however often it has to be sent; and only while its locks are held (fences.lua).
 local function write(conn, ...)
   local ok, message, code = ready(conn)
   if not ok then
@@ -159,9 +152,10 @@ local function write(conn, ...)
   if next(conn.restrictions) then
     check_restrictions(conn, ...)
   end
-  local fence = conn.fence
-  if fence then
-    return fence_words(conn, answered(conn, send(conn, "write", "GUARD", fence.name, fence.token, ...)))
+  if fences.may_apply(conn) then
+    return answered(conn, fences.send(conn, flatten(...), function(words)
+      return send(conn, "write", words)
+    end))
   end
   return answered(conn, send(conn, "write", ...))
 end
@@ -192,7 +186,20 @@ local function waiting(method)
 end
 
 -- As write and read, for a request that the cluster may answer only after `ms` milliseconds.
-local wait, wait_read = waiting("wait"), waiting("wait_read")
+local wait, wait_read_in_session = waiting("wait"), waiting("wait_read")
+
+---@param conn table
+---@param ms integer
+---@param ... any
+---@return boolean ok
+---@return any reply or message
+---@return holdfast.Code? code
+local function wait_read(conn, ms, ...)
+  if loop.can_report_losses(conn) and ready(conn) then
+    return owners.read_beside_callbacks(conn, ms, ...)
+  end
+  return wait_read_in_session(conn, ms, ...)
+end
 
 --- Calls `request` again while it fails as `unavailable`, so that an outage does not end a wait before its deadline.
 ---@param conn table

@@ -10,6 +10,7 @@ local threads = require "state.runtime.threads"
 local WAKE_SECONDS = 0.25 -- A waiting call wakes this often to run `conn.on_wake`.
 local WAKE_SECONDS_MAX = 2 -- Less than the time after which lines.lua gives up a place.
 local WAKES_PER_SECOND = 2000 -- Of all coroutines together. Beyond that, each wakes less often.
+local IDLE_WAKE_MS = 50
 local IS_LONG = { wait = true, wait_read = true, watch_lock = true }
 local NOBODY = {}
 
@@ -124,16 +125,42 @@ local function lock_of(method, first, second, third)
   return first == "LOCK" and second == "REQUEST" and third or nil, nil
 end
 
+--- Runs the on_lost callbacks that are due: see loss_callbacks.lua.
+---@param conn table
+local function report_losses(conn)
+  if conn.report_losses then
+    conn.report_losses(conn)
+  end
+end
+
+--- Does the client have on_lost callbacks, and a transport that can run them during a wait?
+---@param conn table
+---@return boolean
+function loop.can_report_losses(conn)
+  return conn.report_losses ~= nil and conn.main.handle ~= nil and conn.main.handle.start ~= nil
+end
+
+---@param conn table
+---@param should_end? fun(): boolean
+---@return fun(): boolean should_end which reports losses first
+local function reporting(conn, should_end)
+  return function()
+    report_losses(conn)
+    return should_end ~= nil and should_end()
+  end
+end
+
 ---@param conn table
 ---@param event_loop holdfast.Loop
 ---@param handle table
----@param should_end? fun(): boolean
+---@param how { should_end: (fun(): boolean)?, reports_losses: boolean? }
 ---@param method string
 ---@param ... any
 ---@return boolean ok
 ---@return any reply or message
 ---@return holdfast.Code? code
-local function start_and_await(conn, event_loop, handle, should_end, method, ...)
+local function start_and_await(conn, event_loop, handle, how, method, ...)
+  local should_end = how.should_end
   local is_long = IS_LONG[method] == true and (should_end ~= nil or (...) > 0)
   if is_long and shutdown.is_due() then
     return false, shutdown.interrupt()
@@ -152,7 +179,7 @@ local function start_and_await(conn, event_loop, handle, should_end, method, ...
     return recycle(event_loop, waiter, false, message, code)
   elseif event_loop.never_raises and not is_long then
     await(conn, event_loop, waiter)
-  elseif not await_or_abandon(conn, event_loop, waiter, is_long, should_end) then
+  elseif not await_or_abandon(conn, event_loop, waiter, is_long, how.reports_losses and reporting(conn, should_end) or should_end) then
     if should_end == shutdown.is_due then
       return false, shutdown.interrupt()
     end
@@ -173,23 +200,26 @@ function loop.send(conn, handle, method, ...)
   if not loop.yields(conn) then
     return handle[method](handle, ...)
   end
-  return start_and_await(conn, conn.event_loop, handle, nil, method, ...)
+  return start_and_await(conn, conn.event_loop, handle, NOBODY, method, ...)
 end
 
---- As `send` with the method "wait", but calls `should_end` about four times a second. If that returns true, the request is
---- abandoned with the code `stopped`. The session remains, and the request may have taken effect.
+--- As `send` for a request that waits, but calls `should_end` about four times a second. If that returns true, the request is
+--- abandoned with the code `stopped`. The session remains, and the request may have taken effect. The callbacks of lost locks
+--- run meanwhile, so the handle must be one that they do not use.
 ---@param conn table
 ---@param handle table
----@param should_end fun(): boolean
+---@param should_end? fun(): boolean
+---@param method "wait"|"wait_read" the bridge has only the first
 ---@param ... any
 ---@return boolean ok
 ---@return any reply or message
 ---@return holdfast.Code? code
-function loop.wait_unless(conn, handle, should_end, ...)
+function loop.wait_unless(conn, handle, should_end, method, ...)
   if not handle.start then
     return handle:wait_unless(should_end, ...)
   end
-  return start_and_await(conn, loop.yields(conn) and conn.event_loop or BLOCKING, handle, should_end, "wait", ...)
+  local event_loop = loop.yields(conn) and conn.event_loop or BLOCKING
+  return start_and_await(conn, event_loop, handle, { should_end = should_end, reports_losses = true }, method, ...)
 end
 
 ---@param task holdfast.Task
@@ -213,6 +243,21 @@ function loop.sleep(conn, ms, should_end)
     sleep(left / 1000)
     left = deadline - core.now_ms()
   until left <= 0 or should_end and should_end()
+end
+
+--- As `sleep`, for the program's own pauses: they run the callbacks of lost locks, and end when the host shuts down.
+---@param conn table
+---@param ms number
+---@param is_over? fun(): boolean ends the sleep early
+function loop.idle(conn, ms, is_over)
+  local deadline = core.now_ms() + ms
+  local left_ms = ms
+  repeat
+    local must_wake = conn.report_losses or is_over
+    loop.sleep(conn, must_wake and math.min(left_ms, IDLE_WAKE_MS) or left_ms, shutdown.is_due)
+    report_losses(conn)
+    left_ms = must_wake and deadline - core.now_ms() or 0
+  until left_ms <= 0 or shutdown.is_due() or is_over and is_over()
 end
 
 --- Sleeps for a random part of `ms`, so that clients that failed together do not retry together.

@@ -125,7 +125,7 @@ end
 --- Sends a blocking write through the owner's session, and abandons it as `loop.wait_unless` does. The cluster keeps an
 --- abandoned request in its wait queue, so the session is not reused.
 ---@param owner holdfast.Owner
----@param should_end fun(): boolean
+---@param should_end? fun(): boolean
 ---@param ... any the time to wait, and the command
 ---@return boolean ok
 ---@return any reply or message
@@ -136,9 +136,29 @@ function owners.wait_unless(owner, should_end, ...)
   elseif dry_runs.refuse("wait") then
     return false, dry_runs.REFUSAL, "refused"
   end
-  local ok, reply, code = owners.count_unserved(owner.conn, loop.wait_unless(owner.conn, owner.handle, should_end, ...))
+  local ok, reply, code = owners.count_unserved(owner.conn, loop.wait_unless(owner.conn, owner.handle, should_end, "wait", ...))
   owner.was_aborted = owner.was_aborted or code == "stopped"
   return ok, reply, code
+end
+
+--- Sends a read that waits, and runs the on_lost callbacks meanwhile. Those need the client's other handles to be idle.
+---@param conn table
+---@param ... any the time to wait, and the command
+---@return boolean ok
+---@return any reply or message
+---@return holdfast.Code? code
+function owners.read_beside_callbacks(conn, ...)
+  local owner, message, code = owners.open_separate(conn)
+  if not owner then
+    return false, message, code
+  end
+  local arguments = compat.pack(...)
+  owners.tie_to_task(owner, "call")
+  return errors.finally(function()
+    return owners.count_unserved(conn, loop.wait_unless(conn, owner.handle, nil, "wait_read", compat.unpack(arguments, 1, arguments.n)))
+  end, function()
+    owners.leave(owner)
+  end)
 end
 
 --- Is this a request that waits for a step of a workflow? Such a request can be repeated, so it is safe to abandon.
@@ -515,7 +535,7 @@ function owners.close(conn)
   for _, owner in ipairs(owners.all(conn)) do
     detach(owner)
   end
-  conn.shared, conn.idle, conn.has_session_keys = {}, {}, false
+  conn.shared, conn.idle, conn.watched, conn.has_session_keys = {}, {}, {}, false
   if #handles > FEW_OWNERS then
     end_sessions(handles)
   end

@@ -88,6 +88,7 @@ end
 function pages.bind(conn)
   conn.restrictions, conn.unreleased = setmetatable({}, { __mode = "k" }), {} -- See restrictions.lua and holds.lua.
   conn.named_leases, conn.named_watch = setmetatable({}, { __mode = "v" }), {} -- See named_locks.lua and holds.lua.
+  conn.blocks, conn.watched, conn.collect_ms = setmetatable({}, { __mode = "k" }), {}, 0 -- See fences.lua and hold_news.lua.
   conn.unrecorded, conn.flights = {}, {} -- See results.lua and flights.lua.
   conn.functions = bind_all(conn, FUNCTIONS)
   return conn.functions

@@ -5,6 +5,7 @@ local core = require "state.transport"
 local check = require "state.session.check"
 local compat = require "state.runtime.compat"
 local errors = require "state.runtime.errors"
+local fences = require "state.session.fences"
 local grants = require "state.sync.grants"
 local holds = require "state.session.holds"
 local integers = require "state.runtime.integers"
@@ -27,7 +28,7 @@ local EXPIRED = "the lease or the session expired before the lock could be used:
 -- For people: without it they are told of the session.
 local function write_holder(conn, full, lock, ask)
   local bytes, kind = core.encode({ id = ask.holder, token = lock.token })
-  write(fenced(conn, "lock", lock), "VSET", holder_key(full), bytes, "TYPE", kind, "PX", ask.ttl_ms)
+  write(fenced(fences.without_blocks(conn), "lock", lock), "VSET", holder_key(full), bytes, "TYPE", kind, "PX", ask.ttl_ms)
 end
 
 -- -> holder's fields or false, waiters; or nil, message, code
@@ -197,8 +198,9 @@ local function acquire(conn, full, ask)
   return ok, lock, code
 end
 
--- Acquires a lock and calls body(lock), which must call lock_objects.release(lock) before it returns. The lock is also
--- released if body raises an error, which goes on, or if the call is abandoned. -> what body returns; or nil, message, code
+-- Acquires a lock and calls body(lock) as a block (fences.lua). The body must call lock_objects.release(lock) before it
+-- returns. The lock is also released if body raises an error, which goes on, or if the call is abandoned.
+-- -> what body returns; or nil, message, code
 local function while_held(conn, full, ask, body)
   local attempt = { full = full, ask = ask }
   local cleanups = threads.on_end(attempt, abandon, "call")
@@ -212,7 +214,9 @@ local function while_held(conn, full, ask, body)
     if hold.named and not ask.held then -- The block releases an owner's lock too.
       holds.note_task(hold, true)
     end
-    return body(lock)
+    return fences.within(conn, { hold }, function()
+      return body(lock)
+    end)
   end, function(err)
     if attempt.lock then
       leave_and_report(attempt.lock, err)

@@ -7,8 +7,8 @@ local acquisition = require "state.sync.acquisition"
 local api = require "state.session.api"
 local check = require "state.session.check"
 local errors = require "state.runtime.errors"
+local fences = require "state.session.fences"
 local holds = require "state.session.holds"
-local integers = require "state.runtime.integers"
 local link = require "state.session.link"
 local lock_objects = require "state.sync.lock_objects"
 
@@ -25,7 +25,7 @@ end
 -- -> true; or false, message, code
 local function write_id(conn, full, lock, id)
   local bytes, kind = core.encode({ id = id, epoch = lock.token })
-  return write(conn, "GUARD", full, integers.text(lock.token), "VSET", id_key(full), bytes, "TYPE", kind)
+  return write(check.fenced(fences.without_blocks(conn), "campaign", lock), "VSET", id_key(full), bytes, "TYPE", kind)
 end
 
 local function bind_elections(state, conn)
@@ -33,7 +33,7 @@ local function bind_elections(state, conn)
   local s = state
 
   --- Creates a candidate for a leader election. The election is a lock of the same name, and its fencing token is
-  --- called the epoch. A leader remains the leader until it resigns or its session ends. The leader's `id` is stored
+  --- called the epoch. A leader remains the leader until it resigns or loses the lock. The leader's `id` is stored
   --- in the key `NAME:leader`.
   ---
   --- Returns an election object. The call sends no request.
@@ -57,18 +57,19 @@ local function bind_elections(state, conn)
     --- Waits until this candidate is the leader. Candidates win in the order in which they campaigned. If this
     --- candidate is already the leader, the call returns immediately.
     ---
-    --- Returns `true` and a lock object for fencing the leader's writes. Fails with `timeout` if the wait timed out.
+    --- Returns `true` and a lock object, whose `wait_lost` and `on_lost` report the end of the leadership. Pass the object
+    --- as the option `lock` to fence the leader's writes. Fails with `timeout` if the wait timed out.
     ---
     --- ```lua
     --- local _, leadership = state.election("scheduler").campaign(60)
     --- print(state.set("schedule", { "backup" }, { lock = leadership })) --> true
     --- ```
-    ---@param timeout? number|{ wait: number? } seconds to wait (default: 30)
+    ---@param timeout? number|{ wait: number? } seconds to wait, or `math.huge` for no deadline (default: 30)
     ---@return boolean ok
     ---@return holdfast.Lock|string lock or message
     ---@return holdfast.Code? code
     function election.campaign(timeout)
-      local ms = check.wait("campaign", timeout, 1)
+      local ms = check.wait("campaign", timeout, 1, check.lock_wait_milliseconds)
       if mine and mine.alive() then
         return true, mine
       end

@@ -6,6 +6,7 @@ local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local api = require "state.session.api"
 local check = require "state.session.check"
+local fences = require "state.session.fences"
 local integers = require "state.runtime.integers"
 local lines = require "state.session.lines"
 local link = require "state.session.link"
@@ -120,7 +121,7 @@ local function arrive_and_wait(conn, full, n, ms)
   if ok then
     return true, false
   end
-  local sent, gone = write(conn, "EVAL", WITHDRAW, "1", full, format("%d", arrived[1]), session)
+  local sent, gone = write(fences.without_blocks(conn), "EVAL", WITHDRAW, "1", full, format("%d", arrived[1]), session)
   if sent and gone == 1 then -- It went off between the two.
     ok, message, code = pass_gate(conn, full, arrived[1], conn.timeout_ms)
   end

@@ -19,6 +19,7 @@ local insert = table.insert
 local max, min = math.max, math.min
 
 local REQUEUE_PAUSE_MS = 100 -- Upper bound of the random pause before a request with a new session.
+local REQUEST_WAIT_MS_MAX = 24 * 3600 * 1000 -- A longer wait joins the queue anew.
 local FIRST_LEASE_MS_MAX = 10000 -- Of an owner's request that has waited.
 
 ---@class holdfast.LockAttempt
@@ -115,7 +116,8 @@ end
 local function await_grant(attempt, token)
   local owner = assert(attempt.owner)
   attempt.queued = token
-  local ok, notice, code = owners.send(owner, "watch_lock", left_ms(attempt), attempt.full, integers.text(token))
+  local ok, notice, code = owners.send(owner, "watch_lock", min(left_ms(attempt), REQUEST_WAIT_MS_MAX),
+    attempt.full, integers.text(token))
   if ok and notice then
     attempt.queued = nil
     if notice[4] == "held" then
@@ -133,12 +135,13 @@ end
 
 --- Sends LOCK REQUEST. The code is `timeout` for a lock that was not free in time.
 ---@param attempt holdfast.LockAttempt
+---@param wait_ms integer
 ---@return holdfast.Grant? grant
 ---@return string? message
 ---@return holdfast.Code? code
-local function request(attempt)
+local function request(attempt, wait_ms)
   local sent_ms = core.now_ms()
-  local ok, reply, code = send(attempt, left_ms(attempt))
+  local ok, reply, code = send(attempt, wait_ms)
   if not ok then
     return nil, reply, code
   end
@@ -200,9 +203,11 @@ function grants.obtain(attempt)
   local owner = assert(attempt.owner)
   while true do
     local sessions_lost = owner.handle and owner.handle:sessions_lost() or 0
-    local grant, message, code = request(attempt)
+    local wait_ms = min(left_ms(attempt), REQUEST_WAIT_MS_MAX)
+    local grant, message, code = request(attempt, wait_ms)
+    local is_repeated = code == "canceled" or code == "timeout" and wait_ms == REQUEST_WAIT_MS_MAX and left_ms(attempt) > 0
     local is_outage = code == "unavailable" or code == "unknown"
-    if code ~= "canceled" and not (is_outage and recover(attempt, code --[[@as holdfast.Code]], sessions_lost)) then
+    if not is_repeated and not (is_outage and recover(attempt, code --[[@as holdfast.Code]], sessions_lost)) then
       return grant, message, code
     end
   end

@@ -6,6 +6,7 @@ local check = require "state.session.check"
 local compat = require "state.runtime.compat"
 local errors = require "state.runtime.errors"
 local integers = require "state.runtime.integers"
+local fences = require "state.session.fences"
 local link = require "state.session.link"
 local loop = require "state.session.loop"
 local shutdown = require "state.loops.shutdown"
@@ -107,7 +108,7 @@ local function report_abandoned(conn, words, err)
       handle:set_cleanup(false)
     end)
   elseif handle then
-    write(conn, "BREAKER", words)
+    write(fences.without_blocks(conn), "BREAKER", words)
   end
 end
 
@@ -120,7 +121,7 @@ end
 ---@param conn table
 ---@param words string[] the arguments of BREAKER
 local function send_report(conn, words)
-  local ok, message, code = write(conn, "BREAKER", words)
+  local ok, message, code = write(fences.without_blocks(conn), "BREAKER", words)
   if not ok then
     raising.warn(format("cannot report a call to circuit breaker '%s': %s (%s)", words[1]:sub(#conn.prefix + 1), message, code))
   end

@@ -8,13 +8,18 @@ local check = require "state.session.check"
 local child = require "state.process.child"
 local compat = require "state.runtime.compat"
 local errors = require "state.runtime.errors"
+local fences = require "state.session.fences"
+local hold_news = require "state.session.hold_news"
 local holds = require "state.session.holds"
 local integers = require "state.runtime.integers"
 local job_link = require "state.session.job_link"
 local link = require "state.session.link"
+local loop = require "state.session.loop"
+local loss_callbacks = require "state.sync.loss_callbacks"
 local named_locks = require "state.sync.named_locks"
 local owners = require "state.session.owners"
 local raising = require "state.runtime.raising"
+local shutdown = require "state.loops.shutdown"
 
 local getmetatable, ipairs, setmetatable, tonumber, type = getmetatable, ipairs, setmetatable, tonumber, type
 local format, sub = string.format, string.sub
@@ -85,7 +90,7 @@ end
 local function send_release(hold)
   hold.releasing, hold.pinned = true, true
   if hold.ask.holder then
-    link.write(check.fenced(hold.owner.conn, "unlock", hold.lock), "DEL", lock_objects.holder_key(hold.full))
+    link.write(check.fenced(fences.without_blocks(hold.owner.conn), "unlock", hold.lock), "DEL", lock_objects.holder_key(hold.full))
   end
   local ok, released, code = send(hold, "RELEASE")
   if not ok then
@@ -96,6 +101,7 @@ local function send_release(hold)
   holds.drop(hold)
   give_back(hold)
   if released > 0 then
+    hold.is_released = true
     return true
   elseif not was_over then
     holds.call_on_lost(hold)
@@ -125,6 +131,7 @@ local function release_named(hold, entry)
   if not ok then
     return false, released, code
   elseif released > 0 then
+    (entry and hold or hold.named).is_released = true
     return true
   elseif not was_over then
     holds.call_on_lost(hold)
@@ -141,6 +148,7 @@ end
 function lock_objects.release(lock, frees_all)
   local hold = getmetatable(lock).hold
   hold.has_ended = true
+  hold_news.unwatch(hold)
   if hold.named and not frees_all and (hold.named.releasing or not hold.entry) then
     return false, named_locks.NOT_HELD, "lost"
   elseif hold.named then
@@ -166,6 +174,9 @@ end
 ---@return boolean is_lost
 function lock_objects.leave(lock)
   local hold = getmetatable(lock).hold
+  if hold.is_released then
+    return false
+  end
   local may_be_lost = not hold.has_ended and not holds.is_alive(hold)
   local released, _, code = lock_objects.release(lock)
   return code == "lost" or may_be_lost and not released
@@ -331,6 +342,7 @@ local function execute(hold, command, options)
     label = format("lock '%s'", hold.lock.name),
     owner = hold.owner,
     session = hold.session,
+    lock = hold,
     variables = { HOLDFAST_LOCK = hold.full, HOLDFAST_LOCK_PREFIX = hold.owner.conn.prefix, HOLDFAST_TOKEN = integers.text(hold.token) },
     question = { "LOCK", "INFO", hold.full },
     is_held = function(info) return has_holder(info, hold.token) end,
@@ -357,11 +369,9 @@ local function functions_of(hold)
   ---@field owner? string the option `owner`, if the lock belongs to a name
   local lock = { name = sub(hold.full, #hold.owner.conn.prefix + 1), token = hold.token, owner = hold.ask.owner_name }
 
-  --- Checks whether the lock is certainly still held. The call sends no request, and returns false no later than the
-  --- server's deadline. It does not detect `LOCK BREAK`, and detects `SESSION CLOSE` only at the next renewal of the
-  --- session. Your process can be paused just after the check, so protect writes with `{ lock = lock }` as well.
-  --- For a lock with an `owner`, the call follows only the lease that this client knows of. It does not detect a release
-  --- or an extension by another client, but `lock.extend` does.
+  --- Checks whether the lock is still held. The call sends no request. It returns false no later than the server's
+  --- deadline, and within about a second of any other loss, such as `LOCK BREAK`. For a lock with an `owner`, the call
+  --- follows only the lease that this client knows of: it does not detect an extension by another client, but `lock.extend` does.
   ---
   --- Returns `true` or `false`.
   ---
@@ -425,8 +435,8 @@ local function functions_of(hold)
   end
 
   --- Runs a command, and stops it with all its descendants if the lock is lost or this process dies. A string runs in
-  --- `/bin/sh`, and an array of arguments runs without a shell. The command receives `HOLDFAST_LOCK`, `HOLDFAST_TOKEN`
-  --- and `HOLDFAST_LOCK_PREFIX`, as under `holdfast lock`.
+  --- `/bin/sh`, and an array of arguments runs without a shell. The command receives the same variables as under
+  --- `holdfast lock`, so its `holdfast` commands are fenced by this lock and by the enclosing blocks.
   --- Processes that it leaves behind are stopped. The function needs the `holdfast` program. The
   --- section [Stopping a command](#stopping-a-command) lists the guarantees.
   ---
@@ -451,8 +461,10 @@ local function functions_of(hold)
     return execute(hold, command, options)
   end
 
-  --- Registers a function to call once if the lock is lost. The function does not interrupt your code. It runs inside
-  --- the first call that notices the loss: a function of the lock, or a request of the client or coroutine that holds it.
+  --- Registers a function to call once if the lock is lost. With luv, cqueues, nginx or HAProxy, a task in the background
+  --- calls it within about a second. Otherwise Lua cannot interrupt your code, so the function runs in the holder's next
+  --- request, in a function of the lock, or during `state.sleep`. Except through the bridge, it also runs while the client
+  --- waits for a key or a job. No block fences the function's writes.
   ---
   --- Returns nothing.
   ---
@@ -468,8 +480,34 @@ local function functions_of(hold)
     if type(fn) ~= "function" then
       check.bad_argument(1, "on_lost", check.expected("function", fn))
     end
-    hold.on_lost[#hold.on_lost + 1] = fn
-    holds.watch(hold)
+    loss_callbacks.add(hold, fn)
+  end
+
+  --- Waits until the lock is no longer held, as `lock.alive` reports it. Use the function as the pause in a leader's loop.
+  --- The call sends no request.
+  ---
+  --- Returns `true` if the lock is lost or released, and `false` if it is still held after `seconds`.
+  ---
+  --- ```lua
+  --- local lock = state.hold("scheduler")
+  --- print(lock.wait_lost(0.1)) --> false
+  --- ```
+  ---@param seconds? number the longest wait (default: no limit)
+  ---@return boolean? is_lost
+  ---@return string? message
+  ---@return holdfast.Code? code
+  function lock.wait_lost(seconds)
+    local function is_lost()
+      return not lock.alive()
+    end
+    local ms = check.wait("wait_lost", seconds or INFINITY, 1, check.lock_wait_milliseconds)
+    if not is_lost() then
+      loop.idle(hold.owner.conn, ms, is_lost)
+    end
+    if shutdown.is_due() then
+      return nil, shutdown.interrupt()
+    end
+    return is_lost()
   end
 
   return lock

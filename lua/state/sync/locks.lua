@@ -15,7 +15,7 @@ local unpack = compat.unpack
 local format = string.format
 local bad_argument, expected, milliseconds = check.bad_argument, check.expected, check.milliseconds
 local check_ttl, check_fields = check.ttl, check.fields
-local check_lock_name, wait_milliseconds = check.lock_name, check.wait_milliseconds
+local check_lock_name, wait_milliseconds = check.lock_name, check.lock_wait_milliseconds
 local acquire, while_held, lock_state, told_name = acquisition.acquire, acquisition.while_held, acquisition.lock_state, acquisition.told_name
 
 local LOCK_OPTIONS = { ttl = true, timeout = true, wait = true, reentrant = "flag", shared = "flag", owner = true, held = "flag" }
@@ -82,7 +82,7 @@ local function check_lock_options(name, options, n, wait_default)
 end
 
 ---@class holdfast.LockOptions
----@field wait? number seconds to wait for the lock (default: 30, or 0 in `try_lock`)
+---@field wait? number seconds to wait for the lock, or `math.huge` for no deadline (default: 30, or 0 in `try_lock`)
 ---@field timeout? number another name for `wait`
 ---@field ttl? number makes the lock a lease that expires this many seconds after the grant (default: no lease)
 ---@field shared? boolean acquire a shared (read) lock, which excludes only holders that are not shared
@@ -157,6 +157,9 @@ local function bind_locks(state, conn)
   --- lease expires, even if the process exits. Any client that gives the same owner enters the lock at once: it gets the
   --- same token, and the lease restarts with its `ttl`, but never becomes shorter.
   ---
+  --- The call begins no block, so pass `{ lock = lock }` to [fence](#fences) a write. A wait of more than a day joins the end
+  --- of the queue once a day.
+  ---
   --- A waiter leaves the queue about 2 s after its process has ended. A frozen or unreachable
   --- waiter delays the next one by at most its `session_ttl`. So an owner that has waited must notice its grant within
   --- that time, and within 10 s, or it queues again.
@@ -196,6 +199,8 @@ local function bind_locks(state, conn)
   --- Acquires a lock like `state.lock`, but returns the lock object first. From Lua 5.4 on, assign the object to a `<close>`
   --- variable to release the lock at the end of the block, even after an error. With the option `owner`, the end of
   --- the block leaves only this entry, as in `state.with_lock`.
+  ---
+  --- The client cannot see a `<close>` variable, so it [fences](#fences) only the writes that have `{ lock = lock }`.
   ---
   --- If the lock was lost, the end of the block raises `lost`. If another error is leaving the block, or with
   --- `raise = false`, it writes the loss to standard error instead. A lock that you have already released is not reported.
@@ -268,8 +273,8 @@ local function bind_locks(state, conn)
   end
 
   --- Waits for a lock, calls a function, and releases the lock. The lock provides mutual exclusion among all clients
-  --- of the cluster. Pass `{ lock = lock }` to the writes in `fn`, so that the cluster rejects them if the lock has
-  --- been lost. With the option `owner`, the call leaves only its own entry: it frees a lock that it has acquired, and
+  --- of the cluster. The cluster rejects the writes of `fn` with `lost` once the lock is lost: see [Fences](#fences).
+  --- With the option `owner`, the call leaves only its own entry: it frees a lock that it has acquired, and
   --- keeps a lock that the owner held before.
   ---
   --- Returns the results of `fn`. Fails with `timeout` if the wait timed out, with `lost` if the lock was lost before `fn`
@@ -280,8 +285,8 @@ local function bind_locks(state, conn)
   --- ```
   ---
   --- ```lua
-  --- state.with_lock("deploy", function(lock)
-  ---   state.set("deployed", "v2", { lock = lock })
+  --- state.with_lock("deploy", function()
+  ---   state.set("deployed", "v2")
   --- end, { wait = 60 })
   --- print(state.get("deployed")) --> v2
   --- ```

@@ -3,6 +3,7 @@
 -- Such a lock is in no session, so its holds are in no `owner.held`. All holds of a client with the same token inherit the
 -- fields of one lease. The client forgets the lease when neither the program nor `holds.remember` has those holds.
 local _ENV = require "state.runtime.standard"()
+local hold_news = require "state.session.hold_news"
 local holds = require "state.session.holds"
 local link = require "state.session.link"
 
@@ -13,6 +14,7 @@ local link = require "state.session.link"
 ---@field over? boolean the client has begun to free the lock
 ---@field releasing? boolean the same
 ---@field has_ended? boolean the same
+---@field is_released? boolean the client has freed the lock
 
 local named_locks = { NOT_HELD = "lock not held by this owner" }
 
@@ -35,6 +37,7 @@ function named_locks.add(hold)
   lease.lease_ms = hold.lease_ms
   hold.named, hold.lease_ms, hold.session = lease, nil, nil
   holds.remember(setmetatable(hold, { __index = lease }))
+  hold_news.watch(hold)
 end
 
 --- Call this function before a request that frees the lock. Its objects are not alive from now on.
@@ -69,6 +72,8 @@ function named_locks.unlock(conn, full, name)
     return false, ("lock '%s' was lost, or another client has released it"):format(gone.lock.name), "lost"
   elseif released == 0 then
     return false, named_locks.NOT_HELD
+  elseif lease then
+    lease.is_released = unreleased[1] ~= nil
   end
   return true
 end

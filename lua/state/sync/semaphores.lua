@@ -78,8 +78,8 @@ local function bind_semaphores(state, conn)
     function semaphore.acquire(timeout, n)
       local options = type(timeout) == "table" and timeout or { wait = timeout }
       check.fields("acquire", options, 1, ACQUIRE_OPTIONS)
-      return take(check.wait("acquire", options.wait, 1), check_permits("acquire", n or 1, 2, permits),
-        options.ttl and check.ttl("acquire", options.ttl, 1))
+      return take(check.wait("acquire", options.wait, 1, check.lock_wait_milliseconds),
+        check_permits("acquire", n or 1, 2, permits), options.ttl and check.ttl("acquire", options.ttl, 1))
     end
 
     --- Acquires permits if they are free, without waiting.

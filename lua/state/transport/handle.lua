@@ -278,6 +278,22 @@ function Handle:alive(session, ms)
   return ask_if_attached(self, "alive", integers.text(session), format("%d", ms or 0))
 end
 
+---@param name string
+---@param token holdfast.Integer
+function Handle:watch_hold(name, token)
+  ask(self, exchange, "watch_hold", encode(name, integers.text(token)))
+end
+
+---@param token holdfast.Integer
+function Handle:unwatch_hold(token)
+  ask_if_attached(self, "unwatch_hold", integers.text(token))
+end
+
+---@return holdfast.Integer[]|false|nil tokens
+function Handle:ended_holds()
+  return ask_if_attached(self, "ended_holds")
+end
+
 ---@return holdfast.Integer session 0 if there is none
 function Handle:session()
   return status_of(self).session
