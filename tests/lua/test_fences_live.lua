@@ -186,6 +186,17 @@ add("a release lifts the fence of its block, and is no loss", function(_, namesp
   check.equal(s.get("n"), #ways)
 end)
 
+add("the end of an inner shared hold is no loss of the outer one", function(_, namespace)
+  local s = raising(namespace)
+  s.with_lock("l", function(outer)
+    check.fails("lost", s.with_lock, "l", function(inner)
+      context.call("LOCK", "RELEASE", s.key("l"), context.session_of(s.key("l")), "TOKEN", tostring(inner.token))
+      s.set("k", 1)
+    end, { shared = true })
+    check.equal(outer.alive(), true)
+  end, { shared = true })
+end)
+
 add("a fence reaches no other client, no coroutine, no callback and no explicit lock", function(_, namespace)
   local s, other = raising(namespace), raising(namespace)
   after_loss(s, function(lock)

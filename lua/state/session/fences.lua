@@ -125,14 +125,14 @@ end
 ---@param message string
 ---@return string
 local function explain(conn, locks, message)
-  local full = match(message, "^STALETOKEN (.*) %d+$")
+  local full, named = match(message, "^STALETOKEN (.*) %d+$"), {}
   for _, lock in ipairs(locks) do
-    if lock.full == full then
-      hold_news.note_ended(conn, lock.token)
-      return format("lock '%s%s", sub(full, #conn.prefix + 1), REJECTED)
-    end
+    named[#named + 1] = lock.full == full and lock or nil
   end
-  return message
+  if #named == 1 then -- The error does not say which of several shared holds has ended.
+    hold_news.note_ended(conn, named[1].token)
+  end
+  return named[1] and format("lock '%s%s", sub(full, #conn.prefix + 1), REJECTED) or message
 end
 
 --- Sends a write inside GUARD for each of its locks. A cluster in mid-upgrade checks only the last one.

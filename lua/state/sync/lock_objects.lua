@@ -149,6 +149,7 @@ function lock_objects.release(lock, frees_all)
   local hold = getmetatable(lock).hold
   hold.has_ended = true
   hold_news.unwatch(hold)
+  loss_callbacks.remove(hold)
   if hold.named and not frees_all and (hold.named.releasing or not hold.entry) then
     return false, named_locks.NOT_HELD, "lost"
   elseif hold.named then

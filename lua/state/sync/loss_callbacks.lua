@@ -18,7 +18,7 @@ local RESTART_MS = 2000 -- An event loop that has not run its task for so long m
 
 local loss_callbacks = {}
 
-local task_of = setmetatable({}, { __mode = "k" }) -- By hold, for all clients: the task that has registered a callback.
+local task_of = setmetatable({}, { __mode = "kv" }) -- By hold, for all clients: the task that has registered a callback.
 local background = { checked_ms = -RESTART_MS } -- Stands for the one task in the background.
 
 --- The error of a callback belongs to its own task, and must not end another one.
@@ -80,6 +80,12 @@ function loss_callbacks.add(hold, fn)
   if conn.event_loop and conn.event_loop.repeat_while and core.now_ms() - background.checked_ms >= RESTART_MS then
     start_in_background(conn.event_loop)
   end
+end
+
+--- gopher-lua has no weak tables.
+---@param hold holdfast.Hold
+function loss_callbacks.remove(hold)
+  task_of[hold] = nil
 end
 
 return loss_callbacks
