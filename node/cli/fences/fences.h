@@ -10,7 +10,7 @@
 
 #define FENCES_VARIABLE "HOLDFAST_FENCES"
 
-constexpr size_t FENCES_MAX = 64;            /* As many as one request can have. */
+constexpr size_t FENCES_MAX = 1024;          /* As many as one request can have. */
 constexpr size_t FENCE_NAME_BYTES_MAX = 512; /* The server's limit for the name of a lock. */
 
 struct fence {
