@@ -16,7 +16,7 @@ static int positive(const char *text)
 static enum ctl_exit cmd_bridge(struct ctl *ctl)
 {
     char line[BRIDGE_LINE_MAX];
-    if (positive(ctl->argv[0]) != BRIDGE_PROTOCOL)
+    if (positive(ctl->argv[0]) == 0 || positive(ctl->argv[0]) > BRIDGE_PROTOCOL) /* A version only adds requests. */
         return ctl_say(CTL_USAGE,
                        "version %s speaks bridge protocol %d, not '%s'; install the Lua module and the program from "
                        "the same release",
@@ -40,7 +40,7 @@ const struct ctl_command bridge_command = {
                    "The background process exits when process PID does. PROTOCOL is the version of the protocol on "
                    "the pipes.",
         .is_offline = true,
-        .examples = "holdfast bridge 1 $$",
+        .examples = "holdfast bridge 2 $$",
         .exits = "0\tThe paths were printed.\n"
                  "2\tThis program does not speak PROTOCOL.\n"
                  "3\tThe background process could not be started or reached."}};

@@ -10,7 +10,7 @@ local host = require(compat.IS_GOPHER_LUA and "state.transport.go_hosts" or "sta
 local tonumber = tonumber
 local format, min, sub = string.format, math.min, string.sub
 
-local PROTOCOL = 1
+local PROTOCOL = 2
 local EINTR = 4
 local PART_OVERHEAD = 32 -- The bytes that a "part" request adds to its data.
 local PIECE_BYTES = 3584 -- The bridge writes a reply's body in atomic pieces of this size.

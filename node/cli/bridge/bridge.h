@@ -3,7 +3,7 @@
 #pragma once
 #include <sys/types.h>
 
-#define BRIDGE_PROTOCOL 1 /* lua/state/transport/pipes.lua has the same number. */
+#define BRIDGE_PROTOCOL 2 /* lua/state/transport/pipes.lua has the same number. */
 #define BRIDGE_LINE_MAX 256
 
 /* Gets a new pair of pipes from the bridge of the process `host_pid`, and forks that bridge if none is running. The

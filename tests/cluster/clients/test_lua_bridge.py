@@ -33,7 +33,7 @@ def read_each(pattern):
 
 
 def bridges(host):
-    return [pid for pid, line in read_each("/proc/[0-9]*/cmdline") if line.split(b"\0")[1:] == [b"bridge", b"1", b"%d" % host.pid, b""]]
+    return [pid for pid, line in read_each("/proc/[0-9]*/cmdline") if line.split(b"\0")[1:] == [b"bridge", b"2", b"%d" % host.pid, b""]]
 
 
 def children(host):
@@ -316,8 +316,8 @@ def test_a_missing_program_is_unavailable_until_it_appears(node):
 
 
 def test_another_protocol_is_refused():
-    done = subprocess.run([HOLDFAST, "bridge", "2", str(os.getpid())], capture_output=True, text=True, check=False)
-    expect(done.returncode == 2 and "speaks bridge protocol 1, not '2'" in done.stderr, "%s", done)
+    done = subprocess.run([HOLDFAST, "bridge", "3", str(os.getpid())], capture_output=True, text=True, check=False)
+    expect(done.returncode == 2 and "speaks bridge protocol 2, not '3'" in done.stderr, "%s", done)
 
 
 def test_a_host_with_pid_1_needs_its_own_proc(node):
