@@ -4,11 +4,13 @@
 #include "node/cli/base/variables.h"
 #include "node/cli/cluster/cmd_status.h"
 #include "node/cli/help.h"
+#include "node/cli/process/pool.h"
 #include "node/cli/suggest.h"
 #include "node/cli/users/user_compare.h"
 #include "store/base/terminal.h"
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 /* Returns the first given option that the verb, or else the command, does not accept. */
 static const char *find_foreign_option(const struct ctl_command *command, const struct ctl_verb *verb,
@@ -167,6 +169,8 @@ int dispatch_command_line(int argc, char **argv, const struct server_code *serve
 {
     struct command_line line = {0};
     terminal_guard();
+    if (getpid() == 1) /* The first process of a container is immune to signals that it does not handle. */
+        pool_begin(1);
     enum ctl_exit status = parse(&line, argv + (argc > 0));
     if (status == CTL_OK)
         status = run(&line, server);

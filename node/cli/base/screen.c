@@ -1,6 +1,6 @@
 /* screen.c - the alternate screen of the terminal holds the picture, so that what was there before comes back in the
  * end. It keeps nothing that has scrolled away, so a picture is drawn into memory first, and cut where the screen ends:
- * what matters most is at the top. Signals end the wait between two pictures, and the loop sees that they came. */
+ * what matters most is at the top. A signal ends the process at once, because a picture may wait for a silent node. */
 #include "node/cli/base/screen.h"
 #include "node/cli/base/moment.h"
 #include "store/base/terminal.h"
@@ -14,7 +14,7 @@
 #include <time.h>
 #include <unistd.h>
 
-static volatile sig_atomic_t ended;
+static volatile sig_atomic_t last_status = -1, is_on_alternate_screen;
 static bool repeating, is_first;
 
 static bool is_terminal(void)
@@ -40,13 +40,15 @@ const char *screen_color(enum screen_color color)
 
 static void on_signal(int signum)
 {
-    (void)signum;
-    ended = 1;
+    static const char restore[] = "\033[?25h\033[?1049l";
+    if (is_on_alternate_screen)
+        (void)!write(STDOUT_FILENO, restore, sizeof restore - 1);
+    _exit(last_status >= 0 ? last_status : CTL_SIGNALLED + signum);
 }
 
 static void watch_signals(void)
 {
-    struct sigaction action = {.sa_handler = on_signal}; /* Without SA_RESTART: waits end. */
+    struct sigaction action = {.sa_handler = on_signal};
     sigaction(SIGINT, &action, NULL);
     sigaction(SIGTERM, &action, NULL);
 }
@@ -124,20 +126,15 @@ static enum ctl_exit draw_to_fit(struct ctl *ctl, enum ctl_exit (*draw)(struct c
 
 enum ctl_exit screen_repeat(struct ctl *ctl, int64_t every_ms, enum ctl_exit (*draw)(struct ctl *ctl))
 {
-    enum ctl_exit status;
     repeating = !ctl->options->json; /* JSON has a line for each. */
-    bool on_terminal = is_terminal() && repeating;
+    is_on_alternate_screen = is_terminal() && repeating;
     is_first = true;
     watch_signals();
-    if (on_terminal)
+    if (is_on_alternate_screen)
         send_controls("[?1049h", "[?25l"); /* The alternate screen, without a cursor. */
-    do {
-        status = on_terminal ? draw_to_fit(ctl, draw) : draw(ctl);
+    for (;; poll(NULL, 0, (int)every_ms)) {
+        last_status = is_on_alternate_screen ? draw_to_fit(ctl, draw) : draw(ctl);
         if (fflush(stdout) != 0)
-            break; /* Nobody reads any more. */
-        poll(NULL, 0, (int)every_ms);
-    } while (!ended);
-    if (on_terminal)
-        send_controls("[?25h", "[?1049l");
-    return status;
+            return (enum ctl_exit)last_status; /* Nobody reads any more. */
+    }
 }

@@ -69,7 +69,14 @@ static bool has_option(const struct restart *r, const char *name)
 
 /* ---- Signals ---- */
 
-static volatile sig_atomic_t n_signals, last_signal;
+constexpr unsigned AFTER_SIGTERM_S = 5; /* SIGKILL usually follows, and would hide which node is down. */
+
+static volatile sig_atomic_t n_signals, last_signal, has_deadline;
+
+static void on_deadline(int)
+{
+    n_signals++;
+}
 
 /* A terminal that is closed can cause two SIGHUPs, one from the shell and one from the kernel. They must not abort. */
 static void on_signal(int signum)
@@ -78,6 +85,11 @@ static void on_signal(int signum)
     int error = errno;
     if (signum == SIGHUP && n_signals > 0)
         return;
+    if (signum == SIGTERM && !has_deadline) {
+        has_deadline = true;
+        signal(SIGALRM, on_deadline);
+        alarm(AFTER_SIGTERM_S);
+    }
     last_signal = signum;
     if (n_signals++ == 0)
         (void)!write(STDERR_FILENO, notice, sizeof notice - 1);
@@ -438,7 +450,8 @@ const struct ctl_command rolling_restart_command = {
                    "Before the first drain, holdfast checks the nodes, the quorum and your permissions. It also "
                    "runs COMMAND once for each running node, to find failures such as a rejected SSH login. COMMAND "
                    "must then do nothing and exit with 0, as 'systemctl start' does.\n"
-                   "After Ctrl-C, the current node is finished first. A second Ctrl-C aborts.",
+                   "After Ctrl-C, the current node is finished first. A second Ctrl-C aborts. After SIGTERM, "
+                   "holdfast aborts unless the current node is finished within 5 s.",
         .timeout = "Stop COMMAND if it runs for longer than TIME (default: 10 min).",
         .examples = "holdfast rolling-restart --dry-run -- true\n"
                     "holdfast rolling-restart --restart -- sh restart-node.sh",

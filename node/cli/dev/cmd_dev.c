@@ -44,7 +44,7 @@ static enum ctl_exit run_cluster(struct dev_cluster *c, const struct command_lin
 static enum ctl_exit run_in(const char *directory, const struct command_line *line)
 {
     struct dev_cluster c;
-    stop_request_watch();
+    stop_request_watch_without_deadline();
     guard_survive(SIGPIPE);
     enum ctl_exit status = dev_cluster_open(&c, directory);
     if (status == CTL_OK)

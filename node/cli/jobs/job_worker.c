@@ -3,8 +3,10 @@
 #include "node/cli/jobs/job_worker.h"
 #include "node/client/channel.h"
 #include "node/client/codes.h"
+#include "node/cli/base/view.h"
 #include "node/cli/process/stop_request.h"
 #include "store/codec/job_args.h"
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -85,8 +87,26 @@ static int write_take(struct job_worker *w, bool (*gives_up)(void), unsigned wai
     return write_until(w, gives_up, wait_ms, &(struct client_request){argc, argv, NULL}, ret);
 }
 
-/* A signal may interrupt the wait just as the cluster hands out a job. The same request without the wait finds that
- * job, which the caller then releases. */
+/* After an interrupted request for a job. The release changes nothing, because no job has the ID auto-0, but it is
+ * committed after that request. A request that still waits has no connection, and so can no longer get a job. */
+static bool may_hold_job(const struct job_worker *w)
+{
+    struct client *client = w->ctl->client;
+    char session[24];
+    const char *const release[] = {"QUEUE", "RELEASE", w->queues[0], "auto-0", "1"};
+    struct resp_value *released = nullptr, *info = nullptr;
+    snprintf(session, sizeof session, "%" PRIu64, client_session(client));
+    int rc = client_call(client, false, 5, release, nullptr, &released);
+    if (rc == 0)
+        rc = client_call(client, false, 3, (const char *const[]){"SESSION", "INFO", session}, nullptr, &info);
+    bool may_hold = rc == 0 ? view_int(info, "jobs") > 0 : rc == CLIENT_EDENIED;
+    resp_value_free(released);
+    resp_value_free(info);
+    return may_hold;
+}
+
+/* A signal may interrupt the wait just as the cluster hands out a job. Repeating the request returns that job, which
+ * the caller then releases. Without a job, the repetition would go on waiting. */
 enum ctl_exit job_worker_take(struct job_worker *w, struct resp_value **ret)
 {
     struct client *client = w->ctl->client;
@@ -95,14 +115,16 @@ enum ctl_exit job_worker_take(struct job_worker *w, struct resp_value **ret)
     stop_request_interrupts(NULL);
     if (!stop_request_has_interrupted())
         return rc == 0 ? ctl_reply(ret) : ctl_failed(w->ctl, rc);
-    client_disconnect(client);
-    client_resume(client);
-    if (rc != 0 && client_session(client) != 0)
+    client_disconnect(client); /* The client stays interrupted for now, which keeps its calls short. */
+    if (rc != 0 && client_session(client) != 0 && may_hold_job(w))
         rc = write_take(w, stop_request_is_closing, 0, ret);
+    client_resume(client);
     if (rc == 0 && !is_put_off(*ret))
         return ctl_reply(ret);
     if (rc == 0)
         resp_value_free(*ret);
+    client_end_session(client); /* That takes the request out of the wait queue. */
+    w->is_unanswered = false;
     *ret = NULL;
     return CTL_OK;
 }

@@ -104,6 +104,7 @@ static int run_held(struct hold *h, struct client *asker, char **command)
     struct supervisor s = {
         .deadline = hold_deadline, .ctx = h, .span_ms = h->ttl_ms, .grace_ms = deadline_default_grace_ms(h->ttl_ms)};
     int status = supervisor_run(&s, &(struct spawn){.argv = command, .variables = h->variables});
+    stop_request_after_command(s.child.unguarded ? GUARD_GONE : s.child.stop_signal);
     enum stop_cause cause = s.cause;
     if (cause == STOP_NONE)
         cause = holdwatch_gone(h->watch) ? STOP_REVOKED : release(h);

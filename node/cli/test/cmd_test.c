@@ -141,7 +141,7 @@ static int run_in_directories(const struct command_line *line, struct round_opti
     int status = CTL_OUTPUT;
     if (!cleanup_start(&job))
         return ctl_say(CTL_OUTPUT, "%s", job.why);
-    stop_request_watch();
+    stop_request_watch_without_deadline();
     guard_survive(SIGPIPE);
     guard_survive(SIGXFSZ);
     local_node_isolate_environment();

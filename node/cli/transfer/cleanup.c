@@ -109,7 +109,7 @@ static void on_signal(int signum)
     sigaddset(&only, signum);
     pthread_sigmask(SIG_UNBLOCK, &only, NULL);
     raise(signum);
-    _exit(128 + signum); /* Process 1 of a container is immune to signals that it does not handle. */
+    _exit(128 + signum);
 }
 
 static void handle_signals(void)

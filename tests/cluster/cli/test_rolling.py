@@ -165,6 +165,14 @@ def test_a_node_is_never_left_down_silently():
         node.start()
         c.wait_ready()
 
+        machines = Machines(c, "--quick")
+        with machines.command() as node:
+            machines.process.terminate()
+            machines.finish(-signal.SIGTERM, name(node) + " is DOWN")
+        node.wait_exit()
+        node.start()
+        c.wait_ready()
+
         said = run(HOLDFAST, "rolling-restart", "--quick", "--timeout", "100ms", "--", "sleep", "600", status=1, says="did not exit within",
                    HOLDFAST_NODES=c.addresses())
         down = wait_for(lambda: [n for n in c.nodes if not n.alive()], 10, "the drained node's exit")
