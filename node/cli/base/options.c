@@ -71,13 +71,19 @@ static bool read_value(const struct option_row *row, const char *text, int64_t *
         return options_integer(text, row->min, row->max, ret);
     if (row->kind == OPTION_DURATION)
         return options_duration(text, ret);
+    if (row->kind == OPTION_WAIT && strcmp(text, "forever") == 0) {
+        *ret = INT64_MAX;
+        return true;
+    }
     return row->kind == OPTION_TEXT || options_duration_or_zero(text, ret);
 }
 
 static enum ctl_exit reject_value(const struct option_row *row, const char *text)
 {
     char usual[128] = "a positive integer";
-    if (row->kind != OPTION_INTEGER)
+    if (row->kind == OPTION_WAIT)
+        snprintf(usual, sizeof usual, DURATION_FORMS ", or 'forever'");
+    else if (row->kind != OPTION_INTEGER)
         snprintf(usual, sizeof usual, DURATION_FORMS "%s", row->kind == OPTION_DURATION ? ", but not 0" : "");
     else if (row->min != 1 || row->max != INT64_MAX)
         snprintf(usual, sizeof usual, "an integer from %" PRId64 " to %" PRId64, row->min, row->max);

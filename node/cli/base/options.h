@@ -11,6 +11,7 @@ enum option_kind {
     OPTION_INTEGER,  /* From `min` to `max`. */
     OPTION_DURATION, /* Its number is in milliseconds. */
     OPTION_DURATION_OR_ZERO,
+    OPTION_WAIT, /* A duration, zero, or "forever", whose number is INT64_MAX. */
 };
 
 struct option_row {

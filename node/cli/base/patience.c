@@ -11,9 +11,12 @@
 static void *watch(void *arg)
 {
     struct patience *p = arg;
+    char limit[24] = "";
+    if (p->timeout_ms != 0)
+        snprintf(limit, sizeof limit, " of %u", (p->timeout_ms + 999) / 1000);
     while (thread_sleep_ms(&p->thread, LOOK_MS))
-        progress_say(&p->line, "waiting for a reply: %" PRId64 " of %u s", (channel_now_ms() - p->line.began_ms) / 1000,
-                     (p->timeout_ms + 999) / 1000);
+        progress_say(&p->line, "waiting for a reply: %" PRId64 "%s s", (channel_now_ms() - p->line.began_ms) / 1000,
+                     limit);
     return NULL;
 }
 

@@ -10,7 +10,8 @@ struct patience {
     struct thread thread;
 };
 
-/* Around a call that blocks for up to timeout_ms. Nothing is shown without a terminal, nor in somebody's picture. */
+/* Around a call that blocks for up to timeout_ms; 0: without a limit. Nothing is shown without a terminal, nor in
+ * somebody's picture. */
 void patience_begin(struct patience *p, const struct ctl *ctl, unsigned timeout_ms);
 /* The line is gone when this returns. */
 void patience_end(struct patience *p);

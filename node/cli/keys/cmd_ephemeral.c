@@ -117,9 +117,9 @@ const struct ctl_command ephemeral_command = {
     .run = cmd_ephemeral, .args_min = 3, .args_max = INT_MAX, .is_local = true, .ends_options = has_command_begun,
     .options = OPTIONS(
         OPTION_HOLD_TTL,
-        {"wait", "TIME", OPTION_DURATION_OR_ZERO,
+        {"wait", "TIME", OPTION_WAIT,
          .help = "Wait at most TIME for an existing key to disappear, even while the cluster is unavailable; 0 means "
-                 "do not wait (default: 30 s)."},
+                 "do not wait, and 'forever' means no limit (default: 30 s)."},
         {"replace", .help = "Overwrite an existing key instead of waiting. Its holder, if any, loses the key."},
         OPTION_TYPE_AND_JSON("the value"), OPTION_DATABASE, OPTION_NAMESPACE),
     .help = {

@@ -197,9 +197,9 @@ static enum ctl_exit cmd_lock(struct ctl *ctl)
 #define OPTION_OWNER(text) {"owner", "OWNER", .is_valid = is_owner, .expected = "1 to 255 bytes", .help = (text)}
 #define OPTIONS_OF_REQUEST \
     {"held", .help = "Only enter the lock, and fail unless OWNER already holds it."}, \
-    {"wait", "TIME", OPTION_DURATION_OR_ZERO, \
-     .help = "Wait at most TIME for the lock, even while the cluster is unavailable; 0 means do not wait " \
-             "(default: 30 s)."}, \
+    {"wait", "TIME", OPTION_WAIT, \
+     .help = "Wait at most TIME for the lock, even while the cluster is unavailable; 0 means do not wait, and " \
+             "'forever' means no limit (default: 30 s)."}, \
     {"shared", .help = "Acquire the lock in shared mode (default: exclusive)."}, \
     {"permits", "N/M", .is_valid = lock_are_permits, .expected = "N/M with N from 1 to M, such as 1/4", \
      .help = "Use the lock as a semaphore, and acquire N of its M permits."}, \
@@ -322,6 +322,9 @@ const struct ctl_command lock_command = {
                    "therefore stops before another client can acquire the lock. If the lock is broken or the session "
                    "is closed, COMMAND receives SIGTERM within about 1 s, and SIGKILL after a quarter of the TTL (at "
                    "most 2 s).\n"
+                   "For leader election, run the same command with --wait forever on each host. COMMAND runs on one of "
+                   "them at a time. When the leadership is lost, holdfast stops COMMAND, reports the reason and exits "
+                   "with 122; run it in a loop or as a service to campaign again.\n"
                    "With --owner, the lock belongs to OWNER instead, and holdfast extends its lease in the same way. "
                    "If OWNER already holds the lock, COMMAND starts at once with the same token, and the lock stays "
                    "held afterwards. Commands of one owner do not exclude each other, and a lock that they acquired "
@@ -339,6 +342,7 @@ const struct ctl_command lock_command = {
         .omits_output = true,
         .examples = "holdfast lock deploy -- sh -c 'echo \"fencing token: $HOLDFAST_TOKEN\"'\n"
                     "holdfast lock builders --permits 1/4 --wait 5m -- uname -n\n"
+                    "holdfast lock leader --wait forever -- echo 'this host leads'\n"
                     "holdfast lock migrate --owner run-42 --ttl 1m -- holdfast set step 2",
         .exits = "N\tCOMMAND exited with status N.\n"
                  "121\tThe lock was not acquired within --wait. COMMAND did not run.\n"

@@ -9,6 +9,7 @@
 #include "node/cli/process/hold.h"
 #include "node/cli/process/stop_request.h"
 #include "store/base/entropy.h"
+#include "store/base/minmax.h"
 #include <inttypes.h>
 #include <stdatomic.h>
 #include <stdcountof.h>
@@ -18,6 +19,8 @@
 #define LATE_MS_MIN 50       /* See is_late(). */
 #define FIRST_LEASE_MS 10000 /* Of an owner that has waited: as long as the session in which it waits. */
 #define LAST_TRIES_MAX 6     /* Requests after --wait has passed, if each grant ends before it can be used. */
+
+constexpr int64_t REQUEST_WAIT_MS_MAX = INT32_MAX; /* About 24 days. A longer wait takes several requests. */
 
 /* The reply to LOCK REQUEST. */
 enum { STATE, TOKEN, REQUESTED_MS, GRANTED_MS, N_FIELDS };
@@ -29,6 +32,7 @@ struct grant {
     const char *owner;    /* NULL: the lock belongs to the session. */
     bool needs_extension; /* The grant has only the first lease. */
     int64_t sent_ms;      /* Of the last request. */
+    bool waits_again;     /* The last request covered only a part of the wait. */
     int64_t token;
     char entry[24]; /* The ID of this process in an owner's hold. */
     _Atomic int64_t lease_end_ms;
@@ -154,7 +158,7 @@ static int request_lock(const struct ctl *ctl, const struct hold *h, int64_t wai
         for (const char *const *word = clauses[i].words; clauses[i].is_sent && *word != NULL; word++)
             argv[argc++] = *word;
     struct patience patience;
-    patience_begin(&patience, ctl, ctl->timeout_ms + (unsigned)wait_ms);
+    patience_begin(&patience, ctl, g->waits_again ? 0 : ctl->timeout_ms + (unsigned)wait_ms);
     int rc = client_call_wait(h->client, true, (unsigned)wait_ms, argc, argv, NULL, ret);
     patience_end(&patience);
     return rc;
@@ -185,10 +189,15 @@ static int ask_for_lock(const struct ctl *ctl, const struct hold *h, struct resp
     int rc;
     do {
         int64_t left_ms = h->wait_until_ms - channel_now_ms();
-        rc = request_lock(ctl, h, left_ms > 0 ? left_ms : 0, ret);
+        g->waits_again = left_ms > REQUEST_WAIT_MS_MAX;
+        rc = request_lock(ctl, h, MIN(MAX(left_ms, 0), REQUEST_WAIT_MS_MAX), ret);
         g->sent_ms = client_sent_ms(h->client);
         is_requeued = (rc == CLIENT_EUNKNOWN || rc == CLIENT_EUNAVAILABLE) && left_ms > 0 &&
                       client_session(h->client) == 0 && client_sessions_lost(h->client) > sessions_lost;
+        if (rc == CLIENT_EUNKNOWN && g->waits_again && stop_request_signal() == 0) {
+            client_end_session(h->client);
+            is_requeued = true;
+        }
     } while (stop_request_signal() == 0 && (outage_should_retry(&outage, h->client, rc) || is_requeued));
     return rc;
 }
@@ -197,10 +206,11 @@ static int ask_for_lock(const struct ctl *ctl, const struct hold *h, struct resp
 static enum ctl_exit read_grant(struct hold *h, const struct resp_value *reply)
 {
     struct grant *g = h->ctx;
-    if (leader_conn_reply_is(reply, "LOCKCANCELED"))
+    bool is_taken = reply->type == RESP_NIL || leader_conn_reply_is(reply, "LOCKBUSY") ||
+                    leader_conn_reply_is(reply, "LOCKTIMEOUT");
+    if (leader_conn_reply_is(reply, "LOCKCANCELED") || (is_taken && g->waits_again))
         return CTL_NO;
-    if (reply->type == RESP_NIL || leader_conn_reply_is(reply, "LOCKBUSY") ||
-        leader_conn_reply_is(reply, "LOCKTIMEOUT"))
+    if (is_taken)
         return ctl_say(CTL_LOCK_TAKEN, "lock '%s' is held by another client and was not acquired in time (see --wait)",
                        h->name);
     if (leader_conn_reply_is(reply, "NOTHELD"))
@@ -238,12 +248,15 @@ static enum ctl_exit confirm(const struct hold *h)
         state = ask(h->client, h);
     if (state != HOLD_GONE && (g->needs_extension || hold_left_ms(h) <= h->ttl_ms / 2))
         state = extend(h->client, h);
-    bool has_failed = state == HOLD_UNKNOWN && stop_request_signal() == 0;
-    if (has_failed && g->needs_extension && channel_now_ms() < h->wait_until_ms)
-        return CTL_NO;
-    if (has_failed && (g->needs_extension || hold_left_ms(h) == 0))
+    bool is_in_doubt =
+        state == HOLD_UNKNOWN && stop_request_signal() == 0 && (g->needs_extension || hold_left_ms(h) == 0);
+    if (!is_in_doubt)
+        return state == HOLD_GONE ? CTL_NO : CTL_OK;
+    if (channel_now_ms() >= h->wait_until_ms)
         return ctl_say(CTL_UNKNOWN, "lock '%s' was granted, but may have expired and could not be renewed", h->name);
-    return state == HOLD_GONE ? CTL_NO : CTL_OK;
+    if (g->owner == nullptr)
+        client_end_session(h->client);
+    return CTL_NO;
 }
 
 static enum ctl_exit try_to_acquire(const struct ctl *ctl, struct hold *h)

@@ -14,7 +14,6 @@
 #define TTL_MS_MIN 100
 #define TTL_MS_MAX (24 * 3600 * 1000)
 #define WAIT_MS_DEFAULT 30000
-#define WAIT_MS_MAX INT32_MAX
 #define ASK_MS_MAX 1000 /* The pause between two requests for whether the hold stands. */
 
 /* Without --wait, a --timeout bounds the wait for the cluster. */
@@ -129,15 +128,12 @@ enum ctl_exit hold_run(struct ctl *ctl, struct hold *h, char **command)
         return ctl_say(CTL_USAGE, "%s of %" PRId64 " ms is out of range: expected %s",
                        option_given(ctl->options, "ttl") ? "--ttl" : "HOLDFAST_SESSION_TTL", ttl_ms,
                        has_lease(h) ? "at least 100ms" : "100ms to 1d");
-    if (wait_ms > WAIT_MS_MAX)
-        return ctl_say(CTL_USAGE, "--wait of %" PRId64 " ms is too long (limit: %d ms, about 24 days)", wait_ms,
-                       WAIT_MS_MAX);
     if (!guard_begin())
         return ctl_say(CTL_LOCK_FAILED, "cannot create a process: %s", strerror(errno));
     enum ctl_exit status = CTL_LOCK_FAILED;
     unsigned session_ttl_ms = has_lease(h) ? TTL_MS_DEFAULT : (unsigned)ttl_ms;
     h->ttl_ms = ttl_ms;
-    h->wait_until_ms = channel_now_ms() + wait_ms;
+    h->wait_until_ms = wait_ms == INT64_MAX ? INT64_MAX : channel_now_ms() + wait_ms;
     struct client *asker = ctl_open(ctl, 0, ttl_ms < TTL_MS_MAX ? (unsigned)ttl_ms : TTL_MS_MAX, &status);
     h->client = ctl->client = asker != NULL ? ctl_open(ctl, session_ttl_ms, 0, &status) : NULL;
     stop_request_interrupts(h->client);

@@ -37,7 +37,7 @@ struct hold {
     struct client *client;
     uint64_t session;      /* After acquire(). */
     int64_t ttl_ms;        /* Of the lease, or else of the session. */
-    int64_t wait_until_ms; /* The end of --wait. */
+    int64_t wait_until_ms; /* The end of --wait; INT64_MAX: none. */
     struct holdwatch *watch;
 };
 

@@ -7,12 +7,14 @@ import subprocess
 import time
 
 import cli
-from cluster import HOLDFAST, PATIENCE, Cluster, expect, wait_for
+import recovery
+from cluster import HOLDFAST, PATIENCE, Cluster, die_with_parent, expect, wait_for
 from job_shell import losing_reply
 from logins import LockedCluster, set_user
 from lua_hosts import hold
 
 LOST = 122
+DAY_S = 86400
 
 
 def holders_and_waiters(node):
@@ -132,6 +134,60 @@ def test_a_release_without_a_reply(node):
     node.kill()
     said = held.communicate(timeout=60 * PATIENCE)[1]
     expect(held.returncode == 3 and "did not confirm" in said, "it exited with %d: %s", held.returncode, said)
+
+
+def candidate(c, *options):
+    """Prints a line when it leads, and leads until it is stopped."""
+    return cli.begin(c, "--timeout", "1s", "lock", "l", "--wait", "forever", *options, "--", "sh", "-c", "echo leads; exec sleep 3600",
+                     stderr=subprocess.PIPE, preexec_fn=die_with_parent)
+
+
+def test_a_wait_forever_outlasts_the_longest_request(node):
+    node.call("LOCK", "REQUEST", "l", node.call("SESSION", "OPEN"), "TTL", 100 * DAY_S * 1000, "OWNER", "o")
+    with candidate(node, "--ttl", "1d") as waiter, contextlib.ExitStack() as cleanup:
+        cleanup.callback(waiter.terminate)
+        for _ in range(60):
+            wait_for(lambda: waiter.poll() is not None or holders_and_waiters(node) == (1, 1), 20, "the command to wait")
+            expect(waiter.poll() is None, "the wait has ended")
+            for session in node.call("SESSION", "LIST"):
+                node.call("SESSION", "KEEPALIVE", session[1])
+            node.advance(DAY_S / 2)
+        node.call("LOCK", "RELEASE", "l", "OWNER", "o")
+        expect(waiter.stdout.readline() == "leads\n", "the command did not run")
+    cli.holdfast(node, "ephemeral", "k", "v", "--wait", "forever", "--", "true")
+    cli.holdfast(node, "lock", "l", "--wait", "100d", "--", "true")
+    cli.holdfast(node, "lock", "l", "--wait", "always", "--", "true", status=2, says="'forever'")
+
+
+def test_a_campaign_outlasts_outages():
+    with contextlib.closing(Cluster(3)) as c, candidate(c, "--ttl", "1h") as waiter, contextlib.ExitStack() as cleanup:
+        cleanup.callback(waiter.terminate)
+        expect("the cluster is unavailable" in waiter.stderr.readline(), "the outage was not reported")
+        c.start()
+        expect(waiter.stdout.readline() == "leads\n", "the command did not run")
+        successor = cleanup.enter_context(candidate(c, "--ttl", "1h"))
+        cleanup.callback(successor.terminate)
+        wait_for(lambda: holders_and_waiters(c.nodes[0]) == (1, 1), 20, "the successor to wait")
+        recovery.kill_all(c)
+        c.start()
+        wait_for(lambda: any(int(n.info("clients")["blocked_clients"]) for n in c.nodes), 20, "the successor to wait again")
+        silent = next(n for n in c.nodes if int(n.info("clients")["blocked_clients"]))
+        silent.pause()
+        cleanup.callback(silent.resume)
+        c.wait_leader(not_node=silent).call("LOCK", "BREAK", "l")
+        expect(waiter.wait(60 * PATIENCE) == LOST and successor.stdout.readline() == "leads\n", "the leadership did not pass")
+
+
+def test_a_leader_learns_of_a_loss_long_before_its_ttl(node):
+    session, owner = ([], ["--shared"], ["--permits", "1/2"]), (["--owner", "o"],)
+    for kinds, revocation in (session + owner, "lock break l"), (session, "session kill default"), (owner, "lock release l --owner o"):
+        for options in kinds:
+            with candidate(node, "--ttl", "1d", *options) as leader, contextlib.ExitStack() as cleanup:
+                cleanup.callback(leader.terminate)
+                leader.stdout.readline()
+                cli.holdfast(node, *revocation.split())
+                said = leader.communicate(timeout=60 * PATIENCE)[1]
+                expect(leader.returncode == LOST and "lock 'l' was lost" in said, "%s %s: %s", options, revocation, said)
 
 
 def test_namespaces(node):
