@@ -57,7 +57,8 @@ static const char exit_statuses[] =
     "9\tA job, batch or workflow did not finish within --timeout.\n"
     "10\tThe condition of an --if option of set or del was not met. Nothing was changed.\n"
     "121-127\tSee 'holdfast help lock' and 'holdfast help queue work'. Any write exits with 122 if an enclosing "
-    "lock was lost.";
+    "lock was lost.\n"
+    "128+N\tSignal N ended the command. During an outage, a command tries for about 3 s to release what it holds.";
 
 /* ---- Layout ---- */
 

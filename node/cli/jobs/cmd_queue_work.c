@@ -240,7 +240,8 @@ const struct ctl_verb queue_work_verb = {
                    "job with a single attempt becomes dead, so that it never runs twice.\n"
                    "With --drain, the first SIGTERM is not forwarded until the drain time is over or a second "
                    "SIGTERM arrives. Send it only to the process that you started; under systemd, set "
-                   "KillMode=mixed.\n"
+                   "KillMode=mixed. Allow 5 s more than the drain time before SIGKILL; with Docker's default of 10 s, "
+                   "use at most --drain 5s.\n"
                    "If COMMAND cannot be executed, the worker releases the job and exits.",
         .timeout = "Report an outage after TIME, and keep retrying (default: 5 s).",
         .omits_output = true,
