@@ -144,8 +144,8 @@ def test_only_a_long_hold_is_watched_and_only_once_even_by_the_last_release():
 
 
 def test_candidates_wait_without_a_deadline_and_take_turns(node):
-    with open(TOP + "/docs/guides/python.md") as guide:
-        recipe = guide.read().split("### Leader election")[1].split("```")[1].removeprefix("python")
+    with open(TOP + "/docs/guides/leader-election.md") as guide:
+        recipe = guide.read().split("## Campaign again")[1].split("```")[1].removeprefix("python")
     with connect(node) as client, contextlib.ExitStack() as stack:
         candidates = []
         for _ in range(2):
