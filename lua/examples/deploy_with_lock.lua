@@ -23,7 +23,7 @@ local function deploy(lock)
   state.transaction(function(tx)
     tx.set("deploy:version", version)
     tx.increment("deploy:count")
-  end, { lock = lock })
+  end)
   return "deployed " .. version
 end
 
