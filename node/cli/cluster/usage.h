@@ -16,4 +16,4 @@ enum ctl_exit usage_await_no_sessions(const struct ctl *ctl, const char *user);
 /* Locks with owners outlive sessions. Reports on standard error those under each "PREFIX*" that a user may write. */
 void usage_note_locks(const struct ctl *ctl, const char *rules);
 
-#define USAGE_LOCKS_WARNING "A program that still runs may believe that it holds its locks for up to its session's TTL."
+#define USAGE_LOCKS_WARNING "A program that can no longer log in may rely on its locks for up to its session's TTL."
