@@ -197,6 +197,14 @@ add("the end of an inner shared hold is no loss of the outer one", function(_, n
   end, { shared = true })
 end)
 
+add("a rejected write that ends its block is the only report of the loss", function(_, namespace)
+  local s = raising(namespace)
+  check.equal(context.stderr_of(check.fails, "lost", s.with_lock, "l", function()
+    break_lock(s, "l")
+    s.set("k", 1)
+  end), "")
+end)
+
 add("a fence reaches no other client, no coroutine, no callback and no explicit lock", function(_, namespace)
   local s, other = raising(namespace), raising(namespace)
   after_loss(s, function(lock)

@@ -67,13 +67,14 @@ class Block:
         if kind and not issubclass(kind, Exception) and not is_canceled_by_loss:
             await self._abandon(kind)
             return
+        is_reported = is_canceled_by_loss or _reports_loss(kind, self._lock)
         try:
             await self._lock._release_async(lifts=kind is None)
         except Error as error:
             await self._abandon(Error)
             if kind is None:
                 raise
-            if not is_canceled_by_loss:
+            if not is_reported:
                 log.warning("%s", error)
         if is_canceled_by_loss:
             raise Lost(f"lock {self._lock.name!r} was lost, so its block was canceled") from self._lock._claim.outage
@@ -154,16 +155,23 @@ def _locked(create: Callable[[], Lock]) -> Iterator[Lock]:
             entry.enter()
             yield lock
             entry.leave()
-        except Exception:
+        except Exception as cause:
+            is_reported = _reports_loss(type(cause), lock)
             try:
                 lock._release(only_entry=True, lifts=False)
             except Error as error:
-                log.warning("%s", error)
+                if not is_reported:
+                    log.warning("%s", error)
             raise
         lock._release(only_entry=True)
     finally:
         entry.leave()
         lock._abandon()
+
+
+def _reports_loss(leaving: type[BaseException] | None, lock: Lock) -> bool:
+    """A rejected write that ends the block needs no further warning."""
+    return leaving is not None and issubclass(leaving, Lost) and lock._claim.is_lost
 
 
 def _is(test: Callable[[Any], bool], function: Callable[..., Any]) -> bool:

@@ -202,7 +202,8 @@ function lock_objects.leave_and_report(lock, err, may_raise)
   else
     is_lost = lock_objects.leave(lock)
   end
-  if not is_lost or had_ended or holds.is_inherited(hold) then
+  local is_being_raised = hold.is_revoked and raising.is_error(err) and err.code == "lost"
+  if not is_lost or had_ended or is_being_raised or holds.is_inherited(hold) then
     return
   elseif may_raise then
     raising.failure("lost", format(holds.LOST, lock.name))

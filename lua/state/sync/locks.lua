@@ -102,7 +102,7 @@ end
 local function run_locked(conn, lock, fn)
   local results = errors.try(fn, lock)
   if not results[1] then
-    lock_objects.leave_and_report(lock)
+    lock_objects.leave_and_report(lock, results[2])
     return errors.failure(conn, results)
   elseif lock_objects.leave(lock) then
     return nil, format("lock '%s' was lost before the function returned", lock.name), "lost"
