@@ -12,6 +12,7 @@ from cluster import HOLDFAST, PATIENCE, Cluster, die_with_parent, expect, wait_f
 from job_shell import losing_reply
 from logins import LockedCluster, set_user
 from lua_hosts import hold
+from shared_node import SharedNode
 
 LOST = 122
 DAY_S = 86400
@@ -136,10 +137,10 @@ def test_a_release_without_a_reply(node):
     expect(held.returncode == LOST and "exited with 3, but" in said, "it exited with %d: %s", held.returncode, said)
 
 
-def test_a_release_outlasts_an_outage_that_is_longer_than_a_request():
+def test_a_release_outlasts_an_outage_that_is_longer_than_a_request() -> None:
     with Cluster(1) as c:
-        held = cli.begin(c, "lock", "l", "--ttl", "1h", "--wait", "1m", "--", "sh", "-c", "echo; cat; exit 3", stdin=subprocess.PIPE,
-                         env=dict(HOLDFAST_TIMEOUT="500ms"))
+        held = cli.begin(c, "lock", "l", "--ttl", "1h", "--wait", "1m", "--", "sh", "-c", "echo; cat; exit 3",
+                         stdin=subprocess.PIPE, env=dict(HOLDFAST_TIMEOUT="500ms"))
         held.stdout.readline()
         c.nodes[0].kill()
         held.stdin.close()
@@ -148,18 +149,18 @@ def test_a_release_outlasts_an_outage_that_is_longer_than_a_request():
         expect((held.wait(60 * PATIENCE), held.stdout.read()) == (3, ""), "it exited with %d", held.returncode)
 
 
-def candidate(c, *options):
+def candidate(c: Cluster, *options: str) -> subprocess.Popen[str]:
     """Prints a line when it leads, and leads until it is stopped."""
-    return cli.begin(c, "--timeout", "1s", "lock", "l", "--wait", "forever", *options, "--", "sh", "-c", "echo leads; exec sleep 3600",
-                     stderr=subprocess.PIPE, preexec_fn=die_with_parent)
+    return cli.begin(c, "--timeout", "1s", "lock", "l", "--wait", "forever", *options, "--",
+                     "sh", "-c", "echo leads; exec sleep 3600", stderr=subprocess.PIPE, preexec_fn=die_with_parent)
 
 
-def test_a_wait_forever_outlasts_the_longest_request(node):
+def test_a_wait_forever_outlasts_the_longest_request(node: SharedNode) -> None:
     node.call("LOCK", "REQUEST", "l", node.call("SESSION", "OPEN"), "TTL", 100 * DAY_S * 1000, "OWNER", "o")
     with candidate(node, "--ttl", "1d") as waiter, contextlib.ExitStack() as cleanup:
         cleanup.callback(waiter.terminate)
         for _ in range(60):
-            wait_for(lambda: waiter.poll() is not None or holders_and_waiters(node) == (1, 1), 20, "the command to wait")
+            wait_for(lambda: waiter.poll() is not None or holders_and_waiters(node) == (1, 1), 20, "the request")
             expect(waiter.poll() is None, "the wait has ended")
             for session in node.call("SESSION", "LIST"):
                 node.call("SESSION", "KEEPALIVE", session[1])
@@ -171,7 +172,7 @@ def test_a_wait_forever_outlasts_the_longest_request(node):
     cli.holdfast(node, "lock", "l", "--wait", "always", "--", "true", status=2, says="'forever'")
 
 
-def test_a_campaign_outlasts_outages():
+def test_a_campaign_outlasts_outages() -> None:
     with contextlib.closing(Cluster(3)) as c, candidate(c, "--ttl", "1h") as waiter, contextlib.ExitStack() as cleanup:
         cleanup.callback(waiter.terminate)
         expect("the cluster is unavailable" in waiter.stderr.readline(), "the outage was not reported")
@@ -182,24 +183,26 @@ def test_a_campaign_outlasts_outages():
         wait_for(lambda: holders_and_waiters(c.nodes[0]) == (1, 1), 20, "the successor to wait")
         recovery.kill_all(c)
         c.start()
-        wait_for(lambda: any(int(n.info("clients")["blocked_clients"]) for n in c.nodes), 20, "the successor to wait again")
+        wait_for(lambda: any(int(n.info("clients")["blocked_clients"]) for n in c.nodes), 20, "the next request")
         silent = next(n for n in c.nodes if int(n.info("clients")["blocked_clients"]))
         silent.pause()
         cleanup.callback(silent.resume)
         c.wait_leader(not_node=silent).call("LOCK", "BREAK", "l")
-        expect(waiter.wait(60 * PATIENCE) == LOST and successor.stdout.readline() == "leads\n", "the leadership did not pass")
+        expect(waiter.wait(60 * PATIENCE) == LOST, "the leader exited with %d", waiter.returncode)
+        expect(successor.stdout.readline() == "leads\n", "the successor did not lead")
 
 
-def test_a_leader_learns_of_a_loss_long_before_its_ttl(node):
+def test_a_leader_learns_of_a_loss_long_before_its_ttl(node: SharedNode) -> None:
     session, owner = ([], ["--shared"], ["--permits", "1/2"]), (["--owner", "o"],)
-    for kinds, revocation in (session + owner, "lock break l"), (session, "session kill default"), (owner, "lock release l --owner o"):
+    for kinds, revocation in ((session + owner, "lock break l"), (session, "session kill default"),
+                              (owner, "lock release l --owner o")):
         for options in kinds:
             with candidate(node, "--ttl", "1d", *options) as leader, contextlib.ExitStack() as cleanup:
                 cleanup.callback(leader.terminate)
                 leader.stdout.readline()
                 cli.holdfast(node, *revocation.split())
                 said = leader.communicate(timeout=60 * PATIENCE)[1]
-                expect(leader.returncode == LOST and "lock 'l' was lost" in said, "%s %s: %s", options, revocation, said)
+                expect(leader.returncode == LOST and "lock 'l' was lost" in said, "%s: %s", revocation, said)
 
 
 def test_namespaces(node):

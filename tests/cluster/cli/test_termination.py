@@ -42,9 +42,10 @@ def descendants(pid: int) -> list[int]:
     return []
 
 
-def has_socket(pid: int) -> bool:
+def has_socket(root: int) -> bool:
     with contextlib.suppress(OSError):
-        return any(os.readlink(fd).startswith("socket:") for fd in Path(f"/proc/{pid}/fd").iterdir())
+        return any(os.readlink(fd).startswith("socket:")
+                   for pid in (root, *descendants(root)) for fd in Path(f"/proc/{pid}/fd").iterdir())
     return False
 
 
@@ -59,8 +60,7 @@ def connected(c: Cluster, line: str, prefix: tuple[str, ...] = ()) -> Iterator[s
     with subprocess.Popen(words, cwd=c.dir, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE,
                           text=True, start_new_session=True, preexec_fn=prepare) as process:
         try:
-            wait_for(lambda: process.poll() is not None or any(map(has_socket, (process.pid, *descendants(process.pid)))),
-                     20, f"{line} to connect")
+            wait_for(lambda: process.poll() is not None or has_socket(process.pid), 20, f"{line} to connect")
             expect(process.poll() is None, "%s has exited: %s", line, process.poll() is None or process.stderr.read())
             yield process
         finally:
@@ -84,8 +84,8 @@ def signal_all(signum: int, has_outage: bool, prefix: tuple[str, ...] = ()) -> N
                      "queue put q job", "workflow start w 1"):
             sh(*line.split())
         processes = {line: stack.enter_context(connected(c, line, prefix)) for line in BLOCKING}
-        wait_for(lambda: node.call("EXISTS", "e") and node.call("LOCK", "INFO", "free") and node.call("LOCK", "INFO", "owned")
-                 and len(pairs(node.call("LOCK", "INFO", "held"))[b"waiters"]) == 2, 20, "the commands to hold and wait")
+        wait_for(lambda: node.call("EXISTS", "e") and len(node.call("LOCK", "LIST")) == 3, 20, "the commands to hold")
+        wait_for(lambda: len(pairs(node.call("LOCK", "INFO", "held"))[b"waiters"]) == 2, 20, "the commands to wait")
         if has_outage:
             node.pause()
             stack.callback(node.resume)
@@ -122,7 +122,7 @@ def test_as_the_first_process_of_a_container() -> None:
 
 def test_an_idle_worker_does_not_need_its_deadline(node: SharedNode) -> None:
     with connected(node, "queue work q -- true") as worker:
-        wait_for(lambda: node.info("clients")["blocked_clients"] in (1, "1"), 20, "the worker to wait")
+        wait_for(lambda: int(node.info("clients")["blocked_clients"]) == 1, 20, "the worker to wait")
         worker.terminate()
         same((worker.communicate(timeout=EXIT_WAIT_S)[1], node.call("SESSION", "LIST")), ("", []))
 
@@ -139,7 +139,7 @@ def test_a_job_that_arrives_with_the_signal_loses_no_attempt(node: SharedNode, s
 def test_a_signal_ends_the_wait_to_record_an_outcome() -> None:
     """The commands have ended during an outage, so the worker and the holder are retrying."""
     script = "sh -c 'echo >&2; while [ ! -e go ]; do sleep 0.05; done; echo >&2'"
-    lines = (f"queue work q --ttl 1h -- {script}", f"lock l --ttl 1h -- {script}", f"ephemeral k v --ttl 1h -- {script}")
+    lines = [f"{command} --ttl 1h -- {script}" for command in ("queue work q", "lock l", "ephemeral k v")]
     with Cluster(1) as c, contextlib.ExitStack() as stack:
         Shell(c.addresses())("queue", "put", "q", "x")
         processes = {line: stack.enter_context(connected(c, line)) for line in lines}
