@@ -162,7 +162,7 @@ def test_a_user_over_its_quota_can_delete_under_a_lock() -> None:
 
 
 def test_a_malformed_variable_is_rejected(node: SharedNode, sh: Shell) -> None:
-    too_many = " ".join(f"ab:{token}:6c" for token in range(1, 66))
+    too_many = " ".join(f"ab:{token}:6c" for token in range(1, 1026))
     for value in ("l", "ab:1", "ab:1:", "ab:0:6c", "ab::6c", "ab:-1:6c", "ab:1:6", "ab:1:6x", "xy:1:6c", "ab:1:6c:",
                   "ab:1:6c l", "a" * 99 + ":1:6c", "ab:" + "9" * 30 + ":6c", "ab:1:" + "6c" * 513, too_many):
         sh.env["HOLDFAST_FENCES"] = value
