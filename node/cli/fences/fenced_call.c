@@ -12,7 +12,7 @@
 #define REPLY_ONE_GUARD "ERR 'guard' cannot be used inside 'guard'"
 
 static const char never_fenced[] =
-    "lock session acl member versions|keep versions|stop versions|erase versions|load "
+    "lock session acl member versions|load "
     "queue|take queue|takeany queue|complete queue|fail queue|release queue|progress "
     "workflow|resume workflow|step workflow|checkpoint workflow|complete workflow|fail workflow|sleep workflow|await "
     "workflow|map workflow|onundo workflow|patch workflow|lock workflow|unlock workflow|finish workflow|abort "

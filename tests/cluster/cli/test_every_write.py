@@ -54,7 +54,7 @@ WRITES = [
 ]
 READS = {"get", "keys", "wait", "watch", "list", "info", "show", "jobs", "errors", "now"}
 WITHOUT_NAMES = {"session", "test"}
-NEVER_FENCED = ("lock ", "versions ", "queue work ")
+NEVER_FENCED = ("lock ", "queue work ")
 
 
 def prepare_runs(node: SharedNode) -> None:
