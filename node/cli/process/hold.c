@@ -6,7 +6,6 @@
 #include "node/cli/process/guard.h"
 #include "node/cli/process/stop_request.h"
 #include "node/cli/process/supervisor.h"
-#include "store/base/minmax.h"
 #include <errno.h>
 #include <inttypes.h>
 #include <string.h>
@@ -16,8 +15,6 @@
 #define TTL_MS_MAX (24 * 3600 * 1000)
 #define WAIT_MS_DEFAULT 30000
 #define ASK_MS_MAX 1000 /* The pause between two requests for whether the hold stands. */
-
-constexpr int64_t RELEASE_MS_MAX = 30000;
 
 /* Without --wait, a --timeout bounds the wait for the cluster. */
 struct outage hold_outage(const struct ctl *ctl, const struct hold *h)
@@ -64,35 +61,25 @@ static struct deadline hold_deadline(void *hold)
     return deadline_before(STOP_EXPIRING, now_ms + hold_left_ms(h), h->ttl_ms, grace_ms);
 }
 
-static enum ctl_exit report_loss(const struct hold *h, enum stop_cause cause)
-{
-    if (cause == STOP_REVOKED)
-        return ctl_say(CTL_LOCK_LOST, "%s '%s' was lost: %s", h->kind->noun, h->name, h->kind->revoked);
-    return ctl_say(CTL_LOCK_LOST, "%s '%s' was lost: the %s could not be renewed", h->kind->noun, h->name,
-                   expiring_noun(h));
-}
-
-/* Releases the hold of a command that has ended by itself. Returns CTL_OK only if the cluster confirms that the hold
- * has lasted: this process's clock rules out an expiry, but not a revocation. An outage that the hold can survive must
- * not fail a finished command, so the release is retried for longer than other requests. */
-static enum ctl_exit release(const struct ctl *ctl, const struct hold *h, int command_status)
+/* Releases the hold of a command that has ended by itself, and returns why the hold did not last, or STOP_NONE.
+ * If no reply arrives before the hold's deadline, this process's clock still proves that the hold outlasted the
+ * command. Only a revocation then remains possible, and an outage must not turn every finished command into a failure. */
+static enum stop_cause release(const struct hold *h)
 {
     int64_t ended_ms = channel_now_ms(), left_ms = hold_left_ms(h);
-    if (!option_given(ctl->options, "timeout"))
-        client_set_timeout(h->client, (unsigned)MAX((int64_t)ctl->timeout_ms, MIN(left_ms, RELEASE_MS_MAX)));
     enum hold_state state = h->kind->release(h);
     if (state == HOLD_HELD)
-        return CTL_OK;
+        return STOP_NONE;
     if (left_ms == 0)
-        return report_loss(h, STOP_EXPIRING);
+        return STOP_EXPIRING;
     bool has_expired_since = channel_now_ms() >= ended_ms + left_ms && hold_left_ms(h) == 0;
     if (state == HOLD_GONE && !has_expired_since)
-        return report_loss(h, STOP_REVOKED);
-    return ctl_say(
-        CTL_LOCK_LOST,
-        "%s '%s' may have been lost: the command exited with %d, but the cluster did not confirm that the %s "
-        "was held until then; check the command's work",
-        h->kind->noun, h->name, command_status, h->kind->noun);
+        return STOP_REVOKED;
+    ctl_say(CTL_OK,
+            "warning: the cluster did not confirm that %s '%s' was held until the command ended; the %s had not "
+            "expired by then, and the %s is removed when the %s ends",
+            h->kind->noun, h->name, expiring_noun(h), h->kind->noun, expiring_noun(h));
+    return STOP_NONE;
 }
 
 /* Gives up a hold whose state no longer matters. Closing the session does that, unless the hold has a lease. */
@@ -105,7 +92,7 @@ static void abandon(const struct hold *h)
     h->kind->release(h);
 }
 
-static int run_held(const struct ctl *ctl, struct hold *h, struct client *asker, char **command)
+static int run_held(struct hold *h, struct client *asker, char **command)
 {
     int64_t pause_ms = h->ttl_ms / (has_lease(h) ? 8 : 3); /* A lease must outlast a few failed extensions. */
     h->watch = holdwatch_start(asker, ask_gone, h, pause_ms < ASK_MS_MAX ? (unsigned)pause_ms : ASK_MS_MAX);
@@ -117,11 +104,16 @@ static int run_held(const struct ctl *ctl, struct hold *h, struct client *asker,
         .deadline = hold_deadline, .ctx = h, .span_ms = h->ttl_ms, .grace_ms = deadline_default_grace_ms(h->ttl_ms)};
     int status = supervisor_run(&s, &(struct spawn){.argv = command, .variables = h->variables});
     stop_request_after_command(s.child.unguarded ? GUARD_GONE : s.child.stop_signal);
-    enum stop_cause cause = s.cause == STOP_NONE && holdwatch_gone(h->watch) ? STOP_REVOKED : s.cause;
-    if (cause == STOP_EXPIRING)
+    enum stop_cause cause = s.cause;
+    if (cause == STOP_NONE)
+        cause = holdwatch_gone(h->watch) ? STOP_REVOKED : release(h);
+    else if (cause == STOP_EXPIRING)
         abandon(h);
-    if ((cause == STOP_NONE ? release(ctl, h, status) : report_loss(h, cause)) != CTL_OK)
-        status = CTL_LOCK_LOST;
+    if (cause == STOP_REVOKED)
+        status = ctl_say(CTL_LOCK_LOST, "%s '%s' was lost: %s", h->kind->noun, h->name, h->kind->revoked);
+    else if (cause != STOP_NONE)
+        status = ctl_say(CTL_LOCK_LOST, "%s '%s' was lost: the %s could not be renewed", h->kind->noun, h->name,
+                         expiring_noun(h));
     else if (s.child.interrupted)
         stop_request_set(SIGINT); /* A shell ends its loop only if its child dies of the signal. */
     holdwatch_stop(h->watch);
@@ -152,7 +144,7 @@ enum ctl_exit hold_run(struct ctl *ctl, struct hold *h, char **command)
     if (status == CTL_OK && stop_request_signal() != 0)
         abandon(h);
     else if (status == CTL_OK && command != NULL)
-        status = (enum ctl_exit)run_held(ctl, h, asker, command);
+        status = (enum ctl_exit)run_held(h, asker, command);
     else if (status < CTL_LOCK_TAKEN && command != NULL) /* The lower statuses belong to the command. */
         status = CTL_LOCK_FAILED;
     stop_request_interrupts(NULL);

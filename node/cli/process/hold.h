@@ -41,8 +41,8 @@ struct hold {
     struct holdwatch *watch;
 };
 
-/* Uses the options --ttl and --wait. Returns the command's exit status, or CTL_LOCK_LOST unless the hold is known to have
- * lasted until the command ended, or a status from 121 to 123 if acquire() failed. After a signal, it may end this process by that
+/* Uses the options --ttl and --wait. Returns the command's exit status, or CTL_LOCK_LOST if the hold did not last until
+ * the command ended, or a status from 121 to 123 if acquire() failed. After a signal, it may end this process by that
  * signal. If `command` is NULL, it leaves a hold with a lease in place, and returns the status of acquire(). */
 enum ctl_exit hold_run(struct ctl *ctl, struct hold *h, char **command);
 /* For how long the hold is certain to last, unless it is revoked. */

@@ -134,19 +134,7 @@ def test_a_release_without_a_reply(node):
     held.stdout.readline()
     node.kill()
     said = held.communicate(timeout=60 * PATIENCE)[1]
-    expect(held.returncode == LOST and "exited with 3, but" in said, "it exited with %d: %s", held.returncode, said)
-
-
-def test_a_release_outlasts_an_outage_that_is_longer_than_a_request() -> None:
-    with Cluster(1) as c:
-        held = cli.begin(c, "lock", "l", "--ttl", "1h", "--wait", "1m", "--", "sh", "-c", "echo; cat; exit 3",
-                         stdin=subprocess.PIPE, env=dict(HOLDFAST_TIMEOUT="500ms"))
-        held.stdout.readline()
-        c.nodes[0].kill()
-        held.stdin.close()
-        cli.holdfast(c, "--timeout", 2, "get", "k", status=3)
-        c.start()
-        expect((held.wait(60 * PATIENCE), held.stdout.read()) == (3, ""), "it exited with %d", held.returncode)
+    expect(held.returncode == 3 and "did not confirm" in said, "it exited with %d: %s", held.returncode, said)
 
 
 def candidate(c: Cluster, *options: str) -> subprocess.Popen[str]:
