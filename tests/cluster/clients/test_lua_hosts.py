@@ -11,6 +11,7 @@ import urllib.parse
 import urllib.request
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from http.client import HTTPConnection
 from pathlib import Path
 
 from certs import TlsCluster, run
@@ -561,6 +562,57 @@ def test_haproxy_keeps_a_lock_through_the_actions_of_its_request(node: SharedNod
             second='core.msleep(200) txn:set_var("txn.said", tostring(state.get("k") or state.unlock("l")))',
             service='return txn:get_var("txn.said")'))
         expect(said == "true", "the result of unlock is %s", said)
+
+
+def test_haproxy_runs_on_lost_while_its_request_sleeps(node: SharedNode) -> None:
+    service = """local is_lost = false
+        state.hold("l").on_lost(function() is_lost = true end)
+        state.increment("n")
+        for _ = 1, 3000 do
+          if is_lost then return "lost" end
+          core.msleep(10)
+        end"""
+    for directive in ("lua-load", "lua-load-per-thread"):
+        node.call("DEL", "n")
+        with start_runner(node, directive) as proxy, ThreadPoolExecutor(1) as pool:
+            for n, thread in enumerate((0, 0, 1), 1):  # The task in the background must serve later callbacks too.
+                reply = pool.submit(proxy.get, path_of(service=service), thread)
+                wait_for(lambda: node.call("GET", "n") == b"%d" % n, 20, "the callback to be registered")
+                node.call("LOCK", "BREAK", "l")
+                expect(reply.result() == "lost", "on_lost has not run with %s: %s", directive, reply.result())
+
+
+def test_haproxy_fences_only_the_writes_of_the_request_in_the_block(node: SharedNode) -> None:
+    service = """local code
+        pcall(state.with_lock, "l", function()
+          is_inside = true
+          while not has_written do core.msleep(10) end
+          code = select(2, pcall(state.set, "k", "stale")).code
+        end)
+        return code .. " " .. state.get("k")"""
+    with ThreadPoolExecutor(1) as pool, start_runner(node, "lua-load") as proxy:
+        holder = pool.submit(proxy.get, path_of(service=service))
+        proxy.get(path_of(service="while not is_inside do core.msleep(10) end"))
+        node.call("LOCK", "BREAK", "l")
+        said = proxy.get(path_of(service='state.set("k", "new") has_written = true return "written"'))
+        expect(said == "written", "the other request has replied %r", said)
+        expect(holder.result() == "lost new", "the holder has replied %r", holder.result())
+
+
+def test_haproxy_does_not_fence_later_actions_with_a_block_that_was_left(node: SharedNode) -> None:
+    """After txn:done, only the next request on the connection has further actions."""
+    count = 'state.increment("n")'
+    with start_runner(node, "lua-load", SHORT_TIMEOUTS[0]) as proxy:
+        for leave, status in EXITS:
+            node.call("DEL", "n")
+            first = 'state.with_lock("l", function() state.command("LOCK", "BREAK", "l") %s end)' % leave
+            with contextlib.closing(HTTPConnection("127.0.0.1", proxy.ports[0], WAIT_S)) as client:
+                for code, wanted in ((first, int(status)), (count, 200)):
+                    client.request("GET", path_of(first=code, second=count, service="return " + count))
+                    reply = client.getresponse()
+                    said = reply.read()
+                    expect(reply.status == wanted, "the reply after %s is %d %r", leave, reply.status, said)
+            expect(said == (b"3" if leave == DENY else b"5"), "the count after %s is %r", leave, said)
 
 
 def test_haproxy_rejects_a_call_in_a_fetch(node: SharedNode) -> None:

@@ -175,6 +175,51 @@ def test_a_lock_lasts_through_the_phases_of_its_request(node):
             return tostring(is_reentered), tostring(state.unlock("l")), tostring(not state.is_locked("l"))''')
 
 
+def test_on_lost_runs_while_its_request_sleeps(node):
+    with site(node) as server:
+        for n in (1, 2):  # The timer in the background ends with the last callback, and must start again.
+            holder = Request(server, """local is_lost = false
+                state.hold("l").on_lost(function() is_lost = true end)
+                state.increment("n")
+                for _ = 1, 3000 do
+                  if is_lost then return "lost" end
+                  ngx.sleep(0.01)
+                end""")
+            wait_for(lambda: node.call("GET", "n") == b"%d" % n, 20, "the callback to be registered")
+            node.call("LOCK", "BREAK", "l")
+            expect(holder.reply() == "200 lost", "on_lost has not run")
+
+
+def test_a_block_fences_only_the_writes_of_its_request(node):
+    with site(node) as server:
+        holder = Request(server, """local code
+            pcall(state.with_lock, "l", function()
+              shared.is_inside = true
+              while not shared.has_written do ngx.sleep(0.01) end
+              code = select(2, pcall(state.set, "k", "stale")).code
+            end)
+            return code, (state.get("k"))""")
+        get(server, "200", "while not shared.is_inside do ngx.sleep(0.01) end")
+        node.call("LOCK", "BREAK", "l")
+        get(server, "200", 'state.set("k", "new") shared.has_written = true')
+        reply = holder.reply()
+        expect(reply == "200 lost new", "the holder has replied %r", reply)
+
+
+def test_a_block_that_was_left_does_not_fence_the_later_phases(node):
+    count = 'state.increment("n")'
+    with site(node, allowed=["lock 'l' was lost"]) as server:
+        for status, leave, phases in (
+            ("200", "ngx.exit(ngx.OK)", ("content", "header", "log")),
+            ("403", "ngx.exit(403)", ("header", "log")),
+            ("200", 'ngx.exec("/next", ngx.var.args)', ("next",)),
+        ):
+            node.call("DEL", "n")
+            access = 'state.with_lock("l", function() state.command("LOCK", "BREAK", "l") %s end)' % leave
+            get(server, status, access=access, **dict.fromkeys(phases, count))
+            wait_for(lambda: node.call("GET", "n") == b"%d" % len(phases), 20, "the writes after " + leave)
+
+
 def test_a_client_that_leaves_frees_its_lock_and_its_place(node):
     with site(node) as server:
         worker, = server.workers()
