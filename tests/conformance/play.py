@@ -13,6 +13,7 @@ from clients import Client, Driver, Drivers, Message
 from cluster import Failed, Node, expect, wait_for
 from contract import PATH, Case, Step, value_of
 from replies import fields
+from traffic import Traffic
 
 TICK_S = 60  # Of the node's manual clock. No timer of a client fires within a tick.
 LONG_TICKS = 200  # For waits and sessions that must not expire.
@@ -31,9 +32,12 @@ class Stage:
     nodes: str
     variables: dict[str, Any]
     drivers: Drivers
+    release: str | None  # Of the node, unless it is that of this build.
 
 
 class Play:
+    traffic: Traffic
+
     def __init__(self, stage: Stage, case: Case, cast: dict[str, Client]) -> None:
         self.stage, self.case, self.cast = stage, case, cast
         self.namespace = uuid.uuid4().hex[:8]
@@ -42,15 +46,15 @@ class Play:
         self.driver_of: dict[str, Driver] = {}
         self.shared: dict[Client, Driver] = {}
         self.pending: dict[str, str] = {}  # The name in each actor's unanswered call.
-        # A client of an earlier case may keep its connection for watches a little longer.
-        self.earlier_connections = self.waiting_connections()
 
     def run(self) -> None:
         """Raises Failed or Skipped."""
         for actor, client in self.cast.items():
-            if reason := (self.case.skips.get(client.name) or self.case.skips.get(os.environ.get("HOLDFAST_CLIENT", ""))
+            names = (client.name, os.environ.get("HOLDFAST_CLIENT", ""), f"node-{self.stage.release}")
+            if reason := (next(filter(None, map(self.case.skips.get, names)), "")
                           or actor in self.case.actors("cancel") and client.why_no_cancel):
                 raise Skipped(f"{client.name}: {reason}")
+        self.traffic = Traffic(self.stage.node)
         try:
             for step in self.case.steps:
                 where = f"{PATH.name}:{step.line}: {step.text}"
@@ -61,6 +65,7 @@ class Play:
             output = "".join(line for driver in set(self.driver_of.values()) for line in driver.other_output)
             raise Failed(f"{where}\n{error}\n{output}".strip()) from None
         finally:
+            self.traffic.close()
             for driver in set(self.driver_of.values()):
                 driver.kill()
 
@@ -161,12 +166,10 @@ class Play:
         expect(driver not in self.shared.values(), "%s needs its own process, so begin with '%s connect'", call, actor)
         if call == "kill":
             is_only_waiter = list(self.pending) == [actor] and self.members(self.pending[actor], "waiters")
-            if is_only_waiter:  # No node can notice the death of a waiter before its first LOCK WATCH.
-                wait_for(self.has_waiting_connection, WAIT_S, "a connection that waits")
-            before = self.waiting_connections() - self.earlier_connections  # A holder keeps its watch.
+            # No node can notice the death of a waiter before its first LOCK WATCH.
+            waiting = self.await_waiting_connections(self.pending[actor]) if is_only_waiter else set()
             driver.kill()
-            if is_only_waiter:
-                wait_for(lambda: before - self.waiting_connections(), WAIT_S, "the connection to close")
+            wait_for(lambda: waiting.isdisjoint(self.traffic.connections()), WAIT_S, "the connection to close")
             self.pending.pop(actor, None)
         elif call == "exit":
             expect(driver.exit() == 0, "the driver's exit status is not 0")
@@ -205,7 +208,7 @@ class Play:
         if "wait" in options:
             # A request that expires before its LOCK WATCH counts as canceled. The client would then queue again,
             # because the manual clock does not advance its own.
-            wait_for(self.has_waiting_connection, WAIT_S, "a connection that waits")
+            self.await_waiting_connections(name)
 
     # ---- Steps of the cluster ----
 
@@ -214,14 +217,9 @@ class Play:
         info = self.stage.node.call("LOCK", "INFO", self.key(name))
         return [fields(member) for member in fields(info)[role]] if info else []
 
-    def waiting_connections(self) -> set[str]:
-        """The IDs of the connections that are blocked or watch locks."""
-        lines = self.stage.node.call("CLIENT", "LIST").decode().splitlines()
-        connections = [dict(field.split("=", 1) for field in line.split()) for line in lines]
-        return {each["id"] for each in connections if "b" in each["flags"] or each["cmd"] == "lock|watch"}
-
-    def has_waiting_connection(self) -> bool:
-        return bool(self.waiting_connections() - self.earlier_connections)
+    def await_waiting_connections(self, name: str) -> set[str]:
+        """The addresses of the connections that wait for a lock, as soon as there is one."""
+        return set(wait_for(lambda: self.traffic.waiting_for(self.key(name)), WAIT_S, "a connection that waits"))
 
     def advance(self, seconds: float) -> None:
         node = self.stage.node
@@ -236,6 +234,8 @@ class Play:
         if what == "stored":
             return [word.decode() if isinstance(word, bytes) else word
                     for word in (self.stage.node.call("VGET", self.key(name)) or [])[:2]]
+        if what == "jobs":
+            return [fields(self.stage.node.call("QUEUE", "INFO", self.key(name)))["waiting"]]
         if what == "waiters":  # A request does not count if its caller has stopped waiting.
             n_queued = len(self.members(name, "waiters"))
             n_silent = sum(each == name and not self.driver(actor).has_replied(actor)
@@ -254,6 +254,8 @@ class Play:
             expect(node.call("LOCK", "BREAK", self.key(words[0])), "the lock is free")
         elif step.call == "close_session":
             node.call("SESSION", "CLOSE", self.members(*words)[0]["session"])
+        elif step.call == "sends_no_more":
+            self.traffic.check_sends_no_more(*words)
         elif step.call == "call":
             node.call(words[0], self.key(words[1]), *words[2:])
         else:

@@ -63,11 +63,13 @@ def open_stage(release: str | None, link: Link | None = None) -> Iterator[Stage]
         set_user(cluster, "basic", "on >basic +@all -lock|extend ~*")
         deaf.bind(("127.0.0.1", 0))
         variables = {"$nowhere": "%s:%d" % deaf.getsockname(), "$too_long": "x" * (VALUE_BYTES_MAX + 1)}
-        yield Stage(cluster.wait_leader(), cluster.addresses(), variables, drivers)
+        yield Stage(cluster.wait_leader(), cluster.addresses(), variables, drivers, release)
 
 
 def mixed_casts(case: contract.Case, position: int) -> list[Cast]:
     """Neighbors in USUAL play the actors. The gate tries two of the rotations, and a full run tries all."""
+    if "mixed" in case.skips:
+        return []
     actors, able = case.actors(), [client for client in USUAL if client.name not in case.skips]
     shifts = matrix.sample(range(position, position + len(able)), 2) if len(actors) > 1 else []
     return [{actor: able[(shift + i) % len(able)] for i, actor in enumerate(actors)} for shift in shifts]

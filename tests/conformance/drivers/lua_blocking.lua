@@ -1,7 +1,7 @@
 -- The driver for a Lua program without an event loop. It serves one actor, and SIGINT cancels a wait.
 local steps = require "steps"
 
-local actor = { locks = {} }
+local actor = { locks = {}, losses = {} }
 
 -- gopher-lua returns a long line in pieces. A request ends with its options.
 local function read_line()

@@ -2,26 +2,43 @@
 local uv = require "luv"
 local steps = require "steps"
 
-local coroutines, input, unread = {}, uv.new_pipe(), ""
+local actors, input, unread = {}, uv.new_pipe(), ""
 
 local function start(name)
-  local thread = coroutine.create(steps.serve)
-  assert(coroutine.resume(thread, { name = name, locks = {}, receive = function() return coroutine.yield() end }))
-  return thread
+  local actor = { name = name, locks = {}, losses = {}, has_event_loop = true, inbox = {} }
+  function actor.receive()
+    if not actor.inbox[1] then
+      actor.is_idle = true
+      coroutine.yield()
+    end
+    return table.remove(actor.inbox, 1)
+  end
+  actor.thread = coroutine.create(steps.serve)
+  assert(coroutine.resume(actor.thread, actor))
+  return actor
+end
+
+--- A request may arrive while the actor is inside a call, as `leave` does during `execute`.
+local function deliver(actor, request)
+  table.insert(actor.inbox, request)
+  if actor.is_idle then
+    actor.is_idle = false
+    assert(coroutine.resume(actor.thread))
+  end
 end
 
 local function handle(request)
   local name = request.actor
   if name == "" then
     steps.manage(request, "luv")
-    coroutines = {}
+    actors = {}
   elseif request.call == "cancel" then
-    assert(coroutine.close(coroutines[name]))
-    coroutines[name] = nil
+    assert(coroutine.close(actors[name].thread))
+    actors[name] = nil
     steps.send(name, { error = { "canceled" } })
   else
-    coroutines[name] = coroutines[name] or start(name)
-    assert(coroutine.resume(coroutines[name], request))
+    actors[name] = actors[name] or start(name)
+    deliver(actors[name], request)
   end
 end
 

@@ -3,6 +3,7 @@
 Locks use `async with`. The calls that block go through asyncio.to_thread, as the guide advises."""
 import asyncio
 import contextlib
+from collections.abc import Callable
 from typing import Any
 
 import holdfast
@@ -10,11 +11,23 @@ from drivers.protocol import Reply, Request, failure, requests, results, send
 from drivers.python_threads import PythonActor
 
 
+class BlockingActor(PythonActor):
+    """Makes the calls that block. Inside a step, it leaves the further requests to its task."""
+
+    def __init__(self, name: str, client: holdfast.Client, serve_in_task: Callable[[], Any]) -> None:
+        super().__init__(name, client)
+        self.serve_in_task = serve_in_task
+
+    def serve(self) -> Any:
+        return self.serve_in_task()
+
+
 class TaskActor:
     def __init__(self, name: str, client: holdfast.Client) -> None:
         self.name, self.client = name, client
-        self.blocking = PythonActor(name, client)
+        self.blocking = BlockingActor(name, client, self.serve_from_thread)
         self.blocks: dict[str, contextlib.AsyncExitStack] = {}
+        self.cancellations: dict[str, asyncio.Event] = {}  # Of the blocks of `enter`, by lock.
         self.inbox: asyncio.Queue[Request | None] = asyncio.Queue()
         self.task = asyncio.create_task(self.serve())
 
@@ -43,27 +56,39 @@ class TaskActor:
         return results(lock.token)
 
     async def do_release(self, name: str) -> Reply:
+        if name not in self.blocks:
+            return await asyncio.to_thread(self.blocking.do_release, name)
         await self.blocks[name].aclose()
+        return results()
+
+    async def do_wait_lost(self, name: str) -> Reply:
+        await self.cancellations[name].wait()
+        return results()
+
+    async def do_execute(self, name: str) -> Reply:
+        try:
+            await self.blocking.locks[name].execute_async(self.blocking.long_command())
+        finally:
+            await self.serve()
         return results()
 
     async def do_enter(self, name: str, **options: Any) -> Reply:
         async with self.client.lock(name, **self.blocking.convert(options)) as lock:
-            self.blocking.locks[name] = lock
+            self.blocking.locks[name], self.cancellations[name] = lock, asyncio.Event()
             send(self.name, results(lock.token))
             outer, self.task = self.task, asyncio.create_task(self.serve())
             while not self.task.done():
-                with contextlib.suppress(asyncio.CancelledError):  # A case goes on inside the block after a loss.
+                try:
                     await asyncio.wait([self.task])
+                except asyncio.CancelledError:  # A case goes on inside the block after a loss.
+                    self.cancellations[name].set()
             inner, self.task = self.task, outer
             inner.result()
         return results()
 
-    async def do_once(self, key: str, **options: Any) -> Reply:
-        def step(_: holdfast.Lock) -> object:
-            send(self.name, results("running"))
-            return asyncio.run_coroutine_threadsafe(self.serve(), self.task.get_loop()).result()
-
-        return results(*await asyncio.to_thread(self.client.once, key, step, **options))
+    def serve_from_thread(self) -> Any:
+        """The new task has the context of the calling thread, and therefore its fences."""
+        return asyncio.run_coroutine_threadsafe(self.serve(), self.task.get_loop()).result()
 
 
 async def main() -> None:

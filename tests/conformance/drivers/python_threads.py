@@ -1,4 +1,5 @@
 """The driver for Python with threads. The actors of a process share one client, and SIGINT cancels a wait."""
+import json
 from typing import Any
 
 import holdfast
@@ -10,10 +11,15 @@ class PythonActor(Actor):
         super().__init__(name)
         self.client = client
         self.locks: dict[str, holdfast.Lock] = {}
+        self.losses: list[str] = []
 
     def convert(self, options: dict[str, Any]) -> dict[str, Any]:
-        return {name: self.locks[value] if name == "lock" else tuple(value) if name == "permits" else value
+        return {name: value and self.locks[value] if name == "lock" else tuple(value) if name == "permits" else value
                 for name, value in options.items()}
+
+    def long_command(self) -> list[str]:
+        """The command itself replies, so the case knows that it has started."""
+        return ["sh", "-c", 'echo "$0"; exec sleep 600', json.dumps(dict(results("running"), actor=self.name))]
 
     def do_lock(self, name: str, **options: Any) -> Reply:
         self.locks[name] = self.client.hold(name, **self.convert(options))
@@ -32,6 +38,27 @@ class PythonActor(Actor):
 
         return results(*self.client.once(key, step, **options))
 
+    def do_step(self, name: str) -> Reply:
+        def step(_: object) -> None:
+            send(self.name, results("running"))
+            self.serve()
+
+        def run(w: holdfast.Workflow, _: object) -> None:
+            w.lock(name)
+            w.step("serve", step)
+
+        workflow = self.client.define_workflow("steps", run)
+        workflow.start()
+        self.client.work(workflow, limit=1)
+        return results()
+
+    def do_execute(self, name: str) -> Reply:
+        try:
+            self.locks[name].execute(self.long_command())
+        finally:
+            self.serve()
+        return results()
+
     def do_release(self, name: str) -> Reply:
         self.locks[name].release()
         return results()
@@ -42,6 +69,17 @@ class PythonActor(Actor):
 
     def do_alive(self, name: str) -> Reply:
         return results(self.locks[name].alive())
+
+    def do_on_lost(self, name: str) -> Reply:
+        self.locks[name].on_lost(lambda _: self.losses.append(name))
+        return results()
+
+    def do_losses(self) -> Reply:
+        return results(*self.losses)
+
+    def do_wait_lost(self, name: str) -> Reply:
+        assert self.locks[name].wait_lost()
+        return results()
 
     def do_unlock(self, name: str, owner: str) -> Reply:
         return results(self.client.unlock(name, owner=owner))
@@ -70,6 +108,21 @@ class PythonActor(Actor):
 
     def do_set_ttl(self, key: str, ttl: float, **options: Any) -> Reply:
         return results(self.client.set_ttl(key, ttl, **self.convert(options)))
+
+    def do_ephemeral(self, key: str) -> Reply:
+        return self.do_set(key, 1, ephemeral=True)
+
+    def do_command(self, name: str, key: str) -> Reply:
+        self.client.write(name, self.client.key(key))
+        return results()
+
+    def do_put(self, queue: str) -> Reply:
+        self.client.queue(queue).put("payload")
+        return results()
+
+    def do_start(self, workflow: str) -> Reply:
+        self.client.define_workflow(workflow).start()
+        return results()
 
     def do_rate_limit(self, key: str, limit: int, window: float, **options: Any) -> Reply:
         result = self.client.rate_limit(key, limit, window, **options)

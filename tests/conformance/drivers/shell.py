@@ -1,17 +1,20 @@
 """The driver for the CLI. Each call runs `holdfast` as a shell script would, and SIGTERM cancels a wait.
 
 A step that has no command of its own, such as get_ttl, uses `holdfast call`."""
+import contextlib
 import json
 import os
 import signal
 import subprocess
 import uuid
+from collections.abc import Iterator
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, Literal
 
 from drivers.protocol import Actor, Raised, Reply, results, send, serve_in_threads
 
 Process = subprocess.Popen[str]
+Fence = str | Literal[False] | None
 
 # An exit status can stand for several codes.
 CODES = {3: "unavailable", 4: "unknown", 5: "denied|wrong_type|too_large|refused", 10: "refused",
@@ -19,12 +22,12 @@ CODES = {3: "unavailable", 4: "unknown", 5: "denied|wrong_type|too_large|refused
          -signal.SIGTERM: "canceled", 128 + signal.SIGTERM: "canceled"}
 RAISED = 99
 # The command under a lock. It exits with the status that it reads.
-BLOCK = 'echo "$HOLDFAST_TOKEN"; read -r status; exit "${status:-0}"'
+BLOCK = 'echo "$HOLDFAST_TOKEN $HOLDFAST_FENCES"; read -r status; exit "${status:-0}"'
 # The recipe of docs/guides/run-once.md. The step reads the options and the value for its record.
 ONCE = f'''key=$1; shift
     "$HOLDFAST_PROGRAM" get "$key" >/dev/null 2>&1 && exit
     [ $? -eq 1 ] || exit 2
-    echo running; read -r type value || exit {RAISED}
+    echo "running $HOLDFAST_FENCES"; read -r type value || exit {RAISED}
     "$HOLDFAST_PROGRAM" set "$key" "$value" --type "$type" --if-absent "$@" >/dev/null'''
 
 
@@ -76,6 +79,7 @@ class ShellActor(Actor):
         self.shell = shell
         self.holds: dict[str, Hold] = {}
         self.processes: list[Process] = []
+        self.inherited: dict[str, str] = {}  # From the command of the innermost block.
 
     def run(self) -> None:
         self.serve()
@@ -90,16 +94,17 @@ class ShellActor(Actor):
     def full(self, name: str) -> str:
         return f"{self.shell.namespace}:{name}"
 
-    def start(self, command: str, *words: object, lock: str | None = None) -> Process:
+    def start(self, command: str, *words: object, lock: Fence = None) -> Process:
         fence = {"HOLDFAST_LOCK": self.full(lock), "HOLDFAST_TOKEN": str(self.holds[lock].token)} if lock else {}
         options = {"timeout": self.shell.timeout, "namespace": None if command == "call" else self.shell.namespace,
-                   "fenced": bool(lock) or None}
+                   "fenced": bool(lock) or None, "unfenced": lock is False or None}
         self.processes.append(subprocess.Popen(
             [os.environ["HOLDFAST_PROGRAM"], *command.split(), *flags(options), *map(str, words)], encoding="utf-8",
-            env=self.shell.variables | fence, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE))
+            env=self.shell.variables | self.inherited | fence,
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE))
         return self.processes[-1]
 
-    def ask(self, command: str, *words: object, no: tuple[int, ...] = (), lock: str | None = None) -> Any:
+    def ask(self, command: str, *words: object, no: tuple[int, ...] = (), lock: Fence = None) -> Any:
         """Return the JSON output, or None after an exit status that means no."""
         status, output = finish(self.start(command, "--output=json", *words, lock=lock), allowed=(0, *no))
         return None if status else json.loads(output)
@@ -112,19 +117,29 @@ class ShellActor(Actor):
             error.code = "lost" if "STALETOKEN" in str(error) else error.code
             raise
 
-    def under_lock(self, name: str, options: dict[str, Any], *command: str) -> tuple[Process, str]:
-        """Start a command under a lock, and return its first line."""
+    def under_lock(self, name: str, options: dict[str, Any], *command: str) -> tuple[Process, str, str]:
+        """Start a command under a lock, and return the first word that it prints, and its fences."""
         options.setdefault("ttl", self.shell.session_ttl)
         process = self.start("lock", name, *flags(options), "--", "sh", "-c", *command)
         assert process.stdout
         line = process.stdout.readline()
         if not line:
             finish(process)
-        return process, line
+        word, _, fences = line.strip().partition(" ")
+        return process, word, fences
+
+    @contextlib.contextmanager
+    def inside(self, fences: str) -> Iterator[None]:
+        """The actor's commands stand for children of a block's command. A loss does not stop them in time."""
+        outer, self.inherited = self.inherited, {"HOLDFAST_FENCES": fences}
+        try:
+            yield
+        finally:
+            self.inherited = outer
 
     def do_lock(self, name: str, **options: Any) -> Reply:
         if "ttl" not in options:
-            process, token = self.under_lock(name, options, BLOCK)
+            process, token, _ = self.under_lock(name, options, BLOCK)
             self.holds[name] = Hold(int(token), process=process)
             return results(int(token))
         options.setdefault("owner", uuid.uuid4().hex)
@@ -132,22 +147,25 @@ class ShellActor(Actor):
         return results(self.holds[name].token)
 
     def do_enter(self, name: str, **options: Any) -> Reply:
-        process, token = self.under_lock(name, options, BLOCK)
-        self.holds[name] = Hold(int(token))
+        process, token, fences = self.under_lock(name, options, BLOCK)
+        self.holds[name] = Hold(int(token), process=process)
         send(self.name, results(int(token)))
         try:
-            self.serve()
+            with self.inside(fences):
+                self.serve()
         except Raised:
             finish(process, f"{RAISED}\n", allowed=())
         finish(process)
         return results()
 
     def do_once(self, key: str, wait: float, ttl: float | None = None) -> Reply:
-        process, is_running = self.under_lock(key, {"wait": wait}, ONCE, "sh", self.full(key), *flags({"ttl": ttl}))
+        command = [ONCE, "sh", self.full(key), *flags({"ttl": ttl})]
+        process, is_running, fences = self.under_lock(key, {"wait": wait}, *command)
         if is_running:
             send(self.name, results("running"))
             try:
-                text, kind = encode(self.serve())
+                with self.inside(fences):
+                    text, kind = encode(self.serve())
             except Raised:
                 finish(process, allowed=())
             finish(process, f"{kind} {text}\n")
@@ -167,6 +185,12 @@ class ShellActor(Actor):
 
     def do_alive(self, name: str) -> Reply:
         return {"skip": "cli: a command cannot ask whether its lock is alive; holdfast stops the command instead"}
+
+    def do_wait_lost(self, name: str) -> Reply:
+        process = self.holds[name].process
+        assert process
+        process.wait()
+        return results()
 
     def do_unlock(self, name: str, owner: str | None) -> Reply:
         return results(self.ask("lock release", name, f"--owner={owner}", no=(1,)) is not None)
@@ -211,6 +235,25 @@ class ShellActor(Actor):
         if ttl:
             return results(self.call("PEXPIRE", key, round(ttl * 1000), lock=lock) == 1)
         return results(self.call("PERSIST", key, lock=lock) == 1 or self.call("EXISTS", key) == 1)
+
+    def do_ephemeral(self, key: str) -> Reply:
+        process = self.start("ephemeral", key, 1, f"--ttl={self.shell.session_ttl}", "--", "sh", "-c", BLOCK)
+        assert process.stdout
+        if not process.stdout.readline():
+            finish(process)
+        return results()
+
+    def do_command(self, name: str, key: str) -> Reply:
+        self.ask("call", name, self.full(key))
+        return results()
+
+    def do_put(self, queue: str) -> Reply:
+        finish(self.start("queue put", queue, "payload"))
+        return results()
+
+    def do_start(self, workflow: str) -> Reply:
+        finish(self.start("workflow start", workflow))
+        return results()
 
     def do_rate_limit(self, key: str, limit: int, window: float, wait: float | None = None, **options: Any) -> Reply:
         if options:

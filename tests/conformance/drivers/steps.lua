@@ -67,6 +67,27 @@ function calls.once(actor, options, key)
   end, options))
 end
 
+function calls.step(actor, _, name)
+  local workflow = client.define_workflow("steps", function(w)
+    w.lock(name)
+    w.step("serve", function()
+      steps.send(actor.name, results("running"))
+      return steps.serve(actor)
+    end)
+  end)
+  workflow.start()
+  client.work({ workflow }, { limit = 1 })
+  return results()
+end
+
+-- The command itself replies, so the case knows that it has started.
+function calls.execute(actor, _, name)
+  local reply = codec.encode({ actor = actor.name, results = { "running" } })
+  local ok, err = pcall(actor.locks[name].execute, { "sh", "-c", 'echo "$0"; exec sleep 600', reply })
+  steps.serve(actor)
+  return ok and results() or failure(err)
+end
+
 function calls.release(actor, _, name)
   assert(actor.locks[name].release())
   return results()
@@ -79,6 +100,25 @@ end
 
 function calls.alive(actor, _, name)
   return results(actor.locks[name].alive())
+end
+
+function calls.on_lost(actor, _, name)
+  actor.locks[name].on_lost(function()
+    actor.losses[#actor.losses + 1] = name
+  end)
+  return results()
+end
+
+function calls.losses(actor)
+  if not actor.has_event_loop then
+    client.sleep(0.01) -- Nothing else can run the callbacks.
+  end
+  return results(unpack(actor.losses))
+end
+
+function calls.wait_lost(actor, _, name)
+  assert(actor.locks[name].wait_lost())
+  return results()
 end
 
 function calls.unlock(_, options, name)
@@ -121,6 +161,25 @@ function calls.set_ttl(_, options, key, ttl)
   return results((client.set_ttl(key, ttl, options)))
 end
 
+function calls.ephemeral(actor, _, key)
+  return calls.set(actor, { ephemeral = true }, key, 1)
+end
+
+function calls.command(_, _, name, key)
+  client.command(name, client.key(key))
+  return results()
+end
+
+function calls.put(_, _, queue)
+  client.queue(queue).put("payload")
+  return results()
+end
+
+function calls.start(_, _, workflow)
+  client.define_workflow(workflow).start()
+  return results()
+end
+
 function calls.rate_limit(_, options, key, limit, window)
   return results(client.rate_limit(key, limit, window, options))
 end
@@ -138,7 +197,7 @@ function steps.manage(request, event_loop)
 end
 
 --- Handles an actor's requests until its block or its input ends, and returns the block's result.
----@param actor { name: string, locks: table, receive: fun(): table? }
+---@param actor { name: string, locks: table, losses: string[], has_event_loop: boolean?, receive: fun(): table? }
 function steps.serve(actor)
   for request in actor.receive do
     if request.call == "raise" then
@@ -146,7 +205,7 @@ function steps.serve(actor)
     elseif request.call == "leave" or request.call == "return" then
       return request.n == 0 or request.arguments[1]
     end
-    request.options.lock = actor.locks[request.options.lock]
+    request.options.lock = request.options.lock and actor.locks[request.options.lock]
     local ok, reply = pcall(calls[request.call], actor, request.options, unpack(request.arguments, 1, request.n))
     steps.send(actor.name, ok and reply or failure(reply))
   end
