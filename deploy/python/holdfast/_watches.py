@@ -12,6 +12,7 @@ from ._nodes import now
 from ._values import as_bytes, flags
 
 _UNANSWERED_MAX = 1000
+_DISCARDED_MAX = 1024  # A node keeps a watch until its outcome, or until the connection closes.
 _RECONNECT_S, _RECONNECT_ENDS_S = 0.05, 0.25
 
 
@@ -34,6 +35,7 @@ class Watches:
         self._unsent: deque[Watch] = deque()
         self._unanswered: deque[Watch] = deque()
         self._outcomes: list[tuple[Watch, Any]] = []
+        self._n_at_node = 0
         self._connect_at = self._followed_at = 0.0
         self._n_connections = 0
 
@@ -51,6 +53,8 @@ class Watches:
             if nodes.has_left_since(self._followed_at, self.connection.address):
                 self.close()
             self._followed_at = now()
+        if self._n_at_node > 2 * len(self._wanted) + _DISCARDED_MAX:
+            self.close()
         if not self.connection and self._wanted and now() >= self._connect_at:
             connect = nodes.create if self._of_ends else nodes.take  # The release will need the idle connection.
             self.connection, self._followed_at = connect(nodes.current), now()
@@ -70,7 +74,7 @@ class Watches:
     def close(self) -> None:
         if self.connection:
             self.connection.close()
-        self.connection = None
+        self.connection, self._n_at_node = None, 0
         self._unanswered.clear()
 
     def _listen(self, connection: Connection) -> Io[None]:
@@ -84,6 +88,7 @@ class Watches:
             self._send(connection)
             reply = yield from connection.receive()
             if isinstance(reply, list):
+                self._n_at_node -= 1
                 self._outcomes.append((Watch(as_bytes(reply[1]), reply[2]), reply[3:5]))
             elif not self._unanswered:
                 raise NodeFailed(str(reply))
@@ -91,6 +96,8 @@ class Watches:
                 if reply.reply_code not in ("NOPERM", "OVERLOADED", *flags(ERR=self._of_ends)):
                     raise reply
                 self._outcomes.append((watch, reply))
+            else:
+                self._n_at_node += 1
 
     def _send(self, connection: Connection) -> None:
         if connection.is_checked and not self._unanswered:

@@ -1,6 +1,6 @@
 /* lock_watches.h - LOCK WATCH: the connections of this node that get a message when a queued request for a lock is
- * decided, or when a hold ends. A client can watch again at any node. After CLIENT LOCKGRACE, it must do so when a connection closes. Loop
- * thread. */
+ * decided, or when a hold ends. A client can watch again at any node. After CLIENT LOCKGRACE, it must do so when a
+ * connection closes. Loop thread. */
 #pragma once
 #include "node/server/events/absences.h"
 #include "node/server/events/conn_calls.h"
