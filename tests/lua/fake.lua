@@ -112,7 +112,11 @@ local function handle_new(wire)
     on_interrupt = function() end,
     watch_hold = function() end,
     unwatch_hold = function() end,
-    ended_holds = function() return false end,
+    ended_holds = function()
+      local ended = wire.ended
+      wire.ended = nil
+      return ended or false
+    end,
     wait_read = function(handle, ms, ...)
       wire.waited = ms
       return call(false, handle, ...)
@@ -128,6 +132,7 @@ local function handle_new(wire)
       return true
     end,
     alive = function(_, session, ms)
+      wire.recent_ms = nil
       return session == wire.session and (wire.session_until_ms or math.huge) - wire.now_ms > (ms or 0)
     end,
     lengths = function(_, ...)
@@ -154,7 +159,7 @@ function fake.new(environment)
       return handle_new(wire)
     end,
     now_ms = function() return wire.now_ms end,
-    recent_ms = function() return wire.now_ms end,
+    recent_ms = function() return wire.recent_ms or wire.now_ms end,
     pause = function(ms) wire.now_ms = wire.now_ms + ms end,
     sleep = function(ms) wire.now_ms = wire.now_ms + ms end,
   }, { __index = real })

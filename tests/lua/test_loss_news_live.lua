@@ -84,6 +84,17 @@ for name, wait in pairs(WAITS) do
   end, wait[1])
 end
 
+add("the first question after a quiet time has the news, although the bridge's clock has stood still", function()
+  local s, wire = fake.new()
+  function wire.answer()
+    return true, 7
+  end
+  local lock = s.hold("l")
+  check.equal(lock.alive(), true)
+  wire.recent_ms, wire.now_ms, wire.ended = wire.now_ms, wire.now_ms + 2000, { 7 }
+  check.equal(lock.alive(), false)
+end)
+
 add("a wait without a deadline asks again after each day", function()
   local s, wire = fake.new()
   function wire.answer(_, verb)

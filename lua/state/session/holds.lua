@@ -340,9 +340,11 @@ end
 ---@return boolean
 function holds.is_alive(hold)
   local handle = hold.owner.handle
-  hold_news.collect(hold.owner.conn)
-  return not (hold.over or hold.is_revoked) and (hold.named ~= nil or handle ~= nil and handle:alive(hold.session))
-    and not lease_has_expired(hold)
+  if hold.over or not (hold.named or handle and handle:alive(hold.session)) or lease_has_expired(hold) then
+    return false
+  end
+  hold_news.collect(hold.owner.conn) -- The bridge's clock is current only after the calls above.
+  return not hold.is_revoked
 end
 
 --- The news of LOCK BREAK may not have arrived yet. The client is closing, so the request gets little time, and may fail.
