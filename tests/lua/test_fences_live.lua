@@ -36,6 +36,7 @@ local WRITES = {
   barrier = function(s) s.barrier("barrier", 1).await() end,
   blocking_pop = function(s) s.command("BLPOP", s.key("raw"), 1) end,
   breaker = function(s) s.circuit("circuit").failure() end,
+  cached = function(s) s.cached("cached", 600, yes) end,
   cancel_job = function(s) s.queue("q").cancel("job") end,
   cancel_run = function(s) s.workflow_control("d:run").cancel() end,
   changed = function(s) s.changed("n", 5) end,
@@ -50,6 +51,7 @@ local WRITES = {
   latch = function(s) s.latch("latch", 2).count_down() end,
   list_pop = function(s) s.list_pop("list") end,
   list_push = function(s) s.list_push("list", 1) end,
+  once = function(s) s.once("once", yes) end,
   pause = function(s) s.queue("q").pause() end,
   put = function(s) s.queue("q").put(1) end,
   put_many = function(s) s.queue("q").put_many({ 1, 2 }) end,
@@ -156,12 +158,22 @@ add("after a loss, a block can read, clean up on request, and finish its work", 
     check.equal(lock.alive(), false)
     other.release()
     s.hold("new").release()
-    check.equal(s.once("step", function() return "recorded" end), "recorded")
     local job = q.take()
     check.fails("lost", job.complete, 1, function(tx) tx.set("k", "effect") end)
     job.complete(1)
   end)
-  check.equal({ s.get("k"), s.get("step"), q.counts().done }, { "cleanup", "recorded", 1 })
+  check.equal({ s.get("k"), q.counts().done }, { "cleanup", 1 })
+end)
+
+add("after a loss during their function, once records its step, and cached stores nothing", function(_, namespace)
+  local s = raising(namespace)
+  local function lose()
+    break_lock(s, "l")
+    return "result"
+  end
+  check.fails("lost", s.with_lock, "l", function() s.once("step", lose) end)
+  check.fails("lost", s.with_lock, "l", function() s.cached("cache", 600, lose) end)
+  check.equal({ s.get("step"), s.get("cache") }, { "result" })
 end)
 
 add("a release lifts the fence of its block, and is no loss", function(_, namespace)
@@ -195,6 +207,20 @@ add("the end of an inner shared hold is no loss of the outer one", function(_, n
     end, { shared = true })
     check.equal(outer.alive(), true)
   end, { shared = true })
+end)
+
+add("a rejected write marks a reentrant lock as lost, but the program's own stale GUARD marks nothing", function(_, namespace)
+  local s = raising(namespace)
+  check.fails("lost", s.with_lock, "l", function()
+    s.with_lock("l", function(lock)
+      check.fails("lost", s.command, "GUARD", s.key("l"), 1, "DEL", s.key("k"))
+      s.set("alive before", lock.alive())
+      break_lock(s, "l")
+      check.fails("lost", s.set, "k", 1)
+      s.set("alive after", lock.alive(), { lock = false })
+    end, { reentrant = true })
+  end, { reentrant = true })
+  check.equal({ s.get("alive before"), s.get("alive after") }, { true, false })
 end)
 
 add("a rejected write that ends its block is the only report of the loss", function(_, namespace)
@@ -235,18 +261,22 @@ add("each coroutine has the fences of its own blocks", function(_, namespace)
   check.equal(written, { true, nil, true, nil, true, nil, true, nil, true })
 end, "native")
 
-add("the CLI in a command is fenced by every enclosing lock", function(_, namespace)
-  local s, seen = raising(namespace), {}
-  local set = ("%s --namespace %s set k"):format(os.getenv("HOLDFAST_PROGRAM") or "holdfast", namespace)
-  after_loss(s, function()
-    s.with_lock("inner", function(lock)
-      seen.status = lock.execute(set .. " stale", { check = false, output = true }).status
+local PROGRAM = os.getenv("HOLDFAST_PROGRAM") or "holdfast"
+
+-- The command survives its stop for long enough to write.
+for _, name in ipairs({ "with_lock", "once", "step" }) do
+  add("a command is fenced and stopped by the enclosing block: " .. name, function(_, namespace)
+    local s, seen = raising(namespace), {}
+    local script = ("trap '' TERM; h='%s --namespace %s'; $h set k fresh; $h lock break b --yes; $h set k stale 2>&1; exec sleep 600")
+      :format(PROGRAM, namespace)
+    runtime.pcall(BLOCKS[name], s, function()
+      s.with_lock("inner", function(lock)
+        seen.error = select(2, runtime.pcall(lock.execute, script, { output = true, grace = 1 }))
+      end)
     end)
+    check.equal({ seen.error.message, s.get("k") }, { "the command was stopped because lock 'b' is no longer held", "fresh" })
   end)
-  check.equal({ seen.status, s.get("k") }, { 122 })
-  s.with_lock("l", function(lock) lock.execute(set .. " fresh", { output = true }) end)
-  check.equal(s.get("k"), "fresh")
-end)
+end
 
 add("a fence costs no request, and below feature level 7 it has only the innermost lock", function()
   local s, wire = fake.new()

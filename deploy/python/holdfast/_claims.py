@@ -97,6 +97,12 @@ class Claim(Guard):
             self.is_lost = True
         return not self.is_lost
 
+    def has_ended(self, timeout: float | None) -> bool:
+        return not self.alive()
+
+    def lease(self) -> tuple[float, float]:
+        return self.expires_at, self.terms.ttl or 0
+
     def listen(self, listener: Callable[[], None]) -> None:
         """Call `listener` once if the lock is lost, or has been."""
         self.listeners.append(listener)

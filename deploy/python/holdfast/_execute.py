@@ -12,8 +12,9 @@ import subprocess
 import threading
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
+from . import _fences
 from ._errors import Error, Failed, Lost, Timeout, Unavailable
 from ._link import Link
 from ._nodes import now
@@ -134,6 +135,18 @@ class Hold:
     is_held: Callable[[float], bool]  # Asks the cluster, with this timeout.
     deadlines: Callable[[], list[Deadline]]
     supervisors: set[Supervisor]  # The holder stops them before it gives up the hold.
+    enclosing: tuple[_fences.Guard, ...] = field(default_factory=_fences.current)  # Their loss stops the command too.
+
+    def all_deadlines(self) -> list[Deadline]:
+        end, span = min((guard.lease() for guard in self.enclosing), default=(math.inf, 0.0))
+        return [*self.deadlines(), ("lease", end, span)]
+
+    def has_lost_block(self, timeout: float | None = None) -> bool:
+        """The messages then name the lock of that block."""
+        lost = next((guard for guard in self.enclosing if guard.fence == "up" and guard.has_ended(timeout)), None)
+        if lost:
+            self.label = f"lock {lost.name!r}"
+        return lost is not None
 
 
 @contextlib.contextmanager
@@ -157,14 +170,15 @@ def execute(hold: Hold, command: CommandLine, *, input: str | bytes = b"", outpu
         raise Failed("execute needs the holdfast program; add its directory to PATH, or set HOLDFAST_PROGRAM to it")
     with _reporting_start():
         supervisor = Supervisor()
+    is_over = hold.has_lost_block() or hold.is_over()
     not_started = Lost(f"the command was not started because {hold.label} is no longer held")
     try:
         hold.supervisors.add(supervisor)
-        if hold.is_over() or not hold.is_held(hold.link.settings.timeout) or hold.is_over():
+        if is_over or not hold.is_held(hold.link.settings.timeout) or hold.is_over():
             raise not_started
         with _reporting_start():
             supervisor.write(_BODY_AT, b"%d\0%s" % (output, as_bytes(input)))
-            supervisor.set_deadlines(hold.deadlines())
+            supervisor.set_deadlines(hold.all_deadlines())
             supervisor.start([program, "supervise", _PROTOCOL, str(os.getpid()), "--grace", f"{grace_ms}ms",
                               f"/proc/self/fd/{supervisor.mailbox.fileno()}", "--", *argv], environment)
         if not supervisor.process:
@@ -187,12 +201,12 @@ def _attend(hold: Hold, supervisor: Supervisor, process: "subprocess.Popen[bytes
     ttl, asked_at = hold.link.settings.session_ttl, now()
     while process.poll() is None:
         with contextlib.suppress(OSError, Error):
-            supervisor.set_deadlines(hold.deadlines())
-            if hold.is_over():
+            supervisor.set_deadlines(hold.all_deadlines())
+            if hold.is_over() or hold.has_lost_block():
                 supervisor.stop()
             elif now() >= asked_at + min(ttl / 3, 1):
-                asked_at = now()
-                if not hold.is_held(min(ttl / 8, hold.link.cleanup_timeout())):
+                asked_at, timeout = now(), min(ttl / 8, hold.link.cleanup_timeout())
+                if not hold.is_held(timeout) or hold.has_lost_block(timeout):
                     supervisor.stop()
         with contextlib.suppress(subprocess.TimeoutExpired):
             process.wait(min(ttl / 16, 0.1))

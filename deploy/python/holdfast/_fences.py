@@ -4,6 +4,7 @@ A context variable has those locks, so a task that a block creates, or a call of
 a task can outlive the block. Its writes are then rejected, unless the block has ended with a normal release."""
 import contextlib
 import contextvars
+import math
 import os
 import sys
 import threading
@@ -14,7 +15,7 @@ from typing import TYPE_CHECKING, Any, Literal
 from ._commands import is_fenced
 from ._errors import CommandError, Lost
 from ._nodes import now
-from ._values import Key, Word
+from ._values import Key, Word, as_bytes, as_dict
 
 if TYPE_CHECKING:
     from ._sessions import Sessions
@@ -31,6 +32,17 @@ class Guard:
         self.is_lost = False
         self.fence: Literal["up", "lifting", "lifted"] = "up"
         self.is_stray = False  # The block has ended in another task, which cannot remove the fence from the first.
+
+    def has_ended(self, timeout: float | None) -> bool:
+        """Is the grant known to be over? A run's lock has no watch, so with a timeout the cluster is asked."""
+        if timeout and not self.is_lost:
+            holders = as_dict(self.pool.link.call("LOCK", "INFO", self.full_name, timeout=timeout)).get("holders", ())
+            self.is_lost = all(as_dict(holder)["token"] != self.token for holder in holders)
+        return self.is_lost
+
+    def lease(self) -> tuple[float, float]:
+        """Return the end of the lease according to `now`, and its length."""
+        return math.inf, 0
 
     @contextlib.contextmanager
     def lifting(self) -> Iterator[None]:
@@ -145,7 +157,8 @@ def send(pool: "Sessions", lock: Fence, commands: Sequence[Sequence[Word]],
             if lifted := [guard for guard in automatic if guard in suspects and guard.is_lifted()]:
                 automatic.remove(lifted[0])  # The release has overtaken a write of another task.
                 continue
-            _blame(suspects, error)
+            if not any(as_bytes(words[0]).upper() == b"GUARD" for words in commands):  # Its token may be the stale one.
+                _blame(suspects, error)
             raise
 
 

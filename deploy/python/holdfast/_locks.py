@@ -113,7 +113,7 @@ class Lock(Holder):
             "HOLDFAST_LOCK_PREFIX": claim.backend.settings.prefix, "HOLDFAST_FENCES": _fences.variable(claim)}
         return Hold(f"lock {self.name!r}", link, variables, lambda: is_canceled() or not self.alive(), is_held,
                     lambda: [("session", now() + claim._session_left(), claim.pool.ttl),
-                             ("lease", claim.expires_at, claim.terms.ttl or 0)], claim.supervisors)
+                             ("lease", *claim.lease())], claim.supervisors)
 
     def _acquire(self) -> None:
         while not self.alive():  # The grant can expire before this thread runs again.

@@ -3,7 +3,7 @@ import contextvars
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
-from . import _scope
+from . import _fences, _scope
 from ._errors import TEMPORARY, Lost, Refused, Unavailable, Unknown, WrongType
 from ._locks import Lock
 from ._nodes import now
@@ -17,6 +17,7 @@ if TYPE_CHECKING:
 _OUTAGE_MIN_S = 1  # A call that got its lock sooner has met a dead node at most.
 _GRACE_S = 3  # After an outage, a former holder gets this long to record its step.
 _MISSING = object()
+_NO_VERSION = 2**63 - 1
 # A record whose only field has one of these names is not the result.
 _UNSTORED = "holdfast.unstored"  # The field has the reason why the result is missing.
 _WRAPPED = "holdfast.result"  # The field has a Lua value that JSON cannot express.
@@ -35,7 +36,7 @@ def run(client: "Client", key: Key, function: Callable[[Lock], object], ttl: flo
         try:
             with client.lock(key, wait=wait) as lock:
                 value = _load(client, key, started_at)
-                if value is _MISSING and lock.alive():
+                if value is _MISSING and _may_begin(client, key, lock):
                     returned, ran = _call(client, key, function, lock), True
                     value = _store(client, key, returned, ttl, lock, now() + record_timeout)
                 is_releasing = True
@@ -56,6 +57,17 @@ def _load(client: "Client", key: Key, started_at: float) -> Any:
     while (value := client.get(key, _MISSING)) is _MISSING and now() < deadline:
         link.back_off(4)
     return value
+
+
+def _may_begin(client: "Client", key: Key, lock: Lock) -> bool:
+    """A step is recorded even after the loss of an enclosing block's lock, so it must not begin then."""
+    try:
+        if sum(guard.pool is client._backend.sessions for guard in _fences.current()) > 1:
+            client.write("VSET", client.key(key), "", "IFVER", _NO_VERSION)  # Only its fences have an effect.
+    except Lost:
+        if lock.alive():
+            raise
+    return lock.alive()
 
 
 def _call(client: "Client", key: Key, function: Callable[[Lock], object], lock: Lock) -> object:

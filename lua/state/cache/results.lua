@@ -164,7 +164,7 @@ end
 local function store(conn, job, lock, how)
   local deadline, maybe_written = core.now_ms() + job.record_ms, false
   while true do
-    local through = fenced(fences.without_blocks(conn), "once", not how.unfenced and lock or nil)
+    local through = fenced(job.is_once and fences.without_blocks(conn) or conn, "once", not how.unfenced and lock or nil)
     local ok, written, code = records.store(through, job.full, how.record, job.ttl_ms, how)
     if ok and written then
       return true
@@ -264,6 +264,20 @@ local function outcome_of(job, entry)
   return nil, shared_failures.between(job.first_failure, entry.extra)
 end
 
+--- Reports a list or a hash in the key, which must not be overwritten. Inside another block the read is fenced, because
+--- a step of `once` is recorded even after a loss, and so must not begin then.
+---@param conn table
+---@param job table
+---@return boolean ok
+---@return any message
+---@return any code
+local function check_before_run(conn, job)
+  if fences.current(conn)[2] then
+    return link.write(conn, "vget", job.full)
+  end
+  return link.read_version(conn, job.full)
+end
+
 ---@param conn table
 ---@param job table
 ---@param lock holdfast.Lock
@@ -281,11 +295,11 @@ local function load_or_compute(conn, job, lock, flight)
   if results or detail ~= nil then
     return results, detail, why
   end
-  local ok, problem, cause = link.read_version(conn, job.full) -- Reports a list or a hash, which must not be overwritten.
-  if not ok then
-    return nil, problem, cause
-  elseif not lock.alive() then
+  local ok, problem, cause = check_before_run(conn, job)
+  if (ok or cause == "lost") and not lock.alive() then
     return nil, nil
+  elseif not ok then
+    return nil, problem, cause
   end
   results, message, code = compute(conn, job, lock, entry.has_rest)
   flight.function_failed = not results and (code == "failed" or code == "refused" or code == "too_large")

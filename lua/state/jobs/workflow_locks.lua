@@ -109,7 +109,8 @@ function workflow_locks.held(hold)
   local locks = {}
   for full in pairs(hold.locks) do
     local step = assert(hold.grants[full] or recorded_grant(hold, full))
-    hold.grants[full], locks[#locks + 1] = step, { full = full, token = job_link.value(step.result, step["result-type"]) }
+    hold.grants[full] = step
+    locks[#locks + 1] = { full = full, token = job_link.value(step.result, step["result-type"]) }
   end
   table.sort(locks, function(a, b)
     return integers.less(a.token, b.token)

@@ -5,10 +5,12 @@
 local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local check = require "state.session.check"
+local child_covers = require "state.process.child_covers"
 local child_fences = require "state.process.child_fences"
 local child_options = require "state.process.child_options"
 local child_process = require "state.process.child_process"
 local errors = require "state.runtime.errors"
+local fences = require "state.session.fences"
 local integers = require "state.runtime.integers"
 local link = require "state.session.link"
 local loop = require "state.session.loop"
@@ -46,7 +48,7 @@ local BISECTIONS = 5
 ---@field ttl_ms integer
 ---@field process holdfast.ChildProcess
 ---@field asker? table a handle without a session
----@field is_revoked? boolean
+---@field revoked? holdfast.Cover the hold whose end has stopped the command
 
 ---@class holdfast.ExecuteResult
 ---@field status integer the exit status, or 128 plus the number of the signal that ended the command
@@ -70,19 +72,23 @@ local function session_end_ms(cover, ttl_ms)
   return now_ms + left_ms
 end
 
+--- The mailbox has room for only a few deadlines, so the supervisor gets the earliest of each kind.
 ---@param run holdfast.Execution
 ---@return boolean ok
 ---@return string? message
 local function update_deadlines(run)
-  local lines = ""
+  local earliest, lines = {}, ""
+  local function note(end_ms, span_ms, kind)
+    if end_ms and span_ms and not (earliest[kind] and earliest[kind].end_ms <= end_ms) then
+      earliest[kind] = { end_ms = end_ms, span_ms = span_ms }
+    end
+  end
   for _, cover in ipairs(run.covers) do
-    if cover.session then
-      lines = lines .. format("session %.0f %.0f\n", session_end_ms(cover, run.ttl_ms), run.ttl_ms)
-    end
-    local end_ms, span_ms, kind = cover.limit()
-    if end_ms and span_ms then
-      lines = lines .. format("%s %.0f %.0f\n", kind, end_ms, max(span_ms, 1))
-    end
+    note(cover.session and session_end_ms(cover, run.ttl_ms), run.ttl_ms, "session")
+    note(cover.limit())
+  end
+  for kind, deadline in next, earliest, nil do
+    lines = lines .. format("%s %.0f %.0f\n", kind, deadline.end_ms, max(deadline.span_ms, 1))
   end
   return child_process.set_deadlines(run.process, lines)
 end
@@ -90,8 +96,9 @@ end
 --- Uses a handle of its own. The client's timeout could outlast the deadline, and link.lua could give a lock back while
 --- the command still runs.
 ---@param run holdfast.Execution
+---@param cover holdfast.Cover
 ---@return boolean is_gone true only if the cluster has said so
-local function ask_gone(run)
+local function ask_gone(run, cover)
   if not run.asker then
     local options = {}
     for name, value in next, run.conn.options, nil do
@@ -103,9 +110,24 @@ local function ask_gone(run)
   if not run.asker then
     return false
   end
-  local cover, sent_ms = run.covers[1], core.now_ms()
+  local sent_ms = core.now_ms()
   local ok, reply = loop.send(run.conn, run.asker, "read", cover.question)
   return ok and not cover.is_held(reply, sent_ms)
+end
+
+--- The cluster reports the end of an enclosing block's lock by itself, unless a run owns that lock.
+---@param run holdfast.Execution
+---@param may_ask boolean
+---@return holdfast.Cover?
+local function find_ended(run, may_ask)
+  for i, cover in ipairs(run.covers) do
+    local lock = cover.lock --[[@as holdfast.Hold?]]
+    local needs_question = i == 1 or lock and not lock.owner
+    if (i == 1 or lock) and (cover.is_over() or may_ask and needs_question and ask_gone(run, cover)) then
+      return cover
+    end
+  end
+  return nil
 end
 
 --- Serves the supervisor until it has exited.
@@ -122,8 +144,9 @@ local function attend(run)
       updated_ms = now_ms
       update_deadlines(run)
       local is_time_to_ask = now_ms >= asked_ms + ask_every_ms
-      if not run.is_revoked and (run.covers[1].is_over() or is_time_to_ask and ask_gone(run)) then
-        run.is_revoked = child_process.stop(run.process)
+      local ended = not run.revoked and find_ended(run, is_time_to_ask)
+      if ended and child_process.stop(run.process) then
+        run.revoked = ended
       end
       if is_time_to_ask then
         asked_ms = core.now_ms()
@@ -205,6 +228,18 @@ local function describe_stop(outcome, reason)
 end
 
 ---@param run holdfast.Execution
+---@return holdfast.Cover? cover whose lease or timeout is more than half over
+local function find_expiring(run)
+  for _, cover in ipairs(run.covers) do
+    local end_ms, span_ms = cover.limit()
+    if end_ms and span_ms and end_ms - core.now_ms() <= span_ms / 2 then
+      return cover
+    end
+  end
+  return nil
+end
+
+---@param run holdfast.Execution
 ---@param outcome holdfast.ChildOutcome
 ---@param options holdfast.ExecuteOptions
 ---@return holdfast.ExecuteResult? result
@@ -219,13 +254,13 @@ local function results_of(run, outcome, options)
   if outcome.cause == "timeout" then
     return nil, describe_stop(outcome, label .. " ran out of time"), "timeout", result
   elseif outcome.cause == "expiring" then
-    local end_ms, span_ms = run.covers[1].limit()
-    if not (end_ms and span_ms and end_ms - core.now_ms() <= span_ms / 2) then -- No lease is to blame, but the session.
+    local expiring = find_expiring(run)
+    if not expiring then -- No lease is to blame, but the session.
       owners.count_unserved(run.conn, false, nil, "unavailable") -- A job or step around a lock then loses no attempt.
     end
-    return nil, describe_stop(outcome, label .. " was about to expire"), "lost", result
+    return nil, describe_stop(outcome, (expiring and expiring.label or label) .. " was about to expire"), "lost", result
   elseif outcome.cause == "revoked" then
-    return nil, describe_stop(outcome, label .. " is no longer held"), "lost", result
+    return nil, describe_stop(outcome, (run.revoked and run.revoked.label or label) .. " is no longer held"), "lost", result
   elseif outcome.cause ~= "none" then
     return nil, describe_stop(outcome, "its supervisor received a signal"), "failed", result
   elseif outcome.status ~= 0 and options.check ~= false then
@@ -281,6 +316,9 @@ function child.execute(cover, command, given)
   local request = { argv = argv, grace_ms = grace_ms, environment = child_options.environment(cover.variables, options.env),
     input = options.input or "", keeps_output = options.output }
   local covers = { cover, cover.within }
+  for _, lock in ipairs(fences.current(conn)) do
+    covers[#covers + 1] = not (cover.lock and cover.lock.token == lock.token) and child_covers.lock(conn, lock) or nil
+  end
   for _, each in ipairs(covers) do
     local ok, why, code = confirm(each)
     if not ok then

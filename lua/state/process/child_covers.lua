@@ -1,5 +1,6 @@
---- state/process/child_covers.lua - describes a job or a workflow's step as the hold that `execute` runs a command under.
+--- state/process/child_covers.lua - describes a lock, a job or a workflow's step as the hold that `execute` runs a command under.
 local _ENV = require "state.runtime.standard"()
+local holds = require "state.session.holds"
 local integers = require "state.runtime.integers"
 local job_link = require "state.session.job_link"
 local stopping = require "state.jobs.stopping"
@@ -36,6 +37,35 @@ end
 ---@return boolean
 local function has_token(fields, token)
   return fields.token ~= nil and integers.text(fields.token) == token
+end
+
+---@param info any[]? the reply to LOCK INFO, whose maps are arrays of names and values
+---@param token integer
+---@return boolean
+local function has_holder(info, token)
+  for _, holder in ipairs(job_link.fields(info or {}).holders or {}) do
+    if job_link.fields(holder).token == token then
+      return true
+    end
+  end
+  return false
+end
+
+---@param conn table
+---@param lock table a holdfast.Hold, or the holdfast.Fenced of a run, whose loss only the cluster knows of
+---@return holdfast.Cover
+function child_covers.lock(conn, lock)
+  return {
+    label = format("lock '%s'", sub(lock.full, #conn.prefix + 1)),
+    owner = lock.owner or conn.main,
+    session = lock.session,
+    lock = lock,
+    variables = {},
+    question = { "LOCK", "INFO", lock.full },
+    is_held = function(info) return has_holder(info, lock.token) end,
+    is_over = function() return lock.owner ~= nil and (lock.releasing or not holds.is_alive(lock)) end,
+    limit = function() return lock.until_ms, lock.lease_ms, "lease" end,
+  }
 end
 
 ---@param attempt holdfast.Attempt

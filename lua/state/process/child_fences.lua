@@ -30,7 +30,7 @@ end
 ---@return string? message
 ---@return holdfast.Code? code
 function child_fences.add(conn, variables, lock)
-  local locks = fences.for_command(conn, lock)
+  local locks = fences.current(conn, lock)
   if not locks[1] then
     return true, nil, nil
   end

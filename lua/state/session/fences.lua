@@ -83,10 +83,12 @@ end
 ---@param explicit? holdfast.Fenced
 ---@return holdfast.Fenced[]
 local function combine(blocks, explicit)
-  local locks = {}
+  local locks, has_token = {}, explicit and { [integers.text(explicit.token)] = true } or {}
   for _, lock in ipairs(blocks) do
-    local is_repeated = explicit and explicit.token == lock.token
-    locks[#locks + 1] = not lock.is_released and not is_repeated and lock or nil
+    local token = integers.text(lock.token)
+    if not lock.is_released and not has_token[token] then
+      locks[#locks + 1], has_token[token] = lock, true
+    end
   end
   locks[#locks + 1] = explicit
   return locks
@@ -150,7 +152,7 @@ function fences.send(conn, words, request)
     first = first + 1
     ok, reply, code = request(guarded(locks, first, words))
   until code ~= "protocol" or first > #locks or sub(reply, 1, #ONE_GUARD_ONLY) ~= ONE_GUARD_ONLY
-  if code == "lost" then
+  if code == "lost" and upper(words[1]) ~= "GUARD" then -- The program's own token may be the stale one.
     return false, explain(conn, compat.move(locks, first, #locks, 1, {}), reply), code
   end
   return ok, reply, code
@@ -163,11 +165,11 @@ function fences.has_rejected(message)
   return sub(message, -#REJECTED) == REJECTED
 end
 
---- The locks for the writes of a command that the running task starts.
+--- The locks that the running task's writes need.
 ---@param conn table
----@param lock? holdfast.Fenced that the command runs under
+---@param lock? holdfast.Fenced a further one
 ---@return holdfast.Fenced[]
-function fences.for_command(conn, lock)
+function fences.current(conn, lock)
   return combine(of_task(conn), lock)
 end
 

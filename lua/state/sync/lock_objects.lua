@@ -6,13 +6,13 @@ local core = require "state.transport"
 local api = require "state.session.api"
 local check = require "state.session.check"
 local child = require "state.process.child"
+local child_covers = require "state.process.child_covers"
 local compat = require "state.runtime.compat"
 local errors = require "state.runtime.errors"
 local fences = require "state.session.fences"
 local hold_news = require "state.session.hold_news"
 local holds = require "state.session.holds"
 local integers = require "state.runtime.integers"
-local job_link = require "state.session.job_link"
 local link = require "state.session.link"
 local loop = require "state.session.loop"
 local loss_callbacks = require "state.sync.loss_callbacks"
@@ -321,18 +321,6 @@ function lock_objects.renew_if_late(lock, owner)
   end)
 end
 
----@param info any[]? the reply to LOCK INFO, whose maps are arrays of names and values
----@param token integer
----@return boolean
-local function has_holder(info, token)
-  for _, holder in ipairs(job_link.fields(info or {}).holders or {}) do
-    if job_link.fields(holder).token == token then
-      return true
-    end
-  end
-  return false
-end
-
 --- The lock is pinned meanwhile, so that the client does not give it back while the command is being stopped.
 ---@param hold holdfast.Hold
 ---@param command any
@@ -340,17 +328,8 @@ end
 ---@return any ... the results of child.execute
 local function execute(hold, command, options)
   local was_pinned = hold.pinned
-  local cover = {
-    label = format("lock '%s'", hold.lock.name),
-    owner = hold.owner,
-    session = hold.session,
-    lock = hold,
-    variables = { HOLDFAST_LOCK = hold.full, HOLDFAST_LOCK_PREFIX = hold.owner.conn.prefix, HOLDFAST_TOKEN = integers.text(hold.token) },
-    question = { "LOCK", "INFO", hold.full },
-    is_held = function(info) return has_holder(info, hold.token) end,
-    is_over = function() return hold.releasing or not holds.is_alive(hold) end,
-    limit = function() return hold.until_ms, hold.lease_ms, "lease" end,
-  }
+  local cover = child_covers.lock(hold.owner.conn, hold)
+  cover.variables = { HOLDFAST_LOCK = hold.full, HOLDFAST_LOCK_PREFIX = hold.owner.conn.prefix, HOLDFAST_TOKEN = integers.text(hold.token) }
   hold.pinned = true
   return errors.finally(function()
     return child.execute(cover, command, options)
@@ -436,8 +415,8 @@ local function functions_of(hold)
     return extend(hold, check.ttl("extend", check.option_or_value("extend", seconds, 1, "ttl"), 1) --[[@as string]])
   end
 
-  --- Runs a command, and stops it with all its descendants if the lock is lost or this process dies. A string runs in
-  --- `/bin/sh`, and an array of arguments runs without a shell. The command receives the same variables as under
+  --- Runs a command, and stops it with all its descendants if this process dies, or if this lock or that of an
+  --- enclosing block is lost. A string runs in `/bin/sh`, and an array of arguments runs without a shell. The command receives the same variables as under
   --- `holdfast lock`, so its `holdfast` commands are fenced by this lock and by the enclosing blocks.
   --- Processes that it leaves behind are stopped. The function needs the `holdfast` program. The
   --- section [Stopping a command](#stopping-a-command) lists the guarantees.

@@ -8,6 +8,7 @@ import re
 import signal
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
 
 import python_programs as python
 import releases
@@ -280,11 +281,45 @@ def test_the_effects_of_a_completion_are_fenced_but_the_completion_is_not(node):
         same((client.get("held"), client.get("lost")), (1, None))
 
 
-def test_once_records_its_result_without_the_fences_of_other_blocks(node):
+def test_once_records_a_step_that_has_begun_and_begins_none_after_a_loss(node):
+    def step(_):
+        client.write("LOCK", "BREAK", client.key("l"))
+        return [is_rejected(client)]
+
     with connect(node) as client:
-        with broken(client):
-            same(client.once("key", lambda _: [is_rejected(client)]), ([True], True))
-        same(client.get("key"), [True])
+        with raises(holdfast.Lost, "was lost"), client.lock("l"):
+            same(client.once("key", step), ([True], True))
+        with broken(client), raises(holdfast.Lost, REJECTED):
+            client.once("late", lambda _: expect(False, "the step has begun"))
+        same((client.get("key"), client.get("late")), ([True], None))
+
+
+def test_a_stale_guard_of_the_program_is_no_loss(node):
+    with connect(node) as client, client.lock("l", shared=True) as lock, client.lock("l", shared=True):
+        with raises(holdfast.Lost, "STALETOKEN"):
+            client.write("GUARD", client.key("l"), 1, "DEL", client.key("k"))
+        expect(lock.alive(), "the lock counts as lost")
+
+
+def test_the_loss_of_an_enclosing_lock_stops_a_command(node):
+    def run_command(_=None):
+        with client.lock("inner") as lock, raises(holdfast.Lost, "stopped because lock 'l' is no longer held"):
+            lock.execute(["sh", "-c", '"$HOLDFAST_PROGRAM" --nodes "$0" lock break "$1" --yes; exec sleep 600',
+                          node.addresses(), client.key("l")])
+        stopped.append(True)
+
+    def in_step(w, _):
+        w.lock("l")
+        w.step("command", run_command)
+
+    stopped = []
+    with connect(node) as client, mock.patch.dict(os.environ, HOLDFAST_PROGRAM=BUILD + "/holdfast"):
+        with raises(holdfast.Lost, "was lost"), client.lock("l"):
+            run_command()
+        defined = client.define_workflow("w", in_step)
+        defined.start()
+        client.work(defined, until_empty=True)
+    same(stopped, [True, True])
 
 
 def test_a_command_gets_the_fences_of_its_task_after_the_inherited_ones(node):
