@@ -5,14 +5,12 @@
  * leader proposes the removal of the others when their rows expire.
  * Invariant: a session is listed with exactly the locks in which it has a record (session_own, session_disown). */
 #include "store/coordination/lock.h"
-#include "store/base/little.h"
 #include "store/base/minmax.h"
 #include "store/context/notify.h"
 #include "store/coordination/job_hooks.h"
 #include "store/text/number.h"
 #include "store/coordination/lock_rows.h"
 #include "store/coordination/session.h"
-#include "store/coordination/users.h"
 #include <stdckdint.h>
 #include <string.h>
 
@@ -152,7 +150,7 @@ static bool find_live(struct op_context *cx, struct lock *l, uint64_t token, str
     return lock_find(cx, l, token, ret) && !expire(cx, l, ret);
 }
 
-static bool lock_open(struct op_context *cx, struct bytes name, struct lock *l)
+bool lock_open(struct op_context *cx, struct bytes name, struct lock *l)
 {
     if (!lock_load(cx, name, l))
         return false;
@@ -599,90 +597,6 @@ void lock_expire_record(struct op_context *cx, struct bytes name, uint64_t token
     lock_save(cx, &l);
 }
 
-/* ---- Guarding ---- */
-
-static void refuse_stale(struct op_context *cx, struct bytes name, uint64_t current_token)
-{
-    char detail[LOCK_NAME_BYTES_MAX + 1 + NUMBER_INT_BYTES_MAX];
-    size_t len = name.len < LOCK_NAME_BYTES_MAX ? name.len : LOCK_NAME_BYTES_MAX;
-    memcpy(detail, name.base, len);
-    detail[len++] = ' ';
-    len += number_write_int(detail + len, (int64_t)current_token);
-    outcome_refusal(cx->out, REFUSAL_STALE_TOKEN, detail, len);
-}
-
-/* Refuses the command unless the token holds the lock. */
-static bool require_token(struct op_context *cx, struct bytes name, uint64_t token)
-{
-    struct lock l;
-    struct lock_record r;
-    if (!lock_open(cx, name, &l))
-        return false;
-    bool is_current = lock_find(cx, &l, token, &r) && r.holds && !lock_record_expired(cx, &r);
-    if (!is_current)
-        refuse_stale(cx, name, users_caller_sees(cx, name) && lock_last_holder(cx, &l, &r) ? r.token : 0);
-    lock_save(cx, &l);
-    return is_current;
-}
-
-static bool has_valid_further_locks(const struct op_context *cx, const struct command *c)
-{
-    for (uint32_t i = 2; i < c->n_args; i += 2)
-        if (cx->level < LEVEL_SEVENTH || i + 1 == c->n_args || c->args[i + 1].len != sizeof(uint64_t))
-            return false;
-    return true;
-}
-
-/* The lock's name is args[1] for the first lock, and args[2 * i] for the others. */
-static struct bytes guarded_name(const struct command *c, uint32_t i)
-{
-    return c->args[i == 0 ? 1 : 2 * i];
-}
-
-static uint64_t guarded_token(const struct command *c, uint32_t i)
-{
-    return i == 0 ? (uint64_t)c->nums[0] : little_u64(c->args[2 * i + 1].base);
-}
-
-static void lock_guard(struct op_context *cx, const struct command *c)
-{
-    if (!has_valid_further_locks(cx, c)) {
-        op_refuse(cx, REFUSAL_UNKNOWN_COMMAND);
-        return;
-    }
-    for (uint32_t i = 0; i < c->n_args / 2; i++)
-        if (!require_token(cx, guarded_name(c, i), guarded_token(c, i)))
-            return;
-    cx->nesting.guard = c;
-    op_run_nested(cx, c->args[0]);
-    cx->nesting.guard = NULL;
-}
-
-void lock_save_guard(struct op_context *cx, const struct command *guard, struct buf *ret)
-{
-    struct bytes args[2 * LOCK_GUARDS_MAX];
-    memcpy(args, guard->args, guard->n_args * sizeof *args);
-    args[0].len = 0;
-    if (command_add(ret, OP_GUARD, 0, guard->nums, 1, args, guard->n_args) < 0)
-        cx->out->failed = true;
-}
-
-/* A node proposes the check, and not the waiter's user, so the error does not reveal the current token. */
-bool lock_check_saved_guard(struct op_context *cx, struct bytes saved)
-{
-    struct command c = {0};
-    bool holds = command_decode(saved.base, saved.len, &c, &(size_t){0}) == 0;
-    cx->out->failed = cx->out->failed || !holds;
-    for (uint32_t i = 0; holds && i < c.n_args / 2; i++) {
-        struct lock_record r;
-        holds = lock_peek(cx->rows, guarded_name(&c, i), guarded_token(&c, i), &r) && !lock_record_expired(cx, &r);
-        if (!holds)
-            refuse_stale(cx, guarded_name(&c, i), 0);
-    }
-    command_release(&c);
-    return holds;
-}
-
 /* ---- Telling ---- */
 
 enum lock_standing lock_standing(struct rows *rows, struct bytes name, uint64_t token, int64_t *ret_until_ms)
@@ -721,7 +635,6 @@ const struct op_row lock_ops[] = {
     {OP_LOCK_EXTEND, lock_extend, 1, 1, 3, ANY_KIND, TRAIT_FREES_SPACE},
     {OP_LOCK_BREAK, lock_break, 3, 3, 0, ANY_KIND, TRAIT_FREES_SPACE},
     {OP_LOCK_LEAVE, lock_leave, 1, 1, 2, ANY_KIND, TRAIT_FREES_SPACE | TRAIT_ALONE | TRAIT_NO_USER},
-    {OP_GUARD, lock_guard, 2, 2 * LOCK_GUARDS_MAX, 1, ANY_KIND, TRAIT_FRAME},
     {OP_LOCK_DUE, lock_due, 1, ARGS_ANY, 0, ANY_KIND, TRAIT_ALONE},
     {OP_LOCK_REQUEST, lock_request, 1, 2, 7, ANY_KIND, TRAIT_FREES_SPACE},
     {OP_LOCK_CANCEL, lock_cancel, 1, 1, 2, ANY_KIND, TRAIT_FREES_SPACE},

@@ -17,7 +17,6 @@
 /* The first lease of an owner's request that has waited without a connection. Its client may have died meanwhile. */
 #define LOCK_UNCLAIMED_MS 10000
 #define LOCK_QUEUE_MAX 20000 /* Waiters for one lock. */
-#define LOCK_GUARDS_MAX 1024 /* Locks that one GUARD checks: as many as a session can hold. */
 #define LOCK_PERMITS_MAX 1000000
 #define LOCK_REASON_BYTES_MAX 256
 #define LOCK_MS_MAX (100ll * 365 * 86400 * 1000)
@@ -39,6 +38,10 @@ uint32_t lock_n_waiters(struct rows *rows, struct bytes name);
 /* Would this OP_LOCK_ACQUIRE or OP_LOCK_REQUEST join a queue? False if it does not wait, or may be the holder's reentry. */
 bool lock_request_queues(const struct command *c);
 
+struct lock;
+/* As lock_load(), and then removes expired records and grants what can be granted. Call lock_save() afterwards. */
+bool lock_open(struct op_context *cx, struct bytes name, struct lock *l);
+
 /* A session has ended: free what it holds of this lock, and let its requests leave the queue. */
 void lock_drop_session(struct op_context *cx, struct bytes name, uint64_t session);
 /* The row of a record of a spread lock has expired: removes that holder or waiter. */
@@ -51,8 +54,3 @@ void lock_leave(struct op_context *cx, const struct command *c);
 
 /* Checks the lock in this row (invariants.h). */
 void lock_check_invariants(struct invariants *c, const struct row *row);
-
-/* For a command that waits inside GUARD: encodes the locks and tokens. */
-void lock_save_guard(struct op_context *cx, const struct command *guard, struct buf *ret);
-/* Refuses the running command unless those tokens still hold their locks. Changes no lock. */
-[[nodiscard]] bool lock_check_saved_guard(struct op_context *cx, struct bytes saved);

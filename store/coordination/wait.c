@@ -7,6 +7,7 @@
 #include "store/base/little.h"
 #include "store/coordination/list_waiters.h"
 #include "store/coordination/lock.h"
+#include "store/coordination/lock_guard.h"
 #include "store/coordination/lock_rows.h"
 #include "store/coordination/session.h"
 #include "store/coordination/wakeup.h"
@@ -40,7 +41,7 @@ static void join_lists(struct op_context *cx, const struct wait *want, uint64_t 
 {
     struct buf guard = {0};
     if (cx->nesting.guard != nullptr && cx->level >= LEVEL_SEVENTH)
-        lock_save_guard(cx, cx->nesting.guard, &guard);
+        guard_save(cx, cx->nesting.guard, &guard);
     struct bytes value = waiter_build(cx, want, buf_bytes(&guard), 0);
     buf_release(&guard);
     if (cx->out->failed)
@@ -92,7 +93,7 @@ void wait_serve(struct op_context *cx)
 
 static void take_from_list(struct op_context *cx, const struct waiter *w)
 {
-    if (w->guard.len > 0 && !lock_check_saved_guard(cx, w->guard)) {
+    if (w->guard.len > 0 && !guard_check_saved(cx, w->guard)) {
         list_waiters_leave(cx, w);
         return;
     }

@@ -55,13 +55,13 @@ static const struct op_row own_ops[] = {
 /* The rows of each file with ops. */
 extern const struct op_row await_ops[], bitmaps_ops[], blocking_ops[], breaker_ops[], counters_ops[], databases_ops[],
     exec_ops[], expiry_ops[], hash_ops[], hll_ops[], job_import_ops[], job_time_ops[], jobs_ops[], keys_ops[],
-    limit_ops[], list_ops[], listing_ops[], lock_ops[], lock_absence_ops[], lock_view_ops[], notify_ops[], parts_ops[],
-    period_claims_ops[], queue_ops[], queue_failure_ops[], queue_read_ops[], queue_roster_ops[], queue_run_ops[],
-    queue_worker_ops[], schedule_ops[], session_ops[], set_algebra_ops[], set_ops[], sort_ops[], stream_claim_ops[],
-    stream_group_ops[], stream_info_ops[], stream_ops[], strings_ops[], typed_lists_ops[], typed_ops[], users_ops[],
-    rotation_ops[], wait_ops[], version_rule_ops[], version_read_ops[], version_write_ops[], revert_ops[],
-    workflow_ops[], workflow_read_ops[], workflow_start_ops[], workflow_step_ops[], workflow_worker_ops[],
-    zset_combine_ops[], zset_ops[], zset_range_ops[];
+    limit_ops[], list_ops[], listing_ops[], lock_ops[], lock_absence_ops[], lock_guard_ops[], lock_view_ops[],
+    notify_ops[], parts_ops[], period_claims_ops[], queue_ops[], queue_failure_ops[], queue_read_ops[],
+    queue_roster_ops[], queue_run_ops[], queue_worker_ops[], schedule_ops[], session_ops[], set_algebra_ops[],
+    set_ops[], sort_ops[], stream_claim_ops[], stream_group_ops[], stream_info_ops[], stream_ops[], strings_ops[],
+    typed_lists_ops[], typed_ops[], users_ops[], rotation_ops[], wait_ops[], version_rule_ops[], version_read_ops[],
+    version_write_ops[], revert_ops[], workflow_ops[], workflow_read_ops[], workflow_start_ops[], workflow_step_ops[],
+    workflow_worker_ops[], zset_combine_ops[], zset_ops[], zset_range_ops[];
 static const struct op_row *const groups[] = {
     own_ops,           await_ops,        bitmaps_ops,       blocking_ops,      breaker_ops,
     counters_ops,      databases_ops,    exec_ops,          expiry_ops,        hash_ops,
@@ -74,7 +74,7 @@ static const struct op_row *const groups[] = {
     rotation_ops,      wait_ops,         workflow_ops,      workflow_read_ops, workflow_worker_ops,
     zset_combine_ops,  zset_ops,         zset_range_ops,    queue_failure_ops, workflow_start_ops,
     workflow_step_ops, version_rule_ops, version_read_ops,  version_write_ops, revert_ops,
-    lock_absence_ops,  queue_run_ops};
+    lock_absence_ops,  lock_guard_ops,   queue_run_ops};
 
 struct op_row op_table[OP_END];
 

@@ -5,6 +5,7 @@
 #include "node/server/member/node.h"
 #include "store/base/little.h"
 #include "store/coordination/lock.h"
+#include "store/coordination/lock_guard.h"
 #include "store/ops/op_table.h"
 #include <stdcountof.h>
 #include <string.h>
