@@ -116,6 +116,7 @@ static enum ctl_exit draw_to_fit(struct ctl *ctl, enum ctl_exit (*draw)(struct c
     stdout = picture; /* glibc's is a variable for this purpose. */
     enum ctl_exit status = draw(ctl);
     stdout = terminal;
+    last_status = status; /* A signal may answer the picture's first line. */
     if (fclose(picture) == 0)
         put_picture(text, len);
     free(text);
