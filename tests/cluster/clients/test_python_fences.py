@@ -132,13 +132,21 @@ def test_a_script_under_several_locks_keeps_its_own_errors(node):
         client.write("EVAL", "return redis.error_reply('TRYAGAIN later')", 0)
 
 
-def test_nodes_of_the_last_release_check_the_innermost_lock():
-    with releases.on_release(releases.LAST, Cluster(1)) as c, connect(c) as client:
+def check_innermost_lock(cluster):
+    with cluster as c, connect(c) as client:
         with raises(holdfast.Lost), client.lock("a"), client.lock("b"), client.lock("c"):
             same(is_rejected(client), False)
             client.write("LOCK", "BREAK", "c")
             same(is_rejected(client), True)
         same(client.get("n"), 1)
+
+
+def test_a_cluster_of_the_last_level_checks_the_innermost_lock():
+    check_innermost_lock(Cluster(1, feature_level_max=6))
+
+
+def test_nodes_of_the_last_release_check_the_innermost_lock_slow():
+    check_innermost_lock(releases.on_release(releases.LAST, Cluster(1)))
 
 
 def test_a_release_inside_the_block_lifts_the_fence_but_a_loss_does_not(node):

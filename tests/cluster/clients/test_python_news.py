@@ -131,16 +131,23 @@ def test_the_news_arrives_after_the_watched_node_has_frozen():
         frozen.resume()
 
 
-def test_only_a_long_hold_is_watched_and_only_once_even_by_the_last_release():
-    for prepare in (lambda c: c, lambda c: releases.on_release(releases.LAST, c)):
-        with prepare(Cluster(1)) as c, connect(c) as client:
-            client._backend.sessions.losses._running.acquire()  # However slow the machine, the hold is short.
-            client.hold("short").release()
-            client._backend.sessions.losses._running.release()
-            with client.lock("l") as lock:
-                wait_for(lambda: count_watches(c.nodes[0]), 20, "the watch")
-                same((lock.wait_lost(1), count_watches(c.nodes[0])), (False, 1))
-            wait_for(lambda: not client._backend.sessions.losses._running.locked(), 20, "the thread to end")
+def check_one_watch(cluster):
+    with cluster as c, connect(c) as client:
+        client._backend.sessions.losses._running.acquire()  # However slow the machine, the hold is short.
+        client.hold("short").release()
+        client._backend.sessions.losses._running.release()
+        with client.lock("l") as lock:
+            wait_for(lambda: count_watches(c.nodes[0]), 20, "the watch")
+            same((lock.wait_lost(1), count_watches(c.nodes[0])), (False, 1))
+        wait_for(lambda: not client._backend.sessions.losses._running.locked(), 20, "the thread to end")
+
+
+def test_only_a_long_hold_is_watched_and_only_once():
+    check_one_watch(Cluster(1))
+
+
+def test_a_watch_that_the_last_release_rejects_is_not_repeated_slow():
+    check_one_watch(releases.on_release(releases.LAST, Cluster(1)))
 
 
 def test_candidates_wait_without_a_deadline_and_take_turns(node):
