@@ -137,23 +137,34 @@ static int copy_input(int mailbox_fd, off_t at)
     return -1;
 }
 
+/* An empty entry follows the variables. False: the read has failed. */
+static bool read_variables(FILE *f, char **variables)
+{
+    for (size_t n = 0; n < VARIABLES_MAX; n++) {
+        char *entry = nullptr;
+        ssize_t len = getdelim(&entry, &(size_t){0}, '\0', f);
+        if (len <= 1) {
+            free(entry);
+            return len == 1 || feof(f);
+        }
+        variables[n] = entry;
+    }
+    return true;
+}
+
 /* Fills in the variables, which the caller frees, and the streams. After a failure, input_fd is -1 and errno is set. */
 static void read_request(int mailbox_fd, struct execution *e)
 {
-    FILE *f = fdopen(dup(mailbox_fd), "r");
+    int fd = dup(mailbox_fd);
+    FILE *f = fd >= 0 ? fdopen(fd, "r") : nullptr;
     if (f == nullptr)
         return;
-    fseeko(f, MAILBOX_BODY_AT, SEEK_SET);
-    e->output.limit_bytes = getc(f) == '1' ? OUTPUT_BYTES_MAX : 0;
-    char *entry = nullptr;
-    for (size_t n = 0, size = 0; n < VARIABLES_MAX && getdelim(&entry, &size, '\0', f) > 1; n++) {
-        e->variables[n] = entry;
-        entry = nullptr;
-    }
-    free(entry);
-    off_t input_at = ftello(f);
+    int keeps_output = fseeko(f, MAILBOX_BODY_AT, SEEK_SET) == 0 ? getc(f) : EOF;
+    e->output.limit_bytes = keeps_output == '1' ? OUTPUT_BYTES_MAX : 0;
+    bool is_read = keeps_output == EOF ? feof(f) : read_variables(f, e->variables);
+    off_t input_at = is_read ? ftello(f) : -1;
     fclose(f);
-    e->input_fd = copy_input(mailbox_fd, input_at);
+    e->input_fd = is_read ? copy_input(mailbox_fd, input_at) : -1;
 }
 
 static bool write_result(const struct supervision *s, const struct execution *e)

@@ -37,7 +37,7 @@ static void set_deadline(int signum)
         return;
     deadline_signal = signum;
     note_distance();
-    signal(SIGALRM, on_deadline);
+    sigaction(SIGALRM, &(struct sigaction){.sa_handler = on_deadline}, nullptr);
     alarm((unsigned)(CLEANUP_STEPS * cleanup_ms + 500) / 1000);
 }
 

@@ -34,9 +34,10 @@ void mailbox_close_inherited(int kept_fd)
     DIR *fds = opendir("/proc/self/fd");
     if (fds == nullptr)
         return;
-    for (struct dirent *e; (e = readdir(fds)) != nullptr;) {
+    int directory = dirfd(fds);
+    for (struct dirent *e; directory >= 0 && (e = readdir(fds)) != nullptr;) {
         char target[64] = "";
-        if (readlinkat(dirfd(fds), e->d_name, target, sizeof target - 1) > 0 &&
+        if (readlinkat(directory, e->d_name, target, sizeof target - 1) > 0 &&
             strcmp(target, "/memfd:" NAME " (deleted)") == 0 && atoi(e->d_name) != kept_fd)
             close(atoi(e->d_name));
     }
