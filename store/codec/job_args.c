@@ -115,6 +115,7 @@ static const struct arg_row arg_rows[ARG_N] = {
     [ARG_STRICT] = {"STRICT", "STRICT", FLAG},
     [ARG_LATE] = {"LATE", "LATE", FLAG},
     [ARG_DONE] = {"DONE", "DONE", FLAG},
+    [ARG_SINCE] = {"SINCE", "the mark", TEXT, 1, JOB_ID_BYTES_MAX},
 
     /* SCHEDULE */
     [ARG_CRON] = {"CRON", "the cron expression", TEXT, 1, CRON_BYTES_MAX},
@@ -133,6 +134,7 @@ struct syntax {
     uint8_t options_from_level_4[OPTIONS_MAX + 1];
     uint8_t options_from_level_5[OPTIONS_MAX + 1];
     uint8_t options_from_level_6[OPTIONS_MAX + 1];
+    uint8_t options_from_level_7[OPTIONS_MAX + 1];
 };
 
 static const struct syntax syntaxes[OP_END] = {
@@ -181,13 +183,16 @@ static const struct syntax syntaxes[OP_END] = {
     [OP_WORKFLOW_START] = {{ARG_NAME, ARG_SESSION},
                            {ARG_WAIT, ARG_KEEP, ARG_QUEUE, ARG_ID, ARG_TOKEN},
                            {ARG_END},
-                           {ARG_DEADLINE}},
+                           {ARG_DEADLINE},
+                           {ARG_END},
+                           {ARG_SINCE}},
     [OP_WORKFLOW_CREATE] = {{ARG_NAME},
                             {ARG_ID, ARG_INPUT, ARG_TYPE, ARG_KEEP, ARG_DELAY, ARG_PRIORITY, ARG_GROUP},
                             {ARG_END},
                             {ARG_DEADLINE},
                             {ARG_STRICT}},
-    [OP_WORKFLOW_RESUME] = {{ARG_NAME, ARG_ID, ARG_TOKEN}, {ARG_KEEP}, {ARG_END}, {ARG_DEADLINE}, {ARG_STRICT}},
+    [OP_WORKFLOW_RESUME] =
+        {{ARG_NAME, ARG_ID, ARG_TOKEN}, {ARG_KEEP}, {ARG_END}, {ARG_DEADLINE}, {ARG_STRICT}, {ARG_SINCE}},
     [OP_WORKFLOW_STEP] = {{ARG_NAME, ARG_TOKEN, ARG_PLACE, ARG_STEP},
                           {ARG_ATTEMPTS, ARG_BACKOFF, ARG_MAXBACKOFF, ARG_TIMEOUT, ARG_IFINTERRUPTED, ARG_WAIT},
                           {ARG_KEY, ARG_SUSPEND},
@@ -218,7 +223,7 @@ static const struct syntax syntaxes[OP_END] = {
         {{ARG_NAME, ARG_TOKEN, ARG_REASON}, {ARG_END}, {ARG_TRACE}, {ARG_BUG}, {ARG_UNDO, ARG_POSITION}},
     [OP_WORKFLOW_RELEASE] = {{ARG_NAME, ARG_TOKEN}, {ARG_REASON, ARG_SUSPEND}},
     [OP_WORKFLOW_CANCEL] = {{ARG_NAME}, {ARG_END}, {ARG_FORCE}},
-    [OP_WORKFLOW_RETRY] = {{ARG_NAME}, {ARG_FROMSTEP}, {ARG_END}, {ARG_IFBUG}},
+    [OP_WORKFLOW_RETRY] = {{ARG_NAME}, {ARG_FROMSTEP}, {ARG_END}, {ARG_IFBUG}, {ARG_END}, {ARG_POSITION}},
     [OP_WORKFLOW_SKIP] = {{ARG_NAME}, {ARG_RESULT, ARG_TYPE}, {ARG_END}, {ARG_END}, {ARG_POSITION}},
     [OP_WORKFLOW_DELETE] = {{ARG_NAME}, {ARG_FORCE}},
     [OP_WORKFLOW_WAIT] = {{ARG_NAME, ARG_WAIT}, {ARG_TOKEN}},
@@ -350,9 +355,9 @@ static enum job_arg find_in(const uint8_t *options, struct bytes word)
 static enum job_arg find_option(const struct syntax *syntax, unsigned level, struct bytes word, struct job_args *ret)
 {
     const uint8_t *const later[] = {syntax->options_from_level_4, syntax->options_from_level_5,
-                                    syntax->options_from_level_6};
+                                    syntax->options_from_level_6, syntax->options_from_level_7};
     enum job_arg arg = find_in(syntax->options, word);
-    for (unsigned needed = LEVEL_FOURTH; arg == ARG_END && needed <= LEVEL_SIXTH; needed++) {
+    for (unsigned needed = LEVEL_FOURTH; arg == ARG_END && needed <= LEVEL_SEVENTH; needed++) {
         arg = find_in(later[needed - LEVEL_FOURTH], word);
         ret->lacks_level = arg != ARG_END && level < needed ? needed : 0;
     }

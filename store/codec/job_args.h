@@ -126,6 +126,7 @@ enum job_arg {
     ARG_STRICT,
     ARG_LATE,
     ARG_DONE,
+    ARG_SINCE,
 
     /* SCHEDULE */
     ARG_CRON,

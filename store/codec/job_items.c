@@ -180,6 +180,7 @@ static const struct field_row workflow_fields[] = {
     {"deadline_ms", FIELD_TIME_LIMIT, INTEGER(1, JOB_MS_MAX), LEVEL_5},
     {"deadline_in_ms", FIELD_DEADLINE_IN, INTEGER(0, 2 * JOB_MS_MAX), LEVEL_5},
     {"strict", FIELD_STRICT, BOOLEAN, .level = LEVEL_SIXTH},
+    {"insists_on_keep", FIELD_INSISTS_ON_KEEP, BOOLEAN, .level = LEVEL_SEVENTH},
     PARENT_FIELDS,
     {NULL},
 };

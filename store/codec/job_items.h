@@ -144,7 +144,8 @@ enum item_field {
     FIELD_ADDRESS,
     FIELD_CLIENT,
     FIELD_DETAIL,
-    FIELD_STRICT, /* Feature level 6 */
+    FIELD_STRICT,          /* Feature level 6 */
+    FIELD_INSISTS_ON_KEEP, /* Feature level 7 */
     /* Only dump_file() sets these. They describe the cluster as it is, so no export or import has them. */
     FIELD_ACTIVE,       /* Of a job, whose other fields treat its attempt as lost. FIELD_WORKER has its worker. */
     FIELD_ACTIVE_ERROR, /* The error that such a job really has. */

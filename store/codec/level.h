@@ -20,7 +20,7 @@ enum feature_level : unsigned {
     /* Version 0.6: absent lock waiters, the first lease of an owner's request, reservations of rate limits, and strict
      * workflows. */
     LEVEL_SIXTH = 6,
-    /* Version 0.7: GUARD with several locks. */
+    /* Version 0.7: GUARD with several locks, and the strict rules for every workflow. */
     LEVEL_SEVENTH = 7,
     /* Level N belongs to version 0.N. New replicated behavior goes into the newest level, until that is released. */
     LEVEL_NEWEST = LEVEL_SEVENTH,

@@ -23,11 +23,13 @@ static void moved(struct job_queue *q, const struct job *job, enum job_state fro
         workflow_fanout_job_changed(q, job, from);
     if (job->state == JOB_DONE && q->cx->level >= LEVEL_FOURTH)
         schedule_job_done(q, job);
+    workflow_job_cancel_if_final(q, job);
 }
 
 const struct job_owner job_owners = {
     .work_of = workflow_job_work,
     .holds_back = workflow_fanout_holds_back,
+    .needs_other_worker = workflow_job_is_mismatched,
     .admit_revival = admit_revival,
     .worker_lost = workflow_job_excuse,
     .attempt_ended = workflow_job_ended,

@@ -96,7 +96,8 @@ static void queue_revive(struct job_queue *q, struct job *job)
 static const char *admit_retry(struct job_queue *q, const struct job *job)
 {
     if (workflow_job_is_final(q, job))
-        return "its workflow is strict and has ended; start a run with a new ID";
+        return q->cx->level >= LEVEL_SEVENTH ? "its workflow has failed or was canceled; start a run with a new ID"
+                                             : "its workflow is strict and has ended; start a run with a new ID";
     if (workflow_job_is_halted(q, job))
         return "its workflow has stopped or was canceled; retry that workflow instead";
     if (workflow_job_needs_position(q, job))

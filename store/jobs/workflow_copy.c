@@ -96,7 +96,8 @@ static bool export_run(struct job_export *e, struct workflow *w)
     export_texts(e, w, 0);
     export_level_4(e, w);
     job_export_nonzero(e, FIELD_BUG, run->has_bug);
-    job_export_nonzero(e, FIELD_STRICT, run->is_strict);
+    job_export_nonzero(e, FIELD_STRICT, run->began_strict);
+    job_export_nonzero(e, FIELD_INSISTS_ON_KEEP, run->insists_on_keep);
     job_export_nonzero(e, FIELD_TIME_LIMIT, run->time_limit_ms);
     if (workflow_has_deadline(w))
         job_export_time_left(e, FIELD_DEADLINE_IN, run->deadline_ms);
@@ -417,7 +418,8 @@ static void import_level_4(struct workflow *w, const struct job_stage *stage, co
     struct workflow_run *run = &w->run;
     const int64_t *n = head->number;
     run->is_defined = n[FIELD_DEFINED] != 0;
-    run->is_strict = run->is_defined && n[FIELD_STRICT];
+    run->began_strict = (run->is_defined || w->cx->level >= LEVEL_SEVENTH) && n[FIELD_STRICT];
+    run->insists_on_keep = n[FIELD_INSISTS_ON_KEEP] != 0;
     run->input_type = (enum value_type)n[FIELD_TYPE];
     run->is_overdue = n[FIELD_OVERDUE] && workflow_state_is_finished(run->state);
     run->job_created_ms = n[head->has[FIELD_JOB_CREATED_AT] ? FIELD_JOB_CREATED_AT : FIELD_CHANGED_AT];
@@ -483,6 +485,7 @@ bool workflow_import_commit(struct op_context *cx, const struct job_stage *stage
         workflow_locks_rebuild(&w, w.run.n_steps + 1);
     if (w.run.state == WORKFLOW_STOPPED)
         workflow_locks_restore(&w);
+    workflow_note_edit(&w);
     workflow_settle(&w);
     workflow_close(&w);
     return true;

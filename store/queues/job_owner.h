@@ -27,6 +27,8 @@ struct job_owner {
     struct job_work (*work_of)(struct job_queue *q, const struct job *job);
     /* Must this waiting job not be taken now? The queue then delays it. */
     bool (*holds_back)(struct job_queue *q, const struct job *job);
+    /* Is the worker that releases this job unable to do its work, whereas another worker may be able to? */
+    bool (*needs_other_worker)(struct job_queue *q, const struct job *job);
     /* NULL, or why this dead or canceled job must not run again. After NULL, the caller must revive the job. */
     const char *(*admit_revival)(struct job_queue *q, const struct job *job);
 

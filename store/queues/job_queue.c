@@ -15,6 +15,7 @@
  *               'm', batch, sequence                 ID
  *               'n', batch                           the time until which it exists even without a job
  *               'e', that time, 'n', batch           the batch's name
+ *               'p', sequence                        ID, and the sessions that have passed the job on (passed_jobs.c)
  *               't', at_ms, token                    nothing: an attempt has begun that counts against the rate
  *               'u', unique key                      ID of the waiting, delayed or dead job
  *
@@ -263,9 +264,13 @@ void job_queue_index(struct job_queue *q, struct job *job)
 
 void job_queue_move(struct job_queue *q, struct job *job, enum job_state state, int64_t at_ms)
 {
+    struct job_key key;
     enum job_state from = job->state;
     if (job_state_is_finished(from))
         start_timeouts_arm(q, job);
+    if (q->cx->level >= LEVEL_SEVENTH && (job->flags & JOB_HAS_RUN) &&
+        (from == JOB_ACTIVE || job_state_is_finished(state)))
+        btree_delete(queue_tree(q, TREE_REST), passed_key(job, &key));
     change_state(q, job, from, state, at_ms);
     job_owner(q)->moved(q, job, from);
 }

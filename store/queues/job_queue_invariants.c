@@ -85,6 +85,15 @@ static void add_if_ready(struct job_queue *q, struct btree_entry entry, struct d
     d->fields[QUEUE_READY_GROUPS]++;
 }
 
+static void check_passed(struct invariants *c, struct job_queue *q, struct btree_entry entry)
+{
+    struct job_name id;
+    struct job job;
+    job_name_set(&id, bytes_at(entry.value.base + 1, entry.value.base[0]));
+    invariant(c, job_queue_find(q, job_name_bytes(&id), &job) && !job_state_is_finished(job.state),
+              "queue: only an unfinished job is passed on");
+}
+
 static void subtract_entry(struct invariants *c, struct job_queue *q, struct btree_entry entry, struct derived *d)
 {
     struct job_batch b;
@@ -123,6 +132,9 @@ static void subtract_entry(struct invariants *c, struct job_queue *q, struct btr
         break;
     case KEY_START:
         d->n_starts++;
+        break;
+    case KEY_PASSED:
+        check_passed(c, q, entry);
         break;
     case KEY_TURN:
         d->n_turns++;

@@ -16,6 +16,7 @@ enum {
     KEY_UNIQUE = 'u',
     KEY_START = 't',
     KEY_START_LIMIT = 's',
+    KEY_PASSED = 'p',
     KEY_EMPTY_BATCH = 'n',
     KEY_EMPTY_UNTIL = 'e'
 };
@@ -80,6 +81,13 @@ static inline struct bytes start_limit_key(const struct job *job, struct job_key
 {
     job_key_begin(ret, KEY_START_LIMIT);
     job_key_add_number(ret, (uint64_t)(job->at_ms + job->start_limit_ms), 8);
+    job_key_add_number(ret, job->sequence, 8);
+    return job_key_bytes(ret);
+}
+
+static inline struct bytes passed_key(const struct job *job, struct job_key *ret)
+{
+    job_key_begin(ret, KEY_PASSED);
     job_key_add_number(ret, job->sequence, 8);
     return job_key_bytes(ret);
 }

@@ -6,6 +6,7 @@
 #include "store/queues/job_batches.h"
 #include "store/queues/job_links.h"
 #include "store/queues/job_owner.h"
+#include "store/queues/passed_jobs.h"
 #include "store/queues/queue_ops.h"
 #include "store/queues/queue_rate.h"
 #include "store/queues/queue_roster.h"
@@ -18,15 +19,22 @@
 #define HELD_BACK_MS 1000
 #define HELD_BACK_MAX 100 /* In one take. A blocked worker is woken again if jobs remain. */
 
-/* Delays the jobs that must not begin, until their owners have withdrawn them. */
-static bool find_next(struct job_queue *q, struct job *ret)
+static void reopen(struct job_queue *q)
 {
+    job_queue_close(q);
+    job_queue_open(q->cx, q->name, q);
+}
+
+/* Delays the jobs that must not begin, until their owners have withdrawn them. */
+static bool find_next(struct job_queue *q, uint64_t session, struct job *ret)
+{
+    if (passed_jobs_offer(q, session))
+        reopen(q);
     for (int n = 0; n < HELD_BACK_MAX && job_queue_next(q, ret); n++) {
         if (!job_owner(q)->holds_back(q, ret))
             return true;
         job_queue_requeue(q, ret, HELD_BACK_MS);
-        job_queue_close(q);
-        job_queue_open(q->cx, q->name, q);
+        reopen(q);
     }
     return false;
 }
@@ -67,7 +75,7 @@ static void queue_op_take(struct op_context *cx, const struct command *c)
         outcome_simple(cx->out, "EMPTY");
         return;
     }
-    if (!find_next(&q, &job)) {
+    if (!find_next(&q, session, &job)) {
         enum job_topic_kind kind = a.has[ARG_UNTILEMPTY] ? TOPIC_TAKE_OR_EMPTY : TOPIC_TAKE;
         jobs_wait(cx, (struct job_topic){.kind = kind, .name = q.name}, a.number[ARG_WAIT]);
         return;
@@ -81,7 +89,7 @@ static bool take_from(struct op_context *cx, struct bytes name, uint64_t session
 {
     struct job job;
     open_for_worker(cx, name, session, q);
-    if (!find_next(q, &job))
+    if (!find_next(q, session, &job))
         return false;
     begin_attempt(q, &job, session, true);
     job_queue_close(q);
@@ -172,7 +180,7 @@ static void queue_op_complete(struct op_context *cx, const struct command *c)
     }
     if (!a.has[ARG_NEXT])
         outcome_ok(cx->out);
-    else if (find_next(&q, &job))
+    else if (find_next(&q, session, &job))
         begin_attempt(&q, &job, session, false);
     else
         outcome_nil_array(cx->out);
@@ -249,7 +257,10 @@ static void queue_op_release(struct op_context *cx, const struct command *c)
     job.attempt--;
     if (q.fields[QUEUE_DEFINED]) /* The worker may have been unable to start the run. */
         start_timeouts_arm(&q, &job);
-    job_queue_requeue(&q, &job, a.number[ARG_DELAY]);
+    if (cx->level >= LEVEL_SEVENTH && job_owner(&q)->needs_other_worker(&q, &job))
+        passed_jobs_release(&q, &job, a.number[ARG_DELAY]);
+    else
+        job_queue_requeue(&q, &job, a.number[ARG_DELAY]);
     job_queue_close(&q);
     outcome_ok(cx->out);
 }

@@ -1,10 +1,10 @@
 /* workflow.h - a run of a workflow, with its steps and signals.
  *
  *     PENDING --start--> RUNNING --finish--> DONE
- *                         ^  | `--abort--> FAILED ----.
- *                   start |  +--interrupted--> STOPPED +--retry or skip--> IDLE
- *                         |  v                         |
- *                         IDLE      cancel--> CANCELED'
+ *                         ^  | `--a decision--> FAILED
+ *                   start |  +--an error--> STOPPED --retry or skip--> IDLE
+ *                         |  v
+ *                         IDLE      cancel--> CANCELED
  *
  * This module stores a run and keeps its indexes, its timer and its session's hold up to date. The rules for changing a
  * run are in workflow_rules.h. To copy a run, open it and read `run`, each step, each text and each signal. To recreate
@@ -18,8 +18,9 @@
 #define WORKFLOWS_MAX 10000000
 #define WORKFLOWS_PENDING_MAX 10000
 #define WORKFLOWS_RUNNING_MAX 20000
-#define WORKFLOWS_PER_JOB_MAX 16      /* That are tied to one attempt at a time. */
-#define WORKFLOW_INTERRUPTIONS_MAX 10 /* Of one step, before the run stops. */
+#define WORKFLOWS_PER_JOB_MAX 16                   /* That are tied to one attempt at a time. */
+#define WORKFLOW_INTERRUPTIONS_MAX 10              /* Of one step, before the run stops. */
+#define WORKFLOW_TIMER_WORK_MAX (4000 * WORK_A_US) /* The remaining items of a map are left for the next entry. */
 #define WORKFLOW_KEEP_MS_DEFAULT (30ll * 86400 * 1000)
 #define WORKFLOW_PENDING_MS_DEFAULT (86400ll * 1000)
 
@@ -76,6 +77,7 @@ enum workflow_text {
     WORKFLOW_GROUP,  /* Of a defined run's job, for the job that replaces a deleted one. Level 5. */
     WORKFLOW_EVENTS, /* workflow_events.h */
     WORKFLOW_SENDER, /* The event that has ended a wait. */
+    WORKFLOW_SWEEP,  /* workflow_sweep.h. Level 7. */
     WORKFLOW_TEXTS
 };
 
@@ -122,8 +124,11 @@ struct workflow_run {
     bool has_bug;          /* It has stopped at a bug in the worker's code, and any start may try again. */
     int64_t time_limit_ms; /* 0: it has no deadline. */
     int64_t deadline_ms;   /* On the replicated clock. */
-    /* Feature level 6. Only a decision undoes the run, it only moves forward, and its locks have no gaps. */
-    bool is_strict;
+    /* Feature level 6. It has been strict since its first start, which tells a worker how to read its steps. */
+    bool began_strict;
+    /* Feature level 7. */
+    bool insists_on_keep;     /* Its creator has asked for the default retention, so no definition replaces that. */
+    uint64_t edited_revision; /* When a step other than the last one was last changed; 0: never. */
 };
 
 struct workflow_step {
@@ -164,6 +169,12 @@ static inline bool workflow_step_is_map(const struct workflow_step *step)
     return step->kind == STEP_KIND_MAP || step->has_items;
 }
 
+/* The workflow's code has effects only in such steps, apart from its undo steps. */
+static inline bool workflow_step_is_work(const struct workflow_step *step)
+{
+    return step->kind == STEP_KIND_STEP || step->kind == STEP_KIND_MAP;
+}
+
 struct workflow_signal {
     struct bytes name, payload;
     struct bytes sender; /* An encoded event (workflow_events.h), or empty. */
@@ -197,9 +208,15 @@ static inline bool workflow_has_deadline(const struct workflow *w)
 {
     return w->run.time_limit_ms != 0 && !workflow_state_is_outcome(w->run.state) && !workflow_is_ending(w);
 }
+/* Only a decision undoes the run, it only moves forward, and its locks have no gaps. The code for other runs replays
+ * the logs of earlier feature levels. */
+static inline bool workflow_is_strict(const struct workflow *w)
+{
+    return w->run.began_strict || w->cx->level >= LEVEL_SEVENTH;
+}
 static inline bool workflow_is_final(const struct workflow *w)
 {
-    return w->run.is_strict && (w->run.state == WORKFLOW_FAILED || w->run.state == WORKFLOW_CANCELED);
+    return workflow_is_strict(w) && (w->run.state == WORKFLOW_FAILED || w->run.state == WORKFLOW_CANCELED);
 }
 static inline bool workflow_is_held(const struct workflow *w, uint64_t token)
 {
@@ -220,7 +237,9 @@ void workflow_close(struct workflow *w);
 void workflow_save(struct workflow *w);
 /* When the run must next be examined, on the replicated clock. */
 int64_t workflow_timer_ms(struct workflow *w);
-/* For a salvage: only writes the run, with the revision that it has. */
+/* Has the run finished, and are dead jobs of its maps left to be canceled? */
+bool workflow_is_sweeping(struct workflow *w);
+/* Only writes the run, with the revision that it has. */
 void workflow_store(struct workflow *w);
 /* Instead of closing: deletes the run. Its storage is freed incrementally. */
 void workflow_delete(struct workflow *w);
@@ -241,6 +260,8 @@ void workflow_find_next_undo(struct workflow *w, uint32_t position);
 /* Replaces a step, or appends it if its position is n_steps + 1. A new step becomes the current one, unless it only
  * records an undo step, a patch or an unlock. */
 void workflow_put_step(struct workflow *w, const struct workflow_step *step);
+/* The steps that workers remember are no longer valid. */
+void workflow_note_edit(struct workflow *w);
 /* Deletes the step at that position and all later ones, with their texts and items. Call
  * workflow_locks_rebuild() first. */
 void workflow_delete_steps(struct workflow *w, uint32_t position);

@@ -20,7 +20,7 @@ bool workflow_may_cut_short(struct workflow *w)
 static void cut_short(struct workflow *w, struct bytes reason)
 {
     struct workflow_step step;
-    if (w->run.is_strict && w->run.state == WORKFLOW_RUNNING &&
+    if (workflow_is_strict(w) && w->run.state == WORKFLOW_RUNNING &&
         (!workflow_current_step(w, &step) || workflow_step_is_finished(&step)))
         workflow_record_attempt(w, NULL, (struct past_attempt){ATTEMPT_LOST, .error = bytes_of_text(LATE_STEP_REASON)});
     workflow_interrupt(w, reason);

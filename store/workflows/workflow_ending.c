@@ -1,5 +1,6 @@
 /* workflow_ending.c - the cause of a failure is a text of its own, because each start clears the run's error. */
 #include "store/workflows/workflow_ending.h"
+#include "store/workflows/undo_locks.h"
 #include "store/workflows/workflow_gaps.h"
 #include "store/workflows/workflow_locks.h"
 #include "store/workflows/workflow_map.h"
@@ -25,7 +26,8 @@ static void stop_at(struct workflow *w, const struct workflow_step *undo)
     char text[JOB_ID_BYTES_MAX + JOBS_ERROR_BYTES_MAX + 32];
     struct bytes error;
     workflow_text(w, undo->position, WORKFLOW_ERROR, &error);
-    snprintf(text, sizeof text, "undo step '%.*s' failed: %.*s", SHOW(undo->name), SHOW(error));
+    snprintf(text, sizeof text, "undo step '%.*s' %s: %.*s", SHOW(undo->name),
+             workflow_is_held_back(w, undo) ? "has not run" : "failed", SHOW(error));
     workflow_set_text(w, 0, WORKFLOW_ERROR, jobs_truncate_reason(bytes_of_text(text)));
     workflow_leave(w, WORKFLOW_STOPPED);
 }
@@ -33,11 +35,16 @@ static void stop_at(struct workflow *w, const struct workflow_step *undo)
 /* A run that has stopped does not request its lock again. */
 static void stop_at_gap(struct workflow *w)
 {
-    char text[2 * JOB_ID_BYTES_MAX + 160];
+    char text[2 * JOB_ID_BYTES_MAX + 200];
     struct workflow_step lock, undo;
     if (!workflow_gaps_forbid(w, &lock))
         return;
-    if (w->run.next_undo > lock.position && workflow_step(w, w->run.next_undo, &undo))
+    if (w->cx->level >= LEVEL_SEVENTH && workflow_gaps_has_children(w) && workflow_current_step(w, &undo))
+        snprintf(text, sizeof text,
+                 "the child runs of step '%.*s' cannot continue, because lock '%.*s' was broken and has had another "
+                 "holder; skip that step to end them without their undo steps",
+                 SHOW(undo.name), SHOW(lock.name));
+    else if (workflow_undo_needs_lock(w, &lock) && workflow_step(w, w->run.next_undo, &undo))
         snprintf(text, sizeof text,
                  "undo step '%.*s' cannot run, because lock '%.*s' was broken and has had another holder; skip that "
                  "step, or cancel the run by force",
@@ -52,23 +59,46 @@ static void stop_at_gap(struct workflow *w)
     workflow_leave(w, WORKFLOW_STOPPED);
 }
 
+/* The run would otherwise wait for a lock that another holder may keep for days. */
+static void give_up_unneeded_locks(struct workflow *w)
+{
+    for (struct workflow_step lock = {}; workflow_locks_next_lost(w, &lock);) {
+        if (!workflow_step_regains_lock(&lock) || workflow_gaps_has_undo_under(w, &lock))
+            continue;
+        workflow_gaps_forget(w, lock.position);
+        workflow_finish_step(w, &lock, STEP_CANCELED);
+    }
+}
+
+static void cancel_if_blocked(struct workflow *w, struct workflow_step *step)
+{
+    if (workflow_step_blocks(step) && !workflow_step_regains_lock(step))
+        workflow_finish_step(w, step, STEP_CANCELED);
+}
+
 void workflow_settle(struct workflow *w)
 {
-    struct workflow_step step = {.state = STEP_DONE};
+    struct workflow_step undo, step = {.state = STEP_DONE};
     if (!workflow_is_ending(w))
         return;
+    if (w->cx->level >= LEVEL_SEVENTH)
+        give_up_unneeded_locks(w);
     stop_at_gap(w);
     workflow_current_step(w, &step);
     if (step.state == STEP_RUNNING || step.state == STEP_MAPPING)
         return;
     if (!workflow_will_undo(w)) {
         finish(w);
+    } else if (w->cx->level >= LEVEL_SEVENTH && workflow_step(w, w->run.next_undo, &undo) &&
+               workflow_is_held_back(w, &undo)) {
+        cancel_if_blocked(w, &step);
+        w->run.current = undo.position;
+        stop_at(w, &undo);
     } else if (step.kind == STEP_KIND_UNDO && step.state != STEP_REGISTERED) {
         if (step.state == STEP_FAILED)
             stop_at(w, &step);
     } else if (w->run.state != WORKFLOW_STOPPED) {
-        if (workflow_step_blocks(&step) && !workflow_step_regains_lock(&step))
-            workflow_finish_step(w, &step, STEP_CANCELED);
+        cancel_if_blocked(w, &step);
         workflow_leave(w, WORKFLOW_IDLE);
     }
 }
@@ -78,12 +108,20 @@ bool workflow_is_mapping(struct workflow *w, struct workflow_step *ret)
     return w->cx->level >= LEVEL_FOURTH && workflow_current_step(w, ret) && ret->state == STEP_MAPPING;
 }
 
+bool workflow_load_open_map(struct workflow *w, struct workflow_map *ret)
+{
+    struct workflow_step step;
+    return workflow_is_mapping(w, &step) && workflow_map_load(w, step.position, ret);
+}
+
 void workflow_begin_ending(struct workflow *w, enum workflow_state state)
 {
     struct workflow_step step;
     struct workflow_map map;
-    if (!workflow_is_ending(w))
+    if (!workflow_is_ending(w)) {
         w->run.ending = state;
+        workflow_hold_back_undos(w);
+    }
     if (workflow_is_mapping(w, &step) && workflow_map_load(w, step.position, &map)) {
         step.due_ms = map.check_ms = jobs_after_ms(w->cx, 0);
         map.awaits_queue = false;

@@ -7,7 +7,7 @@
  *   2. Its worker loses the run. The next start learns that the run is ending, and can begin only undo steps.
  *   3. When the first undo step, which runs last, has succeeded, the run is failed or canceled. */
 #pragma once
-#include "store/workflows/workflow.h"
+#include "store/workflows/workflow_map.h"
 
 static inline bool workflow_will_undo(const struct workflow *w)
 {
@@ -18,6 +18,7 @@ static inline bool workflow_will_undo(const struct workflow *w)
 void workflow_fail(struct workflow *w, struct bytes reason);
 /* Is the current step a map that has not finished? */
 bool workflow_is_mapping(struct workflow *w, struct workflow_step *ret);
+bool workflow_load_open_map(struct workflow *w, struct workflow_map *ret);
 /* Sends an open run on its way to FAILED or CANCELED. Its map stops when its timer next expires. */
 void workflow_begin_ending(struct workflow *w, enum workflow_state state);
 /* Moves an open run that is ending as far as it can go now. Call it after each change of such a run's current step. */

@@ -15,7 +15,6 @@
 #include "store/workflows/workflow_rules.h"
 #include <stdio.h>
 
-#define PUT_WORK_MAX (4000 * WORK_A_US) /* After so much, the remaining items are left for the next entry. */
 #define CHECK_MS 60000
 #define FULL_QUEUE_MS 1000
 #define ID_PREFIX "item-"
@@ -187,7 +186,7 @@ bool workflow_fanout_holds_back(struct job_queue *q, const struct job *job)
     struct fanout m;
     struct map_item item;
     if (q->cx->level < LEVEL_SIXTH || (job->flags & JOB_HAS_RUN) || !find_item(q, job, &link, &m, &item) ||
-        !m.w.run.is_strict || (!is_stopping(&m) && !is_paused(&m)))
+        !workflow_is_strict(&m.w) || (!is_stopping(&m) && !is_paused(&m)))
         return false;
     fanout_close(&m, jobs_after_ms(q->cx, 0));
     return true;
@@ -223,7 +222,7 @@ bool workflow_fanout_needs_child(struct workflow *child)
         return false;
     /* A child stays as long as its parent, unless it has a retention of its own and cannot be retried. */
     if (child->cx->level >= LEVEL_SIXTH && child->run.keep_ms != parent.run.keep_ms &&
-        (child->run.state == WORKFLOW_DONE || parent.run.state == WORKFLOW_DONE || parent.run.is_strict))
+        (child->run.state == WORKFLOW_DONE || parent.run.state == WORKFLOW_DONE || workflow_is_strict(&parent)))
         return false;
     return workflow_map_load(&parent, link.position, &map) && workflow_map_item(&parent, &map, link.index, &item) &&
            is_item_of(&map, &item, workflow_queue_name(&child->run), &child->run.job_id);
@@ -258,7 +257,7 @@ static bool is_spared(struct fanout *m, const struct map_item *item, bool is_aba
            workflow_open(m->w.cx, job_key_bytes(&name), &child) && child.run.starts > 0;
 }
 
-static void cancel_open_items(struct op_context *cx, struct bytes name, bool is_abandoned)
+static void cancel_open_items(struct op_context *cx, struct bytes name, bool is_abandoned, bool is_forced)
 {
     struct fanout m;
     struct map_item item = {0};
@@ -266,13 +265,13 @@ static void cancel_open_items(struct op_context *cx, struct bytes name, bool is_
         bool cancels_active = is_abandoned || (workflow_is_ending(&m.w) && workflow_may_cut_short(&m.w));
         if (!is_spared(&m, &item, is_abandoned))
             cancel_job(cx, job_key_bytes(&m.map.queue), job_name_bytes(&item.job_id), cancels_active,
-                       m.w.run.skips_undo);
+                       is_forced || m.w.run.skips_undo);
     }
 }
 
-void workflow_fanout_abandon(struct op_context *cx, struct bytes name)
+void workflow_fanout_abandon(struct op_context *cx, struct bytes name, bool is_forced)
 {
-    cancel_open_items(cx, name, true);
+    cancel_open_items(cx, name, true, is_forced);
 }
 
 /* For a map that is paused. An item is pending again, and later gets a job with the same ID. A child run that has begun
@@ -329,7 +328,7 @@ static bool prepare_child(struct fanout *m, struct job_queue *q, struct job *job
         workflow_job_define(&child, q, job, &input, item->payload_type);
         workflow_set_text(&child, 0, WORKFLOW_PARENT, link);
         child.run.keep_ms = m->w.run.keep_ms;
-        child.run.is_strict = m->w.run.is_strict; /* Until its first start. */
+        child.run.began_strict = workflow_is_strict(&m->w); /* Until its first start. */
         workflow_events_add(&child, RUN_STARTED, VIA_PARENT);
     } else if (child.run.state != WORKFLOW_DONE && workflow_state_is_outcome(child.run.state)) {
         workflow_retry(&child);
@@ -362,8 +361,8 @@ static bool needs_new_child(struct fanout *m, struct bytes id)
         !workflow_job_name_run(job_key_bytes(&m->map.queue), id, &name))
         return false;
     if (!workflow_open(m->w.cx, job_key_bytes(&name), &child))
-        return m->w.run.is_strict;
-    return child.run.state > WORKFLOW_DONE && (child.run.is_strict || m->w.run.is_strict);
+        return workflow_is_strict(&m->w);
+    return child.run.state > WORKFLOW_DONE && (workflow_is_strict(&child) || workflow_is_strict(&m->w));
 }
 
 /* A retried item gets a new job under its earlier ID, which outside systems may know as an idempotency key. */
@@ -417,7 +416,7 @@ static int64_t put_items(struct fanout *m, struct job_queue *q)
     struct op_context *cx = q->cx;
     struct workflow_map *map = &m->map;
     struct map_item item;
-    uint64_t work_max = cx->work.done + PUT_WORK_MAX;
+    uint64_t work_max = cx->work.done + WORKFLOW_TIMER_WORK_MAX;
     for (; map->counts[MAP_ITEM_PENDING] > 0 && map->counts[MAP_ITEM_OPEN] < map->parallel; map->next++) {
         if (cx->work.done > work_max || !workflow_map_item(&m->w, map, map->next, &item))
             return jobs_after_ms(cx, 0);
@@ -429,6 +428,13 @@ static int64_t put_items(struct fanout *m, struct job_queue *q)
 }
 
 /* ---- Advancing ---- */
+
+/* An ending run stops if its child runs need a lock that it has lost. That reason ends with those runs. */
+static bool has_stopped_for_children(struct fanout *m)
+{
+    return m->w.cx->level >= LEVEL_SEVENTH && m->w.run.state == WORKFLOW_STOPPED && workflow_is_ending(&m->w) &&
+           m->map.starts_runs && workflow_locks_next_lost(&m->w, &(struct workflow_step){});
+}
 
 static void finish_map(struct fanout *m)
 {
@@ -447,6 +453,10 @@ static void finish_map(struct fanout *m)
         workflow_clear_text(&m->w, m->step.position, WORKFLOW_ERROR);
     }
     workflow_map_store(&m->w, &m->map);
+    if (has_stopped_for_children(m)) {
+        workflow_clear_text(&m->w, 0, WORKFLOW_ERROR);
+        workflow_leave(&m->w, WORKFLOW_IDLE);
+    }
     workflow_finish_step(&m->w, &m->step, state);
     workflow_settle(&m->w);
     workflow_save(&m->w);
@@ -460,7 +470,7 @@ void workflow_fanout_advance(struct op_context *cx, struct bytes name)
     struct job_queue q;
     bool is_mapping = fanout_open(cx, name, &m);
     if (is_mapping && is_stopping(&m))
-        cancel_open_items(cx, name, false);
+        cancel_open_items(cx, name, false, false);
     else if (is_mapping && is_paused(&m))
         withdraw_waiting_items(cx, name);
     if (!fanout_open(cx, name, &m))

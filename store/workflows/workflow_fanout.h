@@ -10,8 +10,8 @@
 /* For a run that is not open, while no queue is open. Does nothing unless its current step is MAPPING. It does a
  * bounded amount of work, and leaves the rest to the timer. */
 void workflow_fanout_advance(struct op_context *cx, struct bytes name);
-/* The same conditions. Cancels all open items, before their map is deleted. */
-void workflow_fanout_abandon(struct op_context *cx, struct bytes name);
+/* The same conditions. Cancels all open items. With `is_forced`, child runs omit their undo steps. */
+void workflow_fanout_abandon(struct op_context *cx, struct bytes name, bool is_forced);
 /* Does the item of a child run still refer to it? */
 bool workflow_fanout_needs_child(struct workflow *child);
 

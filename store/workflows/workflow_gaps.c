@@ -1,6 +1,7 @@
 /* workflow_gaps.c - a free lock has no row, so a shared tree maps its name to the run that has left it. */
 #include "store/workflows/workflow_gaps.h"
 #include "store/queues/job_links.h"
+#include "store/workflows/undo_locks.h"
 #include "store/workflows/workflow_locks.h"
 #include "store/workflows/workflow_map.h"
 
@@ -41,19 +42,23 @@ void workflow_gaps_forget(struct workflow *w, uint32_t position)
             workflow_gaps_set_last_holder(w->cx, job_name_bytes(&lock.name), bytes_of_text(""));
 }
 
-/* Child runs may have undo steps of their own. */
-static bool has_undo_under(struct workflow *w, const struct workflow_step *lock)
+bool workflow_gaps_has_children(struct workflow *w)
 {
     struct workflow_map map;
-    bool has_children = workflow_map_load(w, w->run.current, &map) && map.starts_runs && map.counts[MAP_ITEM_OPEN] > 0;
-    return !w->run.skips_undo && (w->run.next_undo > lock->position || has_children);
+    return workflow_map_load(w, w->run.current, &map) && map.starts_runs && map.counts[MAP_ITEM_OPEN] > 0;
+}
+
+bool workflow_gaps_has_undo_under(struct workflow *w, const struct workflow_step *lock)
+{
+    bool has_children = workflow_gaps_has_children(w);
+    return !w->run.skips_undo && (workflow_undo_needs_lock(w, lock) || has_children);
 }
 
 bool workflow_gaps_forbid(struct workflow *w, struct workflow_step *ret)
 {
-    for (ret->position = 0; w->run.is_strict && workflow_locks_next_lost(w, ret);)
+    for (ret->position = 0; workflow_is_strict(w) && workflow_locks_next_lost(w, ret);)
         if (workflow_step_regains_lock(ret) &&
-            (!workflow_is_ending(w) || (workflow_gaps_is_taken(w, ret) && has_undo_under(w, ret))))
+            (!workflow_is_ending(w) || (workflow_gaps_is_taken(w, ret) && workflow_gaps_has_undo_under(w, ret))))
             return true;
     return false;
 }
@@ -63,7 +68,7 @@ bool workflow_gaps_above(struct workflow *w)
     struct workflow ancestor;
     struct map_link link;
     struct bytes text;
-    if (!w->run.is_strict || w->run.skips_undo)
+    if (!workflow_is_strict(w) || w->run.skips_undo)
         return false;
     for (unsigned n = 0; n < WORKFLOW_ANCESTORS_MAX && workflow_text(w, 0, WORKFLOW_PARENT, &text); n++) {
         map_link_decode(text, &link);

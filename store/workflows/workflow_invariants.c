@@ -99,8 +99,9 @@ void workflow_check_invariants(struct invariants *c, struct bytes name)
         due_ms = w.run.removal_ms;
     else if (workflow_has_deadline(&w) && w.run.deadline_ms < due_ms)
         due_ms = w.run.deadline_ms;
+    bool is_due = workflow_locks_have_changed(&w) || workflow_is_sweeping(&w);
     const struct row *record = jobs_record(c->cx, JOB_KIND_WORKFLOW, name);
-    invariant(c, workflow_locks_have_changed(&w) ? row_has_expired(c->cx, record) : record->expire_ms == due_ms,
+    invariant(c, is_due ? row_has_expired(c->cx, record) : record->expire_ms == due_ms,
               "workflow: the timer is at the next deadline");
     invariant(c, !workflow_state_is_finished(w.run.state) || !workflow_locks_held_at(&w, 0, &(struct workflow_step){0}),
               "workflow: a finished run holds no lock");

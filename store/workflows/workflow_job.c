@@ -77,7 +77,9 @@ static bool follow(struct workflow *w, struct job_queue *q, struct job *job)
                                                              [WORKFLOW_FAILED] = JOB_DEAD,
                                                              [WORKFLOW_CANCELED] = JOB_CANCELED};
     if (workflow_state_is_outcome(w->run.state)) {
-        if (job->state == outcomes[w->run.state] && w->run.state != WORKFLOW_FAILED)
+        bool is_failed = w->run.state == WORKFLOW_FAILED;
+        if (is_failed ? w->cx->level >= LEVEL_SEVENTH && job->state == JOB_CANCELED
+                      : job->state == outcomes[w->run.state])
             return false;
         job->result_type = w->run.result_type;
         copy_text(w, WORKFLOW_RESULT, q, job, JOB_RESULT);
@@ -187,6 +189,10 @@ bool workflow_job_wake(struct workflow *w, bool revives)
         return w->run.is_defined && revives && w->run.state == WORKFLOW_IDLE && replace_job(w);
     if (w->run.is_defined)
         return follow_closed(w);
+    if (workflow_job_cancel_if_final(&q, &job)) {
+        job_queue_close(&q);
+        return true;
+    }
     bool starts_over = revives && (job.state == JOB_DEAD || job.state == JOB_CANCELED);
     if (!starts_over && job.state != JOB_DELAYED)
         return false;
@@ -386,6 +392,24 @@ bool workflow_job_is_final(struct job_queue *q, const struct job *job)
     struct job_key name;
     struct workflow w;
     return q->cx->level >= LEVEL_SIXTH && workflow_job_open_run(q, job, &name, &w) && workflow_is_final(&w);
+}
+
+bool workflow_job_cancel_if_final(struct job_queue *q, const struct job *job)
+{
+    if (q->cx->level < LEVEL_SEVENTH || job->state != JOB_DEAD || !workflow_job_is_final(q, job))
+        return false;
+    struct job dead = *job;
+    job_queue_finish(q, &dead, JOB_CANCELED);
+    return true;
+}
+
+bool workflow_job_is_mismatched(struct job_queue *q, const struct job *job)
+{
+    struct job_key name;
+    struct workflow w;
+    struct bytes error;
+    return workflow_job_open_run(q, job, &name, &w) && w.run.state == WORKFLOW_IDLE &&
+           workflow_text(&w, 0, WORKFLOW_ERROR, &error) && bytes_begin(error, "STEPMISMATCH ");
 }
 
 struct job_work workflow_job_work(struct job_queue *q, const struct job *job)

@@ -6,7 +6,8 @@
  *     the run                            its job
  *     idle                               waiting, or delayed while the current step blocks
  *     running                            active
- *     done, failed or stopped, canceled  done, dead, canceled */
+ *     done, stopped                      done, dead
+ *     failed, canceled                   canceled; below feature level 7, the job of a failed run is dead */
 #pragma once
 #include "store/queues/job_owner.h"
 #include "store/workflows/workflow.h"
@@ -63,5 +64,9 @@ void workflow_job_catch_up(struct job_queue *q, struct job *job, struct bytes ru
 /* Has the job's run stopped for another reason than a bug, or was it canceled? */
 bool workflow_job_is_halted(struct job_queue *q, const struct job *job);
 bool workflow_job_is_final(struct job_queue *q, const struct job *job);
+/* A dead job asks for a person, but nobody can retry the job of a final run. Returns whether the job was canceled. */
+bool workflow_job_cancel_if_final(struct job_queue *q, const struct job *job);
+/* Has the latest worker released the job's run with the code STEPMISMATCH? */
+bool workflow_job_is_mismatched(struct job_queue *q, const struct job *job);
 /* Has the job's run failed, and can only FROMSTEP retry it? */
 bool workflow_job_needs_position(struct job_queue *q, const struct job *job);

@@ -25,7 +25,7 @@ static void record_grant(struct workflow *w, struct needed_lock *lock, struct wo
                       bytes_at(token, number_write_int(token, (int64_t)lock->token)));
     workflow_finish_step(w, step, STEP_DONE);
     struct workflow_step later = *step;
-    while (w->run.is_strict && step->attempt > 1 && workflow_step(w, later.position + 1, &later))
+    while (workflow_is_strict(w) && step->attempt > 1 && workflow_step(w, later.position + 1, &later))
         if (later.kind == STEP_KIND_LOCK && later.state == STEP_SKIPPED &&
             bytes_equal(job_name_bytes(&later.name), job_name_bytes(&step->name)))
             workflow_locks_reuse(w, step, &later);
@@ -84,6 +84,10 @@ static void stop_without(struct workflow *w, struct needed_lock *lock, const str
              lock->token != 0 ? "the run has lost lock '%.*s', because somebody broke the lock"
                               : "the run cannot wait for lock '%.*s', which is a semaphore or has a full queue",
              SHOW(step->name));
+    if (w->cx->level >= LEVEL_SEVENTH && lock->token != 0)
+        snprintf(text, sizeof text, "the run has lost lock '%.*s'; %s", SHOW(step->name),
+                 workflow_is_ending(w) ? "retry the run to continue its undo steps"
+                                       : "it cannot continue without that lock, so cancel it");
     *lock = (struct needed_lock){.position = lock->position};
     reopen_step(w, lock);
     workflow_interrupt(w, bytes_of_text(text));

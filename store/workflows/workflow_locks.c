@@ -11,7 +11,7 @@ static bool find_unlock(struct workflow *w, const struct workflow_step *lock, st
 
 bool workflow_locks_find_kept(struct workflow *w, struct bytes name, struct workflow_step *ret)
 {
-    return w->run.is_strict && needed_locks_find(w, name, ret) && find_unlock(w, ret, &(struct workflow_step){0});
+    return workflow_is_strict(w) && needed_locks_find(w, name, ret) && find_unlock(w, ret, &(struct workflow_step){0});
 }
 
 void workflow_locks_add(struct workflow *w, const struct workflow_step *step)
@@ -26,7 +26,7 @@ static void release(struct workflow *w, struct needed_lock *lock)
 {
     struct workflow_step step;
     enum lock_standing standing = needed_lock_standing(w, lock, &step);
-    if (standing == LOCK_HELD && !w->run.is_strict && w->run.state > WORKFLOW_DONE) /* It may be retried. */
+    if (standing == LOCK_HELD && !workflow_is_strict(w) && w->run.state > WORKFLOW_DONE) /* It may be retried. */
         workflow_gaps_set_last_holder(w->cx, job_name_bytes(&step.name), w->name);
     if (standing != LOCK_GONE)
         lock_run_release(w->cx, job_name_bytes(&step.name), lock->token);

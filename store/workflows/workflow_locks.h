@@ -3,8 +3,8 @@
  * A run needs a lock from its step of the kind LOCK until the step of the kind UNLOCK that has the same name and key.
  * While it lacks one of these locks, no step and no item of a map begins.
  *
- * A strict run keeps a lock for the undo steps that it has registered since the lock's step. The step of the kind UNLOCK
- * is then SKIPPED, and so are all later steps for that lock.
+ * A strict run keeps a lock for the undo steps that belong to it (undo_locks.h). The step of the kind UNLOCK is
+ * then SKIPPED, and so are all later steps for that lock.
  *
  * Closing a run requests the locks that it lacks, one after the other, or releases them all if the run has finished. So
  * a run that is retried or imported gets its locks again, and no command can forget one. */

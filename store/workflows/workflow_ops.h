@@ -25,6 +25,12 @@ bool workflow_demand(struct op_context *cx, const struct job_args *a, struct wor
 bool workflow_demand_room(struct workflow *w);
 /* Creates the run unless it exists. False: the error has been replied. */
 bool workflow_demand_creation(struct workflow *w);
+/* False: the error has been replied. */
+bool workflow_demand_not_final(struct workflow *w);
+/* The last check of a command that revives the run's job if that is needed. False: the error has been replied. */
+bool workflow_demand_job(struct workflow *w);
+/* For a run without unsaved changes: workflow_fanout_abandon(), after which the run is open again. */
+void workflow_abandon_map(struct workflow *w, bool is_forced);
 /* workflow_request_cancel(), which also cancels the jobs of a map now. */
 bool workflow_cancel(struct workflow *w, bool is_forced, enum run_via via);
 /* After a run is deleted. The job of an unfinished run would otherwise start a new run, which repeats every step. */
@@ -36,6 +42,6 @@ void workflow_reply_to_cancel(struct workflow *w, bool is_forced, enum run_via v
 uint64_t workflow_supply(struct op_context *cx, struct job_topic topic);
 /* Without `steps` and `signals`. */
 void workflow_reply_run(struct workflow *w, bool is_brief);
-/* For the worker that has received a strict run: with its first steps. */
-void workflow_reply_strict_run(struct workflow *w);
+/* For WORKFLOW START and RESUME. A worker that has received the run also gets the first steps that it lacks. */
+void workflow_reply_to_worker(struct workflow *w, const struct job_args *a);
 void workflow_reply_step(struct workflow *w, const struct workflow_step *step);

@@ -10,6 +10,7 @@
 #include "store/workflows/workflow_job.h"
 #include "store/workflows/workflow_locks.h"
 #include "store/workflows/workflow_map.h"
+#include "store/workflows/workflow_marks.h"
 #include "store/workflows/workflow_ops.h"
 
 #define RUNS_PAGE_DEFAULT 100
@@ -174,7 +175,7 @@ static void reply_run(struct workflow *w, bool is_brief, uint32_t n_more)
     bool has_gap = cx->level >= LEVEL_SIXTH && run->state != WORKFLOW_DONE && !workflow_is_final(w) &&
                    workflow_locks_next_lost(w, &(struct workflow_step){0});
     bool is_deadlocked = cx->level >= LEVEL_SIXTH && workflow_is_deadlocked(w);
-    n_more += run->is_strict + has_gap + is_deadlocked;
+    n_more += run->began_strict + has_gap + is_deadlocked;
     outcome_map(cx->out, (is_brief ? 15 : 17) + (is_level_4 ? LEVEL_4_PAIRS : 0) + 2 * has_input + n_more);
     jobs_reply_text(cx, "name", w->name);
     reply_word(cx, "state", workflow_state_name(run->state));
@@ -207,7 +208,7 @@ static void reply_run(struct workflow *w, bool is_brief, uint32_t n_more)
         reply_level_4(w, sees_job);
     if (cx->level >= LEVEL_FIFTH)
         reply_level_5(w);
-    if (run->is_strict)
+    if (run->began_strict)
         jobs_reply_int(cx, "strict", 1);
     if (has_gap)
         reply_taken_locks(w);
@@ -245,17 +246,15 @@ static void reply_steps(struct workflow *w, const struct job_args *a)
     jobs_reply_items(out, &items, n);
 }
 
-void workflow_reply_strict_run(struct workflow *w)
+static void reply_first_steps(struct workflow *w, uint32_t first)
 {
     struct op_context *cx = w->cx;
     struct workflow_step step;
     struct outcome_buf items = {0}, *out = cx->out;
     uint32_t n = 0;
-    reply_run(w, false, 2);
-    jobs_reply_int(cx, "late-steps", workflow_may_cut_short(w));
     jobs_reply_name(cx, "steps");
     cx->out = &items;
-    for (size_t len = 0; workflow_step(w, n + 1, &step); n++, len = items.len) {
+    for (size_t len = 0; workflow_step(w, first + n, &step); n++, len = items.len) {
         workflow_reply_step(w, &step);
         if (items.len > FIRST_STEPS_BYTES_MAX) {
             items.len = len;
@@ -264,6 +263,27 @@ void workflow_reply_strict_run(struct workflow *w)
     }
     cx->out = out;
     jobs_reply_items(out, &items, n);
+}
+
+void workflow_reply_to_worker(struct workflow *w, const struct job_args *a)
+{
+    struct op_context *cx = w->cx;
+    struct workflow_mark mark;
+    uint32_t n_known = 0;
+    if (!workflow_is_strict(w) || w->run.state != WORKFLOW_RUNNING) {
+        workflow_reply_run(w, false);
+        return;
+    }
+    bool has_mark = cx->level >= LEVEL_SEVENTH;
+    reply_run(w, false, 1 + w->run.is_defined + 2 * has_mark);
+    if (w->run.is_defined)
+        jobs_reply_int(cx, "late-steps", workflow_may_cut_short(w));
+    if (has_mark) {
+        n_known = workflow_marks_known_steps(w, a->text[ARG_SINCE]);
+        jobs_reply_text(cx, "mark", workflow_marks_create(w, &mark));
+        jobs_reply_int(cx, "known-steps", n_known);
+    }
+    reply_first_steps(w, n_known + 1);
 }
 
 static void reply_signals(struct workflow *w)

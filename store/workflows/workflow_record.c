@@ -8,7 +8,8 @@
 #define HAS_LEVEL_5 0x40u
 
 enum { IS_NAMED = 1, HAS_WRITES = 2, HAS_ITEMS = 4 }; /* The flags of a step. */
-enum { HAS_LOCKS = 1, HAS_BUG = 2, IS_STRICT = 4 };   /* The flags of a run. */
+/* The flags of a run. With HAS_EDIT, edited_revision follows the fields of level 5. */
+enum { HAS_LOCKS = 1, HAS_BUG = 2, BEGAN_STRICT = 4, INSISTS_ON_KEEP = 8, HAS_EDIT = 16 };
 
 const char *workflow_state_name(enum workflow_state state)
 {
@@ -56,13 +57,20 @@ static void decode_extension(const uint8_t **at, struct workflow_run *ret)
     ret->is_overdue = job_key_take_number(at, 1) != 0;
 }
 
+static unsigned flags_of(const struct workflow_run *run)
+{
+    return (run->has_locks ? HAS_LOCKS : 0) | (run->has_bug ? HAS_BUG : 0) | (run->began_strict ? BEGAN_STRICT : 0) |
+           (run->insists_on_keep ? INSISTS_ON_KEEP : 0) | (run->edited_revision != 0 ? HAS_EDIT : 0);
+}
+
 static void encode_level_5(const struct workflow_run *run, struct job_key *head)
 {
     head->base[0] |= HAS_LEVEL_5;
-    job_key_add_number(
-        head, (run->has_locks ? HAS_LOCKS : 0) | (run->has_bug ? HAS_BUG : 0) | (run->is_strict ? IS_STRICT : 0), 1);
+    job_key_add_number(head, flags_of(run), 1);
     job_key_add_number(head, (uint64_t)run->time_limit_ms, TIME_BYTES);
     job_key_add_number(head, (uint64_t)run->deadline_ms, 8);
+    if (run->edited_revision != 0)
+        job_key_add_number(head, run->edited_revision, 8);
 }
 
 static void decode_level_5(const uint8_t **at, struct workflow_run *ret)
@@ -70,9 +78,11 @@ static void decode_level_5(const uint8_t **at, struct workflow_run *ret)
     uint64_t flags = job_key_take_number(at, 1);
     ret->has_locks = (flags & HAS_LOCKS) != 0;
     ret->has_bug = (flags & HAS_BUG) != 0;
-    ret->is_strict = (flags & IS_STRICT) != 0;
+    ret->began_strict = (flags & BEGAN_STRICT) != 0;
+    ret->insists_on_keep = (flags & INSISTS_ON_KEEP) != 0;
     ret->time_limit_ms = (int64_t)job_key_take_number(at, TIME_BYTES);
     ret->deadline_ms = (int64_t)job_key_take_number(at, 8);
+    ret->edited_revision = (flags & HAS_EDIT) != 0 ? job_key_take_number(at, 8) : 0;
 }
 
 struct bytes workflow_record_encode(const struct workflow_run *run, unsigned level,
@@ -96,7 +106,7 @@ struct bytes workflow_record_encode(const struct workflow_run *run, unsigned lev
     job_key_add_counted(&head, job_name_bytes(&run->job_id));
     if (level >= LEVEL_FOURTH)
         encode_extension(run, &head);
-    if (run->has_locks || run->has_bug || run->is_strict || run->time_limit_ms != 0)
+    if (flags_of(run) != 0 || run->time_limit_ms != 0)
         encode_level_5(run, &head);
     size_t len = JOB_TREE_REF_BYTES + head.len;
     assert(len + run->queue_len <= WORKFLOW_RECORD_BYTES_MAX);

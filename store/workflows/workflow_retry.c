@@ -1,6 +1,7 @@
 /* workflow_retry.c - a retry repeats the current step, and a rewind deletes steps, so that the worker adds them
  * again. */
 #include "store/workflows/workflow_retry.h"
+#include "store/workflows/undo_locks.h"
 #include "store/workflows/workflow_ending.h"
 #include "store/workflows/workflow_gaps.h"
 #include "store/workflows/workflow_locks.h"
@@ -72,7 +73,7 @@ static void restart_map(struct workflow *w, struct workflow_step *step)
 void workflow_start_over(struct workflow *w, struct workflow_step *step)
 {
     bool has_failed = step->state == STEP_FAILED || step->state == STEP_CANCELED;
-    if (workflow_step_has_succeeded(step) || step->state == STEP_REGISTERED ||
+    if (workflow_step_has_succeeded(step) || step->state == STEP_REGISTERED || workflow_is_held_back(w, step) ||
         workflow_is_ending(w) != (step->kind == STEP_KIND_UNDO))
         return;
     if (step->kind == STEP_KIND_STEP || (step->kind == STEP_KIND_UNDO && !step->has_items)) {
@@ -81,7 +82,7 @@ void workflow_start_over(struct workflow *w, struct workflow_step *step)
         workflow_move_step(w, step, STEP_READY, ROW_NO_EXPIRY);
     } else if (workflow_step_is_map(step) && has_failed) {
         restart_map(w, step);
-    } else if (step->state == STEP_EXPIRED && w->run.is_strict) {
+    } else if (step->state == STEP_EXPIRED && workflow_is_strict(w)) {
         step->finished_ms = 0;
         workflow_move_step(w, step, STEP_READY, ROW_NO_EXPIRY);
     } else if (step->state == STEP_EXPIRED || step->state == STEP_CANCELED) {
@@ -89,12 +90,24 @@ void workflow_start_over(struct workflow *w, struct workflow_step *step)
     }
 }
 
+bool workflow_was_undone_before_strict(struct workflow *w)
+{
+    return w->cx->level >= LEVEL_SEVENTH && !w->run.began_strict && !workflow_is_ending(w) &&
+           workflow_undone_from(w) != 0;
+}
+
+bool workflow_may_continue(struct workflow *w)
+{
+    return !workflow_is_final(w) && !workflow_gaps_forbid(w, &(struct workflow_step){}) &&
+           !workflow_was_undone_before_strict(w);
+}
+
 /* No record says which steps an undo step has reversed, so a run that has been undone begins again. A bug is no
  * reason to repeat a step whose failure the code has handled. */
 void workflow_retry(struct workflow *w)
 {
     struct workflow_step step;
-    if (workflow_is_final(w) || workflow_gaps_forbid(w, &step))
+    if (!workflow_may_continue(w))
         return;
     if (workflow_retry_repeats_writes(w) != 0) {
         workflow_set_text(w, 0, WORKFLOW_ERROR,

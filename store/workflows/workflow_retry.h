@@ -13,6 +13,10 @@ uint32_t workflow_undone_from(struct workflow *w);
 uint32_t workflow_retry_repeats_writes(struct workflow *w);
 /* Lets the current step begin again, as WORKFLOW RETRY does for a run with an outcome. */
 void workflow_start_over(struct workflow *w, struct workflow_step *step);
+/* Such a run had to start over from a step, which a strict run never does. */
+bool workflow_was_undone_before_strict(struct workflow *w);
+/* False for a strict run that is final, has a gap in a lock, or was undone before it became strict. */
+bool workflow_may_continue(struct workflow *w);
 /* Makes a stopped, failed or canceled run IDLE, or STOPPED if that would repeat writes. Does nothing to a strict
  * run that must not continue. Feature level 4. */
 void workflow_retry(struct workflow *w);

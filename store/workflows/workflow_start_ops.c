@@ -41,6 +41,8 @@ static bool demand_room_to_run(struct workflow *w, uint64_t session)
 static void begin_run(struct workflow *w, const struct job_args *a, uint64_t session)
 {
     struct workflow_run *run = &w->run;
+    if (run->starts == 0 && w->cx->level >= LEVEL_SEVENTH)
+        run->began_strict = true;
     run->state = WORKFLOW_RUNNING;
     run->starts++;
     run->session = session;
@@ -86,7 +88,7 @@ static void start(struct workflow *w, const struct job_args *a, const struct job
     delete_if_overdue(w, a->text[ARG_QUEUE], job);
     bool is_retried = w->run.state == WORKFLOW_FAILED && job->retried_ms != 0 &&
                       job->retried_ms >= w->run.finished_ms && workflow_retry_repeats_writes(w) == 0;
-    is_retried = is_retried || w->run.has_bug;
+    is_retried = (is_retried || w->run.has_bug) && workflow_may_continue(w);
     if (!workflow_state_is_outcome(w->run.state) || is_retried) {
         if (!demand_room_to_run(w, session))
             return;
@@ -100,7 +102,7 @@ static void start(struct workflow *w, const struct job_args *a, const struct job
         begin_run(w, a, session);
     }
     mark_job(w, a);
-    workflow_reply_run(w, false);
+    workflow_reply_to_worker(w, a);
 }
 
 static void workflow_op_start(struct op_context *cx, const struct command *c)
@@ -183,6 +185,8 @@ static void workflow_op_create(struct op_context *cx, const struct command *c)
         workflow_job_generate_id(&q, "run-", &job.id);
     if (!demand_defined(cx, q.name, job_name_bytes(&job.id), &name, &w))
         return;
+    if (cx->level >= LEVEL_SEVENTH && !workflow_demand_not_final(&w))
+        return;
     bool is_new = !w.run.is_defined;
     if (is_new && w.run.state == WORKFLOW_CANCELED) {
         jobs_refuse(cx, "REFUSED workflow '%.*s' was canceled before it started; retry it first, or use another ID",
@@ -196,7 +200,8 @@ static void workflow_op_create(struct op_context *cx, const struct command *c)
         workflow_job_define(&w, &q, &job, a.has[ARG_INPUT] ? &a.text[ARG_INPUT] : NULL,
                             (enum value_type)a.number[ARG_TYPE]);
         w.run.keep_ms = a.has[ARG_KEEP] ? a.number[ARG_KEEP] : w.run.keep_ms;
-        w.run.is_strict = a.has[ARG_STRICT];
+        w.run.began_strict = a.has[ARG_STRICT] || cx->level >= LEVEL_SEVENTH;
+        w.run.insists_on_keep = cx->level >= LEVEL_SEVENTH && a.number[ARG_KEEP] == WORKFLOW_KEEP_MS_DEFAULT;
         workflow_set_deadline(&w, &a);
         workflow_events_add(&w, RUN_STARTED, VIA_COMMAND);
         workflow_job_put(&w, &q, &job);
@@ -255,6 +260,14 @@ static bool adopt(struct job_queue *q, struct job *job, const struct job_args *a
     return true;
 }
 
+/* Only the worker knows the definition of a child run, or of a run that was created without KEEP. */
+static bool takes_keep_of_definition(const struct workflow *w, const struct job *job)
+{
+    if (w->cx->level >= LEVEL_SIXTH && w->run.starts == 0 && (job->flags & JOB_IS_ITEM))
+        return true;
+    return w->cx->level >= LEVEL_SEVENTH && w->run.keep_ms == WORKFLOW_KEEP_MS_DEFAULT && !w->run.insists_on_keep;
+}
+
 static void workflow_op_resume(struct op_context *cx, const struct command *c)
 {
     struct job_args a;
@@ -272,19 +285,15 @@ static void workflow_op_resume(struct op_context *cx, const struct command *c)
     }
     if (!has_run && !adopt(&q, &job, &a, &name, &w))
         return;
-    /* Only the worker knows the definition of a child. */
-    a.has[ARG_KEEP] = a.has[ARG_KEEP] && cx->level >= LEVEL_SIXTH && w.run.starts == 0 && (job.flags & JOB_IS_ITEM);
+    a.has[ARG_KEEP] = a.has[ARG_KEEP] && takes_keep_of_definition(&w, &job);
     if (w.run.starts == 0)
-        w.run.is_strict = a.has[ARG_STRICT];
+        w.run.began_strict = a.has[ARG_STRICT];
     if (w.run.state == WORKFLOW_IDLE && !demand_room_to_run(&w, job.session))
         return;
     if (w.run.state == WORKFLOW_IDLE)
         begin_run(&w, &a, job.session);
     workflow_job_follow(&w);
-    if (w.run.is_strict && w.run.state == WORKFLOW_RUNNING)
-        workflow_reply_strict_run(&w);
-    else
-        workflow_reply_run(&w, false);
+    workflow_reply_to_worker(&w, &a);
 }
 
 const struct op_row workflow_start_ops[] = {

@@ -8,10 +8,12 @@
 #include "store/workflows/workflow_deadlocks.h"
 #include "store/workflows/workflow_fanout.h"
 #include "store/workflows/workflow_gaps.h"
+#include "store/workflows/undo_locks.h"
 #include "store/workflows/workflow_job.h"
 #include "store/workflows/workflow_locks.h"
 #include "store/workflows/workflow_ops.h"
 #include "store/workflows/workflow_rules.h"
+#include <stdio.h>
 
 #define BACKOFF_MS_DEFAULT 1000
 #define MAX_BACKOFF_MS_DEFAULT 300000
@@ -61,11 +63,14 @@ static void refuse_ending(struct workflow *w)
 static void refuse_mismatch(struct workflow *w, const struct workflow_step *step, const char *instead,
                             struct bytes name)
 {
+    char remedy[48] = "cancel the workflow";
+    if (w->cx->level < LEVEL_SEVENTH)
+        snprintf(remedy, sizeof remedy, "retry the workflow from step %u", step->position);
     jobs_refuse(w->cx,
                 "STEPMISMATCH step %u of workflow '%.*s' is recorded as %s '%.*s', but the worker now %s%s%.*s%s; run "
-                "the earlier code, or retry the workflow from step %u",
+                "the earlier code, or %s",
                 step->position, SHOW(w->name), workflow_step_kind_name(step->kind), SHOW(step->name), instead,
-                name.len > 0 ? " '" : "", SHOW(name), name.len > 0 ? "'" : "", step->position);
+                name.len > 0 ? " '" : "", SHOW(name), name.len > 0 ? "'" : "", remedy);
 }
 
 /* It doubles with each failure. */
@@ -324,7 +329,7 @@ static void workflow_op_unlock(struct op_context *cx, const struct command *c)
                     r.a.has[ARG_KEY] ? " under that key" : "");
     } else if (demand_switch(&r.w, r.w.run.current, true)) {
         add_step(&r);
-        if (lock.state == STEP_SKIPPED || (r.w.run.is_strict && r.w.run.next_undo > lock.position))
+        if (lock.state == STEP_SKIPPED || (workflow_is_strict(&r.w) && workflow_undo_needs_lock(&r.w, &lock)))
             workflow_finish_step(&r.w, &r.step, STEP_SKIPPED);
         else
             workflow_locks_remove(&r.w, lock.position);

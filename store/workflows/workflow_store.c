@@ -136,9 +136,24 @@ static void update_indexes(struct workflow *w)
 
 /* ---- The record ---- */
 
+bool workflow_is_sweeping(struct workflow *w)
+{
+    return w->cx->level >= LEVEL_SEVENTH && workflow_state_is_finished(w->run.state) &&
+           workflow_text(w, 0, WORKFLOW_SWEEP, &(struct bytes){});
+}
+
+static void begin_sweep(struct workflow *w)
+{
+    if (w->cx->level >= LEVEL_SEVENTH && workflow_state_is_finished(w->run.state) && w->indexed.exists &&
+        w->indexed.state != w->run.state && workflow_count_keys(w, KEY_ITEM) > 0)
+        workflow_set_text(w, 0, WORKFLOW_SWEEP, bytes_of_text(""));
+}
+
 int64_t workflow_timer_ms(struct workflow *w)
 {
     struct workflow_step step;
+    if (workflow_is_sweeping(w))
+        return jobs_after_ms(w->cx, 0);
     if (w->run.state == WORKFLOW_PENDING || workflow_state_is_finished(w->run.state))
         return w->run.removal_ms;
     if (workflow_locks_have_changed(w))
@@ -165,6 +180,7 @@ void workflow_close(struct workflow *w)
         workflow_locks_release(w);
     else if (w->run.state != WORKFLOW_STOPPED)
         workflow_locks_request(w);
+    begin_sweep(w);
     w->run.revision = ++*w->cx->revision;
     workflow_store(w);
     if (w->run.state == WORKFLOW_RUNNING)

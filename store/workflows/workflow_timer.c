@@ -8,6 +8,7 @@
 #include "store/workflows/workflow_locks.h"
 #include "store/workflows/workflow_ops.h"
 #include "store/workflows/workflow_rules.h"
+#include "store/workflows/workflow_sweep.h"
 
 /* The worker may hang for good, so it loses the job too. Otherwise no other worker would resume the run. */
 static void time_out(struct workflow *w, struct workflow_step *step)
@@ -55,6 +56,8 @@ void workflow_timer(struct op_context *cx, struct bytes name)
         return;
     if (cx->level >= LEVEL_FIFTH && workflow_timer_ms(&w) > jobs_after_ms(cx, 0)) {
         workflow_store(&w); /* A salvage can leave the record of a lock that the run does not know. */
+    } else if (workflow_is_sweeping(&w)) {
+        workflow_sweep(&w);
     } else if (w.run.state == WORKFLOW_PENDING || workflow_state_is_finished(w.run.state)) {
         retire(&w);
     } else if (workflow_locks_have_changed(&w)) {

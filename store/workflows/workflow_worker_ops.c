@@ -143,7 +143,8 @@ static void stop_run(struct workflow *w, const struct job_args *a)
     bool may_try_again = w->run.state == WORKFLOW_IDLE;
     workflow_set_text(w, 0, WORKFLOW_ERROR, jobs_truncate_reason(a->text[ARG_REASON]));
     workflow_leave(w, WORKFLOW_STOPPED);
-    w->run.has_bug = may_try_again && a->has[ARG_BUG];
+    bool has_failed_step = w->cx->level >= LEVEL_SEVENTH && a->has[ARG_POSITION];
+    w->run.has_bug = may_try_again && a->has[ARG_BUG] && !has_failed_step;
 }
 
 /* A retry repeats the current step. The worker may have run other steps before it came to this failed one. */
@@ -177,9 +178,9 @@ static void workflow_op_abort(struct op_context *cx, const struct command *c)
     struct workflow w;
     if (!workflow_demand_held(cx, c, &a, &w))
         return;
-    if (w.run.is_strict)
+    if (workflow_is_strict(&w))
         make_current(&w, (uint32_t)a.number[ARG_POSITION]);
-    if (a.has[ARG_BUG] || (w.run.is_strict && !a.has[ARG_UNDO]))
+    if (a.has[ARG_BUG] || (workflow_is_strict(&w) && !a.has[ARG_UNDO]))
         stop_run(&w, &a);
     else
         fail_run(&w, &a);
