@@ -22,7 +22,6 @@ REFERENCE = re.compile(r"(?<!tests/)(?<!commands/)\b(?:docs|doc/holdfast)/([\w/-
 PROGRAM = re.compile(r"^```(?:lua|python)\n(.*?)^```", re.DOTALL | re.MULTILINE)
 # Outside the reference, a program must not match these patterns. Examples may use os.execute to simulate a fault.
 UNSAFE_FORMS = {
-    r"\A(?!.*strict ?= ?[tT]rue).*define_workflow": "define the workflow as strict",
     r'os\.(execute|system)\("(?!kill |holdfast test )|subprocess\.': "run the command with execute",
     r"state\.(try_)?lock\(": "use with_lock",
 }

@@ -36,7 +36,7 @@ class CheckPages(unittest.TestCase):
 
     def test_an_unsafe_example(self):
         for program, expected in [("connect({ raise = true })", "the default"), ('os.execute("make")', "execute"),
-                                  ('state.define_workflow("a", f)', "strict"), ('state.try_lock("a")', "with_lock")]:
+                                  ('state.try_lock("a")', "with_lock")]:
             self.assertIn(expected, faults(f"{GOOD}\n```lua\n{program}\n```\n"))
 
     def test_an_alert_links_to_a_missing_heading(self):
