@@ -41,7 +41,8 @@ static bool demand_room_to_run(struct workflow *w, uint64_t session)
 static void begin_run(struct workflow *w, const struct job_args *a, uint64_t session)
 {
     struct workflow_run *run = &w->run;
-    if (run->starts == 0 && w->cx->level >= LEVEL_SEVENTH)
+    /* A signal that was stored at an earlier level has the meaning that it had then. */
+    if (run->starts == 0 && run->n_signals == 0 && w->cx->level >= LEVEL_SEVENTH)
         run->began_strict = true;
     run->state = WORKFLOW_RUNNING;
     run->starts++;
@@ -200,7 +201,7 @@ static void workflow_op_create(struct op_context *cx, const struct command *c)
         workflow_job_define(&w, &q, &job, a.has[ARG_INPUT] ? &a.text[ARG_INPUT] : NULL,
                             (enum value_type)a.number[ARG_TYPE]);
         w.run.keep_ms = a.has[ARG_KEEP] ? a.number[ARG_KEEP] : w.run.keep_ms;
-        w.run.began_strict = a.has[ARG_STRICT] || cx->level >= LEVEL_SEVENTH;
+        w.run.began_strict = w.run.began_strict || a.has[ARG_STRICT];
         w.run.insists_on_keep = cx->level >= LEVEL_SEVENTH && a.number[ARG_KEEP] == WORKFLOW_KEEP_MS_DEFAULT;
         workflow_set_deadline(&w, &a);
         workflow_events_add(&w, RUN_STARTED, VIA_COMMAND);
@@ -286,7 +287,7 @@ static void workflow_op_resume(struct op_context *cx, const struct command *c)
     if (!has_run && !adopt(&q, &job, &a, &name, &w))
         return;
     a.has[ARG_KEEP] = a.has[ARG_KEEP] && takes_keep_of_definition(&w, &job);
-    if (w.run.starts == 0)
+    if (w.run.starts == 0 && cx->level < LEVEL_SEVENTH)
         w.run.began_strict = a.has[ARG_STRICT];
     if (w.run.state == WORKFLOW_IDLE && !demand_room_to_run(&w, job.session))
         return;
