@@ -1,5 +1,5 @@
-/* crashes.c - only writes with an effect count. A take has no point before it, because nobody knows yet whether it will
- * get work. */
+/* crashes.c - only writes with an effect count. A take that can block has no point before it, because nobody knows
+ * yet whether it will get work. Other takes have one, because a worker may acknowledge its work with LPOP or LMOVE. */
 #include "node/cli/test/crashes.h"
 #include "node/cli/base/view.h"
 #include <stdio.h>
@@ -35,7 +35,7 @@ static void list_points(struct crashes *c, const struct request *q)
         c->is_out_of_memory = true;
         return;
     }
-    if (!q->is_take)
+    if (!q->is_take || !q->may_block)
         c->points[c->n_points++] = point;
     point.is_after = true;
     c->points[c->n_points++] = point;

@@ -186,6 +186,15 @@ def test_a_crash_falls_between_the_writes_of_a_pipeline() -> None:
     expect(rounds[:8] == ["1111", "1111", "2111", "2111", "2221", "2221", "2222", "2222"], "%s", rounds)
 
 
+def test_a_pop_that_acknowledges_work_has_a_point_before_it() -> None:
+    worker = f"holdfast wait ready 1; echo x >>{LOG}; holdfast call LPOP orders; exec sleep 600"
+    test = shell(f"""
+        holdfast call RPUSH orders 7; holdfast set ready 1
+        until [ "$(holdfast call LLEN orders)" = 0 ]; do :; done
+        {ONE_EFFECT}""")
+    says(run(1, "--crash", "--worker", worker, *test), "killed just before it sent LPOP orders")
+
+
 def all_or_nothing(workflow: str, query: str, if_done: str, if_canceled: str) -> str:
     """Returns a script that starts a run, whose name needs quoting, and checks its effects."""
     return f"""
