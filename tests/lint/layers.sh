@@ -82,7 +82,8 @@ check_includes() {
                   "nmmintrin x86intrin arm_acle cpuid sys/auxv sys/statfs sys/sysinfo sys/sysmacros sys/syscall pwd grp syslog " \
                   "dlfcn link regex termios linux/fs linux/falloc sanitizer/lsan_interface", c)
             for (i in c) plain[c[i] ".h"] = 1
-            split("sys/socket netinet/in netinet/tcp arpa/inet netdb poll sys/poll sys/select sys/un sys/epoll net/if sys/eventfd", c)
+            split("sys/socket netinet/in netinet/tcp arpa/inet netdb poll sys/poll sys/select sys/un sys/epoll net/if sys/eventfd " \
+                  "linux/netlink linux/sock_diag linux/inet_diag", c)
             for (i in c) socket[c[i] ".h"] = 1
             field = "cx->(level|identity|clock_ms|now_ms|value_bytes_max|database|keys|work[.]limit|batch|footprint|" \
                     "scratch|ready|versions|scripts|hooks)([.][a-z_]+)?"

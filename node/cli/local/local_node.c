@@ -202,12 +202,14 @@ void local_node_close(struct local_node *n)
 
 /* ---- Requests ---- */
 
-bool local_node_connect(const struct local_node *n, struct channel *ret)
+bool local_node_connect(struct local_node *n, struct channel *ret)
 {
     struct address address;
     const char *text = n->ports[PORT_CLIENT].address;
-    return address_parse(text, strlen(text), &address) &&
-           channel_connect(ret, &address, channel_now_ms() + TIMEOUT_MS) == 0;
+    bool is_open = address_parse(text, strlen(text), &address) &&
+                   channel_connect(ret, &address, channel_now_ms() + TIMEOUT_MS) == 0;
+    n->n_connections += is_open;
+    return is_open;
 }
 
 struct resp_value *local_node_ask_with(struct local_node *n, const char *command, struct bytes arg)

@@ -21,6 +21,7 @@ struct local_node {
     pid_t child; /* 0: the node is not a running child of this process. */
     int status;  /* Once the child has ended: its exit status, as a shell reports it. */
     struct channel channel;
+    int64_t n_connections; /* How many this process has opened to the node. */
 };
 
 /* Sets the address, without reserving the port. 0: any free port. */
@@ -58,7 +59,7 @@ enum ctl_exit local_node_report(const struct local_node *n, const char *what);
 void local_node_close(struct local_node *n);
 
 /* Opens another connection. */
-bool local_node_connect(const struct local_node *n, struct channel *ret);
+bool local_node_connect(struct local_node *n, struct channel *ret);
 /* Sends a command whose words are separated by spaces. Returns the reply, which the caller frees, or NULL. */
 struct resp_value *local_node_ask(struct local_node *n, const char *command);
 /* The same, where the word "?" stands for `arg`, which may contain any bytes. */

@@ -31,8 +31,8 @@ static void print_repetition(const struct round_options *o, const struct crash_p
     char text[CRASH_POINT_TEXT_MAX];
     fputs("holdfast: to repeat this round, run:\n  ", stderr);
     escape_print_shell_word(stderr, program_invocation_name);
-    fprintf(stderr, " test --%s-at %s%s", o->cancels ? "cancel" : "crash", crash_point_format(point, text),
-            o->skips_time ? " --skip-time" : "");
+    fprintf(stderr, " test --%s-at %s%s%s", o->cancels ? "cancel" : "crash", crash_point_format(point, text),
+            o->skips_time ? " --skip-time" : "", o->has_cluster_facade ? " --cluster-facade" : "");
     if (o->timeout_ms != CRASH_TIMEOUT_MS_DEFAULT)
         fprintf(stderr, " --timeout %" PRId64 "ms", o->timeout_ms);
     for (size_t i = 0; i < o->n_workers; i++) {
@@ -75,7 +75,7 @@ static int crash_at_each(const struct round_options *o, const struct crash_point
     progress_end(&progress);
     if (n_reached == 0)
         return ctl_say(CTL_NO, "no %s was tested, because %s", o->event,
-                       n == 0       ? "no worker wrote anything; a worker must connect to HOLDFAST_NODES"
+                       n == 0       ? "no worker wrote anything; the test must give the workers some work"
                        : o->cancels ? "no round found a workflow run to cancel; the test must start a run"
                                     : "the workers did not repeat the writes of the first round");
     if (o->cancels)
@@ -172,6 +172,8 @@ static enum ctl_exit cmd_test(struct ctl *ctl)
                               .cancels = cancels,
                               .event = cancels ? "cancellation" : "crash",
                               .skips_time = option_given(line, "skip-time"),
+                              .has_cluster_facade = option_given(line, "cluster-facade"),
+                              .has_points = crashes || cancels,
                               .timeout_ms =
                                   option_number(line, "timeout", crashes || cancels ? CRASH_TIMEOUT_MS_DEFAULT : 0),
                               .output_fd = -1};
@@ -231,6 +233,8 @@ const struct ctl_command test_command = {
         {"skip-time",
          .help = "While the test waits for a run, a job or a key, and the workers are idle, jump to the next timer. "
                  "The timeout of that wait counts only real time."},
+        {"cluster-facade",
+         .help = "Start the node with the setting cluster_facade, for clients that run in Redis Cluster mode."},
         {"crash", .only_one = "--crash or --crash-at",
          .help = "Repeat the test for each write of a worker, and kill the worker before or after that write."},
         {"crash-at", "POINT", .is_valid = is_crash_point, .only_one = "--crash or --crash-at",
@@ -243,7 +247,7 @@ const struct ctl_command test_command = {
          .help = "Run the test once, and cancel the runs at this point, which --cancel has printed."}),
     .help = {
         .summary = "Run a test against a throwaway node",
-        .details = "Starts an empty node on free ports of 127.0.0.1, and runs COMMAND without a shell. Afterward it "
+        .details = "Starts an empty node on free loopback ports, and runs COMMAND without a shell. Afterward it "
                    "removes the node and kills all remaining processes. It needs 'holdfastd' alongside this program. "
                    "The node's files are in TMPDIR (default: /dev/shm).\n"
                    "COMMAND and the workers inherit no client profile, and no variable that selects a cluster, a "
@@ -257,8 +261,12 @@ const struct ctl_command test_command = {
                    "new directory, and one crash: the worker and its descendants get SIGKILL, its sessions end, and "
                    "it restarts. A crash after a write comes before the reply. A transaction or a script is one "
                    "write. Heartbeats, queue settings, rejected writes and empty polls do not count, and a worker "
-                   "that asks for a job is killed only when it has got one. Only the output of a failed round is "
+                   "that waits for a job is killed only when it has got one. Only the output of a failed round is "
                    "printed.\n"
+                   "To see the writes, --crash puts a proxy before the node. The node advertises the proxy, so a "
+                   "worker may use Sentinel or Redis Cluster mode. The test fails if a worker never connects, if a "
+                   "process connects past the proxy, or if a worker writes after CLIENT REPLY OFF or SKIP. A process "
+                   "in a container, or of another user, must connect only to its HOLDFAST_NODES.\n"
                    "--cancel has the same rounds and points, and finds missing or late undo steps. It cancels every "
                    "unfinished run that has no parent, and the worker continues. The test should check that each run "
                    "is either done with its effects or canceled without them. A step can outlast its canceled run, so "
@@ -268,7 +276,7 @@ const struct ctl_command test_command = {
         .examples = "holdfast test -- holdfast incr visits\n"
                     "holdfast test --crash --worker 'holdfast set up yes' -- holdfast wait up yes",
         .exits = "0\tThe test passed in every round.\n"
-                 "1\tA worker failed, or no crash or cancellation could be tested.\n"
+                 "1\tA worker failed, or its writes could not be tested.\n"
                  "9\tA round timed out.\n"
                  "N\tThe exit status of COMMAND in the round that failed."}};
 // clang-format on

@@ -22,9 +22,10 @@ struct crashes {
     struct crash_point *points;    /* In the order of the writes. The owner frees them. */
     size_t n_points, points_cap;
     bool is_out_of_memory;
-    int n_sent, n_applied;            /* Of the target's command. */
-    char what[REQUEST_TEXT_MAX + 64]; /* The event in words, or "" if the target was not reached. */
-    bool was_tested;                  /* A worker was killed, or a run was canceled. */
+    int n_sent, n_applied;                     /* Of the target's command. */
+    char what[REQUEST_TEXT_MAX + 64];          /* The event in words, or "" if the target was not reached. */
+    bool was_tested;                           /* A worker was killed, or a run was canceled. */
+    char missed_write[REQUEST_TEXT_MAX + 256]; /* Describes a write that could have no points, or is "". */
 };
 
 /* The text has the form "before:queue-complete:3". */

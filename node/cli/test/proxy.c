@@ -1,6 +1,5 @@
 /* proxy.c - a connection has one request at the node at a time, so a crash can fall between two writes of a pipeline.
- * The node advertises its own address. Holdfast's clients do not use that address, because they see that they have
- * reached the node through another one. */
+ */
 #include "node/cli/test/proxy.h"
 #include <errno.h>
 #include <inttypes.h>
@@ -27,7 +26,7 @@ struct link {
     struct request request;
     bool awaits_reply;
     bool watches_locks;
-    bool is_opaque; /* After CLIENT REPLY, a request may have no reply. */
+    bool is_opaque; /* After CLIENT REPLY OFF or SKIP, a request may have no reply. */
 };
 
 static bool watch(const struct proxy *p, int fd)
@@ -49,23 +48,22 @@ static void link_close(struct link *l)
     free(l);
 }
 
-static void accept_links(struct proxy *p)
+void proxy_add(struct proxy *p, int fd)
 {
-    for (int fd; (fd = accept4(p->port.fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC)) >= 0;) {
-        struct link *l = malloc(sizeof *l);
-        if (l == NULL) {
-            close(fd);
-            continue;
-        }
-        *l = (struct link){p->links, fd, .reader = {p->commands, &p->last_step}};
-        resp_parser_init(&l->parser, &limits);
-        channel_init(&l->node);
-        setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
-        if (local_node_connect(p->node, &l->node) && watch(p, fd) && watch(p, l->node.fd))
-            p->links = l;
-        else
-            link_close(l);
+    struct link *l = malloc(sizeof *l);
+    if (l == nullptr) {
+        close(fd);
+        return;
     }
+    p->has_connected = true;
+    *l = (struct link){p->links, fd, .reader = {p->commands, &p->last_step}};
+    resp_parser_init(&l->parser, &limits);
+    channel_init(&l->node);
+    setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
+    if (local_node_connect(p->node, &l->node) && watch(p, fd) && watch(p, l->node.fd))
+        p->links = l;
+    else
+        link_close(l);
 }
 
 /* Returns false at the end of the connection. */
@@ -86,6 +84,37 @@ static void consume(struct buf *b, size_t len)
     memmove(b->base, b->base + len, b->len);
 }
 
+/* Only a worker's write whose reply is awaited can have crash points. */
+static void note_missed_write(const struct proxy *p, const struct request *q)
+{
+    char *why = p->crashes->missed_write;
+    size_t size = sizeof p->crashes->missed_write;
+    if (p->worker == PROXY_OF_UNKNOWN)
+        snprintf(why, size,
+                 "an unknown process %s at the node's advertised address; run the workers and the test as this "
+                 "user, outside containers, or let them connect only to HOLDFAST_NODES",
+                 q->text);
+    else
+        snprintf(why, size, "worker %d %s after CLIENT REPLY, which hides the crash points; remove that command",
+                 p->worker, q->text);
+}
+
+static void on_request(struct proxy *p, struct link *l)
+{
+    struct request *q = &l->request;
+    request_read(&l->reader, l->parser.args, l->parser.n_args, q);
+    q->is_write &= p->worker != PROXY_OF_TEST;
+    l->watches_locks |= request_is(q, "lock-watch");
+    l->is_opaque |= request_is(q, "client-reply") && !bytes_is_word(l->parser.args[l->parser.n_args - 1], "on");
+    l->awaits_reply = !l->is_opaque && !request_is(q, "*subscribe");
+    p->has_asked_for_work |= q->is_take || q->may_block || request_is(q, "*subscribe");
+    if (q->is_write && (l->is_opaque || p->worker == PROXY_OF_UNKNOWN)) {
+        note_missed_write(p, q);
+        q->is_write = false;
+    }
+    p->wants_crash = crashes_on_request(p->crashes, p->worker, q);
+}
+
 /* Returns false if the link cannot go on. */
 static bool forward_requests(struct proxy *p, struct link *l)
 {
@@ -94,15 +123,8 @@ static bool forward_requests(struct proxy *p, struct link *l)
         enum resp_parse parsed = resp_parse(&l->parser, l->requests.text, l->requests.len, &len);
         if (parsed != RESP_REQUEST)
             return parsed == RESP_MORE;
-        if (l->parser.n_args > 0 && !l->is_opaque) {
-            struct request *q = &l->request;
-            request_read(&l->reader, l->parser.args, l->parser.n_args, q);
-            l->watches_locks |= request_is(q, "lock-watch");
-            l->is_opaque = request_is(q, "client-reply");
-            l->awaits_reply = !l->is_opaque && !request_is(q, "*subscribe");
-            p->has_asked_for_work |= q->is_take || q->may_block || request_is(q, "*subscribe");
-            p->wants_crash = crashes_on_request(p->crashes, p->worker, q);
-        }
+        if (l->parser.n_args > 0)
+            on_request(p, l);
         if (!p->wants_crash && channel_send(&l->node, l->requests.base, len, channel_now_ms() + NODE_TIMEOUT_MS) != 0)
             return false;
         consume(&l->requests, len);
@@ -184,15 +206,8 @@ static bool link_run(struct proxy *p, struct link *l)
     return is_intact && has_node && (has_worker || (l->awaits_reply && !l->request.may_block));
 }
 
-bool proxy_open(struct proxy *p)
-{
-    local_port_init(&p->port, 0);
-    return local_port_open(&p->port) && listen(p->port.fd, SOMAXCONN) == 0 && watch(p, p->port.fd);
-}
-
 void proxy_run(struct proxy *p)
 {
-    accept_links(p);
     for (struct link **at = &p->links, *l; !p->wants_crash && (l = *at) != NULL;) {
         if (link_run(p, l))
             at = &l->next;
@@ -203,7 +218,6 @@ void proxy_run(struct proxy *p)
 
 void proxy_reset(struct proxy *p)
 {
-    accept_links(p); /* Otherwise a request of the dead worker could still arrive. */
     while (p->links != NULL)
         end_link(p, &p->links);
     while (p->n_sessions > 0) {
@@ -219,6 +233,4 @@ void proxy_close(struct proxy *p)
     p->n_sessions = 0;
     proxy_reset(p);
     free(p->sessions);
-    if (p->port.fd >= 0)
-        close(p->port.fd);
 }

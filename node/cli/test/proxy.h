@@ -1,17 +1,21 @@
-/* proxy.h - stands between one worker and the node, and stops at the write at which the worker is to be killed. */
+/* proxy.h - stands between one worker and the node, and stops at the write at which the worker is to be killed.
+ * The test and unknown processes also have a proxy, which never stops. */
 #pragma once
 #include "node/cli/local/local_node.h"
 #include "node/cli/test/crashes.h"
 
+constexpr int PROXY_OF_TEST = 0;
+constexpr int PROXY_OF_UNKNOWN = -1;
+
 struct proxy {
     /* Set these fields, and zero the rest. */
-    int worker;
+    int worker;   /* From 1, or one of the constants above. */
     int epoll_fd; /* Becomes ready when proxy_run() has work. */
     struct local_node *node;
     const struct resp_value *commands; /* The node's reply to COMMAND. */
     struct crashes *crashes;
 
-    struct local_port port; /* The worker's address for the cluster. */
+    bool has_connected;
     bool has_asked_for_work;
     bool wants_crash;
     struct link *links;
@@ -20,8 +24,8 @@ struct proxy {
     size_t n_sessions, sessions_cap;
 };
 
-/* Returns false with errno. Call proxy_close() in either case. */
-bool proxy_open(struct proxy *p);
+/* Takes over an accepted connection. */
+void proxy_add(struct proxy *p, int fd);
 /* Forwards what has arrived. Once it has set `wants_crash`, it forwards nothing until proxy_reset(). */
 void proxy_run(struct proxy *p);
 /* Call this when the worker is gone. Drops its connections, and closes its sessions. Like proxy_close(), it first

@@ -3,9 +3,9 @@
 #include "node/cli/test/round.h"
 #include "node/cli/process/child.h"
 #include "node/cli/process/stop_request.h"
-#include "node/cli/test/process_tree.h"
-#include "node/cli/test/proxy.h"
+#include "node/cli/test/router.h"
 #include "node/cli/transfer/cleanup.h"
+#include "node/client/fields.h"
 #include "store/base/escape.h"
 #include <errno.h>
 #include <fcntl.h>
@@ -24,20 +24,12 @@
 #define STOP_GRACE_MS 5000
 #define RUNNING (-1) /* In place of an exit status. */
 
-struct worker {
-    struct process_tree process;
-    struct proxy proxy;
-    int64_t start_ms; /* When to start it, if it does not run. */
-};
-
 struct round {
     const struct round_options *options;
     struct crashes *crashes;
     struct local_node node;
     struct resp_value *commands;
-    struct process_tree test;
-    struct worker *workers;
-    size_t n_workers; /* Those whose proxy must be closed. */
+    struct router router;
     int epoll_fd, null_fd;
     int64_t began_ms, skip_ms, stop_ms;
     bool has_reported_event;
@@ -55,17 +47,18 @@ struct round {
     return status;
 }
 
-static int start(struct round *r, struct process_tree *process, char *const *argv, const struct local_port *port)
+static int start(struct round *r, struct party *party, char *const *argv)
 {
     char nodes[64];
     int fd = r->options->output_fd;
-    bool is_foreground = process == &r->test && fd < 0;
+    bool is_test = party == r->router.test, is_foreground = is_test && fd < 0;
+    const struct local_port *port = is_test && !r->options->has_points ? &r->node.ports[PORT_CLIENT] : &party->port;
     const int streams[] = {is_foreground ? STDIN_FILENO : r->null_fd, fd >= 0 ? fd : STDOUT_FILENO,
                            fd >= 0 ? fd : STDERR_FILENO};
     snprintf(nodes, sizeof nodes, "HOLDFAST_NODES=%s", port->address);
-    char *separate = process == &r->test ? NULL : "HOLDFAST_SEPARATE_WRITES=1";
+    char *separate = is_test ? NULL : "HOLDFAST_SEPARATE_WRITES=1";
     struct spawn command = {argv, .variables = (char *[]){nodes, separate, NULL}, .streams = streams};
-    if (!process_tree_start(process, &command, is_foreground))
+    if (!process_tree_start(&party->process, &command, is_foreground))
         return say(r, CTL_NOT_RUN, "cannot create a process: %s", strerror(errno));
     return RUNNING;
 }
@@ -78,19 +71,18 @@ static void report_event(struct round *r)
     say(r, RUNNING, "%s", r->crashes->what);
 }
 
-static int run_worker(struct round *r, struct worker *w)
+static int run_worker(struct round *r, struct party *w)
 {
-    const char *command = r->options->workers[w - r->workers];
+    const char *command = r->options->workers[w - r->router.parties];
     if (w->process.keeper == 0 && channel_now_ms() >= w->start_ms)
-        return start(r, &w->process, (char *[]){"/bin/sh", "-c", (char *)command, NULL}, &w->proxy.port);
+        return start(r, w, (char *[]){"/bin/sh", "-c", (char *)command, NULL});
     proxy_run(&w->proxy);
     if (w->proxy.wants_crash) {
-        process_tree_kill(&w->process);
-        proxy_reset(&w->proxy);
+        router_end_worker(&r->router, w);
     } else if (w->process.keeper != 0 && !process_tree_is_running(&w->process)) {
         if (w->process.status != 0)
             return say(r, CTL_NO, "worker %d exited with status %d: %s", w->proxy.worker, w->process.status, command);
-        proxy_reset(&w->proxy);
+        router_end_worker(&r->router, w);
         w->proxy.has_asked_for_work = true;
         w->start_ms = channel_now_ms() + RESTART_PAUSE_MS;
     }
@@ -100,12 +92,15 @@ static int run_worker(struct round *r, struct worker *w)
 
 static int run_test(struct round *r)
 {
-    if (r->test.keeper != 0)
-        return process_tree_is_running(&r->test) ? RUNNING : r->test.status;
-    for (size_t i = 0; i < r->n_workers; i++)
-        if (!r->workers[i].proxy.has_asked_for_work && channel_now_ms() < r->began_ms + WORKER_START_MS)
+    struct party *test = r->router.test;
+    proxy_run(&test->proxy);
+    proxy_run(&r->router.unknown->proxy);
+    if (test->process.keeper != 0)
+        return process_tree_is_running(&test->process) ? RUNNING : test->process.status;
+    for (const struct party *w = r->router.parties; w < test; w++)
+        if (!w->proxy.has_asked_for_work && channel_now_ms() < r->began_ms + WORKER_START_MS)
             return RUNNING;
-    return start(r, &r->test, r->options->command, &r->node.ports[PORT_CLIENT]);
+    return start(r, test, r->options->command);
 }
 
 /* With MAX 0, the node only learns the number of workers. `test advance` then also waits for a worker that still
@@ -115,10 +110,10 @@ static int skip_time(struct round *r)
     const struct round_options *o = r->options;
     char command[48];
     size_t n_running = 0;
-    if (!(o->skips_time || o->cancels) || r->test.keeper == 0 || channel_now_ms() < r->skip_ms)
+    if (!(o->skips_time || o->cancels) || r->router.test->process.keeper == 0 || channel_now_ms() < r->skip_ms)
         return RUNNING;
-    for (size_t i = 0; i < r->n_workers; i++)
-        n_running += r->workers[i].process.keeper != 0;
+    for (size_t i = 0; i < o->n_workers; i++)
+        n_running += r->router.parties[i].process.keeper != 0;
     snprintf(command, sizeof command, "CLOCK SKIP WORKERS %zu%s", n_running, o->skips_time ? "" : " MAX 0");
     struct resp_value *reply = local_node_ask(&r->node, command);
     int status = RUNNING;
@@ -135,12 +130,13 @@ static int obey_stop_request(struct round *r)
     int signum = stop_request_signal();
     if (signum == 0)
         return RUNNING;
-    if (r->test.keeper != 0 && r->stop_ms == 0) {
+    pid_t keeper = r->router.test->process.keeper;
+    if (keeper != 0 && r->stop_ms == 0) {
         r->stop_ms = channel_now_ms() + STOP_GRACE_MS;
         bool has_reached_test =
             r->options->output_fd < 0 && child_has_terminal() && (signum == SIGINT || signum == SIGQUIT);
         if (!has_reached_test)
-            kill(r->test.keeper, signum);
+            kill(keeper, signum);
     }
     return channel_now_ms() < r->stop_ms ? RUNNING : CTL_SIGNALLED + signum;
 }
@@ -149,8 +145,9 @@ static int run_turn(struct round *r)
 {
     int64_t timeout_ms = r->options->timeout_ms;
     int status = obey_stop_request(r);
-    for (size_t i = 0; status == RUNNING && i < r->n_workers; i++)
-        status = run_worker(r, &r->workers[i]);
+    router_accept(&r->router);
+    for (size_t i = 0; status == RUNNING && i < r->options->n_workers; i++)
+        status = run_worker(r, &r->router.parties[i]);
     if (status == RUNNING)
         status = run_test(r);
     if (status == RUNNING && !local_node_child_is_running(&r->node))
@@ -161,54 +158,70 @@ static int run_turn(struct round *r)
     return status == RUNNING ? skip_time(r) : status;
 }
 
-/* Returns false with errno. */
-static bool open_proxies(struct round *r)
+/* Returns -1 if the node does not report the number. The test may have ended this process's connection. */
+static int64_t count_received_connections(struct local_node *node)
 {
-    if (r->options->n_workers == 0)
-        return true;
-    r->commands = local_node_ask(&r->node, "COMMAND");
-    r->workers = calloc(r->options->n_workers, sizeof *r->workers);
-    bool is_open = r->commands != NULL && r->workers != NULL;
-    while (is_open && r->n_workers < r->options->n_workers) {
-        struct proxy *p = &r->workers[r->n_workers++].proxy;
-        *p = (struct proxy){(int)r->n_workers, r->epoll_fd, &r->node, r->commands, r->crashes};
-        is_open = proxy_open(p);
-    }
-    return is_open;
+    int64_t n;
+    struct resp_value *info = local_node_ask(node, "INFO stats");
+    if (info == nullptr)
+        info = local_node_ask(node, "INFO stats");
+    if (info == nullptr || info->type != RESP_BULK || !fields_number(info->bytes, "total_connections_received", &n))
+        n = -1;
+    resp_value_free(info);
+    return n;
+}
+
+/* A round that has passed proves nothing about a write that no worker's proxy has seen. */
+static int check_coverage(struct round *r)
+{
+    if (r->crashes->missed_write[0] != '\0')
+        return say(r, CTL_NO, "%s", r->crashes->missed_write);
+    int64_t n_received = count_received_connections(&r->node);
+    if (n_received < 0)
+        return say(r, CTL_NO, "cannot count the node's connections; the default user must be able to run INFO");
+    if (n_received > r->node.n_connections)
+        return say(r, CTL_NO,
+                   "a process has connected directly to the node at %s, where no %s can be tested; "
+                   "use HOLDFAST_NODES or the advertised address",
+                   r->node.ports[PORT_CLIENT].address, r->options->event);
+    for (const struct party *w = r->router.parties; r->crashes->lists_points && w < r->router.test; w++)
+        if (!w->proxy.has_connected)
+            return say(r, CTL_NO,
+                       "no %s was tested, because worker %d never connected to HOLDFAST_NODES; "
+                       "start a program that is no worker from the test's command",
+                       r->options->event, w->proxy.worker);
+    return CTL_OK;
 }
 
 static int run(struct round *r)
 {
     struct epoll_event events[64];
-    int status = RUNNING;
-    r->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
-    r->null_fd = open("/dev/null", O_RDONLY | O_CLOEXEC);
-    if (r->epoll_fd < 0 || r->null_fd < 0 || !open_proxies(r))
-        status = say(r, CTL_UNAVAILABLE, "cannot prepare the test: %s", strerror(errno));
+    int status;
+    r->commands = local_node_ask(&r->node, "COMMAND");
+    if (r->commands == nullptr)
+        return local_node_report(&r->node, "did not reply");
+    for (size_t i = 0; i < r->router.n_parties; i++)
+        r->router.parties[i].proxy.commands = r->commands;
     r->began_ms = channel_now_ms();
-    while (status == RUNNING && (status = run_turn(r)) == RUNNING)
+    while ((status = run_turn(r)) == RUNNING)
         epoll_wait(r->epoll_fd, events, countof(events), TICK_MS);
-    process_tree_kill(&r->test);
-    for (size_t i = 0; i < r->n_workers; i++) {
-        process_tree_kill(&r->workers[i].process);
-        proxy_close(&r->workers[i].proxy);
-    }
-    report_event(r);
-    free(r->workers);
-    resp_value_free(r->commands);
-    close(r->null_fd);
-    close(r->epoll_fd);
-    return status;
+    return status == CTL_OK && r->options->has_points ? check_coverage(r) : status;
 }
 
 /* The node's clock runs at the real pace, and can jump. */
-static enum ctl_exit start_node(struct local_node *n)
+static enum ctl_exit start_node(struct round *r)
 {
+    struct local_node *n = &r->node;
+    const struct local_port *advertised = r->options->has_points ? &r->router.unknown->port : &n->ports[PORT_CLIENT];
     // clang-format off
-    static const char *const settings[] = {"--manual-clock", "yes", "--manual-clock-runs", "yes",
-                                           "--segment-bytes", "1m", "--disk-reserve-bytes", "0", NULL};
+    const char *const settings[] = {"--manual-clock", "yes", "--manual-clock-runs", "yes",
+                                    "--segment-bytes", "1m", "--disk-reserve-bytes", "0",
+                                    "--cluster-facade", r->options->has_cluster_facade ? "yes" : "no",
+                                    "--advertise", advertised->address, nullptr};
     // clang-format on
-    if (!local_port_open(&n->ports[PORT_CLIENT]) || !local_port_open(&n->ports[PORT_PEER]))
+    if (r->options->has_points)
+        router_hide_node(&r->router, n);
+    if ((!r->options->has_points && !local_port_open(&n->ports[PORT_CLIENT])) || !local_port_open(&n->ports[PORT_PEER]))
         return ctl_say(CTL_UNAVAILABLE, "cannot start a node: %s", strerror(errno));
     enum ctl_exit status = local_node_start(n, settings, false);
     int64_t end_ms = channel_now_ms() + NODE_START_MS;
@@ -216,6 +229,16 @@ static enum ctl_exit start_node(struct local_node *n)
         if (!local_node_child_is_running(n) || channel_now_ms() > end_ms)
             status = local_node_report(n, "did not start");
     return status;
+}
+
+static int prepare(struct round *r)
+{
+    r->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
+    r->null_fd = open("/dev/null", O_RDONLY | O_CLOEXEC);
+    const struct proxy model = {.epoll_fd = r->epoll_fd, .node = &r->node, .crashes = r->crashes};
+    if (r->epoll_fd < 0 || r->null_fd < 0 || !router_open(&r->router, r->options->n_workers, &model))
+        return say(r, CTL_UNAVAILABLE, "cannot prepare the test: %s", strerror(errno));
+    return start_node(r);
 }
 
 int round_run(const struct round_options *o, struct crashes *crashes)
@@ -226,9 +249,14 @@ int round_run(const struct round_options *o, struct crashes *crashes)
     setenv(ROUND_SCRATCH_VARIABLE, o->scratch_directory, true);
     local_node_init(&r.node, o->node_directory, 1);
     crashes->cancels_on = o->cancels ? &r.node : NULL;
-    int status = start_node(&r.node);
+    int status = prepare(&r);
     if (status == CTL_OK)
         status = run(&r);
+    router_close(&r.router);
+    report_event(&r);
+    resp_value_free(r.commands);
+    close(r.null_fd);
+    close(r.epoll_fd);
     local_node_close(&r.node);
     cleanup_remove_tree(o->node_directory);
     cleanup_remove_tree(o->scratch_directory);

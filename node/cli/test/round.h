@@ -10,6 +10,8 @@ struct round_options {
     const char *const *workers; /* Shell commands. */
     size_t n_workers;
     bool skips_time;
+    bool has_cluster_facade;
+    bool has_points;    /* The test is crashed or canceled, so every connection must pass a proxy. */
     bool cancels;       /* At the target, cancel the runs instead of killing the worker. */
     const char *event;  /* For messages: "crash" or "cancellation". */
     int64_t timeout_ms; /* 0: none. */

@@ -34,12 +34,10 @@ static int setup(void **state)
 
     f->crashes.lists_points = true;
     f->proxy = (struct proxy){1, epoll_create1(0), &f->node, f->commands, &f->crashes};
-    assert_true(proxy_open(&f->proxy));
-    const struct sockaddr_in *to = &f->proxy.port.endpoint;
-    f->worker_fd = socket(AF_INET, SOCK_STREAM, 0);
-    assert_int_equal(connect(f->worker_fd, (const struct sockaddr *)to, sizeof *to), 0);
-    while (f->proxy.links == NULL)
-        proxy_run(&f->proxy);
+    int ends[2];
+    assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, ends), 0);
+    f->worker_fd = ends[0];
+    proxy_add(&f->proxy, ends[1]);
     f->node_fd = accept(port->fd, NULL, NULL);
     return 0;
 }
