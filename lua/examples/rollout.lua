@@ -18,7 +18,7 @@ local deploy = state.define_workflow("deploy", function(w, input)
   w.wait("approved", 86400, { on_failure = "undo" })
   w.map("rollout", installs, jobs(input.version, 2, 20), { parallel = 5, on_failure = "undo", undo = roll_back })
   return "deployed " .. input.version
-end, { strict = true })
+end)
 
 if arg[1] then deploy.start(arg[1], { version = arg[1], previous = arg[2] or "v1" }) end
 state.work({ deploy, { installs, function(job)

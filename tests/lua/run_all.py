@@ -30,7 +30,7 @@ JOBS = 4  # The runs on the real clock wait most of the time.
 # The live files in which a runtime differs most from Lua 5.4 with the C module.
 LIVE_SAMPLES = {
     "gopher-lua/bridge": "calls defaults event_loops failures integers locks named_locks outage queues results "
-                         "transaction workflows workflow_safety strict_workflows",
+                         "transaction workflows workflow_safety workflow_rules",
     "luajit/native": "defaults event_loops failures globals integers loading requests transport",
     "lua5.1/native": "defaults failures integers limits loading transport",
     "lua5.3/native": "integers transport",

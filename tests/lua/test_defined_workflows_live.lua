@@ -117,9 +117,9 @@ return context.with_clients(connect, {
     seen.list = { "b" }
     work_once(state, entries, 2)
     contains(run.get().error, "item 1 is not in the worker's list")
-    assert(run.retry({ from_step = 1 }))
+    seen.list = { "a" }
     work(state, entries)
-    check.equal(run.get().result, { "b" })
+    check.equal(run.get().result, { "a" })
   end },
 
   { "a map of several chunks tolerates max_failures, and a retry repeats only what is not done", function(state)
@@ -129,7 +129,7 @@ return context.with_clients(connect, {
     end
     local flow = state.define_workflow("tolerant", function(w)
       local results, errors = w.map("each", jobs, list, { max_failures = 1, group = function(n) return n % 3 end })
-      return { #results, results[1], results[2], errors[2] }
+      return { results[1] == nil, results[2], errors[2] }
     end)
     local entries = { flow, { jobs, function(job)
       seen.n = seen.n + (seen.bad[job.payload] and 0 or 1)
@@ -141,18 +141,18 @@ return context.with_clients(connect, {
     seen.bad[1003] = nil
     assert(run.retry())
     work(state, entries)
-    check.equal({ run.get().result, seen.n }, { { 1005, true, false, "rejected" }, 1004 })
+    check.equal({ run.get().result, seen.n }, { { true, false, "rejected" }, 1004 })
   end, needs = "slow" },
 
-  { "undo steps run in reverse order, and a retry then begins again", function(state)
+  { "undo steps run in reverse order, and the run is then final", function(state)
     local log = {}
-    local note, seen = recorder(log), { is_broken = true }
+    local note = recorder(log)
     local flow = state.define_workflow("saga", function(w)
       for i = 1, 2 do
         w.on_undo("release", note("release " .. i), { key = i })
         w.step("reserve", note("reserve " .. i), { key = i })
       end
-      w.step("charge", function() assert(not seen.is_broken, { code = 402 }) end)
+      w.step("charge", function() error({ code = 402 }) end, { on_failure = "undo" })
     end)
     local run = assert(flow.start("x"))
     work(state, { flow })
@@ -160,32 +160,7 @@ return context.with_clients(connect, {
     check.equal(run.get().state, "failed")
     contains(run.get().error, "step 'charge' failed")
     check.equal(select(3, run.skip()), "refused")
-    check.equal(select(3, run.retry({ from_step = 5 })), "refused")
-    seen.is_broken = false
-    assert(flow.queue.retry("x"))
-    work(state, { flow })
-    check.equal({ run.get().state, log[5], log[6], #log }, { "done", "reserve 1", "reserve 2", 6 })
-  end },
-
-  { "no retry of a run that was undone repeats the writes of an earlier step by itself", function(state)
-    local seen = { is_broken = true }
-    local paid = state.define_workflow("paid", function(w)
-      w.step("charge", function(step) step.complete(nil, function(tx) tx.increment("charged", 40) end) end)
-      w.on_undo("recall", function() end)
-      w.step("ship", function() assert(not seen.is_broken) end)
-    end)
-    local parent = state.define_workflow("payer", function(w) w.map("pay", paid, { 1 }) end)
-    local run, outer = assert(paid.start("x")), assert(parent.start("x"))
-    work(state, { paid, parent })
-    seen.is_broken = false
-    contains(select(2, run.retry()), "retry it from step 2 to keep them")
-    check.equal(select(3, paid.queue.retry("x")), "refused")
-    assert(run.retry({ from_step = 2 }) and outer.retry())
-    work_once(state, { paid }, 2)
-    local child = assert(state.workflows("paid:", "stopped"))[1]
-    assert(state.workflow_control(child.name).retry({ from_step = 2 }))
-    work(state, { paid, parent })
-    check.equal({ run.get().state, outer.get().state, state.get("charged") }, { "done", "done", 80 })
+    check.equal(select(3, run.retry()), "refused")
   end },
 
   { "the next run of an ordered group waits for a run that has stopped, and for the step of one that is canceled", function(state)
@@ -195,7 +170,7 @@ return context.with_clients(connect, {
     flow = state.define_workflow("serial", function(w, version)
       if version == 1 then
         w.on_undo("rollback", function() return not seen.is_broken and note("rollback")(), seen.is_broken and "down" or nil end)
-        return nil, "bad build"
+        w.fail("bad build")
       end
       w.step("install", function()
         if version == 2 then
@@ -223,7 +198,7 @@ return context.with_clients(connect, {
       seen.starts = seen.starts + 1
       for _, host in ipairs(seen.starts == 1 and { "a", "b", "c" } or { "c", "b", "a" }) do
         w.on_undo("remove", note("remove " .. host), { key = host })
-        w.step("install", host == "b" and error or note("install " .. host), { key = host })
+        w.step("install", host == "b" and error or note("install " .. host), { key = host, on_failure = "undo" })
       end
     end)
     check.equal({ code, log }, { "failed", { "install a", "remove b", "remove a" } })
@@ -258,7 +233,7 @@ return context.with_clients(connect, {
           error({ status = 503 })
         end
       end)
-      return nil, "no luck"
+      w.fail("no luck")
     end)
     local run = assert(flow.start("x"))
     check.equal(work(state, { flow }).failed, 1)
@@ -312,7 +287,7 @@ return context.with_clients(connect, {
             w.on_undo("undo " .. tool, note("undo " .. tool))
           end
           w.step(tool, note(tool))
-          error("unhealthy")
+          w.fail("unhealthy")
         end)
       end
       local run = assert(version(true).start("1"))
@@ -370,17 +345,18 @@ return context.with_clients(connect, {
     check.equal({ advance(late, "second", removed).result, log }, { true, { "smoke early", "smoke late" } })
   end },
 
-  { "a run shows why the cluster has rejected its request", function(state)
+  { "a run stops once if the cluster rejects its request", function(state)
     local flow
     flow = state.define_workflow("behind-itself", function(w)
       w.map("again", flow, { 1 }, { group = "g" })
     end, { ordered = true })
     local run = assert(flow.start("1", nil, { group = "g" }))
     check.equal(work_once(state, { flow }).failed, 1)
+    check.equal(run.get().state, "stopped")
     contains(run.get().error, "would wait forever behind its own run")
   end },
 
-  { "a signal with an ID counts once, and a rewind discards the approvals of the old result", function(state)
+  { "a signal with an ID counts once", function(state)
     local flow = state.define_workflow("approvals", function(w)
       w.step("build", function() end)
       w.wait("approved")
@@ -391,12 +367,6 @@ return context.with_clients(connect, {
     assert(run.signal("approved", "alice", { id = "request-1" }))
     assert(run.signal("approved", "alice", { id = "request-1" }))
     check.equal(run.get().signals, {})
-    assert(run.signal("approved", "bob"))
-    work_once(state, { flow })
-    assert(run.retry({ from_step = 1 }))
-    assert(run.signal("approved", "alice", { id = "request-1" }))
-    work_once(state, { flow })
-    check.equal({ run.get().step.name, run.get().step.state }, { "approved", "waiting" })
     assert(run.cancel())
   end },
 

@@ -61,18 +61,9 @@ local BUGS = {
   function() return { "caf\233" } end,
   function(w) w.step("big", function() return string.rep("x", 300000) end, { on_failure = "return" }) end,
   function(w) w.step("latin", function(step) step.complete({ "caf\233" }) end) end,
-}
-
-local FAILURES = {
-  function() error("attempt to charge twice") end,
   function() error({ code = 7 }) end,
   function() assert(false, "out of stock") end,
   function() return nil, "out of stock" end,
-  function() coroutine.wrap(function() error("out of stock") end)() end,
-  function(w) w.step("typo", function() return w.missing.field end) end,
-  function(w) assert(w.step("typo", function() return w.missing.field end, { on_failure = "return" })) end,
-  function(w) w.wait("approved", 0) end,
-  function(w) pcall(w.step, "charge") error("out of stock") end,
 }
 
 return context.with_clients(connect, {
@@ -107,7 +98,7 @@ return context.with_clients(connect, {
       check.raises("already holds", w.lock, "free", { key = 9 })
       check.raises("through w.lock", state.with_lock, "free", nothing)
       w.unlock("free")
-      check.equal(check.code_of(state.set("fenced", 1, { lock = first })), "lost")
+      check.equal(w.step("write", function() return check.code_of(state.set("fenced", 1, { lock = first })) end), "lost")
       check.truthy(w.lock("free", { key = 2 }).token > first.token)
       check.raises("does not hold", first.release)
     end))
@@ -138,7 +129,7 @@ return context.with_clients(connect, {
       state.with_lock("host", function() w.map("install", hosts, { 1 }, { undo = nothing }) end)
     end, "use w.lock")
     check.equal(#state.workflow_control("in-lock:x").get().steps, 1)
-    expect_bug(state, "in-once", function(w) other.once("once", function() w.sleep("nap", 1) end) end, "use w.lock")
+    expect_bug(state, "in-other", function(w) other.with_lock("other", function() w.sleep("nap", 1) end) end, "use w.lock")
     expect_bug(state, "in-semaphore", function(w)
       assert(state.semaphore("permits", 2).acquire())
       w.wait("go")
@@ -187,7 +178,7 @@ return context.with_clients(connect, {
         payload.host = host
         return payload
       end })
-      error("rejected")
+      w.fail("rejected")
     end)
     assert(flow.start("x"))
     work(state, { flow, { jobs, function(job) log[#log + 1] = job.payload.host end } })
@@ -201,20 +192,10 @@ return context.with_clients(connect, {
     expect_bug(state, "wrapped", function(w) assert(state.with_lock("wrapped", function() return w.missing.field end)) end)
   end },
 
-  { "a deliberate error and a failed step undo the run", function(state)
-    for i, body in ipairs(FAILURES) do
-      local run, was_undone = run_with_undo(state, "failure" .. i, body)
-      check.equal({ run.state, run.bug, was_undone }, { "failed", false, true }, "failure " .. i)
-    end
-  end },
-
   { "a worker in a coroutine distinguishes bugs and missing values too", function(state)
     coroutine.wrap(function()
       for i, body in ipairs(BUGS) do
         expect_bug(state, "nested-bug" .. i, body)
-      end
-      for i, body in ipairs(FAILURES) do
-        check.equal(run_with_undo(state, "nested-failure" .. i, body).state, "failed", "failure " .. i)
       end
       check.equal(run_with_undo(state, "nested-absent", function(w)
         w.step("previous", function() return state.get("missing") end)
@@ -227,7 +208,8 @@ return context.with_clients(connect, {
     round_robin.run(2, function(n)
       if n == 1 then
         seen.run = run_with_undo(state, "neighbor", function(w)
-          assert(state.set("started", true) and state.wait("locked", true, 30))
+          w.step("start", function() return state.set("started", true) end)
+          assert(state.wait("locked", true, 30))
           w.sleep("nap", 0)
         end)
         assert(state.set("finished", true))
@@ -270,7 +252,7 @@ return context.with_clients(connect, {
     local flow = state.define_workflow("rollout", function(w)
       w.on_undo("notify", function(step) log[#log + 1] = step.key end, { key = "ops" })
       w.map("empty", installs, {}, { undo = error })
-      w.map("install", installs, { "a", "b", "c", "d" }, { parallel = 1, key = 1, undo = function(host, result)
+      w.map("install", installs, { "a", "b", "c", "d" }, { parallel = 1, key = 1, on_failure = "undo", undo = function(host, result)
         return host ~= "b" and "undo " .. host .. " " .. tostring(result)
       end })
     end)
@@ -288,7 +270,7 @@ return context.with_clients(connect, {
     local flow = state.define_workflow("forgetful", function(w)
       w.lock("forgetful")
       w.map("work", jobs, { 1, 2 }, { undo_queue = undos, undo = function(n) return seen.is_fixed and n end })
-      error("rejected")
+      w.fail("rejected")
     end)
     local entries = { flow, { jobs, nothing }, { undos, function(job)
       seen.log[#seen.log + 1] = job.payload

@@ -30,9 +30,7 @@ return context.with_clients(connect, {
       seen[#seen + 1] = results
       return #seen == 2 and { "result" } or nil, "not yet"
     end
-    check.returns({ nil, "workflow 'types' has failed: not yet", "failed", n = 3 }, state.workflow("types", flow))
-    check.equal(code_of(state.workflow("types", never)), "failed")
-    check.returns({ true }, state.workflow_control("types").retry())
+    check.returns({ nil, "workflow 'types' has stopped: not yet", "stopped", n = 3 }, state.workflow("types", flow))
     check.returns({ { "result" } }, connect().workflow("types", flow))
     check.returns({ { "result" } }, state.workflow("types", never))
     check.equal(seen, { values, values, calls = #values + 1 })
@@ -49,7 +47,7 @@ return context.with_clients(connect, {
       w.step("c", function() error("boom", 0) end)
       never()
     end)
-    check.equal({ message, code }, { "workflow 'failures' has failed: step 'c' failed: boom", "failed" })
+    check.equal({ message, code }, { "workflow 'failures' has stopped: step 'c' failed: boom", "stopped" })
     check.equal(seen, { "a", "a", "a", returned = { nil, "step 'a' failed: no route", "failed" } })
     check.equal(state.workflow_control("failures").get().steps[2].attempt, 1)
   end, needs = "real_clock" },
@@ -98,7 +96,7 @@ return context.with_clients(connect, {
     check.equal({ control.skip(), control.retry(), control.cancel(), code_of(control.signal("x")) }, { false, false, false, "refused" })
   end },
 
-  { "signals arrive early, and a missing one fails the workflow", function(state)
+  { "signals arrive early, and a missing one stops the workflow", function(state)
     local seen = {}
     local control = state.workflow_control("signals")
     assert(control.signal("go", { by = "ada" }))
@@ -113,7 +111,7 @@ return context.with_clients(connect, {
       never()
     end)
     contains(message, "timed out waiting for signal 'approved'")
-    check.equal(seen, { payloads = { { by = "ada" }, true, false }, code = "timeout" })
+    check.equal(seen, { payloads = { { by = "ada" }, nil, false }, code = "timeout" })
   end, needs = "real_clock" },
 
   { "changed steps are reported, and the old code can still finish", function(state)
@@ -134,9 +132,9 @@ return context.with_clients(connect, {
   { "one worker runs at a time, until the run is canceled", function(state)
     local seen = {}
     check.returns({ nil, "workflow 'one' was canceled", "canceled", n = 3 }, state.workflow("one", function(w)
-      seen.other = code_of(connect().workflow("one", never, { wait = 0.01 }))
+      w.step("other", function() seen.other = code_of(connect().workflow("one", never, { wait = 0.01 })) end)
       seen.nested = select(2, runtime.pcall(state.workflow, "one", never))
-      state.workflow_control("one").cancel()
+      w.step("cancel", function() state.workflow_control("one").cancel() end)
       w.sleep("long", 3600)
     end))
     check.equal(seen.other, "timeout")
@@ -145,14 +143,14 @@ return context.with_clients(connect, {
 
   { "an interrupt leaves the run to another worker", function(state)
     check.raises("interrupted!", state.workflow, "interrupt", function(w)
-      w.step("a", function() error("interrupted!", 0) end)
+      w.step("a", function(step) error(step.attempt == 1 and "interrupted!", 0) end)
     end)
     check.returns({ 2 }, state.workflow("interrupt", function(w)
       return w.step("a", function(step) return step.attempt end)
     end, { wait = 5 }))
   end },
 
-  { "a failed workflow makes its job dead, and a retry revives the job", function(state)
+  { "a stopped workflow makes its job dead, and a retry revives the job", function(state)
     local q, control = state.queue("dead", { attempts = 5 }), state.workflow_control("dead")
     local function handler()
       state.workflow("dead", function(w)
@@ -161,6 +159,7 @@ return context.with_clients(connect, {
     end
     local id = q.put(1)
     check.equal({ q.work(handler, { until_empty = true }).failed, q.get(id).state }, { 1, "dead" })
+    contains(select(2, q.retry(id)), "retry that workflow instead")
     check.truthy(control.retry())
     q.work(function()
       handler()
@@ -169,12 +168,25 @@ return context.with_clients(connect, {
     check.equal({ q.work(handler, { until_empty = true }).done, control.get().state }, { 1, "done" })
   end },
 
+  { "a final run leaves no dead job", function(state)
+    local q = state.queue("final", { attempts = 5 })
+    local ids = q.put_many({ "failed", "canceled" })
+    q.work(function(job)
+      state.workflow(job.payload, function(w)
+        w.on_undo("undo", function() state.increment("undone") end)
+        w.step("decide", function() return w.name == "failed" and w.fail("no") or state.workflow_control(w.name).cancel() end)
+        w.step("next", never)
+      end)
+    end, { until_empty = true })
+    check.equal({ q.get(ids[1]).state, q.get(ids[2]).state, state.get("undone") }, { "canceled", "canceled", 2 })
+  end },
+
   { "the run is lost with its job", function(state)
     local q = state.queue("tied")
     q.put(1)
     local job = q.take()
     check.equal(code_of(state.workflow("tied", function(w)
-      w.step("a", function() q.cancel(job.id) end)
+      w.step("a", function(step) return step.attempt, q.cancel(job.id) end)
     end, { job = job })), "lost")
     check.equal(state.workflow_control("tied").get().step.state, "interrupted")
   end },
@@ -202,7 +214,7 @@ return context.with_clients(connect, {
       check.equal(code_of(w.step("a", never, { on_failure = "return" })), "failed")
       w.step("outer", function() w.sleep("inner", 1) end)
     end)
-    check.equal(err.code, "failed")
+    check.equal(err.code, "stopped")
     contains(err.message, "cannot call w.sleep while another step")
   end },
 })

@@ -24,6 +24,7 @@ local reasons = require "state.runtime.reasons"
 local records = require "state.cache.records"
 local restrictions = require "state.session.restrictions"
 local shared_failures = require "state.cache.shared_failures"
+local write_guards = require "state.session.write_guards"
 
 local tonumber, type = tonumber, type
 local pack, unpack = compat.pack, compat.unpack
@@ -317,6 +318,7 @@ end
 ---@return any ran or message
 ---@return holdfast.Code? code
 local function attempt(conn, job, wait_ms)
+  write_guards.check("write", job.is_once and "once" or "cached") -- The function must not run if its result cannot be recorded.
   return flights.lead(conn, job.full, function(flight)
     return acquisition.while_held(conn, job.full, { wait_ms = wait_ms, words = {} }, function(lock)
       job.had_lock = true

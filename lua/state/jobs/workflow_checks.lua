@@ -3,8 +3,6 @@
 -- At the first step that a worker would execute, the replay continues as that of an ending run. It thus executes nothing,
 -- and finds out whether a cancellation would find every undo step.
 local _ENV = require "state.runtime.standard"()
-local bugs = require "state.runtime.bugs"
-local dry_runs = require "state.session.dry_runs"
 local errors = require "state.runtime.errors"
 local job_link = require "state.session.job_link"
 local key_order = require "state.runtime.key_order"
@@ -19,7 +17,7 @@ local workflow_undo = require "state.jobs.workflow_undo"
 
 local format = string.format
 
-local STATES = { "running", "idle", "running", "stopped", "failed" } -- Workers move runs between the first two meanwhile.
+local STATES = { "running", "idle", "running", "stopped" } -- Workers move runs between the first two meanwhile.
 local ENDS_REPLAY = { [workflow_undo.REPLAYED] = true, [workflow_link.DECISION] = true, [workflow_link.STEP_FAILED] = true }
 local PROBLEMS = { steps_changed = "mismatch" }
 
@@ -38,7 +36,7 @@ local workflow_checks = {}
 local function judge_end(hold, outcome)
   local reason = reasons.of(outcome)
   local fault = not reason and workflow_steps.add_result({}, outcome[2])
-  if fault or reason and not hold.exit and (hold.is_strict or bugs.explain(reason)) then
+  if fault or reason and not hold.exit then
     return "bug", fault or reason
   end
   for _, record in ipairs(hold.replay.records) do
@@ -51,25 +49,13 @@ local function judge_end(hold, outcome)
   return nil, nil
 end
 
---- A failed run whose undo steps have run would begin again at its first step.
----@param hold holdfast.WorkflowHold
----@return boolean
-local function was_undone(hold)
-  for _, record in ipairs(hold.replay.records) do
-    if record.kind == "undo" and workflow_replay.is_finished(record) then
-      return not hold.is_ending
-    end
-  end
-  return false
-end
-
 ---@param hold holdfast.WorkflowHold
 ---@param run table
 ---@param fn fun(w: holdfast.Workflow, input: any): ...
 ---@return holdfast.WorkflowEnd ended its code is the problem, if there is one
 local function replay(hold, run, fn)
   errors.try(workflow_replay.load, hold, run["step-count"])
-  if hold.exit or was_undone(hold) or hold.is_strict and run.state == "failed" then
+  if hold.exit or run.state == "failed" then
     return hold.exit or {}
   end
   local outcome, problem, message = workflow_starts.call(hold, run, fn), nil, nil
@@ -82,7 +68,7 @@ local function replay(hold, run, fn)
   if missing and not problem then
     problem, message = "missing_undo", format("the code does not register the undo step '%s'", missing.name)
   end
-  local unreached = not problem and hold.is_strict and workflow_undo.find_unreached(hold)
+  local unreached = not problem and workflow_undo.find_unreached(hold)
   if unreached then
     problem, message = "mismatch", format("the code does not reach the %s '%s', so it cannot undo the run", unreached.kind, unreached.name)
   end
@@ -100,16 +86,9 @@ local function check_run(queue, full, fn)
     return { code = code, message = not ok and reply or nil }
   end
   local hold = { conn = queue.conn, owner = { conn = queue.conn }, full = full, is_check = true, suspends = true }
-  local ended, has_refused = dry_runs.call(function()
-    return workflow_starts.with_hold(hold, run, function()
-      return replay(hold, run, fn)
-    end)
+  return workflow_starts.with_hold(hold, run, function()
+    return replay(hold, run, fn)
   end)
-  if has_refused and not raising.is_code(ended.code) then -- The refusal may have changed the path of the code.
-    return { code = "write", message = "the code writes or takes a session's lock outside its steps, so the check is incomplete"
-      .. (ended.message and ": " .. ended.message or "") }
-  end
-  return ended
 end
 
 ---@param queue holdfast.QueueState
@@ -132,7 +111,7 @@ function workflow_checks.run(queue, fn)
     local ended = check_run(queue, full, fn)
     if raising.is_code(ended.code) and ended.code ~= "lost" then
       return nil, ended.message, ended.code
-    elseif ended.code and ended.code ~= "lost" then -- A run that was deleted or rewound meanwhile is `lost`.
+    elseif ended.code and ended.code ~= "lost" then -- A run that was deleted meanwhile is `lost`.
       findings[#findings + 1] = { name = full:sub(#queue.conn.prefix + 1), problem = ended.code, message = ended.message }
     end
   end

@@ -71,7 +71,6 @@ end
 ---@field parent? string the run whose map has started this one
 ---@field ending? string `"failed"` or `"canceled"` while the run waits for its jobs or executes its undo steps
 ---@field bug boolean whether a bug has stopped the run
----@field strict boolean whether the run follows the strict rules
 ---@field deadline_in? number seconds until the run's deadline
 ---@field locks string[] the locks that the run holds
 ---@field awaited_lock? string the lock that the run waits for
@@ -97,7 +96,7 @@ local function describe(conn, run)
     error = run.error, worker = run.worker, user = run.user, starts = run.starts, step = run.step and describe_step(run.step),
     signals = run.signals, created_at = seconds(run["created-at"]) or 0, changed_at = seconds(run["changed-at"]) or 0,
     finished_at = seconds(run["finished-at"]), input = value(run.input, run["input-type"]), ending = run.ending,
-    bug = run.bug == 1, strict = run.strict == 1, deadline_in = seconds(run["deadline-in"]), locks = locks,
+    bug = run.bug == 1, deadline_in = seconds(run["deadline-in"]), locks = locks,
     awaited_lock = awaited and awaited:sub(#conn.prefix + 1),
     parent = run.parent and run.parent:sub(#conn.prefix + 1), history = run.history and job_listing.history(run.history) }
   absent_results.guard_result(conn, "workflow '" .. info.name .. "'", info)
@@ -251,17 +250,16 @@ local function add_managing(object, conn, full)
   ---@class holdfast.WorkflowControl
   local control = object
 
-  --- Lets a stopped run continue, by trying its failed step again. The run's job returns to its queue. Under the
-  --- [older rules](lua/workflows.md#older-rules), it also retries a failed or canceled run.
+  --- Lets a stopped run continue, by trying its failed step again. The run's job returns to its queue.
   ---
   --- Returns `true`, or `false` if there is nothing to retry. Fails with `not_found` if there is no such run or step, and
-  --- `refused` if a strict run is final or has lost a lock.
+  --- `refused` if the run has failed, was canceled or has lost a lock.
   ---
   --- ```lua
   --- pcall(state.workflow, "release:4", function() error("disk full") end)
   --- print(state.workflow_control("release:4").retry()) --> true
   --- ```
-  ---@param options? { from_step: integer? } only under the older rules: the step at `from_step` and all later ones are executed again
+  ---@param options? { step: integer? } retry only if the run has stopped at this position; an undo step that lacks its lock needs it
   ---@return boolean is_retried
   ---@return string? message
   ---@return holdfast.Code? code
@@ -270,7 +268,8 @@ local function add_managing(object, conn, full)
   end
 
   --- Lets the run continue without its last step, which has failed, was interrupted, or is a sleep or a wait. Use this
-  --- function when you have finished the step by hand. A strict run must have stopped.
+  --- function when you have finished the step by hand. The run must have stopped. With `step`, the call can also skip
+  --- any undo step that has not begun, in a run that is ending and has no worker.
   ---
   --- Returns `true`, or `false` if there is no such step. Fails as `control.retry` does, and with `refused` while a worker is
   --- executing the step.
@@ -284,11 +283,13 @@ local function add_managing(object, conn, full)
   --- print(state.workflow("release:5", release)) --> built by hand
   --- ```
   ---@param result? holdfast.Value the workflow receives it as the step's result
+  ---@param options? { step: integer? } the position of the step to skip
   ---@return boolean is_skipped
   ---@return string? message
   ---@return holdfast.Code? code
-  function control.skip(result)
-    return change(conn, "SKIP", full, add_value({}, "RESULT", "skip", result, 1))
+  function control.skip(result, options)
+    local words = add_value({}, "RESULT", "skip", result, 1)
+    return change(conn, "SKIP", full, job_options.add(words, workflow_options.WORKFLOW_SKIP, "skip", options, 2))
   end
 
   --- Cancels the run. A sleep or a wait ends at once. A step's function keeps running until it returns or saves a
@@ -386,7 +387,7 @@ local function bind_controls(state, conn)
   ---
   --- ```lua
   --- pcall(state.workflow, "backup:db1", function() error("disk full", 0) end)
-  --- for _, run in ipairs(state.workflows("backup:", "failed")) do
+  --- for _, run in ipairs(state.workflows("backup:", "stopped")) do
   ---   print(run.name, run.error) --> backup:db1 disk full
   --- end
   --- ```

@@ -17,6 +17,7 @@ local workflow_starts = require "state.jobs.workflow_starts"
 
 local getmetatable, next, type = getmetatable, next, type
 
+local RULES = "STRICT" -- A cluster below feature level 7 needs this option.
 local NEEDS_A_PERSON = check.set_of "failed stopped canceled"
 
 --- Finds out why the worker no longer holds the run.
@@ -52,9 +53,9 @@ end
 
 ---@param attempt holdfast.Attempt
 ---@param fn fun(w: holdfast.Workflow, input: any): ...
----@param defaults { keep: number?, deadline: number?, strict: boolean? }
+---@param defaults { keep: number?, deadline: number? }
 local function execute(attempt, fn, defaults)
-  local words = job_options.add({}, workflow_options.RESUME, "define_workflow", defaults, 3)
+  local words = job_options.add({ RULES }, workflow_options.RESUME, "define_workflow", defaults, 3)
   local hold = { conn = attempt.conn, owner = attempt.owner, job = attempt, suspends = true, may_drain = true }
   local ok, reply, code = workflow_link.persist(hold, function()
     return job_link.write(attempt.conn, "WORKFLOW", "RESUME", attempt.queue, attempt.id, attempt.token, words)
@@ -98,9 +99,9 @@ end
 ---@return string[] words WORKFLOW CREATE
 ---@return string? fault why the input is too large
 local function create_command(definition, n, id, input, options)
-  local words, fault = { "WORKFLOW", "CREATE", definition.queue.full }, nil
+  local words, fault = { "WORKFLOW", "CREATE", definition.queue.full, RULES }, nil
   local defaults, has_deadline = definition.defaults, type(options) == "table" and options.deadline
-  job_options.add(words, workflow_options.RESUME, "start", has_deadline and { keep = defaults.keep, strict = defaults.strict } or defaults, n + 2)
+  job_options.add(words, workflow_options.RESUME, "start", has_deadline and { keep = defaults.keep } or defaults, n + 2)
   job_options.add(words, job_options.PUT, "start", { id = id }, n)
   if input ~= nil then
     local bytes, kind = check.value("start", input, n + 1)
@@ -121,7 +122,8 @@ local function definition_new(conn, meta, queue)
   --- Creates the run `NAME:ID` with its input, and leaves it to a worker. The call is idempotent by ID: while that run is
   --- kept, the call changes nothing, whatever the input is.
   ---
-  --- Returns the [control object](#managing-workflows) of the run, and whether the run is new.
+  --- Returns the [control object](#managing-workflows) of the run, and whether the run is new. Fails with `refused` if the
+  --- run with that ID has failed or was canceled.
   ---
   --- ```lua
   --- local export = state.define_workflow("export")
@@ -164,9 +166,8 @@ local function definition_new(conn, meta, queue)
     return workflow_controls.new(conn, meta.queue.full .. ":" .. job_options.id("run", id, "ID"))
   end
 
-  --- Replays the function against every unfinished run, and every failed run that could continue. Call it before you deploy
-  --- new code. It executes no step and writes nothing: a write outside the steps fails with the code `refused`. The replay ends
-  --- at the first unfinished step, so later code is not checked.
+  --- Replays the function against every unfinished run. Call it before you deploy new code. It executes no step and writes
+  --- nothing. The replay ends at the first unfinished step, so later code is not checked.
   ---
   --- Returns an array of findings, which is empty if all is well.
   ---
@@ -198,11 +199,10 @@ local function bind_definitions(state, conn)
 
   --- Defines a workflow, whose runs any client can start and any worker of [`state.work`](#statework) executes. `fn` receives
   --- the run's input. It is called from its beginning at each start, and its steps are found by their name and `key`, in any
-  --- order. A sleep, a wait, a backoff or a map frees the worker. Pass `strict = true`, or
-  --- else the [older rules](#older-rules) apply.
+  --- order. A sleep, a wait, a backoff or a map frees the worker. Every run follows [the three rules](../guides/workflows.md#the-three-rules).
   ---
-  --- A *bug* stops the run and undoes nothing. A bug is any failure of `fn` outside its steps, or a result of a step or of `fn` that cannot
-  --- be stored. Each worker retries such runs when it starts.
+  --- A *bug* stops the run and undoes nothing. A bug is any failure of `fn` outside its steps, a write to Holdfast outside its steps, a
+  --- result that cannot be stored, or a step that the cluster rejects. Each worker retries such runs when it starts.
   ---
   --- Each run is a job of the queue `name`, which the field `queue` gives you. A job that `queue.put` or a schedule adds to
   --- that queue becomes a run too, with its payload as the input.
@@ -212,7 +212,7 @@ local function bind_definitions(state, conn)
   --- ```lua
   --- local greet = state.define_workflow("greet", function(w, input)
   ---   return w.step("compose", function() return "hello " .. input.name end)
-  --- end, { strict = true })
+  --- end)
   --- local run = greet.start("ada", { name = "Ada" })
   --- state.work({ greet }, { until_empty = true })
   --- print(run.wait().result) --> hello Ada
@@ -231,7 +231,7 @@ local function bind_definitions(state, conn)
     for option, value in next, options or {}, nil do
       settings[option] = value
     end
-    local defaults = { keep = settings.keep, deadline = settings.deadline, strict = settings.strict }
+    local defaults = { keep = settings.keep, deadline = settings.deadline }
     job_options.add({}, workflow_options.RESUME, "define_workflow", defaults, 3)
     settings.keep, settings.deadline, settings.strict = nil, nil, nil
     job_options.add({}, job_options.QUEUE, "define_workflow", settings, 3)

@@ -12,6 +12,7 @@ local integers = require "state.runtime.integers"
 local job_link = require "state.session.job_link"
 local owners = require "state.session.owners"
 local raising = require "state.runtime.raising"
+local write_guards = require "state.session.write_guards"
 
 local format, sub = string.format, string.sub
 local WAIT_MS_MAX = job_link.WAIT_MS_MAX
@@ -24,12 +25,14 @@ local WAIT_MS_MAX = job_link.WAIT_MS_MAX
 ---@field job holdfast.Attempt? the attempt that the run is tied to
 ---@field suspends boolean release the job instead of blocking
 ---@field may_drain boolean release the job when its worker drains
----@field is_strict boolean
+---@field is_older boolean see workflow_older_runs.lua
+---@field raised? { position: integer, message: string } the latest recorded failure that such a run has raised
 ---@field allows_late_steps boolean a step may begin before the cluster has recorded it: see workflow_steps.lua
 ---@field late_step? string[] WORKFLOW STEP after the token, for the running step that the cluster may not have recorded
 ---@field confirmed_ms? number when the latest request succeeded
 ---@field is_check boolean? `workflow.check` replays the run, and does not hold it
 ---@field is_defined boolean every step is named
+---@field ending? "failed"|"canceled"
 ---@field is_ending boolean the run has failed or was canceled, so the function is replayed only to find its undo steps
 ---@field replay holdfast.Replay
 ---@field undo table<integer, holdfast.UndoStep> by position
@@ -41,11 +44,14 @@ local WAIT_MS_MAX = job_link.WAIT_MS_MAX
 ---@field n_holds integer `holds.n_added` at the start
 ---@field n_skipped integer calls that an ending run has passed over
 ---@field outer? holdfast.WorkflowHold the run whose function has started this one
----@field has_failed_step boolean? its history has the traceback that matters
 ---@field is_in_step boolean?
 ---@field step_stops boolean? the running step must not be interrupted
----@field exit { message: string, code: string }? why the worker cannot continue
----@field failed_position integer? of the step whose failure stops a strict run
+---@field exit holdfast.WorkflowExit? why the worker cannot continue
+
+---@class holdfast.WorkflowExit
+---@field message string
+---@field code string
+---@field position? integer of the step whose failure is the reason
 
 -- The codes of exits. A bug or the failure of a step stops the run, and a decision fails it.
 local workflow_link = { BUG = "bug", STEP_FAILED = "step_failed", DECISION = "decision" }
@@ -54,8 +60,9 @@ local workflow_link = { BUG = "bug", STEP_FAILED = "step_failed", DECISION = "de
 ---@param hold holdfast.WorkflowHold
 ---@param message string
 ---@param code string
-function workflow_link.exit(hold, message, code)
-  hold.exit = hold.exit or { message = message, code = code }
+---@param position? integer
+function workflow_link.exit(hold, message, code, position)
+  hold.exit = hold.exit or { message = message, code = code, position = position }
   raising.failure(hold.exit.code, hold.exit.message)
 end
 
@@ -94,13 +101,12 @@ function workflow_link.check_suspension(hold, call)
   end
 end
 
---- Calls `send` again after each outage, until the client is closed.
 ---@param hold holdfast.WorkflowHold
 ---@param send fun(): boolean, any, holdfast.Code?
 ---@return boolean ok
 ---@return any reply or message
 ---@return holdfast.Code? code
-function workflow_link.persist(hold, send)
+local function persist(hold, send)
   local ok, reply, code = send()
   local n_failures = 0
   attempts.report_quota(hold.job, not ok and reply)
@@ -111,6 +117,18 @@ function workflow_link.persist(hold, send)
   end
   hold.confirmed_ms = ok and core.now_ms() or nil
   return ok, reply, code
+end
+
+--- Calls `send`, and calls it again after each outage, until the client is closed. `send` may write between steps.
+---@param hold holdfast.WorkflowHold
+---@param send fun(): boolean, any, holdfast.Code?
+---@return boolean ok
+---@return any reply or message
+---@return holdfast.Code? code
+function workflow_link.persist(hold, send)
+  return write_guards.call(nil, function()
+    return persist(hold, send)
+  end)
 end
 
 --- The heartbeat no longer records the running step.
@@ -232,9 +250,7 @@ function workflow_link.reach(hold, verb, words, last)
     local ok, reply, code = workflow_link.persist(hold, function()
       return job_link.translate(owners.send(hold.owner, "wait", wait_ms, all))
     end)
-    if code == "refused" and verb == "LOCK" then -- An ancestor holds the lock, or it is a semaphore.
-      workflow_link.exit(hold, reply, workflow_link.BUG)
-    elseif not ok then -- To the caller, `stopped` would mean that the run needs a person.
+    if not ok then -- To the caller, `stopped` would mean that the run needs a person.
       workflow_link.exit(hold, reply, code == "stopped" and "unavailable" or code --[[@as holdfast.Code]])
     elseif reply == "SUSPENDED" then
       leave_suspended(hold)

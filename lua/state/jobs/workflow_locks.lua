@@ -64,9 +64,9 @@ function workflow_locks.release(hold, full, section)
   hold.sections[full] = nil
   local key = section and section.key
   if not workflow_replay.find_named(hold, "unlock", full, key) and not hold.is_ending then
-    workflow_replay.check_patches(hold)
+    workflow_replay.check_new(hold, { kind = "unlock", name = full, key = key })
     local step = hold.is_check and {} or workflow_link.record(hold, "UNLOCK", { full, key and "KEY", key })
-    hold.locks[full] = step.state == "skipped" or nil -- A strict run keeps the lock for its undo steps.
+    hold.locks[full] = step.state == "skipped" or nil -- The run keeps the lock for its undo steps.
   end
   return true
 end

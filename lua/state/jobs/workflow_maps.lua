@@ -19,6 +19,7 @@ local format = string.format
 local ITEMS_MAX = 1000000
 local CHUNK_ITEMS_MAX = 1000
 local CHUNK_BYTES_MAX = 256 * 1024
+local REMEDY = "run code that passes the recorded list, or cancel the run; compute a list that can vary in a step"
 
 ---@class holdfast.Map
 ---@field name string
@@ -204,28 +205,32 @@ function workflow_maps.reverse(hold, map, step)
   return reverse
 end
 
+--- An ending run may compute another list, as with the new token of a lock that it has regained. Its results then have the
+--- recorded order.
 ---@param hold holdfast.WorkflowHold
 ---@param map holdfast.Map
 ---@param step table a finished step
 ---@return any[] results
 ---@return table<integer, string> errors
 function workflow_maps.results(hold, map, step)
-  local results, errors, place_of = {}, {}, placer(map)
+  local place_of, outcomes, unplaced = placer(map), {}, {}
+  local size = read_items(hold, step, function(item, result)
+    local place = place_of(item)
+    outcomes[item.index] = { place = place, result = result, error = item.state ~= "done" and (item.error or "the item was not begun") or nil }
+    unplaced.index = unplaced.index or not place and item.index
+  end)
+  if unplaced.index and not hold.is_ending then
+    workflow_replay.mismatch(hold, format("has a map '%s' whose item %d is not in the worker's list; %s", map.name, unplaced.index, REMEDY))
+  elseif size ~= map.size and step.state ~= "skipped" and not hold.is_ending then
+    workflow_replay.mismatch(hold, format("has a map '%s' of %d items, but the worker's list has %d; %s", map.name, size, map.size, REMEDY))
+  end
+  local results, errors = {}, {}
   for i = 1, map.size do
     results[i] = false
   end
-  local size = read_items(hold, step, function(item, result)
-    local i = place_of(item)
-    if not i then
-      workflow_replay.mismatch(hold, format("has a map '%s' whose item %d is not in the worker's list; compute the list in a "
-        .. "step, or retry the workflow from step %d", map.name, item.index, step.position))
-    else
-      results[i], errors[i] = result, item.state ~= "done" and (item.error or "the item was not begun") or nil
-    end
-  end)
-  if size ~= map.size and step.state ~= "skipped" then
-    workflow_replay.mismatch(hold, format("has a map '%s' of %d items, but the worker's list has %d; compute the list in a step, "
-      .. "or retry the workflow from step %d", map.name, size, map.size, step.position))
+  for index, outcome in ipairs(outcomes) do
+    local i = unplaced.index and index or outcome.place
+    results[i], errors[i] = outcome.result, outcome.error
   end
   return results, errors
 end

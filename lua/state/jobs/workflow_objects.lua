@@ -5,6 +5,7 @@ local check = require "state.session.check"
 local compat = require "state.runtime.compat"
 local integers = require "state.runtime.integers"
 local job_options = require "state.session.job_options"
+local older_runs = require "state.jobs.workflow_older_runs"
 local raising = require "state.runtime.raising"
 local reasons = require "state.runtime.reasons"
 local workflow_controls = require "state.jobs.workflow_controls"
@@ -31,19 +32,16 @@ end
 
 --- Unwinds the function unless the worker may send this step.
 ---@param hold holdfast.WorkflowHold
----@param kind string
----@param name string
----@param is_new any the step is named, and has no record
-local function check_execution(hold, kind, name, is_new)
-  if is_new then
-    workflow_replay.check_new_named(hold, name)
-  end
+---@param step { kind: string, name: string, key: string? }
+---@param is_new boolean the step has no record
+local function check_execution(hold, step, is_new)
   workflow_replay.check_patches(hold)
-  workflow_locks.check_sections(hold, name)
-  if is_new and hold.is_check then
-    workflow_replay.check_renamed(hold, kind, name)
-  elseif kind ~= "step" then
-    workflow_link.check_suspension(hold, kind)
+  workflow_locks.check_sections(hold, step.name)
+  if is_new then
+    workflow_replay.check_new(hold, step)
+  end
+  if step.kind ~= "step" then
+    workflow_link.check_suspension(hold, step.kind)
   end
 end
 
@@ -66,7 +64,7 @@ local function locate(hold, kind, name, options)
   end
   local is_finished = record and workflow_replay.is_finished(record) and record.kind == kind and record.name == name
   if not is_finished and not hold.is_ending then
-    check_execution(hold, kind, name, is_named and not record)
+    check_execution(hold, { kind = kind, name = name, key = key }, not record)
     hold.is_ending = hold.is_check == true -- See workflow_checks.lua.
   end
   if hold.is_ending then
@@ -97,20 +95,18 @@ end
 --- A workflow must not continue past a failure that its code does not check.
 ---@param hold holdfast.WorkflowHold
 ---@param options? { on_failure: string? }
----@param position integer? of the failed step
+---@param step table the failed step
 ---@param message string
 ---@param code holdfast.Code
 ---@return nil
 ---@return string message
 ---@return holdfast.Code code
-local function report(hold, options, position, message, code)
+local function report(hold, options, step, message, code)
   local on_failure = options and options.on_failure
-  if on_failure ~= "return" then
-    hold.has_failed_step, hold.failed_position = true, position
-    if on_failure == "undo" or hold.is_strict then
-      workflow_link.exit(hold, message, on_failure == "undo" and workflow_link.DECISION or workflow_link.STEP_FAILED)
-    end
-    raising.failure(code, message)
+  if older_runs.was_caught(hold, step, options) then
+    older_runs.raise(hold, step, message, code)
+  elseif on_failure ~= "return" then
+    workflow_link.exit(hold, message, on_failure == "undo" and workflow_link.DECISION or workflow_link.STEP_FAILED, step.position)
   end
   return nil, message, code
 end
@@ -142,7 +138,7 @@ local function add_steps(hold, object)
   --- Calls `fn` and records its first result, unless the step has finished in an earlier start. An attempt fails if `fn`
   --- [fails](#failures-of-your-functions). `fn` runs **at least once**: it runs again if the worker dies before the result is recorded.
   ---
-  --- In a strict run, a short step needs one commit instead of two, because it is recorded together with its result. It
+  --- A short step needs one commit instead of two, because it is recorded together with its result. It
   --- appears as running only after about a second, or when `fn` reads `step.attempt` or calls a function of `step`. An
   --- interruption before that is not counted, and a cancel leaves only a note in the run's history. These steps are always recorded first:
   ---
@@ -169,22 +165,23 @@ local function add_steps(hold, object)
   ---@return string? message
   ---@return holdfast.Code? code
   function w.step(name, fn, options)
-    local words = { job_options.id("step", name, "step name") }
+    local text = job_options.id("step", name, "step name")
     check_function("step", fn)
-    job_options.add(words, workflow_options.STEP, "step", options, 3)
-    local record, position = locate(hold, "step", words[1], options)
+    local words = job_options.add({ text }, workflow_options.STEP, "step", options, 3)
+    local record, position = locate(hold, "step", text, options)
     local result, failed
     if position then
       hold.is_in_step, hold.step_stops = true, options and options.if_interrupted == "stop"
-      local undoes = hold.is_strict and not (options and options.on_failure == "return")
+      words = compat.move(words, 1, #words, 2, { position })
+      local undoes = not (options and options.on_failure == "return")
       local late = not record and workflow_steps.begin_late(hold, words, key_of(options), options) or nil
-      result, failed = workflow_steps.run(hold, compat.move(words, 1, #words, 2, { position }), fn, undoes, late)
+      result, failed = workflow_steps.run(hold, words, fn, undoes, late)
       hold.is_in_step, hold.step_stops = false, false
     elseif record then
       result, failed = workflow_steps.outcome(record)
     end
     if failed then
-      return report(hold, options, failed.position, format("step '%s' failed: %s", words[1], failed.error or ""), "failed")
+      return report(hold, options, failed, format("step '%s' failed: %s", text, failed.error or ""), "failed")
     end
     return result
   end
@@ -241,7 +238,7 @@ local function add_steps(hold, object)
     local step = block(hold, "wait", job_options.add(words, workflow_options.AWAIT, "wait", options, 3), options)
     hold.waits[words[1]] = step
     if step.state == "expired" then
-      return report(hold, options, step.position, format("timed out waiting for signal '%s'", words[1]), "timeout")
+      return report(hold, options, step, format("timed out waiting for signal '%s'", words[1]), "timeout")
     end
     return workflow_values.outcome(hold, step)
   end
@@ -295,7 +292,7 @@ local function add_structure(hold, object)
   --- local sum = state.define_workflow("sum", function(w, numbers)
   ---   local doubled = w.map("double", doublings, numbers, { parallel = 2 })
   ---   return doubled[1] + doubled[2] + doubled[3]
-  --- end, { strict = true })
+  --- end)
   --- local run = sum.start("small", { 1, 2, 3 })
   --- local function double(job) return 2 * job.payload end
   --- state.work({ sum, { doublings, double } }, { until_empty = true })
@@ -314,7 +311,7 @@ local function add_structure(hold, object)
     if map.options.undo then
       check_between_steps(hold, "map")
       if not hold.is_ending and not workflow_replay.peek(hold, "map", text, key_of(options)) then
-        check_execution(hold, "map", text, true)
+        check_execution(hold, { kind = "map", name = text, key = key_of(options) }, true)
       end
       workflow_undo.register(hold, { name = text, key = key_of(options), map = map })
     end
@@ -331,7 +328,7 @@ local function add_structure(hold, object)
     if not step then
       return {}, {}
     elseif step.state == "failed" then
-      return report(hold, options, step.position, format("map '%s' failed: %s", text, step.error or ""), "failed")
+      return report(hold, options, step, format("map '%s' failed: %s", text, step.error or ""), "failed")
     elseif step.result then
       return workflow_values.decode(step.result, step["result-type"]), {}
     end
@@ -372,7 +369,7 @@ local function add_structure(hold, object)
   --- ```lua
   --- local refund = state.define_workflow("refund", function(w)
   ---   w.fail("too late")
-  --- end, { strict = true })
+  --- end)
   --- local run = refund.start(1)
   --- state.work({ refund }, { until_empty = true })
   --- print(run.get().state, run.get().error) --> failed too late
@@ -455,12 +452,12 @@ local function add_locks(hold, object)
       hold.is_in_step = false
     end
     if step and step.state == "expired" then
-      return report(hold, options, step.position, format("timed out waiting for lock '%s'", check.string("lock", name, 1)), "timeout")
+      return report(hold, options, step, format("timed out waiting for lock '%s'", check.string("lock", name, 1)), "timeout")
     end
     return workflow_locks.enter(hold, full, key_of(options), step or {})
   end
 
-  --- Releases a lock of `w.lock` before the run ends. A strict run keeps the lock if it has registered an undo step since
+  --- Releases a lock of `w.lock` before the run ends. The run keeps the lock if it has registered an undo step since
   --- `w.lock`.
   ---
   --- Returns `true`. The call raises an error if the run does not hold the lock.

@@ -25,6 +25,20 @@ local function choice(first, second, word)
   end
 end
 
+--- Adds an option of earlier releases, which the list of valid options does not show.
+---@param valid table<string, holdfast.OptionRule>
+---@param name string
+---@param rule holdfast.OptionRule
+---@return table<string, holdfast.OptionRule> valid
+local function with_former(valid, name, rule)
+  return setmetatable(valid, { __index = { [name] = rule } })
+end
+
+---@type holdfast.OptionRule
+local function strict(_, value)
+  return value ~= true and 'every run follows the same rules; remove the option, and undo a run with w.fail or on_failure = "undo"' or nil
+end
+
 ---@class holdfast.WorkflowOptions
 ---@field keep? number seconds to keep the run after it has finished (default: 30 days)
 ---@field wait? number seconds to wait while another worker runs the workflow, up to 86,400 (default: no limit)
@@ -34,14 +48,15 @@ end
 
 local deadline = duration("DEADLINE")
 
-workflow_options.WORKFLOW = { keep = duration("KEEP"), deadline = deadline, wait = no_words, job = no_words, suspend = flag(nil) }
+workflow_options.WORKFLOW = with_former({ keep = duration("KEEP"), deadline = deadline, wait = no_words, job = no_words,
+  suspend = flag(nil) }, "strict", strict)
 
 ---@class holdfast.StepOptions
 ---@field attempts? integer the step has failed after this many failures or timeouts (default: 1)
 ---@field backoff? number|number[] seconds before a retry: fixed, or `{ first, longest }` to double (default: `{ 1, 300 }`)
 ---@field timeout? number seconds that each attempt may take, after which the worker loses the run (default: no limit)
 ---@field if_interrupted? string `"stop"` leaves an attempt that was cut off or timed out to a person (default: `"retry"`)
----@field on_failure? string `"undo"` fails and undoes the run; `"return"` returns the failure (default: a strict run stops)
+---@field on_failure? string `"undo"` fails and undoes the run; `"return"` returns the failure (default: the run stops)
 ---@field key? holdfast.Key tells steps of the same name apart, as in a loop; such a step is found by its name and key
 
 local key = rules.text("KEY")
@@ -80,7 +95,6 @@ workflow_options.MAP = { parallel = integer("PARALLEL", 1, 1000), max_failures =
   undo = function(_, value) return type(value) ~= "function" and check.expected("function", value) or nil end }
 
 ---@class holdfast.DefinitionOptions
----@field strict? boolean new runs follow the [strict rules](../guides/workflows.md#the-three-rules)
 ---@field keep? number seconds to keep a run after it has finished (default: 30 days)
 ---@field deadline? number as for `state.workflow`; a run's `delay` is added
 ---@field concurrency? integer as for `state.queue`; a run counts only while a worker executes it
@@ -90,8 +104,8 @@ workflow_options.MAP = { parallel = integer("PARALLEL", 1, 1000), max_failures =
 ---@field start_timeout? number seconds that a new run may wait for a worker before it fails (default: no limit)
 ---@field max_jobs? integer unfinished runs (default: 1,000,000)
 
-workflow_options.DEFINITION = { strict = no_words, keep = no_words, deadline = no_words, concurrency = no_words, per_group = no_words,
-  ordered = no_words, fair = no_words, start_timeout = no_words, max_jobs = no_words }
+workflow_options.DEFINITION = with_former({ keep = no_words, deadline = no_words, concurrency = no_words, per_group = no_words,
+  ordered = no_words, fair = no_words, start_timeout = no_words, max_jobs = no_words }, "strict", strict)
 
 ---@class holdfast.StartOptions
 ---@field delay? number as for `queue.put`
@@ -102,14 +116,17 @@ workflow_options.DEFINITION = { strict = no_words, keep = no_words, deadline = n
 
 workflow_options.START = { delay = job_options.PUT.delay, priority = job_options.PUT.priority, group = job_options.PUT.group,
   deadline = deadline, lock = no_words }
-workflow_options.RESUME = { keep = duration("KEEP"), deadline = deadline, strict = flag("STRICT") }
+workflow_options.RESUME = { keep = duration("KEEP"), deadline = deadline }
 
 ---@class holdfast.StepFailOptions
 ---@field delay? number seconds until the next attempt (default: the step's backoff)
----@field final? boolean fail the step even if it has attempts left; in a strict run, that undoes the run
+---@field final? boolean fail the step even if it has attempts left, and undo the run
 
 workflow_options.STEP_FAIL = { delay = duration("DELAY"), final = flag("FINAL") }
 workflow_options.SIGNAL = { keep = duration("KEEP"), id = rules.text("ID") }
-workflow_options.WORKFLOW_RETRY = { from_step = integer("FROMSTEP", 1, 10000) }
+workflow_options.WORKFLOW_SKIP = { step = integer("POSITION", 1, 10000) }
+workflow_options.WORKFLOW_RETRY = with_former({ step = workflow_options.WORKFLOW_SKIP.step }, "from_step", function()
+  return "a run only moves forward; retry it without this option, or start a new ID"
+end)
 
 return workflow_options

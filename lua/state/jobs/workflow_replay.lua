@@ -12,6 +12,7 @@ local workflow_link = require "state.jobs.workflow_link"
 local ipairs = ipairs
 local format = string.format
 
+local STEPS_MAX = 10000
 local FINISHED = check.set_of "done failed skipped expired"
 
 ---@class holdfast.Replay
@@ -22,6 +23,7 @@ local FINISHED = check.set_of "done failed skipped expired"
 ---@field positional table[] the other records, in order
 ---@field n_positional integer how many of those the function has reached
 ---@field unreached table<integer, table> by position
+---@field n_unreached_of table<string, integer> by the result of `key_of`
 ---@field last_unreached integer a position; 0 if every record has been reached
 ---@field patches table[] except the optional ones
 ---@field undos table[] the undo steps that have not succeeded, in order
@@ -36,9 +38,21 @@ local function id_of(kind, name, key)
   return kind .. " " .. #name .. " " .. name .. (key or "")
 end
 
----@param replay holdfast.Replay
+--- Steps whose keys differ may be reached in any order. A lock's name serves as its key.
+---@param hold holdfast.WorkflowHold
+---@param step { kind: string, name: string, key: string? }
+---@return string key empty if the step has none
+local function key_of(hold, step)
+  if step.key and step.key ~= "" then
+    return step.key
+  end
+  return (step.kind == "lock" or step.kind == "unlock") and step.name:sub(#hold.conn.prefix + 1) or ""
+end
+
+---@param hold holdfast.WorkflowHold
 ---@param record table
-local function add(replay, record)
+local function add(hold, record)
+  local replay, key = hold.replay, key_of(hold, record)
   replay.n_steps, replay.records[record.position] = record.position, record
   if record.key then
     replay.named[id_of(record.kind, record.name, record.key)] = record
@@ -49,6 +63,7 @@ local function add(replay, record)
     return
   end
   replay.last_unreached, replay.unreached[record.position] = record.position, record
+  replay.n_unreached_of[key] = (replay.n_unreached_of[key] or 0) + 1
   if record.kind == "patch" then
     replay.patches[#replay.patches + 1] = record
   elseif record.kind == "undo" and record.state ~= "done" and record.state ~= "skipped" then
@@ -62,10 +77,10 @@ end
 ---@param first? any[] the first records, from the reply that has started the run
 function workflow_replay.load(hold, n_steps, first)
   local replay = { n_steps = 0, records = {}, named = {}, is_used = {}, positional = {}, n_positional = 0, unreached = {},
-    last_unreached = 0, patches = {}, undos = {} }
+    n_unreached_of = {}, last_unreached = 0, patches = {}, undos = {} }
   hold.replay = replay
   for _, reply in ipairs(first or {}) do
-    add(replay, job_link.fields(reply))
+    add(hold, job_link.fields(reply))
   end
   while replay.n_steps < n_steps do
     local run = job_link.fields(workflow_link.read(hold, "GET", { "FROMSTEP", integers.text(replay.n_steps + 1) }) or {})
@@ -73,14 +88,18 @@ function workflow_replay.load(hold, n_steps, first)
       workflow_link.exit(hold, "the worker no longer holds the run", "lost")
     end
     for _, reply in ipairs(run.steps) do
-      add(replay, job_link.fields(reply))
+      add(hold, job_link.fields(reply))
     end
   end
 end
 
----@param replay holdfast.Replay
+---@param hold holdfast.WorkflowHold
 ---@param record table
-local function mark_reached(replay, record)
+local function mark_reached(hold, record)
+  local replay, key = hold.replay, key_of(hold, record)
+  if replay.unreached[record.position] then
+    replay.n_unreached_of[key] = replay.n_unreached_of[key] - 1
+  end
   replay.unreached[record.position] = nil
   while replay.last_unreached > 0 and not replay.unreached[replay.last_unreached] do
     replay.last_unreached = replay.last_unreached - 1
@@ -112,7 +131,7 @@ function workflow_replay.find_named(hold, kind, name, key)
   end
   replay.is_used[id] = true
   if record then
-    mark_reached(replay, record)
+    mark_reached(hold, record)
   end
   return record
 end
@@ -125,7 +144,7 @@ function workflow_replay.find_next(hold)
   local record = replay.positional[replay.n_positional + 1]
   if record then
     replay.n_positional = replay.n_positional + 1
-    mark_reached(replay, record)
+    mark_reached(hold, record)
   end
   return record
 end
@@ -138,8 +157,9 @@ end
 
 ---@param hold holdfast.WorkflowHold
 ---@param text string
-function workflow_replay.mismatch(hold, text)
-  workflow_link.exit(hold, format("STEPMISMATCH workflow '%s' %s", hold.full, text), "steps_changed")
+---@param code? string (default: "steps_changed")
+function workflow_replay.mismatch(hold, text, code)
+  workflow_link.exit(hold, format("STEPMISMATCH workflow '%s' %s", hold.full, text), code or "steps_changed")
 end
 
 --- Call it before the worker executes or records anything. Older code must not continue a run that has taken a patch.
@@ -155,27 +175,37 @@ function workflow_replay.check_patches(hold, before)
   end
 end
 
---- Call it before the worker adds a named step. Giving a recorded step a key must not execute it again.
+--- The first record that the function has not reached, and that a new step with this key might repeat.
 ---@param hold holdfast.WorkflowHold
----@param name string
-function workflow_replay.check_new_named(hold, name)
-  local record = hold.replay.positional[hold.replay.n_positional + 1]
-  if record then
-    workflow_replay.mismatch(hold, format("has %s '%s' as step %d, but the worker now runs '%s' before it; run the earlier code, "
-      .. "or retry the workflow from step %d", record.kind, record.name, record.position, name, record.position))
+---@param key string
+---@return table? record
+local function find_overtaken(hold, key)
+  local replay, n_of = hold.replay, hold.replay.n_unreached_of
+  if key ~= "" and (n_of[key] or 0) + (n_of[""] or 0) == 0 then
+    return nil
   end
+  for position = 1, replay.last_unreached do
+    local record = replay.unreached[position]
+    local other = record and key_of(hold, record)
+    if record and (key == "" or other == "" or other == key) then
+      return record
+    end
+  end
+  return nil
 end
 
---- Call it where `workflow.check` reaches a step that is not recorded.
+--- Call it before the worker adds a record other than a patch. A step that was renamed must not be executed again.
 ---@param hold holdfast.WorkflowHold
----@param kind string
----@param name string
-function workflow_replay.check_renamed(hold, kind, name)
-  for _, record in ipairs(hold.replay.records) do
-    if hold.replay.unreached[record.position] and record.kind ~= "undo" then
-      workflow_link.exit(hold, format("the code would execute the new %s '%s' before the recorded %s '%s'; keep the recorded name, "
-        .. "or guard the change with w.patched", kind, name, record.kind, record.name), "new_step")
-    end
+---@param step { kind: string, name: string, key: string? }
+function workflow_replay.check_new(hold, step)
+  workflow_replay.check_patches(hold)
+  local record = find_overtaken(hold, key_of(hold, step))
+  if record then
+    workflow_replay.mismatch(hold, format("would get the new %s '%s' before the recorded %s '%s' (step %d); keep the recorded name "
+      .. "and key, or guard the change with w.patched", step.kind, step.name, record.kind, record.name, record.position),
+      hold.is_check and "new_step" or nil)
+  elseif hold.replay.n_steps >= STEPS_MAX then
+    workflow_link.exit(hold, format("the run has too many steps (limit: %d); use a map or child runs", STEPS_MAX), workflow_link.BUG)
   end
 end
 

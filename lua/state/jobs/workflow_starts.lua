@@ -1,11 +1,11 @@
 --- state/jobs/workflow_starts.lua - one start of a run: calls the workflow's function under one token, and records its outcome.
 local _ENV = require "state.runtime.standard"()
-local bugs = require "state.runtime.bugs"
 local compat = require "state.runtime.compat"
 local errors = require "state.runtime.errors"
 local holds = require "state.session.holds"
 local integers = require "state.runtime.integers"
 local job_link = require "state.session.job_link"
+local older_runs = require "state.jobs.workflow_older_runs"
 local outages = require "state.jobs.outages"
 local reasons = require "state.runtime.reasons"
 local threads = require "state.runtime.threads"
@@ -16,12 +16,14 @@ local workflow_replay = require "state.jobs.workflow_replay"
 local workflow_steps = require "state.jobs.workflow_steps"
 local workflow_undo = require "state.jobs.workflow_undo"
 local workflow_values = require "state.jobs.workflow_values"
+local write_guards = require "state.session.write_guards"
 
 local format = string.format
 
 local MAIN_THREAD = {}
 local ENDS_REPLAY = { [workflow_undo.REPLAYED] = true, [workflow_link.DECISION] = true }
-local ENDS_HOLD = { failed = true, stopped = true, suspended = true, lost = true }
+local IS_NO_REJECTION = compat.set_of "failed stopped suspended lost steps_changed"
+local MAY_BE_REPLAYED = compat.set_of "ACQUIRE REQUEST CANCEL EXTEND RELEASE" -- Subcommands of LOCK.
 
 ---@class holdfast.WorkflowEnd
 ---@field result any
@@ -59,11 +61,12 @@ end
 ---@param hold holdfast.WorkflowHold
 ---@param reason string
 ---@param outcome holdfast.Outcome
----@param is_bug boolean false for a deliberate error in an ending run
+---@param position? integer of the step that has failed; without it, the reason is a bug
 ---@return holdfast.WorkflowEnd
-local function stop(hold, reason, outcome, is_bug)
-  local words = hold.exit and hold.exit.code == workflow_link.STEP_FAILED and { reason, "POSITION", integers.text(hold.failed_position) }
-    or workflow_link.add_trace({ reason, is_bug and "BUG" or nil }, reasons.traceback(outcome))
+local function stop(hold, reason, outcome, position)
+  -- Without BUG, a cluster below feature level 7 would undo an older run.
+  local words = position and { reason, "POSITION", integers.text(position), hold.is_older and "BUG" or nil }
+    or workflow_link.add_trace({ reason, "BUG" }, reasons.traceback(outcome))
   local ok, message, code = workflow_link.write(hold, "ABORT", words)
   return ok and workflow_starts.halted(hold.conn, hold.full, "stopped", reason) or { message = message, code = code }
 end
@@ -74,8 +77,8 @@ end
 ---@param outcome holdfast.Outcome
 ---@return holdfast.WorkflowEnd
 local function fail(hold, reason, outcome)
-  local trace = not hold.has_failed_step and reasons.traceback(outcome) or nil
-  local words = workflow_link.add_trace({ reason, hold.is_strict and "UNDO" or nil }, trace)
+  local trace = not hold.exit.position and reasons.traceback(outcome) or nil -- A failed step has the traceback that matters.
+  local words = workflow_link.add_trace({ reason, "UNDO" }, trace)
   local ok, message, code = workflow_link.write(hold, "ABORT", words)
   if not ok then
     return { message = message, code = code }
@@ -97,25 +100,26 @@ local function finish(hold, outcome)
   end
   if reason and outages.excuse(hold.conn, hold, "WORKFLOW", hold.full, "") then
     return { message = reason, code = "lost" }
-  elseif fault or reason and (hold.is_strict or bugs.explain(reason)) then
-    return stop(hold, fault or reason --[[@as string]], outcome, true)
-  elseif reason then
-    return fail(hold, reason, outcome)
+  elseif fault or reason then
+    return stop(hold, fault or reason --[[@as string]], outcome, reason and older_runs.find_uncaught(hold, reason))
   end
   local ok, message, code = workflow_link.write(hold, "FINISH", words)
   return ok and { result = result } or { message = message, code = code }
 end
 
---- An error in the replay of an ending run may have left an undo step without the values that it needs. Under the older rules,
---- a deliberate error after all steps is the reason why the run is ending. A step that was passed over can break correct code.
+--- An error in the replay of an ending run may have left an undo step without the values that it needs. But a step that was
+--- passed over can break correct code, and workflow_undo.run checks a function that has returned.
 ---@param hold holdfast.WorkflowHold
 ---@param outcome holdfast.Outcome
 ---@return string? reason
 local function find_replay_error(hold, outcome)
-  local has_returned = hold.is_strict and outcome[1] -- workflow_undo.run checks that it has reached every step.
-  local reason = not hold.exit and hold.n_skipped == 0 and not has_returned and reasons.of(outcome, true)
-  local is_early = not hold.has_failed_step and workflow_undo.find_unreached(hold)
-  return reason and (hold.is_strict or is_early or bugs.explain(reason)) and reason or nil
+  local reason = not hold.exit and hold.n_skipped == 0 and not outcome[1] and reasons.of(outcome)
+  local undo = hold.replay.undos[#hold.replay.undos]
+  if not reason or older_runs.may_end_with(hold, reason) and not workflow_undo.find_unreached(hold) then
+    return nil
+  end
+  return undo and format("%s; the undo steps wait until you correct the code, or skip the undo step '%s' by its position, %d", reason,
+    undo.name, undo.position) or reason
 end
 
 --- Calls the workflow's function, once the records are loaded.
@@ -127,7 +131,7 @@ function workflow_starts.call(hold, run, fn)
   local arguments = { workflow_objects.new(hold), n = hold.is_defined and 2 or 1 }
   arguments[2] = hold.is_defined and workflow_values.decode(run.input, run["input-type"])
   if hold.is_ending then
-    return errors.try(threads.call_for_closures, fn, arguments, bugs.examine)
+    return errors.try(threads.call_for_closures, fn, arguments)
   end
   return errors.try(fn, compat.unpack(arguments, 1, arguments.n))
 end
@@ -150,25 +154,37 @@ local function execute(hold, run, fn)
   if hold.is_ending and (not hold.exit or ENDS_REPLAY[hold.exit.code]) then
     local fault = find_replay_error(hold, outcome)
     if fault then
-      return stop(hold, fault, outcome, true)
+      return stop(hold, fault, outcome)
     end
     hold.exit = nil
     outcome = errors.try(workflow_undo.run, hold)
     local reason = not hold.exit and reasons.of(outcome) -- Of a map's undo function.
     if not hold.exit then
-      return reason and stop(hold, reason, outcome, hold.is_strict or bugs.explain(reason))
-        or { message = "the undo steps have finished", code = "lost" }
+      return reason and stop(hold, reason, outcome) or { message = "the undo steps have finished", code = "lost" }
     end
   elseif not hold.exit then
     errors.try(workflow_replay.check_patches, hold)
   end
   local exit = hold.exit
   if exit and (exit.code == workflow_link.BUG or exit.code == workflow_link.STEP_FAILED) then
-    return stop(hold, exit.message, outcome, true)
+    return stop(hold, exit.message, outcome, exit.position)
   elseif exit and exit.code == workflow_link.DECISION then
     return fail(hold, exit.message, outcome)
   end
   return exit or finish(hold, outcome)
+end
+
+--- A write between steps would be repeated at every start. `workflow.check` does not even take a lock.
+---@param hold holdfast.WorkflowHold
+---@param command string
+local function refuse_write(hold, command)
+  local is_lock = MAY_BE_REPLAYED[command:match("^LOCK (.*)")]
+  if not is_lock then
+    workflow_link.exit(hold, format("the workflow writes outside its steps (%s), which every start of the run would repeat; put the "
+      .. "write into w.step", command), hold.is_check and "write" or workflow_link.BUG)
+  elseif hold.is_check then
+    workflow_link.exit(hold, "the workflow takes a session's lock outside its steps, so the check is incomplete", "write")
+  end
 end
 
 --- Adds the run's fields to `hold`, and makes it the current one while `body` runs.
@@ -179,7 +195,7 @@ end
 function workflow_starts.with_hold(hold, run, body)
   local conn, thread, outer = hold.conn, threads.task() or MAIN_THREAD, workflow_starts.current(hold.conn)
   hold.n_unserved, hold.n_holds, hold.outer = conn.n_unserved, holds.n_added, outer
-  hold.is_defined, hold.is_strict, hold.is_ending = run.defined == 1, run.strict == 1, run.ending ~= nil
+  hold.is_defined, hold.is_older, hold.ending, hold.is_ending = run.defined == 1, run.strict ~= 1, run.ending, run.ending ~= nil
   hold.undo, hold.patched, hold.n_skipped, hold.locks, hold.sections, hold.waits = {}, {}, 0, {}, {}, {}
   hold.grants = {}
   for _, name in ipairs(run.locks or {}) do
@@ -187,11 +203,25 @@ function workflow_starts.with_hold(hold, run, body)
   end
   conn.hold_of, conn.current_run = conn.hold_of or setmetatable({}, { __mode = "k" }), workflow_starts.current
   conn.hold_of[thread] = hold
-  bugs.note(nil)
-  return errors.finally(body, function()
+  return errors.finally(function()
+    return write_guards.call(function(command)
+      refuse_write(hold, command)
+    end, body)
+  end, function()
     conn.hold_of[thread] = outer
-    bugs.note(nil)
   end)
+end
+
+--- A step that kills its worker must be counted, and the next run of an ordered group must wait for a canceled step.
+---@param hold holdfast.WorkflowHold
+---@param run table
+---@return boolean
+local function allows_late_steps(hold, run)
+  local job = hold.job and hold.job.fields or {}
+  if run.defined == 1 then
+    return run["late-steps"] == 1 and job.attempt == 1
+  end
+  return run.mark ~= nil and not job.group and (run.starts == 1 or job.attempt == 1)
 end
 
 --- Executes a run that the worker has just received. `hold` has the fields that describe the worker.
@@ -202,15 +232,16 @@ end
 function workflow_starts.execute(hold, run, fn)
   local conn = hold.conn
   hold.token = integers.text(run.token)
-  hold.allows_late_steps = run["late-steps"] == 1 and hold.job.fields.attempt == 1 and job_link.COMBINES_WRITES
+  hold.allows_late_steps = allows_late_steps(hold, run) and job_link.COMBINES_WRITES
   local ended = workflow_starts.with_hold(hold, run, function()
     return execute(hold, run, fn)
   end)
   workflow_link.withdraw_late_step(hold)
   hold.exit = hold.exit or { message = workflow_starts.label(conn, hold.full) .. " has ended", code = "lost" }
-  local was_rejected = ended.code and not ENDS_HOLD[ended.code] and not job_link.is_temporary(ended.code)
-  if ended.code == "steps_changed" or hold.is_defined and was_rejected then -- The run then shows the reason.
+  if ended.code == "steps_changed" then -- The run then shows the reason.
     workflow_link.write(hold, "RELEASE", { "REASON", ended.message })
+  elseif ended.code and not IS_NO_REJECTION[ended.code] and not job_link.is_temporary(ended.code) then
+    return stop(hold, ended.message, { true, n = 1 }) -- The cluster would reject the same request at every start.
   end
   return ended
 end

@@ -1,12 +1,11 @@
 --- state/jobs/workflow_steps.lua - runs one attempt of a step, and creates the object that the step's function gets.
 --
--- A step of a strict run may be *late*: it begins before the cluster has recorded it, and one commit records it together
+-- A step may be *late*: it begins before the cluster has recorded it, and one commit records it together
 -- with its result. The step is recorded earlier if it lasts a second, reads `step.attempt` or sends any other command.
 local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local api = require "state.session.api"
 local attempts = require "state.jobs.attempts"
-local bugs = require "state.runtime.bugs"
 local check = require "state.session.check"
 local child = require "state.process.child"
 local child_covers = require "state.process.child_covers"
@@ -26,12 +25,12 @@ local workflow_link = require "state.jobs.workflow_link"
 local workflow_locks = require "state.jobs.workflow_locks"
 local workflow_options = require "state.jobs.workflow_options"
 local workflow_values = require "state.jobs.workflow_values"
+local write_guards = require "state.session.write_guards"
 
 local type = type
 local format, sub = string.format, string.sub
 
 local REASON_BYTES_MAX = 4100 -- The server truncates to 4,096 bytes, between two characters.
-local STEPS_MAX = 10000
 local CONFIRMED_MS_MAX = 10 -- After more time between two steps, the worker asks whether it still holds the run.
 
 ---@class holdfast.StepAttempt: holdfast.Evidence
@@ -296,7 +295,7 @@ local function step_new(attempt)
   end
 
   --- Ends this attempt as a failure, with options that an error cannot express. After this call, the results of the
-  --- step's function are ignored. In a strict run, a `final` failure acts as `w.fail`, unless the step has
+  --- step's function are ignored. A `final` failure acts as `w.fail`, unless the step has
   --- `on_failure = "return"`.
   ---
   --- Returns nothing. The call raises an error if the worker has lost the run.
@@ -379,7 +378,6 @@ local function run_attempt(hold, fields, fn, undoes)
       return errors.try(fn, step)
     end)
   end, step_new(attempt))
-  bugs.note(nil) -- A bug inside a step is an ordinary failure.
   workflow_link.check_held(hold)
   check_stored(attempt)
   local reason = reasons.of(outcome, fields.kind ~= "undo") or attempt.failure
@@ -404,7 +402,7 @@ end
 
 --- Begins a new step without a request, if nothing depends on its record.
 ---@param hold holdfast.WorkflowHold
----@param words string[] of WORKFLOW STEP, after the position
+---@param words string[] of WORKFLOW STEP, after the token
 ---@param key? string
 ---@param options? table of `w.step`
 ---@return table? step the fields that the cluster would reply
@@ -412,14 +410,14 @@ function workflow_steps.begin_late(hold, words, key, options)
   local replay, handle = hold.replay, hold.allows_late_steps and hold.owner.handle
   if not (handle and handle.send_later and hold.confirmed_ms) or core.now_ms() - hold.confirmed_ms > CONFIRMED_MS_MAX
     or hold.step_stops or options and options.timeout or next(hold.undo) or next(hold.locks)
-    or replay.last_unreached > 0 or replay.n_steps >= STEPS_MAX or attempts.is_stopping(hold.job)
+    or replay.last_unreached > 0 or attempts.is_stopping(hold.job) or shutdown.is_due()
     or hold.conn.event_loop and not threads.PCALL_CAN_YIELD then -- Nor can such a host yield to read `step.attempt`.
     return nil
   end
   replay.n_steps = replay.n_steps + 1
-  hold.late_step = compat.move(words, 1, #words, 2, { "*", [#words + 2] = "LATE" })
+  hold.late_step = compat.move(words, 1, #words, 1, { [#words + 1] = "LATE" })
   handle:send_later("WORKFLOW", "STEP", hold.full, hold.token, hold.late_step)
-  return { position = replay.n_steps, name = words[1], key = key, state = "running", attempt = 1 }
+  return { position = replay.n_steps, name = words[2], key = key, state = "running", attempt = 1 }
 end
 
 --- Makes attempts until the step has finished.
@@ -437,7 +435,10 @@ function workflow_steps.run(hold, words, fn, undoes, late)
     if step.state ~= "running" then
       return workflow_steps.outcome(step)
     end
-    local is_done, result = run_attempt(hold, step, fn, undoes)
+    local fields = step
+    local is_done, result = write_guards.call(nil, function()
+      return run_attempt(hold, fields, fn, undoes)
+    end)
     if is_done then
       return result, nil
     end

@@ -7,6 +7,7 @@ local _ENV = require "state.runtime.standard"()
 local compat = require "state.runtime.compat"
 local integers = require "state.runtime.integers"
 local job_link = require "state.session.job_link"
+local older_runs = require "state.jobs.workflow_older_runs"
 local workflow_link = require "state.jobs.workflow_link"
 local workflow_maps = require "state.jobs.workflow_maps"
 local workflow_replay = require "state.jobs.workflow_replay"
@@ -32,9 +33,11 @@ function workflow_undo.register(hold, undo)
   local record = workflow_replay.find_named(hold, "undo", undo.name, undo.key)
   if record then
     hold.undo[record.position] = undo
-  elseif not hold.is_ending and not hold.is_check then
-    workflow_replay.check_patches(hold)
-    hold.undo[workflow_link.record(hold, "ONUNDO", { undo.name, undo.key and "KEY", undo.key }).position] = undo
+  elseif not hold.is_ending then
+    workflow_replay.check_new(hold, { kind = "undo", name = undo.name, key = undo.key })
+    if not hold.is_check then
+      hold.undo[workflow_link.record(hold, "ONUNDO", { undo.name, undo.key and "KEY", undo.key }).position] = undo
+    end
   end
 end
 
@@ -68,14 +71,11 @@ end
 ---@param options? table
 ---@return boolean is_replayed false if the call is to be passed over
 function workflow_undo.admit(hold, record, options)
-  local on_failure = options and options.on_failure
-  if record and (record.state ~= "failed" and record.state ~= "expired" or on_failure == "return") then
+  local has_failed = record and (record.state == "failed" or record.state == "expired")
+  if record and (not has_failed or options and options.on_failure == "return" or older_runs.was_caught(hold, record, options)) then
     return true
   end
   local missing, unreached = workflow_undo.find_missing(hold), workflow_undo.find_unreached(hold)
-  if record and unreached and not missing and not hold.is_strict and on_failure ~= "undo" then
-    return true -- The function may have caught this failure, and then executed the other step.
-  end
   hold.n_skipped = hold.n_skipped + 1
   if hold.n_skipped > SKIPPED_MAX or not (missing or unreached) then
     workflow_link.exit(hold, "the workflow is ending", workflow_undo.REPLAYED --[[@as holdfast.Code]])
@@ -107,12 +107,13 @@ function workflow_undo.run(hold)
   workflow_replay.check_patches(hold, undos[1] and undos[#undos].position or 0)
   if missing then
     workflow_replay.mismatch(hold, format("has an undo step '%s' that the worker's code does not register; run the earlier code, "
-      .. "or cancel the workflow by force", missing.name))
+      .. "or skip that step by its position, %d", missing.name, missing.position))
   end
-  local unreached = hold.is_strict and workflow_undo.find_unreached(hold)
+  local unreached = workflow_undo.find_unreached(hold)
   if unreached then
     workflow_replay.mismatch(hold, format("has a %s '%s' that the worker's code does not reach, and whose result an undo step may "
-      .. "need; run the earlier code, or cancel the workflow by force", unreached.kind, unreached.name))
+      .. "need; run the earlier code, or skip the undo step '%s' by its position, %d", unreached.kind, unreached.name, undos[1].name,
+      undos[1].position))
   end
   hold.is_in_step = true
   for i = #undos, 1, -1 do

@@ -5,6 +5,7 @@
 local _ENV = require "state.runtime.standard"()
 local job_link = require "state.session.job_link"
 local key_order = require "state.runtime.key_order"
+local older_runs = require "state.jobs.workflow_older_runs"
 
 local getmetatable, next, rawget, setmetatable, type = getmetatable, next, rawget, setmetatable, type
 
@@ -50,12 +51,15 @@ function workflow_values.decode(bytes, kind)
   return value
 end
 
---- The payload of a wait, or the result of an item. Under the older rules, a missing value is `true`.
+--- The payload of a wait, or the result of an item.
 ---@param hold holdfast.WorkflowHold
 ---@param fields table
 ---@return any
 function workflow_values.outcome(hold, fields)
-  return not fields.result and not hold.is_strict or workflow_values.decode(fields.result, fields["result-type"])
+  if not fields.result then
+    return older_runs.missing_value(hold)
+  end
+  return workflow_values.decode(fields.result, fields["result-type"])
 end
 
 return workflow_values

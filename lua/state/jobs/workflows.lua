@@ -18,6 +18,7 @@ local owners = require "state.session.owners"
 local raising = require "state.runtime.raising"
 local workflow_starts = require "state.jobs.workflow_starts"
 local workflow_options = require "state.jobs.workflow_options"
+local write_guards = require "state.session.write_guards"
 
 local getmetatable, type = getmetatable, type
 local max, min = math.max, math.min
@@ -123,7 +124,7 @@ end
 local function run_held(call, fields)
   local owner = call.owner --[[@as holdfast.Owner]]
   local ended = workflow_starts.execute({ conn = link.through(call.conn, owner), owner = owner, full = call.full, job = call.job,
-    suspends = call.suspends, may_drain = call.may_drain }, fields, call.fn)
+    suspends = call.suspends, may_drain = call.may_drain, confirmed_ms = core.now_ms() }, fields, call.fn)
   leave_owner(call, ended.code ~= nil and ended.code ~= "failed" and ended.code ~= "suspended")
   return ended
 end
@@ -219,7 +220,7 @@ local function call_new(conn, name, fn, options)
   end
   local outer = workflow_starts.current(conn)
   if outer and outer.is_defined then
-    raising.mistake("cannot call state.workflow inside a defined workflow, which could not rewind or cancel it; start a child run "
+    raising.mistake("cannot call state.workflow inside a defined workflow, which could not cancel it; start a child run "
       .. "with w.map")
   end
   local may_suspend = job ~= nil and may_interrupt(outer)
@@ -248,6 +249,20 @@ local function run_unless_recursive(call)
   end)
 end
 
+--- A nested run has records of its own, so the outer run may repeat the call at every start.
+---@param call holdfast.WorkflowCall
+---@return holdfast.WorkflowEnd
+local function run_and_report(call)
+  local function body()
+    local ended = run_unless_recursive(call)
+    if ended.code then
+      report_failure(call, ended)
+    end
+    return ended
+  end
+  return call.outer and write_guards.call(nil, body) or body()
+end
+
 ---@param state table
 ---@param conn table
 local function bind_workflows(state, conn)
@@ -260,11 +275,14 @@ local function bind_workflows(state, conn)
   ---
   --- `fn` runs from its beginning at each start, so it must call its steps without a `key` in the same order. Put everything
   --- that has an effect or may vary into a step. If the worker loses the run, as after a step's timeout, the call starts it again. Once
-  --- the run has started, the call continues through outages. The workflow fails if `fn`
-  --- [fails](#failures-of-your-functions). A [bug](#statedefine_workflow) stops the run instead, and the next call continues it.
+  --- the run has started, the call continues through outages.
+  ---
+  --- The run follows [the three rules](../guides/workflows.md#the-three-rules). After a decision, the same call executes the undo
+  --- steps. A failed step stops the run until you [retry](#controlretry) it. A [bug](#statedefine_workflow) stops the run too, and
+  --- the next call continues it. Nothing else resumes the run, and its sleeps, waits and maps block the caller.
   ---
   --- Inside `queue.work`, the run is tied to the job. If the workflow does not succeed, the attempt fails even if the
-  --- handler ignores the results. After `failed`, `stopped` and `canceled`, the job becomes dead until you retry the workflow.
+  --- handler ignores the results. After `stopped`, the job is dead until you retry the run. After `failed` and `canceled`, it is canceled.
   --- Call `job.complete` to complete the job anyway. After `steps_changed`, the job waits for a worker with matching code.
   ---
   --- Returns the recorded first result of `fn`, or `true` if that is `nil`. Fails with `failed`, `stopped` or `canceled`
@@ -293,9 +311,8 @@ local function bind_workflows(state, conn)
   ---@return holdfast.Code? code
   function s.workflow(name, fn, options)
     local call = call_new(conn, name, fn, options)
-    local ended = run_unless_recursive(call)
+    local ended = run_and_report(call)
     if ended.code then
-      report_failure(call, ended)
       return nil, ended.message, ended.code
     end
     return ended.result == nil or ended.result

@@ -3,7 +3,6 @@
 -- On Ctrl-C the Lua interpreter raises "interrupted!" at the next instruction, in the caller's code or in ours. Every
 -- pcall in this library must therefore raise that error again, and code that holds a lock must expect an error anywhere.
 local _ENV = require "state.runtime.standard"()
-local bugs = require "state.runtime.bugs"
 local commands = require "state.runtime.commands"
 local compat = require "state.runtime.compat"
 local raising = require "state.runtime.raising"
@@ -67,7 +66,6 @@ end
 local function protect(body, cleanup)
   local outcome = threads.call(body, cleanup)
   if not outcome[1] then
-    bugs.examine(outcome)
     cleanup(outcome[2])
     raising.throw(outcome[2])
   end
@@ -105,7 +103,6 @@ local function try(fn, ...)
   elseif watch.thread then
     raise_pending_interrupt()
   end
-  bugs.examine(outcome)
   outcome.watch = watch
   return outcome
 end

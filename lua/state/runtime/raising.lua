@@ -1,6 +1,5 @@
 --- state/runtime/raising.lua - raises errors at the caller's line, and makes error objects.
 local _ENV = require "state.runtime.standard"()
-local bugs = require "state.runtime.bugs"
 local compat = require "state.runtime.compat"
 local hosts = require "state.runtime.hosts"
 local threads = require "state.runtime.threads"
@@ -188,9 +187,7 @@ end
 --- Raises a message about a caller's mistake.
 ---@param message string
 function raising.mistake(message)
-  local text = caller_position() .. message
-  bugs.note(text)
-  raising.throw(text)
+  raising.throw(caller_position() .. message)
 end
 
 --- Raises a failure as an error object.

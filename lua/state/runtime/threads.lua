@@ -143,7 +143,6 @@ end
 ---@class holdfast.Outcome what pcall returns, packed
 ---@field n integer
 ---@field traceback? string the call stack at the error
----@field origin? debuginfo the function that has raised the error
 ---@field watch? table what commands.lua has noted about the function's calls of os.execute
 ---@field [integer] any
 
@@ -160,7 +159,7 @@ local function call_nested(fn)
   end
   outer_of[nested] = nil
   if not outcome[1] and getinfo(1, "S").short_src then -- gopher-lua has no traceback of another coroutine.
-    outcome.traceback, outcome.origin = traceback(nested), getinfo(nested, 0, "Sfn")
+    outcome.traceback = traceback(nested)
   end
   return outcome
 end
@@ -171,10 +170,10 @@ end
 local function call_directly(fn, ...)
   local failure = {}
   local outcome = pack(xpcall(fn, function(err)
-    failure.traceback, failure.origin = traceback("", 2), getinfo(2, "Sfn")
+    failure.traceback = traceback("", 2)
     return err
   end, ...))
-  outcome.traceback, outcome.origin = failure.traceback, failure.origin
+  outcome.traceback = failure.traceback
   return outcome
 end
 
@@ -201,16 +200,14 @@ end
 --- variables, unless the function has a coroutine of its own.
 ---@param fn function
 ---@param arguments table packed
----@param examine fun(outcome: holdfast.Outcome) sees the error where it was raised
 ---@return any ... the results of fn
-function threads.call_for_closures(fn, arguments, examine)
+function threads.call_for_closures(fn, arguments)
   if not compat.IS_GOPHER_LUA or not running or threads.can_yield() then
     return fn(unpack(arguments, 1, arguments.n))
   end
   local nested = coroutine.create(bind(fn, arguments))
   outer_of[nested] = threads.current() or false
   local outcome = pack(coroutine.resume(nested))
-  examine(outcome)
   if not outcome[1] then
     error(outcome[2], 0)
   end

@@ -29,7 +29,7 @@ for n, labels in ipairs({
     circuit.success circuit.failure circuit.state circuit.reset]],
   [[state.delete state.clear state.set_many state.get_at state.revert state.revert_prefix state.keep_versions state.transaction
     state.try_lock state.hold state.unlock state.circuit state.queue state.work queue.put queue.put_many queue.wait queue.work
-    job.fail job.execute step.fail step.execute lock.execute latch.count_down tx.revert w.lock w.patched]],
+    job.fail job.execute step.fail step.execute lock.execute latch.count_down tx.revert w.lock w.patched control.skip]],
   [[state.set state.set_ttl state.increment state.atomic_increment state.decrement state.average state.list_push state.list_pop
     state.changed state.atomic_update state.wait state.watch state.lock state.with_lock state.due state.schedule state.workflow
     state.define_workflow tx.set tx.increment tx.put job.complete workflow.start control.signal w.step w.sleep w.wait w.on_undo]],

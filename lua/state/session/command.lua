@@ -3,7 +3,6 @@ local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local check = require "state.session.check"
 local compat = require "state.runtime.compat"
-local dry_runs = require "state.session.dry_runs"
 local errors = require "state.runtime.errors"
 local fences = require "state.session.fences"
 local integers = require "state.runtime.integers"
@@ -11,6 +10,7 @@ local link = require "state.session.link"
 local loop = require "state.session.loop"
 local restrictions = require "state.session.restrictions"
 local routes = require "state.session.routes"
+local write_guards = require "state.session.write_guards"
 
 local ipairs, pairs, type = ipairs, pairs, type
 local find, format, lower, sub = string.find, string.format, string.lower, string.sub
@@ -77,9 +77,8 @@ local function send_at_most_once(conn, words)
   local ok, message, code = link.ready(conn)
   if not ok then
     return false, message, code
-  elseif dry_runs.refuse("write") then
-    return false, dry_runs.REFUSAL, "refused"
   end
+  write_guards.check("write", words)
   local options = {}
   for name, value in pairs(conn.options) do
     options[name] = value

@@ -2,7 +2,6 @@
 local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local compat = require "state.runtime.compat"
-local dry_runs = require "state.session.dry_runs"
 local fences = require "state.session.fences"
 local hold_news = require "state.session.hold_news"
 local lock_holds = require "state.session.holds"
@@ -11,6 +10,7 @@ local lines = require "state.session.lines"
 local loop = require "state.session.loop"
 local owners = require "state.session.owners"
 local restrictions = require "state.session.restrictions"
+local write_guards = require "state.session.write_guards"
 
 local next, setmetatable, tonumber, type = next, setmetatable, tonumber, type
 local format, sub = string.format, string.sub
@@ -75,7 +75,8 @@ end
 ---@return holdfast.Code? code
 local function send(conn, method, ...)
   local handle = (conn.owner or conn.main).handle
-  if handle and not conn.event_loop and not dry_runs.refuse(method) then
+  if handle and not conn.event_loop then
+    write_guards.check(method, ...)
     return owners.count_unserved(conn, handle[method](handle, ...))
   end
   if not conn.owner then

@@ -14,12 +14,12 @@
 local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local compat = require "state.runtime.compat"
-local dry_runs = require "state.session.dry_runs"
 local errors = require "state.runtime.errors"
 local lines = require "state.session.lines"
 local loop = require "state.session.loop"
 local raising = require "state.runtime.raising"
 local threads = require "state.runtime.threads"
+local write_guards = require "state.session.write_guards"
 
 local ipairs, next, setmetatable = ipairs, next, setmetatable
 local remove = table.remove
@@ -133,9 +133,8 @@ end
 function owners.wait_unless(owner, should_end, ...)
   if not owner.handle then
     return false, CLOSED, "unavailable"
-  elseif dry_runs.refuse("wait") then
-    return false, dry_runs.REFUSAL, "refused"
   end
+  write_guards.check("wait", ...)
   local ok, reply, code = owners.count_unserved(owner.conn, loop.wait_unless(owner.conn, owner.handle, should_end, "wait", ...))
   owner.was_aborted = owner.was_aborted or code == "stopped"
   return ok, reply, code
@@ -195,9 +194,9 @@ function owners.send(owner, method, ...)
   local conn, handle = owner.conn, owner.handle
   if not handle then
     return false, CLOSED, "unavailable"
-  elseif dry_runs.refuse(method) then
-    return false, dry_runs.REFUSAL, "refused"
-  elseif owner.is_stopping and method == "wait" and awaits_step(...) then
+  end
+  write_guards.check(method, ...)
+  if owner.is_stopping and method == "wait" and awaits_step(...) then
     return await_step(owner, ...)
   elseif not conn.event_loop then
     return owners.count_unserved(conn, handle[method](handle, ...))
