@@ -5,6 +5,7 @@
 local _ENV = require "state.runtime.standard"()
 local errors = require "state.runtime.errors"
 local job_link = require "state.session.job_link"
+local kept_runs = require "state.jobs.kept_runs"
 local key_order = require "state.runtime.key_order"
 local raising = require "state.runtime.raising"
 local reasons = require "state.runtime.reasons"
@@ -54,7 +55,7 @@ end
 ---@param fn fun(w: holdfast.Workflow, input: any): ...
 ---@return holdfast.WorkflowEnd ended its code is the problem, if there is one
 local function replay(hold, run, fn)
-  errors.try(workflow_replay.load, hold, run["step-count"])
+  errors.try(workflow_replay.load, hold, run)
   if hold.exit or run.state == "failed" then
     return hold.exit or {}
   end
@@ -85,7 +86,8 @@ local function check_run(queue, full, fn)
   if run.defined ~= 1 or run.queue ~= queue.full then -- The name of another workflow may have the same prefix.
     return { code = code, message = not ok and reply or nil }
   end
-  local hold = { conn = queue.conn, owner = { conn = queue.conn }, full = full, is_check = true, suspends = true }
+  local hold = { conn = queue.conn, owner = { conn = queue.conn }, full = full, is_check = true, suspends = true,
+    kept = kept_runs.new(full) }
   return workflow_starts.with_hold(hold, run, function()
     return replay(hold, run, fn)
   end)

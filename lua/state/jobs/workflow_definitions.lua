@@ -7,6 +7,7 @@ local attempts = require "state.jobs.attempts"
 local check = require "state.session.check"
 local job_link = require "state.session.job_link"
 local job_options = require "state.session.job_options"
+local kept_runs = require "state.jobs.kept_runs"
 local mismatches = require "state.jobs.mismatches"
 local raising = require "state.runtime.raising"
 local workflow_checks = require "state.jobs.workflow_checks"
@@ -56,7 +57,9 @@ end
 ---@param defaults { keep: number?, deadline: number? }
 local function execute(attempt, fn, defaults)
   local words = job_options.add({ RULES }, workflow_options.RESUME, "define_workflow", defaults, 3)
-  local hold = { conn = attempt.conn, owner = attempt.owner, job = attempt, suspends = true, may_drain = true }
+  local hold = { conn = attempt.conn, owner = attempt.owner, job = attempt, suspends = true, may_drain = true,
+    kept = kept_runs.take(attempt.conn, attempt.queue .. ":" .. attempt.id) }
+  kept_runs.add_since(hold.kept, words)
   local ok, reply, code = workflow_link.persist(hold, function()
     return job_link.write(attempt.conn, "WORKFLOW", "RESUME", attempt.queue, attempt.id, attempt.token, words)
   end)

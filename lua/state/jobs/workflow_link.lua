@@ -34,6 +34,7 @@ local WAIT_MS_MAX = job_link.WAIT_MS_MAX
 ---@field is_defined boolean every step is named
 ---@field ending? "failed"|"canceled"
 ---@field is_ending boolean the run has failed or was canceled, so the function is replayed only to find its undo steps
+---@field kept holdfast.KeptRun
 ---@field replay holdfast.Replay
 ---@field undo table<integer, holdfast.UndoStep> by position
 ---@field locks table<string, true> see workflow_locks.lua

@@ -6,6 +6,7 @@ local compat = require "state.runtime.compat"
 local integers = require "state.runtime.integers"
 local job_link = require "state.session.job_link"
 local job_options = require "state.session.job_options"
+local kept_runs = require "state.jobs.kept_runs"
 local raising = require "state.runtime.raising"
 local sharing = require "state.runtime.sharing"
 local workflow_link = require "state.jobs.workflow_link"
@@ -155,25 +156,36 @@ local function placer(map)
   end
 end
 
+---@param hold holdfast.WorkflowHold
+---@param step table a recorded map
+---@return any[][] items the replies
+local function fetch_items(hold, step)
+  local size, items = job_link.fields(step.map).size, {}
+  while #items < size do
+    local page = workflow_link.read(hold, "RESULTS", { integers.text(step.position), "INDEX", integers.text(#items + 1) })
+    if not page[1] then
+      workflow_link.exit(hold, "the worker no longer holds the run", "lost")
+    end
+    compat.move(page, 1, #page, #items + 1, items)
+  end
+  if step.state == "done" then
+    kept_runs.add_items(hold.kept, step.position, items)
+  end
+  return items
+end
+
 --- Reads the items of a recorded map.
 ---@param hold holdfast.WorkflowHold
 ---@param step table
 ---@param visit fun(item: table, result: any) the result is `false` unless the item is done
 ---@return integer size
 local function read_items(hold, step, visit)
-  local size, n_read = job_link.fields(step.map).size, 0
-  while n_read < size do
-    local page = workflow_link.read(hold, "RESULTS", { integers.text(step.position), "INDEX", integers.text(n_read + 1) })
-    if not page[1] then
-      workflow_link.exit(hold, "the worker no longer holds the run", "lost")
-    end
-    for _, reply in ipairs(page) do
-      local item = job_link.fields(reply)
-      visit(item, item.state == "done" and workflow_values.outcome(hold, item))
-    end
-    n_read = n_read + #page
+  local items = hold.kept.items[step.position] or fetch_items(hold, step)
+  for _, reply in ipairs(items) do
+    local item = job_link.fields(reply)
+    visit(item, item.state == "done" and workflow_values.outcome(hold, item))
   end
-  return size
+  return #items
 end
 
 --- Creates the map that reverses the items that have begun.

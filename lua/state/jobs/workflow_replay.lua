@@ -6,6 +6,7 @@ local _ENV = require "state.runtime.standard"()
 local check = require "state.session.check"
 local integers = require "state.runtime.integers"
 local job_link = require "state.session.job_link"
+local kept_runs = require "state.jobs.kept_runs"
 local raising = require "state.runtime.raising"
 local workflow_link = require "state.jobs.workflow_link"
 
@@ -71,25 +72,25 @@ local function add(hold, record)
   end
 end
 
---- Sets `hold.replay`.
+--- Sets `hold.replay`, and brings `hold.kept` up to date.
 ---@param hold holdfast.WorkflowHold
----@param n_steps integer
----@param first? any[] the first records, from the reply that has started the run
-function workflow_replay.load(hold, n_steps, first)
-  local replay = { n_steps = 0, records = {}, named = {}, is_used = {}, positional = {}, n_positional = 0, unreached = {},
+---@param run table the fields of the run
+function workflow_replay.load(hold, run)
+  local kept = hold.kept
+  hold.replay = { n_steps = 0, records = {}, named = {}, is_used = {}, positional = {}, n_positional = 0, unreached = {},
     n_unreached_of = {}, last_unreached = 0, patches = {}, undos = {} }
-  hold.replay = replay
-  for _, reply in ipairs(first or {}) do
-    add(hold, job_link.fields(reply))
-  end
-  while replay.n_steps < n_steps do
-    local run = job_link.fields(workflow_link.read(hold, "GET", { "FROMSTEP", integers.text(replay.n_steps + 1) }) or {})
-    if not (run.steps and run.steps[1]) or not hold.is_check and integers.text(run.token or 0) ~= hold.token then
+  kept_runs.truncate(kept, run["known-steps"] or 0)
+  kept_runs.add_steps(kept, run.steps or {})
+  while #kept.steps < (run["step-count"] or 0) do
+    local page = job_link.fields(workflow_link.read(hold, "GET", { "FROMSTEP", integers.text(#kept.steps + 1) }) or {})
+    if not (page.steps and page.steps[1]) or not hold.is_check and integers.text(page.token or 0) ~= hold.token then
       workflow_link.exit(hold, "the worker no longer holds the run", "lost")
     end
-    for _, reply in ipairs(run.steps) do
-      add(hold, job_link.fields(reply))
-    end
+    kept_runs.add_steps(kept, page.steps)
+  end
+  kept.mark = run.mark
+  for _, reply in ipairs(kept.steps) do
+    add(hold, job_link.fields(reply))
   end
 end
 

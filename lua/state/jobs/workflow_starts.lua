@@ -5,6 +5,7 @@ local errors = require "state.runtime.errors"
 local holds = require "state.session.holds"
 local integers = require "state.runtime.integers"
 local job_link = require "state.session.job_link"
+local kept_runs = require "state.jobs.kept_runs"
 local older_runs = require "state.jobs.workflow_older_runs"
 local outages = require "state.jobs.outages"
 local reasons = require "state.runtime.reasons"
@@ -22,6 +23,7 @@ local format = string.format
 
 local MAIN_THREAD = {}
 local ENDS_REPLAY = { [workflow_undo.REPLAYED] = true, [workflow_link.DECISION] = true }
+local MAY_START_SOON = compat.set_of "suspended lost steps_changed"
 local IS_NO_REJECTION = compat.set_of "failed stopped suspended lost steps_changed"
 local MAY_BE_REPLAYED = compat.set_of "ACQUIRE REQUEST CANCEL EXTEND RELEASE" -- Subcommands of LOCK.
 
@@ -142,7 +144,7 @@ end
 ---@return holdfast.WorkflowEnd
 local function execute(hold, run, fn)
   local outcome = errors.try(function()
-    workflow_replay.load(hold, run["step-count"] or 0, run.steps)
+    workflow_replay.load(hold, run)
     if hold.is_ending then
       workflow_locks.regain(hold)
       workflow_undo.await_map(hold, run.step)
@@ -238,6 +240,9 @@ function workflow_starts.execute(hold, run, fn)
   end)
   workflow_link.withdraw_late_step(hold)
   hold.exit = hold.exit or { message = workflow_starts.label(conn, hold.full) .. " has ended", code = "lost" }
+  if MAY_START_SOON[ended.code] then
+    kept_runs.put(conn, hold.kept)
+  end
   if ended.code == "steps_changed" then -- The run then shows the reason.
     workflow_link.write(hold, "RELEASE", { "REASON", ended.message })
   elseif ended.code and not IS_NO_REJECTION[ended.code] and not job_link.is_temporary(ended.code) then

@@ -11,6 +11,7 @@ local fences = require "state.session.fences"
 local integers = require "state.runtime.integers"
 local job_link = require "state.session.job_link"
 local job_options = require "state.session.job_options"
+local kept_runs = require "state.jobs.kept_runs"
 local lines = require "state.session.lines"
 local link = require "state.session.link"
 local mismatches = require "state.jobs.mismatches"
@@ -38,6 +39,7 @@ local CONCERNS_OUTER_RUN = check.set_of "suspended steps_changed"
 ---@field suspends boolean
 ---@field may_drain boolean
 ---@field owner holdfast.Owner?
+---@field kept holdfast.KeptRun?
 ---@field has_started boolean? the cluster has replied, so outages no longer end the call
 
 ---@param call holdfast.WorkflowCall
@@ -73,7 +75,7 @@ local function start_once(call, wait_ms)
     call.owner = owner
   end
   local command = compat.move(call.words, 1, #call.words, 7, { "WORKFLOW", "START", call.full, "-", "WAIT", integers.text(wait_ms) })
-  return job_link.translate(fences.send(call.conn, command, function(words)
+  return job_link.translate(fences.send(call.conn, kept_runs.add_since(call.kept, command), function(words)
     return owners.send(call.owner, "wait", wait_ms, words)
   end))
 end
@@ -124,7 +126,7 @@ end
 local function run_held(call, fields)
   local owner = call.owner --[[@as holdfast.Owner]]
   local ended = workflow_starts.execute({ conn = link.through(call.conn, owner), owner = owner, full = call.full, job = call.job,
-    suspends = call.suspends, may_drain = call.may_drain, confirmed_ms = core.now_ms() }, fields, call.fn)
+    suspends = call.suspends, may_drain = call.may_drain, confirmed_ms = core.now_ms(), kept = call.kept }, fields, call.fn)
   leave_owner(call, ended.code ~= nil and ended.code ~= "failed" and ended.code ~= "suspended")
   return ended
 end
@@ -133,6 +135,7 @@ end
 ---@return holdfast.WorkflowEnd
 local function run(call)
   while true do
+    call.kept = kept_runs.take(call.conn, call.full)
     local fields, message, code = start(call)
     if not fields then
       return { message = message, code = code }
