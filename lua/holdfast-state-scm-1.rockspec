@@ -67,6 +67,7 @@ build.install = {
     ["state.jobs.job_listing"] = "lua/state/jobs/job_listing.lua",
     ["state.jobs.job_objects"] = "lua/state/jobs/job_objects.lua",
     ["state.jobs.kept_runs"] = "lua/state/jobs/kept_runs.lua",
+    ["state.jobs.loop_variables"] = "lua/state/jobs/loop_variables.lua",
     ["state.jobs.mismatches"] = "lua/state/jobs/mismatches.lua",
     ["state.jobs.outages"] = "lua/state/jobs/outages.lua",
     ["state.jobs.producers"] = "lua/state/jobs/producers.lua",

@@ -346,6 +346,47 @@ return context.with_clients(connect, {
     check.equal({ run.get().state, state.get("a"), state.get("b"), seen.results }, { "canceled", "old", "old", { "a", "b" } })
   end },
 
+  { "undo steps that share the variable of their loop stop the run, and are not executed", function(state)
+    local hosts, log = { "a", "b" }, {}
+    local loops = {
+      function(w)
+        local host
+        for i = 1, #hosts do
+          host = hosts[i]
+          w.on_undo("remove", function() log[#log + 1] = host end, { key = host })
+        end
+      end,
+      function(w)
+        local i = 1
+        while hosts[i] do
+          w.on_undo("remove", function() log[#log + 1] = hosts[i] end, { key = hosts[i] })
+          i = i + 1
+        end
+      end,
+    }
+    for i, loop in ipairs(rawget(debug, "upvalueid") and loops or {}) do
+      contains(select(2, state.workflow("shared" .. i, loop)), "the undo steps 'remove' share the variable")
+      assert(state.workflow_control("shared" .. i).cancel())
+      check.equal({ check.code_of(state.workflow("shared" .. i, loop)), log }, { "stopped", {} })
+    end
+  end },
+
+  { "undo steps may share a variable that does not select their item", function(state)
+    local log = {}
+    local _, _, code = state.workflow("unshared", function(w)
+      local current, n_done, order = nil, 0, nil
+      for _, host in ipairs({ "a", "b" }) do
+        current = host
+        w.on_undo("own", function() log[#log + 1] = host .. current end, { key = host })
+        w.on_undo("keyed", function(step) log[#log + 1] = step.key .. current end, { key = host })
+        w.on_undo("same", function() log[#log + 1] = order .. n_done end, { key = host })
+        order, n_done = w.step("reserve", function() return "order" end, { key = host }), n_done + 1
+      end
+      w.fail("declined")
+    end)
+    check.equal({ code, log }, { "failed", { "order2", "bb", "bb", "order2", "ab", "ab" } })
+  end },
+
   { "state.workflow records a short step with its result, unless the run has lost a worker", function(state)
     local n_late = { 0, 0 } -- By start.
     assert(state.workflow("late", function(w)

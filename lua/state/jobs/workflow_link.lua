@@ -37,6 +37,7 @@ local WAIT_MS_MAX = job_link.WAIT_MS_MAX
 ---@field kept holdfast.KeptRun
 ---@field replay holdfast.Replay
 ---@field undo table<integer, holdfast.UndoStep> by position
+---@field registrations table<string, holdfast.Registration?> by name: the latest one
 ---@field locks table<string, true> see workflow_locks.lua
 ---@field grants table<string, table> by lock: the step that has its token
 ---@field sections table<string, holdfast.Section>

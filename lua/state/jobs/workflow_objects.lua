@@ -339,6 +339,9 @@ local function add_structure(hold, object)
   --- and the running jobs of a map have ended. Register one before the work that it undoes, because that work can fail when
   --- it is half done. If an undo step fails, the run stops until you retry or skip that step.
   ---
+  --- `fn` reads its variables when it runs. In a loop, let it read `step.key` or variables that are local to the loop. Where Lua can
+  --- show that undo steps share the variable that holds their key, the run stops as a bug.
+  ---
   --- Returns nothing.
   ---
   --- ```lua

@@ -199,7 +199,7 @@ function workflow_starts.with_hold(hold, run, body)
   hold.n_unserved, hold.n_holds, hold.outer = conn.n_unserved, holds.n_added, outer
   hold.is_defined, hold.is_older, hold.ending, hold.is_ending = run.defined == 1, run.strict ~= 1, run.ending, run.ending ~= nil
   hold.undo, hold.patched, hold.n_skipped, hold.locks, hold.sections, hold.waits = {}, {}, 0, {}, {}, {}
-  hold.grants = {}
+  hold.grants, hold.registrations = {}, {}
   for _, name in ipairs(run.locks or {}) do
     hold.locks[name] = true
   end

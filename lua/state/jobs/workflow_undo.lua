@@ -7,6 +7,7 @@ local _ENV = require "state.runtime.standard"()
 local compat = require "state.runtime.compat"
 local integers = require "state.runtime.integers"
 local job_link = require "state.session.job_link"
+local loop_variables = require "state.jobs.loop_variables"
 local older_runs = require "state.jobs.workflow_older_runs"
 local workflow_link = require "state.jobs.workflow_link"
 local workflow_maps = require "state.jobs.workflow_maps"
@@ -29,7 +30,20 @@ local workflow_undo = { REPLAYED = "ending" }
 
 ---@param hold holdfast.WorkflowHold
 ---@param undo holdfast.UndoStep
+local function check_variables(hold, undo)
+  local earlier, later = hold.registrations[undo.name], undo.fn and loop_variables.capture(undo.fn, undo.key)
+  local variable = earlier and later and loop_variables.find_shared(earlier, later)
+  hold.registrations[undo.name] = later
+  if variable then
+    workflow_link.exit(hold, format("the undo steps '%s' share the variable '%s', so each would read its last value; copy it into a "
+      .. "local variable inside the loop, or read step.key", undo.name, variable), workflow_link.BUG)
+  end
+end
+
+---@param hold holdfast.WorkflowHold
+---@param undo holdfast.UndoStep
 function workflow_undo.register(hold, undo)
+  check_variables(hold, undo)
   local record = workflow_replay.find_named(hold, "undo", undo.name, undo.key)
   if record then
     hold.undo[record.position] = undo
