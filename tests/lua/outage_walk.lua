@@ -128,8 +128,8 @@ function OBJECTS.tx(_, use)
 end
 
 function OBJECTS.w(name, use)
+  assert(state.workflow_control(name).signal("go"))
   state.workflow(name, function(w)
-    assert(state.workflow_control(name).signal("go"))
     assert(name == "w.wait" or w.wait("go"))
     assert(name ~= "w.unlock" or w.lock("held"))
     use(w)

@@ -238,7 +238,7 @@ add("only a run that is done has a result", function(state)
       w.step("step", boom)
     end
     return input == "value" and 7 or nil
-  end, { strict = true })
+  end)
   for _, id in ipairs({ "value", "nothing", "failed", "stopped", "canceled" }) do
     fails("refused", reading(defined.start(id, id).get(), "result"))
   end

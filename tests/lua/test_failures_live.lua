@@ -6,8 +6,8 @@ local tests, add = context.tests()
 local ONE_ATTEMPT = { attempts = 1 }
 
 -- Runs a defined workflow to its end, with `entry` as a further source of work. -> is the run done?
-local function is_done(state, name, fn, options, entry)
-  local defined = state.define_workflow(name, fn, options)
+local function is_done(state, name, fn, entry)
+  local defined = state.define_workflow(name, fn)
   local run = defined.start()
   state.work({ defined, entry }, { until_empty = true, signals = false })
   return run.get().state == "done"
@@ -27,13 +27,10 @@ local KINDS = {
   end,
   ["map item"] = function(state, name, fn)
     local items = state.queue(name .. ", items")
-    return is_done(state, name, function(w) w.map("map", items, { 1 }, ONE_ATTEMPT) end, nil, { items, fn })
+    return is_done(state, name, function(w) w.map("map", items, { 1 }, ONE_ATTEMPT) end, { items, fn })
   end,
   step = function(state, name, fn)
     return is_done(state, name, in_step(fn))
-  end,
-  ["strict step"] = function(state, name, fn)
-    return is_done(state, name, in_step(fn), { strict = true })
   end,
   ["undo step"] = function(state, name, fn)
     runtime.pcall(state.workflow, name, function(w)
@@ -47,9 +44,6 @@ local KINDS = {
     return ok
   end,
   ["defined workflow"] = is_done,
-  ["strict workflow"] = function(state, name, fn)
-    return is_done(state, name, fn, { strict = true })
-  end,
   once = function(state, name, fn)
     local ok = runtime.pcall(state.once, name, fn)
     check.equal(state.exists(name), ok, "once has a record")
@@ -100,7 +94,7 @@ fails("an error", function() error("broken") end)
 fails("nil with a message", returning(nil, "broken"))
 fails("false with a message", returning(false, "broken"))
 fails("nil with a table", returning(nil, { status = 503 }))
-fails("a bare false", returning(false), { step = true, ["strict step"] = true, cached = true, transaction = true })
+fails("a bare false", returning(false), { step = true, cached = true, transaction = true })
 fails("a failed os.execute", function() return os.execute("exit 3") end)
 fails("a failed os.execute whose results were kept", function()
   local status, how, number = os.execute("exit 1")
@@ -110,7 +104,7 @@ fails("the first result of a failed os.execute", function()
   local status = os.execute("exit 1")
   return status
 end)
-fails("a denial with its count", returning(false, 2, 0.5), { step = true, ["strict step"] = true, cached = true, transaction = true })
+fails("a denial with its count", returning(false, 2, 0.5), { step = true, cached = true, transaction = true })
 fails("a failed os.execute under a lock", function(state)
   return state.with_lock("lock", function() return os.execute("exit 1") end)
 end)

@@ -86,10 +86,9 @@ return context.with_clients(connect, {
   { "a bulk retry reports the jobs that it skips", function(state)
     local q = state.queue("skipped")
     local id = assert(q.put("x"))
-    assert(state.workflow_control("halted").signal("never") and state.workflow_control("halted").cancel())
-    assert(q.work(function() return state.workflow("halted", error) end, UNTIL_EMPTY))
+    assert(q.work(function() return state.workflow("halted", function(w) w.step("fail", error) end) end, UNTIL_EMPTY))
     local counts = assert(q.retry_many())
-    check.equal({ counts.retried, counts.skipped, counts.skip_reason:match("canceled") }, { 0, 1, "canceled" })
+    check.equal({ counts.retried, counts.skipped, counts.skip_reason:match("stopped") }, { 0, 1, "stopped" })
     check.equal(select(3, q.retry(id)), "refused")
   end },
 

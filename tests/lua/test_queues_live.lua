@@ -279,7 +279,7 @@ return context.with_clients(connect, {
     local _, message, code = state.workflow("aborting", function(w)
       w.step("s", function(step) step.complete(nil, abort) end)
     end)
-    check.equal(code, "failed")
+    check.equal(code, "stopped")
     contains(message, "step.complete failed: the transaction was aborted: COMPLETED orders")
   end },
 

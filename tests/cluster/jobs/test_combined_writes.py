@@ -129,17 +129,17 @@ def test_rejected_writes_complete_no_job_and_take_none(node):
         same((seen, node.call("GET", "n")), ([[N - 1, 1, 0], [N - 2, 1, 1]], None))
 
 
-def workflow(lua, python, strict=True):
+def workflow(lua, python):
     """A worker of the workflow `w`. `hang` prints a line, and returns when the input ends."""
     return dict(lua="""
         local function hang() print("in") io.read() end
         local function nothing() end
-        assert(state.work({ state.define_workflow("w", function(w) %s end, { strict = %s }) }, { until_empty = true }))
-        """ % (lua, str(strict).lower()), python="""
+        assert(state.work({ state.define_workflow("w", function(w) %s end) }, { until_empty = true }))
+        """ % lua, python="""
 def hang(*_): print("in", flush=True); sys.stdin.read()
 def nothing(*_): pass
 def flow(w, _): %s
-client.work(client.define_workflow("w", flow, strict=%s), until_empty=True)""" % (python, strict))
+client.work(client.define_workflow("w", flow), until_empty=True)""" % python)
 
 
 @contextlib.contextmanager
@@ -148,15 +148,15 @@ def new_run(node):
     node.call("QUEUE", "DELETE", "w", "FORCE")
 
 
-def steps(lua_options="", python_options="", before=("", "pass"), strict=True):
+def steps(lua_options="", python_options="", before=("", "pass")):
     return workflow("%s for i = 1, %d do assert(w.step('s', function() return i end, { key = i, %s }) == i) end"
                     % (before[0], N, lua_options),
                     "%s; assert all(w.step('s', lambda _: i, key=i, %s) == i for i in range(%d))"
-                    % (before[1], python_options, N), strict)
+                    % (before[1], python_options, N))
 
 
 def test_a_step_costs_one_commit_unless_something_needs_its_record(node):
-    recorded_first = [steps(strict=False), steps("timeout = 60", "timeout=60"),
+    recorded_first = [steps("timeout = 60", "timeout=60"),
                       steps("if_interrupted = 'stop'", "if_interrupted='stop'"),
                       steps(before=("w.on_undo('u', nothing)", "w.on_undo('u', nothing)")),
                       steps(before=("w.lock('l')", "w.lock('l')"))]
@@ -251,7 +251,7 @@ def test_python_runs_no_step_that_the_server_rejects(node):
     with connect(node) as client:
         for i, (name, options) in enumerate([("x" * 256, {}), ("a", dict(key="")), ("a", dict(attempts=0))]):
             seen = []
-            defined = client.define_workflow(f"w{i}", lambda w, _: w.step(name, seen.append, **options), strict=True)
+            defined = client.define_workflow(f"w{i}", lambda w, _: w.step(name, seen.append, **options))
             started = defined.start()
             client.work(defined, until_empty=True)
             same((started.get().bug, seen), (True, []))

@@ -103,13 +103,20 @@ class Deploy:
         run = text_fields(self.read("WORKFLOW", "GET", run or self.run, "BRIEF", "COUNT", 1))
         return dict(run, step=text_fields(run.get("step")))
 
-    def start_worker(self, worker, crash_at, code, version="v2"):
+    def start_worker(self, worker, crash_at, code, version=None):
         env = dict(lua_programs.environment(self.c), HOLDFAST_NAMESPACE=self.name, HOSTS=self.hosts,
                    CRASH_AT=str(crash_at), HOLDFAST_PROGRAM=BUILD + "/holdfast", INSTALL=self.c.dir + "/install",
                    WORKER=self.name + "/" + worker)
-        return subprocess.Popen(["lua5.4", "-e", CRASH, "%s/%s.lua" % (self.c.dir, code), version, "v1"], env=env,
+        arguments = [version, "v1"] if version else []
+        return subprocess.Popen(["lua5.4", "-e", CRASH, "%s/%s.lua" % (self.c.dir, code), *arguments], env=env,
                                 stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
                                 preexec_fn=lua_programs.prepare_process)
+
+    def start_again(self):
+        """Deploys v2 under a new ID."""
+        created = self.send("WORKFLOW", "CREATE", self.name + ":deploy", "INPUT", '{"version":"v2","previous":"v1"}',
+                            "TYPE", "json")
+        self.run = text_fields(created)["name"]
 
     def reap(self, process, worker):
         """Ends the sessions of a worker that has exited, as their TTL would. Returns whether it had crashed."""
@@ -150,11 +157,10 @@ def prepare(c):
         source = file.read()
     expect(source.count("\n") <= 30, "the example has %d lines", source.count("\n"))
     source = source.replace("attempts = 5, timeout", "attempts = 5, backoff = 0, keep = 0, keep_dead = 0, timeout")
-    lenient = source.replace("strict = true", "strict = false")  # For the tests that retry a failed run.
-    patched = lenient.replace('  w.wait("approved"', PATCH)
-    expect(patched != lenient != source and "keep = 0" in source, "the example has changed")
-    quick, retried = (QUICK_INSTALL + text.replace("job.execute(", "install(") for text in (source, lenient))
-    files = {"install": INSTALL, "old.lua": lenient, "new.lua": patched, "quick.lua": quick, "retried.lua": retried}
+    patched = source.replace('  w.wait("approved"', PATCH)
+    expect(patched != source and "keep = 0" in source, "the example has changed")
+    quick = QUICK_INSTALL + source.replace("job.execute(", "install(")
+    files = {"install": INSTALL, "old.lua": source, "new.lua": patched, "quick.lua": quick}
     for name, text in files.items():
         with open(os.path.join(c.dir, name), "w") as file:
             file.write(text)
@@ -168,7 +174,7 @@ def crash_once(c, crash_at, fails):
         open(deploy.hosts + "/web4", "w").close()
     crashes = []
     for worker, at in ("first", crash_at), ("second", 0):
-        process = deploy.start_worker(worker, at, "quick")
+        process = deploy.start_worker(worker, at, "quick", None if "state" in deploy.info() else "v2")
         wait_for(lambda: process.poll() is not None or deploy.approve_if_asked(), 120, deploy.name + " ends")
         crashes.append(deploy.reap(process, worker))
     state = deploy.info()["state"]
@@ -186,18 +192,18 @@ def test_a_deploy_and_a_rollback_survive_a_crash(node):
             expect(crash_once(node, crash_at, fails), "the worker made fewer than %d requests", crash_at // 2)
 
 
-def test_a_retried_deploy_waits_for_a_newer_one_and_a_rollback_touches_only_its_own_hosts(node):
+def test_a_repeated_deploy_waits_for_a_newer_one_and_a_rollback_touches_only_its_own_hosts(node):
     prepare(node)
     deploy, newer = Deploy(node, "overlap"), "overlap:deploy:v3"
     open(deploy.hosts + "/web1", "w").close()
     with node.ticking():
-        deploy.reap(deploy.start_worker("first", 0, "retried"), "first")
+        deploy.reap(deploy.start_worker("first", 0, "quick", "v2"), "first")
         expect(deploy.info()["state"] == "failed", "v2 is %s", deploy.info())
         expect({line[1] for line in deploy.lines()[1:]} == {"web1"}, "other hosts were touched: %s", deploy.lines())
         os.remove(deploy.hosts + "/web1")
-        worker = deploy.start_worker("second", 0, "retried", "v3")
+        worker = deploy.start_worker("second", 0, "quick", "v3")
         wait_for(lambda: deploy.info(newer)["step"].get("state") == "waiting", 30, "v3 awaits its approval")
-        deploy.send("WORKFLOW", "RETRY", deploy.run)
+        deploy.start_again()
         wait_for(lambda: deploy.info()["awaited-lock"], 30, "v2 waits for the lock")
         deploy.send("WORKFLOW", "SIGNAL", deploy.run, "approved")
         deploy.send("WORKFLOW", "SIGNAL", newer, "approved")
@@ -232,6 +238,7 @@ class Chaos(Deploy):
         self.random, self.workers, self.n_started, self.n_crashes = random.Random("%d %d" % (SEED, n)), {}, 0, 0
         if n % 3 == 0:
             open(self.hosts + "/web1", "w").close()
+        self.start_again()
 
     def keep_workers(self, is_calm):
         for name, process in list(self.workers.items()):
@@ -254,22 +261,19 @@ class Chaos(Deploy):
                 except ReplyError as e:  # Retention may have been faster.
                     expect(e.code == "NOTFOUND", "the removal has failed: %s", e)
 
-    def retry_from(self, step):
-        """The cluster refuses if an earlier step has been undone, or if the run was canceled before this step."""
+    def retry(self):
         try:
-            self.send("WORKFLOW", "RETRY", self.run, "FROMSTEP", step)
+            self.send("WORKFLOW", "RETRY", self.run)
         except ReplyError as e:
-            expect(e.code == "REFUSED" or "has no step" in str(e), "the retry has failed: %s", e)
+            expect(e.code == "REFUSED" and self.info()["state"] in ("failed", "canceled"), "the retry has failed: %s", e)
 
     def meddle(self):
         if self.random.random() < 0.5:
             self.remove_finished_jobs()
         broken = os.path.join(self.hosts, self.random.choice(HOSTS[:6]))
-        has_ended = self.info()["state"] in ("failed", "canceled")
         self.random.choice([
             lambda: self.send("WORKFLOW", "CANCEL", self.run),
-            lambda: self.send("WORKFLOW", "RETRY", self.run),
-            lambda: self.retry_from(6) if has_ended else None,
+            self.retry,
             lambda: self.send("QUEUE", "RETRYMANY", self.name + ":installs"),
             lambda: self.send("QUEUE", "RETRYMANY", self.name + ":deploy"),
             lambda: open(broken, "w").close(),
@@ -295,7 +299,7 @@ class Chaos(Deploy):
             if state in ("failed", "canceled"):
                 self.judge(state)
                 outcomes.append(state)
-                self.send("WORKFLOW", "RETRY", self.run)
+                self.start_again()
             self.meddle()
         if "web1" in os.listdir(self.hosts):
             self.advance(True, lambda: False)
@@ -305,7 +309,8 @@ class Chaos(Deploy):
             self.advance(True, lambda: False)
             outcomes.append(self.info()["state"])
             self.judge(outcomes[-1])
-            self.send("WORKFLOW", "RETRY", self.run)
+            if outcomes[-1] != "done":
+                self.start_again()
         for name, process in self.workers.items():
             self.reap(process, name)
         self.judge("done")

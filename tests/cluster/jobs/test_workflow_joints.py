@@ -104,7 +104,7 @@ def test_the_suspensions_of_a_workflow_inside_a_step_do_not_stop_its_parent(node
     expect(words == ["polled", "polled"], "%s", words)
 
 
-def test_retrying_a_dead_job_retries_its_failed_workflows(node):
+def test_retrying_a_stopped_run_revives_its_job_and_continues_the_run_inside_it(node):
     words = output_of(node, """
     local jobs, is_broken = state.queue("jobs"), true
     local function work()
@@ -119,10 +119,16 @@ def test_retrying_a_dead_job_retries_its_failed_workflows(node):
     jobs.put("", { id = "job" })
     work()
     is_broken = false
-    jobs.retry("job")
+    state.workflow_control("outer").retry()
     work()
     print(state.get("charged"))""")
     expect(words == ["dead", "done", "40"], "%s", words)
+
+
+def test_a_short_step_of_state_workflow_costs_one_commit(node):
+    output_of(node, 'state.workflow("short", function(w) for _ = 1, 100 do w.step("s", function() end) end end)')
+    n_writes = int(node.info("commandstats")["cmdstat_once"].split(",")[0].split("=")[1])
+    expect(n_writes < 2 * 100, "100 steps took %d writes", n_writes)
 
 
 def test_resuming_sends_nothing_for_finished_steps(node):
