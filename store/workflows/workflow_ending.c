@@ -32,31 +32,39 @@ static void stop_at(struct workflow *w, const struct workflow_step *undo)
     workflow_leave(w, WORKFLOW_STOPPED);
 }
 
-/* A run that has stopped does not request its lock again. */
-static void stop_at_gap(struct workflow *w)
+bool workflow_explain_gap(struct workflow *w, char text[WORKFLOW_GAP_TEXT_BYTES])
 {
-    char text[2 * JOB_ID_BYTES_MAX + 200];
     struct workflow_step lock, undo;
     if (!workflow_gaps_forbid(w, &lock))
-        return;
+        return false;
     if (w->cx->level >= LEVEL_SEVENTH && workflow_gaps_has_children(w) && workflow_current_step(w, &undo))
-        snprintf(text, sizeof text,
+        snprintf(text, WORKFLOW_GAP_TEXT_BYTES,
                  "the child runs of step '%.*s' cannot continue, because lock '%.*s' was broken and has had another "
                  "holder; skip that step to end them without their undo steps",
                  SHOW(undo.name), SHOW(lock.name));
     else if (workflow_undo_needs_lock(w, &lock) && workflow_step(w, w->run.next_undo, &undo))
-        snprintf(text, sizeof text,
+        snprintf(text, WORKFLOW_GAP_TEXT_BYTES,
                  "undo step '%.*s' cannot run, because lock '%.*s' was broken and has had another holder; skip that "
                  "step, or cancel the run by force",
                  SHOW(undo.name), SHOW(lock.name));
     else
-        snprintf(text, sizeof text,
+        snprintf(text, WORKFLOW_GAP_TEXT_BYTES,
                  "the child runs cannot be undone, because lock '%.*s' was broken and has had another holder; cancel "
                  "the run by force",
                  SHOW(lock.name));
+    return true;
+}
+
+/* A run that has stopped does not request its lock again. Returns whether there is a gap. */
+static bool stop_at_gap(struct workflow *w)
+{
+    char text[WORKFLOW_GAP_TEXT_BYTES];
+    if (!workflow_explain_gap(w, text))
+        return false;
     workflow_interrupt(w, bytes_of_text(text));
     workflow_set_text(w, 0, WORKFLOW_ERROR, bytes_of_text(text));
     workflow_leave(w, WORKFLOW_STOPPED);
+    return true;
 }
 
 /* The run would otherwise wait for a lock that another holder may keep for days. */
@@ -83,13 +91,13 @@ void workflow_settle(struct workflow *w)
         return;
     if (w->cx->level >= LEVEL_SEVENTH)
         give_up_unneeded_locks(w);
-    stop_at_gap(w);
+    bool has_gap = stop_at_gap(w);
     workflow_current_step(w, &step);
     if (step.state == STEP_RUNNING || step.state == STEP_MAPPING)
         return;
     if (!workflow_will_undo(w)) {
         finish(w);
-    } else if (w->cx->level >= LEVEL_SEVENTH && workflow_step(w, w->run.next_undo, &undo) &&
+    } else if (w->cx->level >= LEVEL_SEVENTH && !has_gap && workflow_step(w, w->run.next_undo, &undo) &&
                workflow_is_held_back(w, &undo)) {
         cancel_if_blocked(w, &step);
         w->run.current = undo.position;

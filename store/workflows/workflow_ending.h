@@ -9,6 +9,8 @@
 #pragma once
 #include "store/workflows/workflow_map.h"
 
+constexpr size_t WORKFLOW_GAP_TEXT_BYTES = 2 * JOB_ID_BYTES_MAX + 200;
+
 static inline bool workflow_will_undo(const struct workflow *w)
 {
     return w->run.next_undo != 0 && !w->run.skips_undo;
@@ -21,5 +23,7 @@ bool workflow_is_mapping(struct workflow *w, struct workflow_step *ret);
 bool workflow_load_open_map(struct workflow *w, struct workflow_map *ret);
 /* Sends an open run on its way to FAILED or CANCELED. Its map stops when its timer next expires. */
 void workflow_begin_ending(struct workflow *w, enum workflow_state state);
+/* For an ending run: names the decision that a gap in a lock needs. False: no gap keeps the run from continuing. */
+bool workflow_explain_gap(struct workflow *w, char text[WORKFLOW_GAP_TEXT_BYTES]);
 /* Moves an open run that is ending as far as it can go now. Call it after each change of such a run's current step. */
 void workflow_settle(struct workflow *w);

@@ -6,6 +6,7 @@
 #include "store/records/attempt_history.h"
 #include "store/workflows/workflow_cancel.h"
 #include "store/workflows/workflow_deadlocks.h"
+#include "store/workflows/workflow_ending.h"
 #include "store/workflows/workflow_gaps.h"
 #include "store/workflows/workflow_job.h"
 #include "store/workflows/workflow_locks.h"
@@ -163,6 +164,20 @@ static void reply_taken_locks(struct workflow *w)
     jobs_reply_items(w->cx->out, &names, n);
 }
 
+/* Another holder can take the lock of a stopped run at any time, and the stored error then names the wrong decision. */
+static void reply_error(struct workflow *w)
+{
+    char text[WORKFLOW_GAP_TEXT_BYTES];
+    bool is_ending = workflow_is_ending(w);
+    if (w->cx->level >= LEVEL_SEVENTH && is_ending && w->run.state == WORKFLOW_STOPPED &&
+        workflow_explain_gap(w, text)) {
+        reply_word(w->cx, "error", text);
+        return;
+    }
+    bool shows_cause = is_ending && !workflow_text(w, 0, WORKFLOW_ERROR, &(struct bytes){});
+    reply_stored(w, "error", 0, shows_cause ? WORKFLOW_CAUSE : WORKFLOW_ERROR);
+}
+
 /* The caller appends n_more pairs. */
 static void reply_run(struct workflow *w, bool is_brief, uint32_t n_more)
 {
@@ -195,8 +210,7 @@ static void reply_run(struct workflow *w, bool is_brief, uint32_t n_more)
     jobs_reply_int_or_nil(cx, "changed-at", run->changed_ms);
     jobs_reply_int_or_nil(cx, "finished-at", run->finished_ms);
     jobs_reply_int(cx, "keep", run->keep_ms);
-    bool shows_cause = workflow_is_ending(w) && !workflow_text(w, 0, WORKFLOW_ERROR, &(struct bytes){0});
-    reply_stored(w, "error", 0, shows_cause ? WORKFLOW_CAUSE : WORKFLOW_ERROR);
+    reply_error(w);
     jobs_reply_int(cx, "step-count", run->n_steps);
     jobs_reply_int(cx, "signal-count", run->n_signals);
     jobs_reply_name(cx, "step");
