@@ -110,7 +110,7 @@ function OBJECTS.semaphore(name, use)
 end
 
 function OBJECTS.step(name, use)
-  state.workflow(name, function(w) w.step("step", use) end)
+  state.workflow(name, function(w) w.step("step", use, { if_interrupted = "stop" }) end) -- Such a step is recorded first.
 end
 
 -- The transaction reports the failures of its functions, so each call gets a transaction of its own.
@@ -128,7 +128,7 @@ function OBJECTS.tx(_, use)
 end
 
 function OBJECTS.w(name, use)
-  assert(state.workflow_control(name).signal("go"))
+  assert(state.workflow_control(name).signal("go", true))
   state.workflow(name, function(w)
     assert(name == "w.wait" or w.wait("go"))
     assert(name ~= "w.unlock" or w.lock("held"))

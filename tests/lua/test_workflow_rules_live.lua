@@ -251,6 +251,14 @@ return context.with_clients(connect, {
     end
   end },
 
+  { "a map follows its undo step, if a worker has recorded only that", function(state)
+    state.workflow("half-map", function(w)
+      w.on_undo("install", nothing)
+      raise()
+    end)
+    check.truthy(state.workflow("half-map", function(w) w.map("install", state.queue("half"), {}, { undo = nothing }) end))
+  end },
+
   { "a loop may reach its locks, undo steps and steps in another order", function(state)
     local seen = { hosts = { "a", "b", "c" }, log = {} }
     local function body(w)

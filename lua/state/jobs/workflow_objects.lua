@@ -310,7 +310,7 @@ local function add_structure(hold, object)
     local map = workflow_maps.new(hold.conn, text, target, items, options)
     if map.options.undo then
       check_between_steps(hold, "map")
-      if not hold.is_ending and not workflow_replay.peek(hold, "map", text, key_of(options)) then
+      if not hold.is_ending and not workflow_replay.peek(hold, "undo", text, key_of(options)) then
         check_execution(hold, { kind = "map", name = text, key = key_of(options) }, true)
       end
       workflow_undo.register(hold, { name = text, key = key_of(options), map = map })
