@@ -42,7 +42,7 @@ static void hold_back(struct workflow *w, struct workflow_step *undo, const stru
 void workflow_hold_back_undos(struct workflow *w)
 {
     struct workflow_step step, lock, missing = {};
-    if (w->cx->level < LEVEL_SEVENTH || w->run.next_undo == 0)
+    if (w->cx->level < LEVEL_SEVENTH || w->run.next_undo == 0 || w->run.skips_undo)
         return;
     for (uint32_t position = w->run.n_steps; workflow_step(w, position, &step); position--) {
         if (workflow_step_is_work(&step) && position < missing.position)

@@ -239,7 +239,8 @@ static void cancel_job(struct op_context *cx, struct bytes queue, struct bytes i
     struct workflow child;
     bool has_job = job_queue_open(cx, queue, &q) && job_queue_find(&q, id, &job) && (job.flags & JOB_IS_ITEM);
     if (workflow_job_name_run(queue, id, &name) && workflow_open(cx, job_key_bytes(&name), &child) &&
-        workflow_text(&child, 0, WORKFLOW_PARENT, &(struct bytes){0})) {
+        workflow_text(&child, 0, WORKFLOW_PARENT, &(struct bytes){0}) &&
+        (cx->level < LEVEL_SEVENTH || !workflow_state_is_finished(child.run.state))) {
         workflow_request_cancel(&child, is_forced, VIA_PARENT);
     } else if (has_job && !job_state_is_finished(job.state) && (job.state != JOB_ACTIVE || cancels_active)) {
         job_queue_finish(&q, &job, JOB_CANCELED);
@@ -433,7 +434,8 @@ static int64_t put_items(struct fanout *m, struct job_queue *q)
 static bool has_stopped_for_children(struct fanout *m)
 {
     return m->w.cx->level >= LEVEL_SEVENTH && m->w.run.state == WORKFLOW_STOPPED && workflow_is_ending(&m->w) &&
-           m->map.starts_runs && workflow_locks_next_lost(&m->w, &(struct workflow_step){});
+           workflow_gaps_may_have_children(&m->w, &m->map) &&
+           workflow_locks_next_lost(&m->w, &(struct workflow_step){});
 }
 
 static void finish_map(struct fanout *m)

@@ -42,10 +42,18 @@ void workflow_gaps_forget(struct workflow *w, uint32_t position)
             workflow_gaps_set_last_holder(w->cx, job_name_bytes(&lock.name), bytes_of_text(""));
 }
 
+bool workflow_gaps_may_have_children(struct workflow *w, const struct workflow_map *map)
+{
+    struct job_queue q;
+    return map->starts_runs || (w->cx->level >= LEVEL_SEVENTH &&
+                                job_queue_open(w->cx, job_key_bytes(&map->queue), &q) && q.fields[QUEUE_DEFINED]);
+}
+
 bool workflow_gaps_has_children(struct workflow *w)
 {
     struct workflow_map map;
-    return workflow_map_load(w, w->run.current, &map) && map.starts_runs && map.counts[MAP_ITEM_OPEN] > 0;
+    return workflow_map_load(w, w->run.current, &map) && map.counts[MAP_ITEM_OPEN] > 0 &&
+           workflow_gaps_may_have_children(w, &map);
 }
 
 bool workflow_gaps_has_undo_under(struct workflow *w, const struct workflow_step *lock)

@@ -4,7 +4,7 @@
  * *taken* once another holder has had it. A strict run does not continue after a gap. If it is canceled, it executes the
  * undo steps that belong to the lock only if the lock is not taken. */
 #pragma once
-#include "store/workflows/workflow.h"
+#include "store/workflows/workflow_map.h"
 
 #define WORKFLOW_GAPS_TREE "workflow-gaps"
 
@@ -15,6 +15,8 @@ bool workflow_gaps_is_taken(struct workflow *w, const struct workflow_step *lock
 /* Call it before the steps from that position on are deleted. */
 void workflow_gaps_forget(struct workflow *w, uint32_t position);
 
+/* Also true for a map of ordinary jobs in the queue of a defined workflow, whose workers turn them into child runs. */
+bool workflow_gaps_may_have_children(struct workflow *w, const struct workflow_map *map);
 /* Is the current step a map with unfinished child runs? They may have undo steps of their own. */
 bool workflow_gaps_has_children(struct workflow *w);
 /* For an ending run: may an undo step of the run or of a descendant still need this lock? */

@@ -90,7 +90,9 @@ bool workflow_demand_job(struct workflow *w)
     }
     const char *obstacle = queue_admit_revival(&q, &job);
     if (obstacle != NULL)
-        jobs_refuse(w->cx, "REFUSED cannot retry the job of workflow '%.*s': %s", SHOW(w->name), obstacle);
+        jobs_refuse(w->cx, "REFUSED cannot retry the job of workflow '%.*s': %s%s", SHOW(w->name), obstacle,
+                    w->cx->level >= LEVEL_SEVENTH ? "; to end the workflow without its undo steps, cancel it by force"
+                                                  : "");
     return obstacle == NULL;
 }
 

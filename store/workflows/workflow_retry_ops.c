@@ -21,7 +21,7 @@ static void refuse_gap(struct workflow *w, const struct workflow_step *lock)
         return;
     }
     if (workflow_is_ending(w))
-        remedy = workflow_load_open_map(w, &map) && !map.starts_runs && map.counts[MAP_ITEM_OPEN] > 0
+        remedy = workflow_load_open_map(w, &map) && !workflow_gaps_has_children(w) && map.counts[MAP_ITEM_OPEN] > 0
                      ? "wait until the running jobs of its map have ended, and then skip its next undo step"
                      : "skip the step that its error names";
     jobs_refuse(w->cx, "REFUSED workflow '%.*s' has lost lock '%.*s', so it cannot continue; %s", SHOW(w->name),
@@ -273,7 +273,6 @@ static void skip_children(struct workflow *w, const struct workflow_step *map)
 {
     workflow_abandon_map(w, true);
     record_skip(w, map);
-    workflow_settle(w);
     workflow_save(w);
     workflow_fanout_advance(w->cx, w->name);
     outcome_int(w->cx->out, 1);
