@@ -6,13 +6,13 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any, Literal
 
-from . import _scope
+from . import _maps, _scope
 from ._backend import Backend
 from ._errors import Lost, StepsChanged
-from ._execution import Bug, Decision, Execution, Exit, Record, StepFailed
+from ._execution import FINISHED, Bug, Decision, Execution, Exit, NewStep, Record, StepFailed, Write
 from ._jobs import Attempt
-from ._replay import FINISHED, Triple, Workflow
-from ._user_code import is_bug
+from ._maps import Triple
+from ._replay import Workflow, WorkflowFunction
 from ._values import Word, as_bytes, as_dict
 
 Problem = Literal["bug", "mismatch", "missing_undo", "new_step", "write"]
@@ -27,14 +27,18 @@ class Finding:
     message: str
 
 
-class _NewStep(StepsChanged):
-    """A step would execute before the code has reached all recorded steps."""
+class _NeedsSession(StepsChanged):
+    """A worker could continue here, but a check cannot."""
+
+
+_PROBLEMS: dict[type, Problem] = {Bug: "bug", NewStep: "new_step", Write: "write", _NeedsSession: "write"}
 
 
 class _DryExecution(Execution):
     def __init__(self, backend: Backend, run: Record) -> None:
         super().__init__(Attempt(backend, b"", {"id": "", "token": 0}, lambda: False, Counter()), run)
-        self.scope.is_read_only = True
+        self.scope.refuse_session = partial(self.leave, _NeedsSession(
+            "the code takes a session or its lock outside its steps, so the rest was not checked"))
 
     def read(self, verb: str, *words: Word) -> Any:
         return self.or_leave(partial(self.attempt.backend.link.call, "WORKFLOW", verb, self.held[0], *words))
@@ -45,20 +49,15 @@ class _DryExecution(Execution):
 
 
 class _DryWorkflow(Workflow):
-    def _execute(self, kind: str, name: Word, record: Record | None, run: Callable[[Record | None], Record]) -> Record:
-        if record and record["state"] == "locking" and self._execution.unreached():  # The run was retried.
+    def _execute(self, record: Record | None, run: Callable[[Record | None], Record]) -> Record:
+        if record and record["state"] == "locking" and self._execution.unreached():  # The run is regaining a lock.
             return record
-        skipped = [each for each in self._execution.unreached() if each["kind"] not in ("undo", "patch")]
-        if record is None and skipped:
-            self._execution.leave(_NewStep(
-                f"the new {kind} {name!r} would execute before the code has reached the recorded {skipped[0]['kind']} "
-                f"{skipped[0]['name']!r}; keep the recorded name, or guard the change with w.patched"))
         if record and record["state"] == "mapping":
             return run(record)
         self._execution.leave(None)
 
     def _run_map(self, queue: object, words: list[Any], triples: list[Triple], record: Record | None) -> Record:
-        self._map_results(record or {}, triples)
+        _maps.results(self._execution, record or {}, triples)
         self._execution.leave(None)
 
 
@@ -73,9 +72,9 @@ def runs_of(backend: Backend, queue: bytes, state: str, stop: Callable[[], bool]
         start = ["FROM", after]
 
 
-def check(backend: Backend, queue: bytes, function: Callable[[Workflow, Any], object]) -> list[Finding]:
+def check(backend: Backend, queue: bytes, function: WorkflowFunction) -> list[Finding]:
     """A run can change its state between two listings, so the busy states are listed twice."""
-    states = ("running", "idle", "running", "stopped", "failed", "idle")
+    states = ("running", "idle", "running", "stopped", "idle")
     findings = []
     for full_name in sorted({as_bytes(run["name"]) for state in states for run in runs_of(backend, queue, state)}):
         name = full_name.decode(errors="surrogateescape").removeprefix(backend.settings.prefix)
@@ -87,10 +86,9 @@ def check(backend: Backend, queue: bytes, function: Callable[[Workflow, Any], ob
     return findings
 
 
-def _problems(backend: Backend, run: Record, name: str,
-              function: Callable[[Workflow, Any], object]) -> Iterator[tuple[Problem, str]]:
+def _problems(backend: Backend, run: Record, name: str, function: WorkflowFunction) -> Iterator[tuple[Problem, str]]:
     """The second replay is that of a cancellation."""
-    if run.get("state", "done") in ("done", "canceled") or run["state"] == "failed" and "strict" in run:
+    if run.get("state", "done") in ("done", "canceled", "failed"):
         return
     for is_ending in (True,) if run["ending"] else (False, True):
         execution = _DryExecution(backend, run)
@@ -98,33 +96,28 @@ def _problems(backend: Backend, run: Record, name: str,
         workflow = _DryWorkflow(execution, name)
         try:
             execution.load()
-            if run["state"] == "failed" and any(each["kind"] == "undo" and each["state"] != "registered"
-                                                for each in execution.records):
-                return
             with _scope.entered(execution.scope):
                 if not is_ending:
                     _replay(execution, workflow, function)
-                elif workflow._open_undos():
+                elif execution.open_undos():
                     workflow._find_undos(function)
-        except _scope.WouldWrite:
-            yield "write", "the code writes or takes a session's lock outside its steps, so the rest was not checked"
         except Exit as exit:
             if isinstance(exit.error, StepsChanged):
-                yield ("bug" if isinstance(exit.error, Bug) else "new_step" if isinstance(exit.error, _NewStep) else
-                       "missing_undo" if is_ending and workflow._missing_undo() else "mismatch"), str(exit.error)
+                other: Problem = "missing_undo" if is_ending and workflow._undos.missing() else "mismatch"
+                yield _PROBLEMS.get(type(exit.error), other), str(exit.error)
             elif exit.error and not isinstance(exit.error, (Decision, StepFailed)):
                 raise exit.error from None
 
 
-def _replay(execution: Execution, workflow: Workflow, function: Callable[[Workflow, Any], object]) -> None:
+def _replay(execution: Execution, workflow: Workflow, function: WorkflowFunction) -> None:
     try:
         result = workflow._call(function)
     except Exception as error:
         execution.check_held()
         execution.check_patches()
-        if is_bug(error) or execution.is_strict and not (workflow._raised and error is workflow._raised[0]):
+        if workflow._failed_position(error) is None:
             execution.leave(Bug(error))
-        if execution.run["state"] != "failed" and any(each["kind"] != "undo" for each in execution.unreached()):
+        if any(each["kind"] != "undo" for each in execution.unreached()):
             execution.mismatch(f"would fail before the code has reached all recorded steps: {error!r}")
         return
     workflow._result_words(result)

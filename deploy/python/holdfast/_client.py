@@ -13,12 +13,13 @@ from ._fences import Fence
 from ._locks import Lock
 from ._profile import Settings
 from ._queues import Handler, Queue, rate_options
+from ._replay import WorkflowFunction
 from ._sessions import Session
 from ._values import (Backoff, Key, Word, as_text, check_flags, check_seconds, check_wait, decode, duration, flags,
                       is_spelling_of, milliseconds, options, retry_options)
 from ._versions import VersionCalls
 from ._workers import Counts, Worker
-from ._workflows import Definition, WorkflowFunction
+from ._workflows import Definition
 
 
 class Client(VersionCalls):
@@ -220,14 +221,18 @@ class Client(VersionCalls):
                         concurrency: int | None = None, per_group: int | None = None, max_jobs: int | None = None,
                         fair: bool | None = None, ordered: bool | None = None,
                         deadline: float | None = None, start_timeout: float | None = None,
-                        strict: bool = False) -> Definition:
+                        strict: bool = True) -> Definition:
         """Define a workflow. `function(w, input)` is called from its beginning at each start of a run.
 
-        With `strict`, only a decision undoes a run, a run only moves forward, and its locks have no gaps.
+        Only a decision undoes a run, a run only moves forward, and its locks have no gaps.
         A program that only starts runs needs no function. A run fails `deadline` seconds after it was due to begin."""
         check_flags(strict=strict)
+        if not strict:
+            raise ValueError("strict: every workflow follows the same rules, so remove this option; to undo a run, "
+                             "call w.fail or pass on_failure='undo', and to catch a failed step, pass "
+                             "on_failure='raise'")
         return Definition(self.queue(name, concurrency=concurrency, per_group=per_group, max_jobs=max_jobs, fair=fair,
-                                     ordered=ordered, start_timeout=start_timeout), function, keep, deadline, strict)
+                                     ordered=ordered, start_timeout=start_timeout), function, keep, deadline)
 
     def work(self, *entries: Definition | tuple[Queue, Handler], until_empty: bool = False, limit: int | None = None,
              drain: float = 25, stop: threading.Event | None = None) -> Counts:

@@ -31,6 +31,9 @@ _UNFENCED = re.compile(
     rb"LOCK |QUEUE (TAKE|TAKEANY|COMPLETE|FAIL|RELEASE|PROGRESS)$|WORKFLOW (RESUME|STEP|CHECKPOINT|COMPLETE|FAIL|"
     rb"SLEEP|AWAIT|MAP|ONUNDO|PATCH|LOCK|UNLOCK|FINISH|ABORT|RELEASE)$")
 
+# The writes that a replay can repeat without harm, unless they name an owner.
+_OF_SESSION = re.compile(rb"SESSION |SCRIPT LOAD$|LOCK (ACQUIRE|REQUEST|EXTEND|RELEASE)$")
+
 
 def _name(command: Sequence[Word]) -> bytes:
     return b" ".join(as_bytes(word)[:32].upper() for word in command[:2])
@@ -54,14 +57,28 @@ def checked(command: Sequence[Word]) -> list[Word]:
     return list(words)
 
 
+def _match_write(command: Sequence[Word]) -> re.Match[bytes] | None:
+    match = _WRITES.match(_name(command))
+    if match and match[1] in (b"SORT", b"VERSIONS REVERT"):
+        words = [as_bytes(word).upper() for word in command]
+        return match if (b"STORE" in words if match[1] == b"SORT" else b"DRYRUN" not in words[3:]) else None
+    return match
+
+
 def check_repeatable(command: Sequence[Word]) -> bool:
     """Reject a command that needs ONCE, and return whether the command changes anything."""
-    match = _WRITES.match(_name(command))
-    words = [as_bytes(word).upper() for word in command] if match else []
-    if match and not (match[1] == b"SORT" and b"STORE" not in words
-                      or match[1] == b"VERSIONS REVERT" and b"DRYRUN" in words[3:]):
+    if match := _match_write(command):
         raise ValueError(f"{match[1].decode()} can write, and read may send a command twice; use client.write")
     return bool(_OTHER_WRITES.match(_name(command)))
+
+
+def lasting_write(command: Sequence[Word]) -> str | None:
+    """Return the name of a command that changes more than the caller's session and its locks."""
+    command = _unguarded(command)
+    if _OF_SESSION.match(_name(command)) and all(as_bytes(word).upper() != b"OWNER" for word in command[3:]):
+        return None
+    match = _match_write(command) or _OTHER_WRITES.match(_name(command))
+    return match[1].decode() if match else None
 
 
 def _unguarded(command: Sequence[Word]) -> Sequence[Word]:

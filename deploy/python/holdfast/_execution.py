@@ -3,24 +3,26 @@
 When the worker cannot continue, `Exit` unwinds the workflow's function. That function may catch even this exception,
 so every later call raises it again.
 
-A step of a strict run may be *late*: it begins before the cluster has recorded it, and one commit records it together
-with its result. The step is recorded earlier if it lasts, reads `step.attempt` or sends any other command."""
+A step may be *late*: it begins before the cluster has recorded it, and one commit records it together with its
+result. The step is recorded earlier if it lasts, reads `step.attempt` or sends any other command."""
 import contextlib
 import threading
+import traceback
 from collections.abc import Callable
 from functools import partial
 from typing import Any, NoReturn, TypeVar
 
 from ._errors import TEMPORARY, Error, Lost, NotFound, StepsChanged
-from ._jobs import COMBINES_WRITES, Attempt, Effects, describe
+from ._jobs import COMBINES_WRITES, Attempt, Effects, describe, tail
 from ._nodes import now
 from ._scope import Scope
-from ._values import Word, as_bytes, as_dict
+from ._values import Word, as_bytes, as_dict, as_text
 
 T = TypeVar("T")
 Record = dict[str, Any]
 StepId = tuple[str, bytes, bytes]  # The kind, the name and the key.
 
+FINISHED = ("done", "failed", "skipped", "expired")
 OPTIONAL = "optional"  # The key of a patch that the code may lack.
 _WAIT_S = 10  # Of one request for a step that blocks.
 _STEPS_MAX = 10000
@@ -37,12 +39,20 @@ class Bug(StepsChanged):
         self.__cause__ = cause
 
 
+class Write(Bug):
+    """The code would write between its steps."""
+
+
+class NewStep(StepsChanged):
+    """The code would add a step before it has reached a recorded one, which may be the same step under another name."""
+
+
 class Decision(Error):
     """The code has decided that the run fails and is undone."""
 
 
 class StepFailed(Error):
-    """The failure of the step at `position` stops a strict run."""
+    """The failure of the step at `position` stops the run."""
 
     def __init__(self, failure: Exception, position: int) -> None:
         super().__init__(str(failure))
@@ -60,18 +70,24 @@ def identify(kind: str, name: Word, key: Word | None) -> StepId:
     return kind, as_bytes(name), b"" if key is None else as_bytes(key)
 
 
+def _label(step_id: StepId) -> str:
+    kind, name, key = step_id
+    return (f"{'undo step' if kind == 'undo' else kind} {as_text(name)!r}"
+            + (f" with the key {as_text(key)!r}" if key else ""))
+
+
 class Execution:
     def __init__(self, attempt: Attempt, run: Record) -> None:
         self.attempt, self.run = attempt, run
         self.held: tuple[Word, Word] = (run["name"], run["token"])
         self.is_ending = run["ending"] is not None  # The function is replayed only to find its undo steps.
-        self.is_strict = "strict" in run
-        self.scope = Scope(attempt.backend, set(map(as_bytes, run.get("locks") or ())))
+        self.scope = Scope(attempt.backend, set(map(as_bytes, run.get("locks") or ())), self.refuse_write)
         self.exit: Exit | None = None
         self.allows_late_steps = bool(run.get("late-steps")) and attempt.fields["attempt"] == 1 and COMBINES_WRITES
         self.late_step: list[Word] = []  # WORKFLOW STEP after the token, for a running step that may not be recorded.
         self._confirmed_at = now()  # When the latest request succeeded.
         self.records: list[Record] = list(map(as_dict, run.get("steps", ())))
+        self.items: dict[int, list[Record]] = {}  # By position: the items of the finished maps that have been read.
         self.n_steps = 0  # With those of this start.
         self._unreached: dict[StepId, Record] = {}
         self._reached: set[StepId] = set()
@@ -85,8 +101,17 @@ class Execution:
         if self.exit:
             raise self.exit
 
-    def mismatch(self, text: str) -> NoReturn:
-        self.leave(StepsChanged(f"STEPMISMATCH workflow '{self.run['name']}' {text}"))
+    def mismatch(self, text: str, kind: type[StepsChanged] = StepsChanged) -> NoReturn:
+        self.leave(kind(f"STEPMISMATCH workflow '{self.run['name']}' {text}"))
+
+    def refuse_write(self, command: str) -> NoReturn:
+        """A write in a `finally` block after `w.fail` is a bug too, and must not be dropped unnoticed."""
+        if self.exit and isinstance(self.exit.error, Decision):
+            self.exit = None
+        bug = Write(RuntimeError(f"the workflow's function sends the write {command} between its steps, so every "
+                                 "start of the run would repeat it; move the call into w.step"))
+        bug.trace = tail("".join(traceback.format_stack()))
+        self.leave(bug)
 
     def or_leave(self, send: Callable[[], T]) -> T:
         self.check_held()
@@ -200,11 +225,35 @@ class Execution:
         """Return the recorded steps that the code has yet to reach."""
         return [each for each in self._unreached.values() if (each["kind"], each["key"]) != ("patch", OPTIONAL)]
 
+    def recorded(self, step_id: StepId) -> Record | None:
+        return next((each for each in self.records if identify(each["kind"], each["name"], each["key"]) == step_id),
+                    None)
+
+    def open_undos(self) -> list[Record]:
+        return [each for each in self.records if each["kind"] == "undo" and each["state"] not in ("done", "skipped")]
+
     def unreached_result(self) -> Record | None:
-        """Return a step that has succeeded after an undo step was registered, and that the code has yet to reach."""
-        first = next((each["position"] for each in self.records if each["kind"] == "undo"), self.n_steps)
+        """Return a step that has succeeded after an open undo step, and that the code has yet to reach."""
+        first = next((each["position"] for each in self.open_undos()), self.n_steps)
         return next((each for each in self._unreached.values() if each["position"] > first
                      and each["kind"] in ("step", "map", "wait") and each["state"] in ("done", "skipped")), None)
+
+    def check_new(self, kind: str, name: Word, key: Word | None) -> None:
+        """Call it before any record but a patch is added. Only the rounds of a keyed loop may change their order."""
+        new = identify(kind, name, key)
+        new_key = self._loop_key(new)
+        for old in self._unreached:
+            is_optional = old[0] == "patch" and old[2] == OPTIONAL.encode()
+            if not is_optional and (not new_key or self._loop_key(old) in (b"", new_key)):
+                self.mismatch(f"has a recorded {_label(old)} that the worker's code has not reached before the new "
+                              f"{_label(new)}; keep the recorded name, or guard the change with w.patched", NewStep)
+
+    def _loop_key(self, step_id: StepId) -> bytes:
+        """A lock's name tells the rounds of a loop apart, as a key does."""
+        kind, name, key = step_id
+        if key or kind not in ("lock", "unlock"):
+            return key
+        return name.removeprefix(as_bytes(self.attempt.backend.settings.prefix))
 
     def check_patches(self, before: int | None = None) -> None:
         """Older code must not continue a run that has taken a patch."""

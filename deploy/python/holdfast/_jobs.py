@@ -45,11 +45,15 @@ end
 return replies[1]"""
 
 
+def tail(trace: str) -> bytes:
+    """Return the part of a traceback to store. Its end matters most."""
+    return trace.encode(errors="replace")[-_TEXT_MAX:].decode(errors="ignore").encode()
+
+
 def describe(error: BaseException) -> tuple[bytes, bytes]:
-    """Return the reason and the traceback to store. The end of a traceback matters most."""
+    """Return the reason and the traceback to store."""
     reason = "".join(traceback.format_exception_only(type(error), error)).strip()
-    trace = "".join(traceback.format_exception(error)).encode(errors="replace")[-_TEXT_MAX:]
-    return reason[:_TEXT_MAX].encode(errors="replace"), trace.decode(errors="ignore").encode()
+    return reason[:_TEXT_MAX].encode(errors="replace"), tail("".join(traceback.format_exception(error)))
 
 
 class Transaction:

@@ -240,6 +240,8 @@ def _is_main() -> bool:
 
 def hold(backend: Backend, name: Key, terms: Terms) -> Lock:
     lock = Lock(Claim(backend, name, terms))
+    if terms.owner and not terms.held:
+        _scope.check_in_step("LOCK REQUEST for an owner")
     _scope.note_claim(lock._claim, outlasts_suspension=terms.owner is not None)
     try:
         lock._acquire()

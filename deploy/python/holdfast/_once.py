@@ -25,6 +25,7 @@ _WRAPPED = "holdfast.result"  # The field has a Lua value that JSON cannot expre
 
 def run(client: "Client", key: Key, function: Callable[[Lock], object], ttl: float | None, wait: float,
         record_timeout: float) -> tuple[Any, bool]:
+    _scope.check_in_step("of once")
     check_function("function", function)
     duration("ttl", ttl, 0.001)
     check_seconds("record_timeout", record_timeout)

@@ -4,7 +4,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any, Literal
 
-from . import _commands
+from . import _commands, _scope
 from ._backend import Backend
 from ._errors import Unavailable, Unknown
 from ._fences import Fence
@@ -61,6 +61,7 @@ class Queue:
         command = _commands.put(self._full_name, payload, id=id, delay=delay, priority=priority, group=group,
                                 batch=batch, attempts=attempts, timeout=timeout, unique=unique, replace=replace,
                                 max_delay=max_delay, start_timeout=start_timeout)
+        _scope.check_command(command)
         self._configure(lock=lock)
         job_id: str = self._backend.write(*command, lock=lock)[0]
         return job_id

@@ -3,10 +3,11 @@
 A new thread does not inherit the scope."""
 import contextlib
 import contextvars
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NoReturn
 
+from ._commands import lasting_write
 from ._nodes import now
 from ._values import Word, as_bytes, as_text
 
@@ -14,15 +15,13 @@ if TYPE_CHECKING:
     from ._claims import Claim
 
 
-class WouldWrite(BaseException):
-    """Ends a function that `Definition.check` replays."""
-
-
 @dataclass
 class Scope:
     backend: object
     run_locks: set[bytes]  # The full names of the locks that the run holds.
-    is_read_only: bool = False
+    refuse_write: Callable[[str], NoReturn]  # Receives the name of a write between two steps.
+    is_between_steps: bool = False
+    refuse_session: Callable[[], NoReturn] | None = None  # `Definition.check` must not even open a session.
     claims: "list[Claim]" = field(default_factory=list)  # The locks that would not outlast a suspension.
 
     def held_claims(self) -> "list[Claim]":
@@ -31,6 +30,7 @@ class Scope:
 
 
 _current: contextvars.ContextVar[Scope | None] = contextvars.ContextVar("workflow", default=None)
+_between: contextvars.ContextVar[Scope | None] = contextvars.ContextVar("between steps", default=None)
 _reserved: contextvars.ContextVar[tuple[tuple[object, bytes], ...]] = contextvars.ContextVar("once", default=())
 
 
@@ -41,6 +41,29 @@ def entered(scope: Scope) -> Iterator[None]:
         yield
     finally:
         _current.reset(token)
+
+
+@contextlib.contextmanager
+def between_steps(scope: Scope, is_between: bool) -> Iterator[None]:
+    """A task that a step has created may always write. One that is created between steps may write during a step."""
+    was_between, token = scope.is_between_steps, _between.set(scope if is_between else None)
+    try:
+        scope.is_between_steps = is_between
+        yield
+    finally:
+        scope.is_between_steps = was_between
+        _between.reset(token)
+
+
+def check_in_step(what: str) -> None:
+    """Call it before something that writes, so that a workflow's function cannot repeat it at each replay."""
+    if (scope := _between.get()) and scope.is_between_steps:
+        scope.refuse_write(what)
+
+
+def check_command(words: Sequence[Word]) -> None:
+    if _between.get() and (name := lasting_write(words)):
+        check_in_step(name)
 
 
 @contextlib.contextmanager
@@ -60,8 +83,8 @@ def check_unreserved(backend: object, words: Sequence[Word]) -> None:
 
 
 def check_writable() -> None:
-    if (scope := _current.get()) and scope.is_read_only:
-        raise WouldWrite
+    if (scope := _current.get()) and scope.refuse_session:
+        scope.refuse_session()
 
 
 def note_claim(claim: "Claim", outlasts_suspension: bool) -> None:

@@ -53,6 +53,7 @@ class Session:
 
     def write(self, *command: Word, wait: float = 0, lock: Fence = None) -> Any:
         """Apply a command once. `-` stands for this session. After `Unknown`, the session is closed."""
+        _scope.check_command(command)
         with self._mutex:
             return self._lease.write(command, check_wait(wait), lock=lock)
 
@@ -211,6 +212,7 @@ class Sessions:
 
     def write(self, words: Sequence[Word], wait: float = 0, stop: Stop | None = None, lock: Fence = None) -> Any:
         """Apply a write once, in any session."""
+        _scope.check_command(words)
         deadline = now() + self.link.settings.timeout
         while True:
             lease = self.take(stop)
@@ -226,6 +228,7 @@ class Sessions:
 
     def read(self, words: Sequence[Word], wait: float, is_write: bool = False) -> Any:
         """Send a command that is safe to repeat. It needs no session, but it needs heartbeats while it blocks."""
+        _scope.check_command(words)
         reader = object()
         try:
             self.want_heartbeats(reader, wait > 0)

@@ -63,7 +63,7 @@ class Step:
     def fail(self, reason: str, *, delay: float | None = None, final: bool = False) -> None:
         """Fail this attempt. `delay` replaces the step's backoff, and `final` gives up the remaining attempts.
 
-        In a strict run, a final failure acts as `w.fail`, unless the step has `on_failure="raise"`."""
+        A final failure acts as `w.fail`, unless the step has `on_failure="raise"`."""
         self._check_open()
         check_flags(final=final)
         if final and self._undoes:  # One command then fails the step and the run.

@@ -1,33 +1,20 @@
 """Inspects a workflow's code, for the facts that its values and exceptions do not show."""
 import contextlib
-import dis
 import inspect
-import sys
 from collections.abc import Callable, Iterable
 from types import CellType, FunctionType
 from typing import Any
 
-from ._errors import Error
-
 _MISSING = object()
 
 
-def is_bug(error: Exception) -> bool:
-    """An exception is deliberate if it is an outcome of this client, or comes from a `raise` or `assert` statement
-    outside this client and the standard library. An exception that is raised again keeps its origin."""
-    if isinstance(error, Error):
-        return False
-    origin = error.__traceback__
-    while origin and origin.tb_next:
-        origin = origin.tb_next
-    assert origin
-    package = str(origin.tb_frame.f_globals.get("__name__")).partition(".")[0]
-    is_statement = origin.tb_frame.f_code.co_code[origin.tb_lasti] == dis.opmap["RAISE_VARARGS"]
-    return not is_statement or package in sys.stdlib_module_names or package == __name__.partition(".")[0]
+def with_result(undo: Callable[..., object]) -> Callable[[Any, Any], object]:
+    """A map's undo function may omit the result. Any other parameter with a default may bind a loop's variable."""
+    n_arguments = 2 if _takes_result(undo) else 1
+    return lambda *given: undo(*given[:n_arguments])
 
 
-def takes_result(function: Callable[..., object]) -> bool:
-    """Does a map's undo function get the result too? Any other parameter with a default may bind a loop's variable."""
+def _takes_result(function: Callable[..., object]) -> bool:
     try:
         signature = inspect.signature(function)
     except ValueError:  # Some built-in functions have no signature.

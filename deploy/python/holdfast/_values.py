@@ -23,10 +23,10 @@ _NUMBER = re.compile(r"-?[0-9][0-9.e+-]{0,30}")
 
 
 class NoValue:
-    """A signal without a payload, or a map's item that is done without a result.
+    """A signal without a payload, or a map's item that is done without a result, in an older run (_older_runs.py).
 
-    It is true, as in Lua. It equals None and is stored as None, which earlier versions returned. It must not derive
-    from a type of number, because functions written in C would then read it as one without calling any method."""
+    It is true, equals None and is stored as None. It must not derive from a type of number, because functions written
+    in C would then read it as one without calling any method."""
 
     def __eq__(self, other: object) -> bool:
         return other is None or isinstance(other, NoValue)

@@ -9,7 +9,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
-from . import _fences
+from . import _fences, _scope
 from ._backend import Backend
 from ._drain import Drain
 from ._errors import TEMPORARY, Error, Lost, Refused
@@ -70,6 +70,7 @@ class Worker:
         return self._drain.has_begun or self._stop is not None and self._stop.is_set()
 
     def run(self, limit: int | None) -> Counts:
+        _scope.check_in_step("QUEUE TAKE")
         endings: Counter[str] = Counter()
         self._n_left = math.inf if limit is None else check_count("limit", limit, 0)
         with self._drain:

@@ -7,27 +7,24 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Any
 
-from . import _check, _scope
+from . import _check, _older_runs, _scope
 from ._backend import Backend
 from ._errors import TEMPORARY, Error, Lost, StepsChanged
 from ._execution import Bug, Decision, Execution, Exit, StepFailed
 from ._fences import Fence
-from ._jobs import Attempt, Ending, describe
+from ._jobs import Attempt, Ending
 from ._link import Stop
 from ._queues import Queue
-from ._replay import Workflow
-from ._results import check_done
+from ._replay import Workflow, WorkflowFunction
+from ._results import check_done, result_words
 from ._sessions import log
-from ._user_code import is_bug
 from ._values import (Key, Word, as_bytes, as_dict, as_text, check_flags, check_function, decode_field, duration,
                       flags, optional, options)
 from ._workers import Source
 
-WorkflowFunction = Callable[[Workflow, Any], object]
-
 _MISMATCH_FIRST_MS, _MISMATCH_PER_RUN_MS, _MISMATCH_MAX_MS = 200, 20, 30000
 _MISMATCHES_REMEMBERED_MAX = 10000
-_MISUSE = ("ERR", "TOOLARGE", "REFUSED", "LOCKPERMITS")  # The server rejects the arguments of a step.
+_REASON_MAX = 4096
 
 
 @dataclass(frozen=True)
@@ -47,7 +44,6 @@ class RunInfo:
     locks: tuple[Key, ...] = ()
     awaited_lock: Key | None = None
     user: Key | None = None
-    strict: bool = False
     _label: str = field(default="the run", repr=False)
 
     @property
@@ -78,8 +74,7 @@ class Run:
         return RunInfo(run["state"], decode_field(run, "input"), decode_field(run, "result"), run["error"],
                        as_dict(run["step"]).get("name"), bool(run.get("bug")), left and left / 1000,
                        tuple(map(self._lock_name, run.get("locks") or ())),
-                       awaited and self._lock_name(awaited), run.get("user"), "strict" in run,
-                       self._label) if run else None
+                       awaited and self._lock_name(awaited), run.get("user"), self._label) if run else None
 
     def _lock_name(self, full_name: Key) -> Key:
         return as_text(as_bytes(full_name).removeprefix(as_bytes(self._backend.settings.prefix)))
@@ -95,30 +90,44 @@ class Run:
         check_flags(force=force)
         return bool(self._backend.write("WORKFLOW", "CANCEL", self._full_name, *flags(FORCE=force), lock=lock))
 
-    def retry(self, *, from_step: int | None = None, lock: Fence = None) -> bool:
-        """Let a stopped run continue. Return False if there is nothing to retry.
+    def retry(self, *, step: int | None = None, lock: Fence = None, **removed: object) -> bool:
+        """Let a stopped run continue. Return False if there is nothing to retry. Raises `Refused` for a final run.
 
-        Only the older rules allow `from_step`, and the retry of a failed or canceled run."""
-        return bool(self._backend.write("WORKFLOW", "RETRY", self._full_name, *options(FROMSTEP=from_step), lock=lock))
+        With `step`, retry the run only if it has stopped at that position. That also runs an undo step that is held
+        back because the run lacks its lock."""
+        if removed:
+            raise TypeError(f"retry has no option {next(iter(removed))}: a run only moves forward, so a retry "
+                            "continues where the run has stopped; to repeat earlier steps, start a run with a new ID")
+        return bool(self._backend.write("WORKFLOW", "RETRY", self._full_name, *options(POSITION=step), lock=lock))
+
+    def skip(self, result: object = None, *, step: int | None = None, lock: Fence = None) -> bool:
+        """Finish the current step by hand, with this result. Return False if there is nothing to skip.
+
+        `step` is the position of the step. In a run that is ending, it may be any undo step that has not begun."""
+        return bool(self._backend.write("WORKFLOW", "SKIP", self._full_name, *result_words(result),
+                                        *options(POSITION=step), lock=lock))
 
 
 class Definition:
     """A defined workflow. Each run is a job of `queue`. See `Client.define_workflow`."""
 
     def __init__(self, queue: Queue, function: WorkflowFunction | None, keep: float | None,
-                 deadline: float | None, strict: bool) -> None:
+                 deadline: float | None) -> None:
         if function is not None:
             check_function("workflow", function)
         self.queue = queue
         self._backend, self._function = queue._backend, function
-        self._keep, self._is_strict = options(KEEP=duration("keep", keep)), strict
+        self._keep = options(KEEP=duration("keep", keep))
         self._deadline = duration("deadline", deadline, 0.001)
         self._mismatch_delays: dict[Word, int] = {}
 
     def start(self, id: Word | None = None, input: object = None, *, delay: float | None = None,
               priority: int | None = None, group: Word | None = None, deadline: float | None = None,
               lock: Fence = None) -> Run:
-        """Create a run, unless a run with this ID exists. Without an ID, the server generates one."""
+        """Create a run, unless a run with this ID exists. Without an ID, the server generates one.
+
+        Raises `Refused` if the run with this ID has failed or was canceled."""
+        _scope.check_in_step("WORKFLOW CREATE")
         words = [*optional("INPUT", input), *self._keep,
                  *options(ID=id, DELAY=duration("delay", delay), PRIORITY=priority, GROUP=group)]
         deadline_ms = duration("deadline", deadline, 0.001) or self._deadline
@@ -134,11 +143,12 @@ class Definition:
         """Replay the function for each run that it may have to continue, without executing a step or writing anything.
 
         Return at most one finding for each run. Its `problem` is "bug", "mismatch", "missing_undo", "new_step", or
-        "write" if the replay had to end at a write outside the steps."""
+        "write" for a write outside the steps. The check also ends with "write" at a session's lock outside them."""
         return _check.check(self._backend, self.queue._full_name, self._needed_function())
 
     def _send(self, write: Callable[..., Any], deadline_ms: int | None, *words: Word) -> dict[str, Any]:
-        return as_dict(write("WORKFLOW", *words, *options(DEADLINE=deadline_ms), *flags(STRICT=self._is_strict)))
+        """Below feature level 7, a run follows the rules of this client only if it has begun with STRICT."""
+        return as_dict(write("WORKFLOW", *words, *options(DEADLINE=deadline_ms), "STRICT"))
 
     def _needed_function(self) -> WorkflowFunction:
         if self._function is None:
@@ -179,44 +189,37 @@ class Definition:
             with _scope.entered(execution.scope):
                 attempt.ended = (_undo if execution.is_ending else _execute)(execution, workflow, function)
         except Exit as exit:
-            if execution.late_step and isinstance(exit.error, (Bug, Decision)):
-                execution.try_to_record(execution.late_step)
-            if isinstance(exit.error, (Decision, StepFailed)):
-                attempt.ended = _abort(execution, workflow, exit.error)
-            else:
-                self._end_early(execution, exit.error)
+            self._end_early(execution, workflow, (execution.exit or exit).error)
         finally:
             execution.exit = execution.exit or Exit(Lost(f"this start of workflow {workflow.name!r} has ended"))
 
-    def _end_early(self, execution: Execution, error: Error | None) -> None:
-        attempt, name = execution.attempt, execution.run["name"]
+    def _end_early(self, execution: Execution, workflow: Workflow, error: Error | None) -> None:
+        attempt = execution.attempt
         if error is None:
             attempt.ended = "released"
-            return
-        if error.reply_code in _MISUSE:
-            error = Bug(error)
-        if isinstance(error, Bug):
-            attempt.report(f"the run has a bug, and waits for corrected code: {error}", error.__cause__)
-            attempt.write("WORKFLOW", "ABORT", *execution.held, str(error), "TRACE", error.trace, "BUG")
-            attempt.ended = "failed"
-            return
-        delay = None
-        if isinstance(error, (Lost, *TEMPORARY)):
-            attempt.report(f"the worker has left the run: {error}")
-        else:
-            execution.give_up(str(error))
-            if not isinstance(error, StepsChanged):
-                raise error
-            attempt.report(str(error))  # The run waits for a worker with other code, and loses no attempt.
-            attempt.mismatch = str(error)
-            if len(self._mismatch_delays) >= _MISMATCHES_REMEMBERED_MAX:
-                self._mismatch_delays.clear()
-            # A job keeps its place in the queue, so many short delays would starve the later jobs.
-            delay = max(self._mismatch_delays.get(name, _MISMATCH_FIRST_MS),
-                        min(len(self._mismatch_delays) * _MISMATCH_PER_RUN_MS, _MISMATCH_MAX_MS))
-            self._mismatch_delays[name] = min(2 * delay, _MISMATCH_MAX_MS)
+        elif isinstance(error, (Lost, *TEMPORARY)):
+            _leave(execution, error)
+        elif isinstance(error, (Bug, Decision, StepFailed)):
+            _abort(execution, workflow, error)
+        elif isinstance(error, StepsChanged):
+            self._pass_on(execution, str(error))
+        else:  # The cluster would reject the same request at every start.
+            _abort(execution, workflow, Bug(error))
+
+    def _pass_on(self, execution: Execution, mismatch: str) -> None:
+        """The run waits for a worker with other code, and loses no attempt."""
+        attempt, name = execution.attempt, execution.run["name"]
+        execution.give_up(mismatch)
+        attempt.report(mismatch)
+        attempt.mismatch = mismatch
+        if len(self._mismatch_delays) >= _MISMATCHES_REMEMBERED_MAX:
+            self._mismatch_delays.clear()
+        # A job keeps its place in the queue, so many short delays would starve the later jobs.
+        delay = max(self._mismatch_delays.get(name, _MISMATCH_FIRST_MS),
+                    min(len(self._mismatch_delays) * _MISMATCH_PER_RUN_MS, _MISMATCH_MAX_MS))
+        self._mismatch_delays[name] = min(2 * delay, _MISMATCH_MAX_MS)
         with contextlib.suppress(Lost):
-            attempt.end("released", "RELEASE", *options(DELAY=delay))
+            attempt.end("released", "RELEASE", "DELAY", delay)
 
 
 @contextlib.contextmanager
@@ -229,14 +232,48 @@ def _only_logged(what: str) -> Iterator[None]:
         log.warning("%s: %s", what, error)
 
 
-def _abort(execution: Execution, workflow: Workflow, error: Decision | StepFailed) -> Ending:
-    is_decision = isinstance(error, Decision)
-    execution.attempt.report(f"the run has {'failed' if is_decision else 'stopped'}: {error}")
-    words = options(POSITION=error.position) if isinstance(error, StepFailed) else flags(UNDO=execution.is_strict)
-    reason = str(error)[:4096].encode(errors="replace")
-    with contextlib.suppress(Lost):  # The run was canceled meanwhile.
-        execution.attempt.write("WORKFLOW", "ABORT", *execution.held, reason, *words)
-    return "released" if is_decision and workflow._undo else "failed"
+def _leave(execution: Execution, error: Error) -> None:
+    """A stale token is only a symptom. The run has the reason, such as a broken lock."""
+    attempt, run = execution.attempt, {}
+    if isinstance(error, Lost):
+        with contextlib.suppress(Error):
+            run = as_dict(attempt.backend.link.call("WORKFLOW", "GET", execution.held[0], "BRIEF", "COUNT", 1))
+    if run.get("state") in ("failed", "stopped"):
+        attempt.report(f"the run has {run['state']}: {run['error']}")
+        attempt.ended = "failed"
+        return
+    if "canceled" in (run.get("state"), run.get("ending")) and not execution.is_ending:
+        attempt.report("the run was canceled")
+    elif run.get("ending") and not execution.is_ending:
+        attempt.report(f"the run has failed: {run['error']}")
+    else:
+        attempt.report(f"the worker has left the run: {error}")
+    with contextlib.suppress(Lost):
+        attempt.end("released", "RELEASE")
+
+
+def _abort(execution: Execution, workflow: Workflow, error: Bug | Decision | StepFailed) -> None:
+    """Below feature level 7, only BUG keeps an older run from being undone. At that level, POSITION overrides it."""
+    attempt, reason = execution.attempt, str(error)
+    words: list[Word]
+    if isinstance(error, Bug):
+        if execution.is_ending and (undos := execution.open_undos()):
+            reason += f" (to end the run, correct the code, or skip the undo step {undos[-1]['position']})"
+        attempt.report(f"the run has a bug, and waits for corrected code: {reason}", error.__cause__)
+        words = ["TRACE", error.trace, "BUG"]
+    elif isinstance(error, StepFailed):
+        attempt.report(f"the run has stopped: {reason}")
+        words = ["POSITION", error.position, *flags(BUG=_older_runs.is_older(execution))]
+    else:
+        attempt.report(f"the run has failed: {reason}")
+        words = ["UNDO"]
+    if execution.late_step:
+        execution.try_to_record(execution.late_step)
+    try:
+        attempt.write("WORKFLOW", "ABORT", *execution.held, reason[:_REASON_MAX].encode(errors="replace"), *words)
+        attempt.ended = "released" if isinstance(error, Decision) and workflow._undos else "failed"
+    except Lost as lost:  # For example, the run was canceled meanwhile.
+        _leave(execution, lost)
 
 
 def _execute(execution: Execution, workflow: Workflow, function: WorkflowFunction) -> Ending:
@@ -249,14 +286,10 @@ def _execute(execution: Execution, workflow: Workflow, function: WorkflowFunctio
         execution.check_patches()
         if execution.attempt.is_excused(error):
             execution.leave(Lost(str(error)))
-        if execution.is_strict and workflow._raised == (error, execution.n_steps):  # No step has followed the failure.
-            execution.leave(StepFailed(error, execution.n_steps))
-        if execution.is_strict or is_bug(error):
-            execution.leave(Bug(error))
-        reason, trace = describe(error)
-        execution.attempt.report(f"the run has failed: {reason.decode()}", error)
-        execution.write("ABORT", reason, "TRACE", trace)
-        return "released" if workflow._undo or workflow._open_undos() else "failed"
+        position = workflow._failed_position(error)
+        if position and (position == execution.n_steps or execution.unreached()):  # No call has followed the failure.
+            execution.leave(StepFailed(error, position))
+        execution.leave(Bug(error))
 
 
 def _undo(execution: Execution, workflow: Workflow, function: WorkflowFunction) -> Ending:

@@ -87,7 +87,7 @@ def test_every_method_that_writes_is_fenced_unless_lock_is_false(node):
                  (client.write, "rpush", "app:list", 1), (client.write, "EVAL", "return 1", 0),
                  (lambda **lock: client.write("BLPOP", "app:list", 1, wait=1, **lock),),
                  (session.write, "SET", "app:s", 1), (queue.put, 1), (queue.cancel, "auto-1"), (defined.start, "r"),
-                 (run.signal, "s"), (run.retry,), (run.cancel,)]
+                 (run.signal, "s"), (run.retry,), (run.skip,), (run.cancel,)]
         with broken(client) as lock:
             for function, *arguments in calls:
                 with raises(holdfast.Lost, "lock 'l' " + REJECTED):
@@ -383,7 +383,7 @@ def test_steps_and_undo_steps_are_fenced_by_the_locks_of_their_run(node):
         w.fail("no")
 
     with connect(node) as client:
-        seen, items, defined = {}, client.queue("items"), client.define_workflow("w", flow, strict=True)
+        seen, items, defined = {}, client.queue("items"), client.define_workflow("w", flow)
         places = ("step", "kept", "map", "undo")
         for place in (*places, "none"):
             run = defined.start(place, place)

@@ -1,7 +1,6 @@
 """Every function that the Python client runs fails by the same rule, and no reader gets a wrong result."""
 import asyncio
 import datetime
-import functools
 import itertools
 import math
 import os
@@ -71,40 +70,36 @@ def in_job(client, name, function):
     return queue.result("j", wait=0)
 
 
-def in_run(client, name, function, strict, others=()):
-    defined = client.define_workflow(name, function, strict=strict)
+def in_run(client, name, function, others=()):
+    defined = client.define_workflow(name, function)
     run = defined.start()
     client.work(defined, *others, until_empty=True)
     return run.result(wait=0)
 
 
-def in_item(client, name, function, strict):
+def in_item(client, name, function):
     items = client.queue(name + "-items", attempts=1)
-    return in_run(client, name, lambda w, _: w.map("m", items, [1]), strict, [(items, function)])[0]
+    return in_run(client, name, lambda w, _: w.map("m", items, [1]), [(items, function)])[0]
 
 
-def in_step(client, name, function, strict):
-    return in_run(client, name, lambda w, _: [w.step("s", function, attempts=1)], strict)[0]
+def in_step(client, name, function):
+    return in_run(client, name, lambda w, _: [w.step("s", function, attempts=1)])[0]
 
 
-def in_workflow(client, name, function, strict):
+def in_workflow(client, name, function):
     with client.lock(name) as lock:
-        return in_run(client, name, lambda w, _: function(lock), strict)
+        return in_run(client, name, lambda w, _: function(lock))
 
 
-def in_undo_step(client, name, function, strict):
+def in_undo_step(client, name, function):
     def flow(w, _):
         w.on_undo("u", function, attempts=1)
         w.fail("it was undone")
 
-    return in_run(client, name, flow, strict)
+    return in_run(client, name, flow)
 
 
-def under_both_rules(*places):
-    return [functools.partial(place, strict=strict) for place in places for strict in (False, True)]
-
-
-PLACES = [in_once, in_job, *under_both_rules(in_item, in_step, in_workflow)]
+PLACES = [in_once, in_job, in_item, in_step, in_workflow]
 
 
 def failure_of(place, *arguments):
@@ -115,10 +110,10 @@ def failure_of(place, *arguments):
 
 
 def test_a_failure_fails_every_kind_of_function(node):
-    cases = itertools.product(PLACES + under_both_rules(in_undo_step), FAILURES)
+    cases = itertools.product([*PLACES, in_undo_step], FAILURES)
     with WITH_PROGRAM, connect(node) as client:
         for i, (place, (text, function)) in enumerate(cases):
-            if getattr(place, "func", None) is in_step and text == "returned False":
+            if place is in_step and text == "returned False":
                 text = "the result is False"
             found = failure_of(place, client, f"n{i}", function)
             same((place, text if text in found else found, client.get(f"n{i}")), (place, text, None))
@@ -128,16 +123,16 @@ def test_every_reader_gets_the_same_result(node):
     with WITH_PROGRAM, connect(node) as client:
         for i, (place, (wanted, function)) in enumerate(itertools.product(PLACES, SUCCESSES)):
             same((place, place(client, f"n{i}", function)), (place, wanted))
-        for i, (place, (_, function)) in enumerate(itertools.product(under_both_rules(in_undo_step), SUCCESSES)):
+        for i, (_, function) in enumerate(SUCCESSES):
             with raises(holdfast.Failed, "it was undone"):
-                place(client, f"undo{i}", function)
+                in_undo_step(client, f"undo{i}", function)
         same(in_once(client, "none", lambda lock: None), True)
 
 
 def test_complete_records_what_a_return_would_fail(node):
     with connect(node) as client:
         same(in_job(client, "q", lambda job: job.complete(False) or False), False)
-        same(in_step(client, "w", lambda step: step.complete(shell("exit 3")), True)["returncode"], 3)
+        same(in_step(client, "w", lambda step: step.complete(shell("exit 3")))["returncode"], 3)
 
 
 def test_a_result_that_cannot_be_stored_is_never_a_success(node):
@@ -177,12 +172,12 @@ def test_only_a_job_or_run_that_is_done_has_a_result(node):
     ends = {"done": lambda w: None, "failed": lambda w: w.fail("no"), "canceled": lambda w: w.wait("go"),
             "idle": lambda w: w.wait("go"), "stopped": lambda w: 1 / 0}
     with connect(node) as client:
-        defined = client.define_workflow("w", lambda w, state: ends[state](w), strict=True)
+        defined = client.define_workflow("w", lambda w, state: ends[state](w))
         runs = {state: defined.start(state, state) for state in ends}
         client.work(defined, limit=len(ends))
         runs["canceled"].cancel(force=True)
         same((runs["done"].get().result, defined.queue.get("done").result), (None, None))
-        for state, of_run, of_job in (("failed", holdfast.Failed, holdfast.Failed),
+        for state, of_run, of_job in (("failed", holdfast.Failed, holdfast.Canceled),
                                       ("stopped", holdfast.Stopped, holdfast.Failed),
                                       ("canceled", holdfast.Canceled, holdfast.Canceled),
                                       ("idle", holdfast.Refused, holdfast.Refused)):

@@ -42,17 +42,16 @@ for i, (wanted, handler) in enumerate((
     queue.put("", id="j")
     check(queue.name, wanted, (queue, handler))
 
-for strict in (False, True):
-    for i, (wanted, function) in enumerate((
-            ([], lambda w: w.step("s", lambda step: False) or None),
-            (["disk full"], throw), (["rejected"], lambda w: undoes(w, lambda step: None)),
-            (["step 's': OSError: disk full", "the run has"], lambda w: w.step("s", throw, attempts=1)),
-            (["step 's': no use", "the run has"], lambda w: w.step("s", lambda step: step.fail("no use"), attempts=1)),
-            (["step 's': OSError"], lambda w: w.step("s", lambda step: throw(step.complete()))),
-            (["rejected", "undo step 'u': OSError: disk full", "stopped"], lambda w: undoes(w, throw)))):
-        defined = client.define_workflow(f"w{i}{strict}", lambda w, _: function(w), strict=strict)
-        defined.start("j")
-        check(defined.queue.name, wanted, defined)
+for i, (wanted, function) in enumerate((
+        ([], lambda w: w.step("s", lambda step: False) or None),
+        (["disk full"], throw), (["rejected"], lambda w: undoes(w, lambda step: None)),
+        (["step 's': OSError: disk full", "the run has"], lambda w: w.step("s", throw, attempts=1)),
+        (["step 's': no use", "the run has"], lambda w: w.step("s", lambda step: step.fail("no use"), attempts=1)),
+        (["step 's': OSError"], lambda w: w.step("s", lambda step: throw(step.complete()))),
+        (["rejected", "undo step 'u': OSError: disk full", "stopped"], lambda w: undoes(w, throw)))):
+    defined = client.define_workflow(f"w{i}", lambda w, _: function(w))
+    defined.start("j")
+    check(defined.queue.name, wanted, defined)
 """
 
 

@@ -1,8 +1,6 @@
 """Python workflows whose code is wrong: a bug stops the run, and `check` finds it beforehand."""
 import asyncio
-import json
 import logging
-import statistics
 from unittest import mock
 
 from cluster import wait_for
@@ -12,20 +10,6 @@ from python_programs import connect, holdfast, raises
 
 def throw(error):
     raise error
-
-
-def raises_again(w):
-    try:
-        {}["missing"]
-    except KeyError as error:
-        raise error
-
-
-def translates(w):
-    try:
-        {}["missing"]
-    except KeyError as error:
-        raise ValueError("no such region") from error
 
 
 def asserts(w):
@@ -44,10 +28,9 @@ def test_a_bug_stops_the_run_until_a_worker_has_corrected_code(node):
     bugs = {
         "NameError": lambda w: eval("typo"),
         "AttributeError": lambda w: w.stpe,
-        "KeyError": raises_again,
+        "KeyError: 'sold out'": lambda w: throw(KeyError("sold out")),
+        "deliberate": asserts,
         "invalid literal": lambda w: int("x"),
-        "JSONDecodeError": lambda w: json.loads("{"),
-        "StatisticsError": lambda w: statistics.mean([]),
         "unexpected keyword": lambda w: w.sleep("s", 1, kye=1),
         "two steps 'charge'": lambda w: w.step("charge", print),
         "step: expected a plain function": lambda w: w.step("s", asyncio.sleep),
@@ -77,25 +60,41 @@ def test_a_bug_stops_the_run_until_a_worker_has_corrected_code(node):
         same(({run.result() for run in runs.values()}, log), ({"shipped"}, ["charge"] * len(bugs)))
 
 
-def test_a_deliberate_exception_fails_the_run_and_undoes_it(node):
-    failures = {
-        "KeyError: 'sold out'": lambda w: throw(KeyError("sold out")),
-        "deliberate": asserts,
-        "no such region": translates,
-        "step 's' failed: NameError": lambda w: w.step("s", lambda step: eval("typo")),
-        "timed out": lambda w: w.wait("never", 0),
-        "does not exist": lambda w: client.set("absent", 1, if_present=True),
-    }
+def test_the_options_of_the_older_rules_are_refused(node):
     with connect(node) as client:
-        log = []
-        defined = client.define_workflow("order", order(log, lambda w, how: failures[how](w)))
-        for text in failures:
-            log.clear()
-            run = defined.start(None, text)
-            client.work(defined, until_empty=True)
-            with raises(holdfast.Failed, text):
-                run.result()
-            same((text, log), (text, ["charge", "refund"]))
+        run = client.define_workflow("order", strict=True).start()
+        with raises(ValueError, "on_failure='undo'"):
+            client.define_workflow("order", strict=False)
+        with raises(TypeError, "no option from_step: a run only moves forward"):
+            run.retry(from_step=1)
+        run.cancel()
+        with raises(holdfast.Refused):
+            client.define_workflow("order").start(run.id)
+
+
+def test_a_rejection_that_would_repeat_stops_the_run_once(node):
+    def locks_too_many(w):
+        for i in range(1000):
+            w.lock(f"lock{i}")
+
+    cases = {"limit": locks_too_many, "permits": lambda w: w.lock("semaphore"),
+             "would wait forever": lambda w: w.map("m", defined, [1], group="g")}
+    with connect(node) as client, client.lock("semaphore", permits=(1, 2)):
+        defined = client.define_workflow("flow", lambda w, text: cases[text](w), ordered=True)
+        runs = {text: defined.start(None, text, group="g" if "forever" in text else None) for text in cases}
+        same(client.work(defined, until_empty=True), holdfast.Counts(failed=len(cases)))
+        for text, run in runs.items():
+            with raises(holdfast.Stopped, text):
+                run.result(wait=0)
+
+
+def test_a_step_beyond_the_limit_stops_the_run_once_slow(node):
+    with connect(node) as client:
+        defined = client.define_workflow("flow", lambda w, n: [w.step("s", lambda step: 1, key=i) for i in range(n)])
+        run = defined.start(input=10001)
+        same(client.work(defined, until_empty=True), holdfast.Counts(failed=1))
+        with raises(holdfast.Stopped, "too many steps"):
+            run.result(wait=0)
 
 
 def test_undo_functions_that_share_a_loop_variable_run_with_a_warning(node):
@@ -107,7 +106,7 @@ def test_undo_functions_that_share_a_loop_variable_run_with_a_warning(node):
             w.on_undo("remove", {"counter": lambda step, host=host: removed.append((host, n)),
                                  "helper": lambda step: remove(step.key),
                                  "nothing": lambda step, n=n: removed.append((step.key, n))}[how], key=host)
-        raise ValueError("rejected")
+        w.fail("rejected")
 
     with connect(node) as client:
         removed, defined = [], client.define_workflow("flow", flow)
@@ -179,8 +178,8 @@ def test_check_finds_what_new_code_would_break_and_writes_nothing(node):
         for change, problems in (
                 ({}, []), ({"hosts": ("b", "a")}, []), ({"first": lambda w: w.patched("p")}, []),
                 ({"first": lambda w: w.typo}, ["bug"]), ({"charge": "pay"}, ["new_step"]),
-                ({"undo": "repay"}, ["missing_undo"]), ({"hosts": ("a", "c")}, ["mismatch"]),
-                ({"maps": False}, ["mismatch"]), ({"first": asserts}, ["mismatch"]), ({"first": locks}, ["write"]),
+                ({"undo": "repay"}, ["new_step"]), ({"hosts": ("a", "c")}, ["mismatch"]),
+                ({"maps": False}, ["mismatch"]), ({"first": asserts}, ["bug"]), ({"first": locks}, ["write"]),
                 ({"first": lambda w: checker.set("k", 1)}, ["write"])):
             found = checker.define_workflow("order", lambda w, _: flow(w, _, **change), concurrency=1).check()
             same((change, [(each.name, each.problem) for each in found]),

@@ -1,5 +1,7 @@
 """The locks, deadlines and undone maps of Python workflows."""
+import logging
 import threading
+from unittest import mock
 
 from job_shell import same
 from python_programs import connect, holdfast, raises
@@ -13,12 +15,14 @@ def holder(client, name):
 def test_a_run_keeps_its_lock_through_suspensions_and_undo(node):
     def flow(w, version):
         with w.lock("production") as lock:
-            w.on_undo("revert", lambda step: client.set("live", "reverted", lock=lock))
+            if version == "v1":
+                w.on_undo("revert", lambda step: client.set("live", "reverted", lock=lock))
             w.step("deploy", lambda step: client.set("live", version, lock=lock))
-            assert w.wait("verdict") == "good"
+            if w.wait("verdict") != "good":
+                w.fail("unhealthy")
         w.wait("end")
-        with raises(holdfast.Lost):
-            client.set("live", "late", lock=lock)
+        with raises(holdfast.Failed, "no longer held"):
+            w.step("late", lambda step: client.set("live", "late", lock=lock), on_failure="raise")
 
     with connect(node, namespace="app") as client:
         defined = client.define_workflow("deploy", flow)
@@ -41,7 +45,7 @@ def test_a_run_keeps_its_lock_through_suspensions_and_undo(node):
 def test_a_lock_can_time_out_and_be_taken_again(node):
     def flow(w, _):
         with raises(holdfast.Timeout, "lock 'busy'"):
-            w.lock("busy", wait=0)
+            w.lock("busy", wait=0, on_failure="raise")
         tokens = []
         for i in range(2):
             tokens.append(w.lock("l", key=i).token)
@@ -58,7 +62,7 @@ def test_a_lock_can_time_out_and_be_taken_again(node):
         same(run.result(), True)
 
 
-def test_a_retried_run_locks_again_and_a_new_step_never_runs_unlocked(node):
+def test_a_stopped_run_keeps_its_lock_and_a_new_step_never_runs_unlocked(node):
     def flow(w, _, is_new=False):
         with w.lock("a"):
             if is_new:
@@ -76,7 +80,7 @@ def test_a_retried_run_locks_again_and_a_new_step_never_runs_unlocked(node):
         same([each.problem for each in newer.check()], ["mismatch"])
         same(defined.check(), [])
         client.work(defined, until_empty=True)
-        same((run.get().state, tokens[0] < tokens[1]), ("done", True))
+        same((run.get().state, tokens[0] == tokens[1]), ("done", True))
 
 
 def test_a_suspension_inside_a_sessions_lock_is_a_bug(node):
@@ -120,7 +124,7 @@ def test_a_map_undoes_the_items_that_began(node):
         undo = {"forgets": lambda host, result: None,
                 "reverts": lambda host, result: host != "a" and {"revert": host, "from": result or None}}[how]
         w.on_undo("last", lambda step: log.append("last"))
-        w.map("install", installs, list("abcd"), parallel=1, group=str.upper, undo=undo, key=7,
+        w.map("install", installs, list("abcd"), parallel=1, group=str.upper, undo=undo, key=7, on_failure="undo",
               undo_queue=reverts if how == "reverts" else None)
 
     def revert(job):
@@ -144,6 +148,60 @@ def test_a_map_undoes_the_items_that_began(node):
         client.work(*entries, until_empty=True)
         with raises(holdfast.Stopped, "item 1 of map 'install': TypeError: the function returned None"):
             run.result()
+
+
+def test_a_canceled_run_undoes_a_map_whose_items_hold_the_token_of_a_broken_lock(node):
+    def flow(w, _):
+        lock = w.lock("production")
+        items = [{"host": host, "token": lock.token} for host in "ab"]
+        results = w.map("install", installs, items, undo=lambda item, result: {"host": item["host"], "from": result})
+        w.on_undo("notify", lambda step: log.append(results))
+        w.wait("verdict")
+
+    def install(job):
+        log.append((job.payload["host"], job.payload.get("from")))
+        return "old-" + job.payload["host"]
+
+    with connect(node) as client:
+        log, installs, defined = [], client.queue("installs"), client.define_workflow("flow", flow)
+        run = defined.start()
+        client.work(defined, (installs, install), limit=4)
+        client.write("LOCK", "BREAK", "production")
+        log.clear()
+        run.cancel()
+        client.work(defined, (installs, install), until_empty=True)
+        same((run.get().state, log), ("canceled", [["old-a", "old-b"], ("a", "old-a"), ("b", "old-b")]))
+
+
+def test_a_worker_reports_a_broken_lock_as_the_reason(node):
+    def flow(w, _):
+        w.lock("production")
+        w.step("break", lambda step: client.write("LOCK", "BREAK", "production"))
+
+    with connect(node) as client, mock.patch.object(logging.getLogger("holdfast"), "handle") as handle:
+        defined = client.define_workflow("flow", flow)
+        run = defined.start(1)
+        client.work(defined, until_empty=True)
+        same([call.args[0].getMessage() for call in handle.call_args_list],
+             [f"job '1' of queue 'flow', attempt 1: the run has stopped: {run.get().error}"])
+
+
+def test_an_undo_step_that_lacks_its_lock_needs_a_decision(node):
+    def flow(w, _):
+        w.on_undo("roll back", lambda step: undone.append(w.name))
+        w.lock("busy")
+
+    with connect(node) as client, client.lock("busy"):
+        undone, defined = [], client.define_workflow("flow", flow)
+        retried, skipped = defined.start("retried"), defined.start("skipped")
+        client.work(defined, limit=2)
+        retried.cancel()
+        skipped.cancel()
+        with raises(holdfast.Refused):
+            retried.retry()
+        same((retried.retry(step=1), skipped.skip(step=1)), (True, True))
+        client.work(defined, until_empty=True)
+        same((retried.get().state, skipped.get().state, undone), ("canceled", "canceled", ["flow:retried"]))
 
 
 def test_a_run_fails_at_its_deadline(node):

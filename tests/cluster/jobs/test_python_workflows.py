@@ -1,16 +1,8 @@
 """Defined workflows in Python, alone and together with Lua. test_workflow_faults.py runs them under faults."""
 import asyncio
-import copy
-import itertools
-import json
-import math
-import operator
-import pickle
 import signal
 import sys
 from concurrent.futures import ThreadPoolExecutor
-from decimal import Decimal
-from fractions import Fraction
 from unittest import mock
 
 import lua_programs as lua
@@ -32,11 +24,12 @@ def test_steps_run_once_and_a_replay_sees_the_same_values(node):
         seen.append(repr(w.step("build", lambda step: calls.append("build") or {"z": (1, 2), "a": b"text"})))
         w.step("copy", copy, attempts=2, backoff=0.001)
         try:
-            w.step("optional", lambda step: calls.append("optional") or step.fail("no", final=True), attempts=5)
+            w.step("optional", lambda step: calls.append("optional") or step.fail("no", final=True), attempts=5,
+                   on_failure="raise")
         except holdfast.Failed as error:
             seen.append(str(error))
         try:
-            w.wait("never", 0.001)
+            w.wait("never", 0.001, on_failure="raise")
         except holdfast.Timeout:
             w.sleep("nap", 0.001)
         return [w.name, given, w.wait("approved")]
@@ -51,7 +44,7 @@ def test_steps_run_once_and_a_replay_sees_the_same_values(node):
         same(set(seen), {"{'a': 'text', 'z': [1, 2]}", "step 'optional' failed: no"})
 
 
-def test_a_mistake_inside_a_step_fails_the_run_with_its_reason(node):
+def test_a_mistake_inside_a_step_stops_the_run_with_its_reason(node):
     def swallows(step):
         try:
             step.complete(1, lambda tx: tx.increment("text"))
@@ -70,7 +63,7 @@ def test_a_mistake_inside_a_step_fails_the_run_with_its_reason(node):
         runs = {text: defined.start(None, text) for text in cases}
         same(client.work(defined, until_empty=True), holdfast.Counts(failed=len(cases)))
         for text, run in runs.items():
-            with raises(holdfast.Failed, text):
+            with raises(holdfast.Stopped, text):
                 run.result()
 
 
@@ -81,13 +74,13 @@ def test_an_exit_counts_as_a_crash_and_eventually_stops_the_run(node):
         runs = [defined.start(None, in_step) for in_step in (False, True)]
         worker = pool.submit(client.work, defined, until_empty=True)
         same(worker.exception(60) or worker.result(), holdfast.Counts(failed=20))
-        for run, reason in zip(runs, ("SystemExit", "step 's' was interrupted")):
-            with raises(holdfast.Stopped, reason):
+        for run in runs:
+            with raises(holdfast.Stopped, "SystemExit"):
                 run.result(wait=0)
 
 
 def test_maps_keep_their_order_and_report_failed_items(node):
-    with mock.patch("holdfast._replay._CHUNK_ITEMS_MAX", 10):
+    with mock.patch("holdfast._maps._CHUNK_ITEMS_MAX", 10):
         check_maps(node, 16)
 
 
@@ -106,11 +99,11 @@ def check_maps(node, n_items):
         inverses = client.queue("inverses", attempts=1)
         child = client.define_workflow("child", lambda w, n: w.step("s", lambda step: n or None))
         parent = client.define_workflow("parent", flow)
-        strict = client.define_workflow("strict", lambda w, _: w.map("m", inverses, [0]))
-        run, failing = parent.start("a", n_items), strict.start()
-        client.work(parent, child, strict, (inverses, lambda job: 1 / job.payload), until_empty=True)
+        fails = client.define_workflow("fails", lambda w, _: w.map("m", inverses, [0]))
+        run, failing = parent.start("a", n_items), fails.start()
+        client.work(parent, child, fails, (inverses, lambda job: 1 / job.payload), until_empty=True)
         same(run.result(), [[None, 1, 2], [0.25, "failed", 0.5, 0.25], [], n_items, 1 / n_items])
-        with raises(holdfast.Failed, "map 'm' failed"):
+        with raises(holdfast.Stopped, "map 'm' failed"):
             failing.result()
 
 
@@ -127,7 +120,7 @@ def test_undo_steps_run_in_reverse_after_a_failure_or_a_cancellation(node):
             w.wait("never")
         if how == "maps":
             w.map("m", client.queue("unserved"), [1])
-        w.step("check", lambda step: 1 / 0)
+        w.step("check", lambda step: 1 / 0, on_failure="undo")
 
     with connect(node) as client:
         defined = client.define_workflow("flow", flow)
@@ -157,7 +150,7 @@ def test_an_undo_function_gets_its_key(node):
             same(w.step("install", lambda step: step.key, key=host), host)
         w.on_undo("delete", lambda step: undone.append((step.key, release)))
         release = w.step("release", lambda step: "v2")
-        raise ValueError(release)
+        w.fail(release)
 
     with connect(node) as client:
         undone, defined = [], client.define_workflow("flow", flow)
@@ -166,12 +159,12 @@ def test_an_undo_function_gets_its_key(node):
         same(undone, [(None, "v2"), (2, "v2"), (1, "v2"), (0, "v2")])
 
 
-def test_a_signal_and_a_done_item_are_true_and_a_failed_item_is_false(node):
+def test_a_missing_value_is_none_and_a_failed_item_is_false(node):
     def flow(w, _):
         approval = w.wait("s")
-        values = [bool(approval), approval, approval in (None,), w.wait("declined")]
+        values = [approval is None, w.wait("declined")]
         results = w.map("m", checks, ["ok", "bad"], max_failures=1)
-        return [values, [bool(result) for result in results], isinstance(results[1], holdfast.Failed)]
+        return [values, [results[0] is None, bool(results[1])], isinstance(results[1], holdfast.Failed)]
 
     with connect(node) as client:
         checks, defined = client.queue("checks", attempts=1), client.define_workflow("flow", flow)
@@ -179,41 +172,7 @@ def test_a_signal_and_a_done_item_are_true_and_a_failed_item_is_false(node):
         run.signal("declined", False)
         run.signal("s")
         client.work(defined, (checks, lambda job: {"ok": None}[job.payload]), until_empty=True)
-        same(run.result(), [[True, None, True, False], [True, False], True])
-
-
-def test_a_missing_value_is_not_a_number(node):
-    def flow(w, _):
-        return sum(amount or 0 for amount in w.map("m", fees, ["a", "b", "c"]))
-
-    def corrected(w, _):
-        return sum(0 if amount == None else amount for amount in w.map("m", fees, ["a", "b", "c"]))  # noqa: E711
-
-    with connect(node) as client:
-        fees, defined = client.queue("fees"), client.define_workflow("flow", flow)
-        run = defined.start()
-        client.work(defined, (fees, lambda job: {"b": 250}.get(job.payload)), until_empty=True)
-        with raises(holdfast.Stopped, "NO_VALUE is not a number: a map's item has no result"):
-            run.result(wait=0)
-        client.work(client.define_workflow("flow", corrected), until_empty=True)
-        same(run.result(), 250)
-
-
-def test_no_operation_reads_a_missing_value_as_a_number():
-    missing = holdfast.NO_VALUE
-    binary = [getattr(operator, name) for name in "add sub mul truediv floordiv mod pow lt le gt ge".split()]
-    for function, number in itertools.product([*binary, divmod, max], (2, 2.5, Decimal(2), Fraction(1, 2), missing)):
-        for arguments in (missing, number), (number, missing):
-            with raises(TypeError, "NO_VALUE is not a number"):
-                function(*arguments)
-    for function in int, float, complex, abs, round, range, operator.neg, math.floor, math.sqrt, "{:.2f}".format:
-        with raises(TypeError, "NO_VALUE is not a number"):
-            function(missing)
-    for function in json.dumps, Decimal, holdfast.as_bytes, "%d".__mod__:
-        with raises(TypeError, "NoValue"):
-            function(missing)
-    same((copy.deepcopy(missing), pickle.loads(pickle.dumps(missing)), {None: 5}[missing]), (None, None, 5))
-    same((f"{missing}", json.dumps([missing], default=lambda _: None)), ("holdfast.NO_VALUE", "[null]"))
+        same(run.result(), [[True, False], [True, False], True])
 
 
 def test_older_code_leaves_a_patched_run_to_newer_code():
@@ -284,7 +243,7 @@ local flow = state.define_workflow("flow", function(w, input)
   w.on_undo("undo", function() assert(state.set("undone", "lua")) end, { key = 1.5 })
   local first = w.step("first", function() return "lua" end, { key = 7 })
   local echoed = w.map("echo", echoes, { input, { b = 1.0, a = "\\31" }, 0.1 + 0.2 })
-  assert(w.patched("p") and w.wait("go") ~= "fail")
+  if w.patched("p") and w.wait("go") == "fail" then w.fail("no") end
   return { first, echoed, w.step("last", function() return "lua" end) }
 end)
 assert(state.work({ flow }, { limit = 1 }))"""
@@ -295,7 +254,8 @@ def test_python_and_lua_take_turns_at_one_run(node):
         w.on_undo("undo", lambda step: client.set("undone", "python"), key=1.5)
         first = w.step("first", lambda step: "python", key=7)
         echoed = w.map("echo", echoes, [given, {"b": 1.0, "a": "\x1f"}, 0.1 + 0.2])
-        assert w.patched("p") and w.wait("go") != "fail"
+        if w.patched("p") and w.wait("go") == "fail":
+            w.fail("no")
         return [first, echoed, w.step("last", lambda step: "python")]
 
     with connect(node) as client:
