@@ -10,6 +10,7 @@ from ._blocks import Block
 from ._claims import Claim, Terms
 from ._errors import Refused, SessionExpired
 from ._fences import Fence
+from ._kept_runs import KeptRuns
 from ._locks import Lock
 from ._profile import Settings
 from ._queues import Handler, Queue, rate_options
@@ -240,10 +241,10 @@ class Client(VersionCalls):
 
         SIGTERM and `stop` let the running job finish. `drain` seconds after SIGTERM, the job is released and the
         process ends. `limit` is the largest number of attempts."""
-        sources = []
+        sources, kept_runs = [], KeptRuns()
         for entry in entries:
             if isinstance(entry, Definition):
-                queue, source = entry.queue, entry._source()
+                queue, source = entry.queue, entry._source(kept_runs)
             elif isinstance(entry, tuple) and len(entry) == 2 and isinstance(entry[0], Queue):
                 queue, source = entry[0], entry[0]._source(entry[1])
             else:

@@ -13,6 +13,7 @@ from ._errors import TEMPORARY, Error, Lost, StepsChanged
 from ._execution import Bug, Decision, Execution, Exit, StepFailed
 from ._fences import Fence
 from ._jobs import Attempt, Ending
+from ._kept_runs import KeptRuns
 from ._link import Stop
 from ._queues import Queue
 from ._replay import Workflow, WorkflowFunction
@@ -155,7 +156,7 @@ class Definition:
             raise ValueError(f"workflow {self.queue.name!r} has no function; pass one to define_workflow")
         return self._function
 
-    def _source(self) -> Source:
+    def _source(self, kept_runs: KeptRuns) -> Source:
         has_retried = False
 
         def prepare(stop: Stop) -> None:
@@ -165,7 +166,7 @@ class Definition:
                 self._retry_bugs(stop)
                 has_retried = True
 
-        return Source(self.queue._full_name, prepare, partial(self._resume, self._needed_function()))
+        return Source(self.queue._full_name, prepare, partial(self._resume, self._needed_function(), kept_runs))
 
     def _retry_bugs(self, stop: Stop) -> None:
         """A worker that starts may have the corrected code. After an outage, the worker calls this method again."""
@@ -175,21 +176,29 @@ class Definition:
                     with _only_logged(f"cannot retry workflow {run['name']!r}"):
                         self._backend.sessions.write(("WORKFLOW", "RETRY", run["name"], "IFBUG"), stop=stop)
 
-    def _resume(self, function: WorkflowFunction, attempt: Attempt) -> None:
-        run = self._send(attempt.write, self._deadline, "RESUME", *attempt.held, *self._keep)
+    def _resume(self, function: WorkflowFunction, kept_runs: KeptRuns, attempt: Attempt) -> None:
+        job = attempt.held[:2]
+        kept = kept_runs.take(job)
+        run = self._send(attempt.write, self._deadline, "RESUME", *attempt.held, *self._keep,
+                         *options(SINCE=kept.mark if kept else None))
         if run["state"] != "running":
             attempt.ended = "done" if run["state"] == "done" else "failed"
             if run["state"] in ("failed", "stopped"):
                 attempt.report(f"the run has {run['state']}: {run['error']}")
             return
         execution = Execution(attempt, run)
+        if kept:
+            kept.restore(execution)
         workflow = Workflow(execution, self.run(attempt.fields["id"]).name)
         try:
             execution.load()
             with _scope.entered(execution.scope):
                 attempt.ended = (_undo if execution.is_ending else _execute)(execution, workflow, function)
         except Exit as exit:
-            self._end_early(execution, workflow, (execution.exit or exit).error)
+            error = (execution.exit or exit).error
+            if error is None:
+                kept_runs.keep(job, execution)
+            self._end_early(execution, workflow, error)
         finally:
             execution.exit = execution.exit or Exit(Lost(f"this start of workflow {workflow.name!r} has ended"))
 
