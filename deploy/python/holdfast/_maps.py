@@ -1,4 +1,6 @@
 """The items of a workflow's map: sending them, reading their results, and building the jobs that reverse them."""
+import contextlib
+import inspect
 from collections import defaultdict, deque
 from collections.abc import Callable
 from typing import Any
@@ -27,6 +29,23 @@ def triple(payload: object, group: Group, item: object) -> Triple:
     data, kind = encode(payload)
     item_group = group(item) if callable(group) else group
     return kind, b"" if item_group is None else as_bytes(item_group), data
+
+
+def with_result(undo: Callable[..., object]) -> Callable[[Any, Any], object]:
+    """A map's undo function may omit the result. Any other parameter with a default may bind a loop's variable."""
+    n_arguments = 2 if _takes_result(undo) else 1
+    return lambda *given: undo(*given[:n_arguments])
+
+
+def _takes_result(function: Callable[..., object]) -> bool:
+    try:
+        signature = inspect.signature(function)
+    except ValueError:  # Some built-in functions have no signature.
+        return False
+    for arguments in (["item", "result"],) if "result" in signature.parameters else (["item"], ["item", "result"]):
+        with contextlib.suppress(TypeError):
+            return bool(signature.bind(*arguments)) and len(arguments) == 2
+    raise TypeError(f"undo: expected a function of (item) or (item, result), got one of {signature}")
 
 
 def run(execution: Execution, queue: Queue, words: list[Any], triples: list[Triple], record: Record | None) -> Record:

@@ -14,10 +14,8 @@ from ._locks import RunLock
 from ._maps import Group, Triple
 from ._queues import Queue
 from ._results import check_finished, check_succeeded, result_words
-from ._sessions import log
 from ._steps import Step, StepFunction
 from ._undo import Undos
-from ._user_code import Closure, find_loop_variable, with_result
 from ._values import (Backoff, Key, Storable, Word, as_bytes, as_dict, as_text, check_flags, check_function,
                       check_seconds, decode_field, duration, flags, milliseconds, options, retry_options)
 
@@ -53,8 +51,7 @@ class Workflow:
     def __init__(self, execution: Execution, name: str) -> None:
         self.name = name
         self._execution = execution
-        self._undos = Undos(execution)
-        self._closures: list[Closure] = []
+        self._undos = Undos(execution, Workflow._replay.__code__)
         self._locks: dict[Key, tuple[RunLock, StepId]] = {}  # By full name, with the step that unlocks each.
         self._guards: dict[bytes, _fences.Guard] = {}  # The fences of steps. A run may keep a lock that it unlocks.
         self._late_unlocks: list[Callable[[], None]] = []  # They take effect if the function continues.
@@ -175,8 +172,8 @@ class Workflow:
             undo_target = undo_queue or target
             undo_to = _maps.queue_of("undo_queue", undo_target)
             of_undo = [*shared, "UNDO", *(of_jobs if undo_to is undo_target else ["CHILDREN"])]
-            self._register(name, key, undo, partial(self._undo_map, name, key, with_result(undo), group, undo_to,
-                                                    of_undo))
+            self._register(name, key, [undo, group],
+                           partial(self._undo_map, name, key, _maps.with_result(undo), group, undo_to, of_undo))
         elif undo_queue is not None:
             raise ValueError("undo_queue needs the option undo")
         words = [name, queue._full_name, len(triples), *shared, *of_jobs, *flags(CHILDREN=queue is not target),
@@ -192,9 +189,11 @@ class Workflow:
     def on_undo(self, name: str, function: StepFunction, *, key: Word | None = None, attempts: int | None = None,
                 backoff: Backoff | None = None, timeout: float | None = None,
                 if_interrupted: IfInterrupted = "retry") -> None:
-        """Register a step that runs if the run fails or is canceled. These steps run in reverse order."""
+        """Register a step that runs if the run fails or is canceled. These steps run in reverse order.
+
+        The run stops as a bug if the function would read a variable that a later round of its loop has assigned."""
         words = [name, *_step_options(function, attempts, backoff, timeout, if_interrupted)]
-        self._register(name, key, function,
+        self._register(name, key, [function],
                        lambda record: self._run_step([record["position"], *words], key, function, False))
 
     def fail(self, reason: str) -> NoReturn:
@@ -246,11 +245,9 @@ class Workflow:
         finally:
             self._is_in_step = False
 
-    def _register(self, name: str, key: Word | None, function: Callable[..., object],
-                  run: Callable[[Record], object]) -> None:
+    def _register(self, name: str, key: Word | None, functions: list[object], run: Callable[[Record], object]) -> None:
         with self._alone():
-            self._undos.register(name, key, run)
-            self._closures.append(Closure(function))
+            self._undos.register(name, key, functions, run)
 
     def _reach(self, kind: str, name: Key, key: Word | None, run: Callable[[Record | None], Record],
                suspends: bool = False) -> Record:
@@ -267,6 +264,7 @@ class Workflow:
                     self._check_locked(kind, name)
                 if record is None:
                     execution.check_new(kind, name, key)
+                self._undos.check_variables()
                 if suspends and (claims := execution.scope.held_claims()):
                     raise RuntimeError(f"w.{kind} {name!r} frees the worker, so the run cannot keep the session's lock "
                                        f"{claims[0].name!r}; use w.lock, or release the lock first")
@@ -344,9 +342,6 @@ class Workflow:
         for record in self._execution.unreached():  # The replay may have ended before a lock's release.
             if (record["kind"], record["state"]) == ("unlock", "done"):
                 self._guards.pop(as_bytes(record["name"]), None)
-        if shared := find_loop_variable(self._closures):
-            log.warning("run %r: the undo functions of a loop share the variable %r, so all of them see its last "
-                        "value; if each needs its own, use step.key or a default argument", self.name, shared)
         with self._alone():
             self._undos.run()
 

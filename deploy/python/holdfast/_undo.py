@@ -1,7 +1,9 @@
 """The undo steps of a run. An undo step is a closure, so a run that is ending replays its function to find them."""
 from collections.abc import Callable
+from types import CodeType
 
 from . import _older_runs
+from ._closures import LoopVariables
 from ._execution import Bug, Decision, Execution, Exit, Record
 from ._values import Word, options
 
@@ -13,23 +15,32 @@ class Replayed(BaseException):
 
 
 class Undos:
-    def __init__(self, execution: Execution) -> None:
-        self._execution = execution
+    def __init__(self, execution: Execution, caller: CodeType) -> None:
+        """`caller` is the code that calls the workflow's function."""
+        self._execution, self._variables = execution, LoopVariables(caller)
         self._registered: dict[int, Callable[[Record], object]] = {}  # By position: what executes the undo step.
         self._n_passed_over = 0
 
     def __bool__(self) -> bool:
         return bool(self._registered)
 
-    def register(self, name: str, key: Word | None, run: Callable[[Record], object]) -> None:
+    def register(self, name: str, key: Word | None, functions: list[object], run: Callable[[Record], object]) -> None:
+        """`run` executes the undo step, and calls the user's `functions`."""
         execution = self._execution
         record = execution.find("undo", name, key)
+        may_run = record["state"] not in ("done", "skipped") if record else not execution.is_ending
+        self._variables.add(name, key, functions, may_run)
+        self.check_variables()
         if record is None and not execution.is_ending:
             execution.check_patches()
             execution.check_new("undo", name, key)
             record = execution.record("ONUNDO", name, *options(KEY=key))
         if record:
             self._registered[record["position"]] = run
+
+    def check_variables(self, is_thorough: bool = False) -> None:
+        if problem := self._variables.find_problem(is_thorough):
+            self._execution.leave(Bug(RuntimeError(problem)))
 
     def missing(self) -> Record | None:
         """Return the next undo step that the code has not registered."""
@@ -60,6 +71,7 @@ class Undos:
             execution.exit = None
         execution.check_held()
         self._check_found()
+        self.check_variables(is_thorough=True)
 
     def run(self) -> None:
         """The server ends the run with the last undo step, or stops the run if one fails."""

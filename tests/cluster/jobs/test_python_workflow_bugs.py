@@ -1,7 +1,5 @@
 """Python workflows whose code is wrong: a bug stops the run, and `check` finds it beforehand."""
 import asyncio
-import logging
-from unittest import mock
 
 from cluster import wait_for
 from job_shell import same
@@ -95,29 +93,6 @@ def test_a_step_beyond_the_limit_stops_the_run_once_slow(node):
         same(client.work(defined, until_empty=True), holdfast.Counts(failed=1))
         with raises(holdfast.Stopped, "too many steps"):
             run.result(wait=0)
-
-
-def test_undo_functions_that_share_a_loop_variable_run_with_a_warning(node):
-    def flow(w, how):
-        def remove(host):
-            removed.append((host, n))
-
-        for n, host in enumerate("ab"):
-            w.on_undo("remove", {"counter": lambda step, host=host: removed.append((host, n)),
-                                 "helper": lambda step: remove(step.key),
-                                 "nothing": lambda step, n=n: removed.append((step.key, n))}[how], key=host)
-        w.fail("rejected")
-
-    with connect(node) as client:
-        removed, defined = [], client.define_workflow("flow", flow)
-        for how, first_n, n_warnings in ("counter", 1, 1), ("helper", 1, 1), ("nothing", 0, 0):
-            removed.clear()
-            run = defined.start(how, how)
-            with mock.patch.object(logging.getLogger("holdfast"), "handle") as handle:
-                client.work(defined, until_empty=True)
-            warning = f"run 'flow:{how}': the undo functions of a loop share the variable 'n'"
-            same(sum(warning in call.args[0].getMessage() for call in handle.call_args_list), n_warnings)
-            same((run.get().state, removed), ("failed", [("b", 1), ("a", first_n)]))
 
 
 def test_an_unlock_during_an_exception_waits_until_the_function_continues(node):
