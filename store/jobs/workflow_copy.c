@@ -485,7 +485,6 @@ bool workflow_import_commit(struct op_context *cx, const struct job_stage *stage
         workflow_locks_rebuild(&w, w.run.n_steps + 1);
     if (w.run.state == WORKFLOW_STOPPED)
         workflow_locks_restore(&w);
-    workflow_note_edit(&w);
     workflow_settle(&w);
     workflow_close(&w);
     return true;

@@ -38,6 +38,13 @@ bool workflow_open(struct op_context *cx, struct bytes name, struct workflow *re
     return ret->exists;
 }
 
+/* The steps that workers have kept under this name are no longer valid. */
+static void note_edit(struct workflow *w)
+{
+    if (w->cx->level >= LEVEL_SEVENTH)
+        w->run.edited_revision = *w->cx->revision;
+}
+
 bool workflow_create(struct workflow *w)
 {
     if (w->exists || !job_names_allow(w->cx, JOB_KIND_WORKFLOW, WORKFLOWS_MAX))
@@ -46,6 +53,7 @@ bool workflow_create(struct workflow *w)
     w->run.created_ms = jobs_time_ms(w->cx);
     w->run.keep_ms = WORKFLOW_KEEP_MS_DEFAULT;
     w->run.began_strict = w->cx->level >= LEVEL_SEVENTH;
+    note_edit(w);
     w->exists = true;
     return true;
 }
@@ -128,12 +136,6 @@ static void append_step(struct workflow *w, const struct workflow_step *step)
         btree_put(&w->tree.tree, name_key_of(step, &key), job_key_bytes(&value), NULL);
 }
 
-void workflow_note_edit(struct workflow *w)
-{
-    if (w->cx->level >= LEVEL_SEVENTH)
-        w->run.edited_revision = *w->cx->revision;
-}
-
 void workflow_put_step(struct workflow *w, const struct workflow_step *step)
 {
     struct job_key key, value;
@@ -142,7 +144,7 @@ void workflow_put_step(struct workflow *w, const struct workflow_step *step)
     if (is_new)
         append_step(w, step);
     if (step->position < w->run.n_steps)
-        workflow_note_edit(w);
+        note_edit(w);
     btree_put(&w->tree.tree, step_key(step->position, 0, &key), workflow_record_encode_step(step, &value), NULL);
     if (!is_new && step->position == w->run.next_undo && workflow_step_has_succeeded(step))
         workflow_find_next_undo(w, step->position);

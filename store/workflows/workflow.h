@@ -128,7 +128,7 @@ struct workflow_run {
     bool began_strict;
     /* Feature level 7. */
     bool insists_on_keep;     /* Its creator has asked for the default retention, so no definition replaces that. */
-    uint64_t edited_revision; /* When a step other than the last one was last changed; 0: never. */
+    uint64_t edited_revision; /* When it was created, or a step before the last one was changed. May be 0. */
 };
 
 struct workflow_step {
@@ -260,8 +260,6 @@ void workflow_find_next_undo(struct workflow *w, uint32_t position);
 /* Replaces a step, or appends it if its position is n_steps + 1. A new step becomes the current one, unless it only
  * records an undo step, a patch or an unlock. */
 void workflow_put_step(struct workflow *w, const struct workflow_step *step);
-/* The steps that workers remember are no longer valid. */
-void workflow_note_edit(struct workflow *w);
 /* Deletes the step at that position and all later ones, with their texts and items. Call
  * workflow_locks_rebuild() first. */
 void workflow_delete_steps(struct workflow *w, uint32_t position);

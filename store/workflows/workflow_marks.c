@@ -1,5 +1,5 @@
-/* workflow_marks.c - a mark is the text STEPS-EDIT-CREATED-STARTED. The two times distinguish the run from another run
- * of the same name, and from one that has taken another path after the cluster was restored from a backup. */
+/* workflow_marks.c - a mark is the text STEPS-EDIT-CREATED-STARTED. The two times reveal a run that has taken
+ * another path after the cluster was restored from a backup. */
 #include "store/workflows/workflow_marks.h"
 #include "store/text/number.h"
 #include <stdio.h>
