@@ -12,6 +12,8 @@
 #include <assert.h>
 #include <xxhash.h>
 
+constexpr unsigned EDITION_STARTS_SHIFT = 44;
+
 /* ---- The record ---- */
 
 void workflow_note_indexed(struct workflow *w)
@@ -38,11 +40,12 @@ bool workflow_open(struct op_context *cx, struct bytes name, struct workflow *re
     return ret->exists;
 }
 
-/* The steps that workers have kept under this name are no longer valid. */
+/* The steps that workers have kept under this name are no longer valid. The revision alone could repeat after an
+ * import into a new cluster. */
 static void note_edit(struct workflow *w)
 {
     if (w->cx->level >= LEVEL_SEVENTH)
-        w->run.edited_revision = *w->cx->revision;
+        w->run.edition = *w->cx->revision + (w->run.starts << EDITION_STARTS_SHIFT);
 }
 
 bool workflow_create(struct workflow *w)

@@ -127,8 +127,8 @@ struct workflow_run {
     /* Feature level 6. It has been strict since its first start, which tells a worker how to read its steps. */
     bool began_strict;
     /* Feature level 7. */
-    bool insists_on_keep;     /* Its creator has asked for the default retention, so no definition replaces that. */
-    uint64_t edited_revision; /* When it was created, or a step before the last one was changed. May be 0. */
+    bool insists_on_keep; /* Its creator has asked for the default retention, so no definition replaces that. */
+    uint64_t edition;     /* Changes when the run is created, and with any step before the last one. */
 };
 
 struct workflow_step {

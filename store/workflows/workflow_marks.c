@@ -1,4 +1,4 @@
-/* workflow_marks.c - a mark is the text STEPS-EDIT-CREATED-STARTED. The two times reveal a run that has taken
+/* workflow_marks.c - a mark is the text STEPS-EDITION-CREATED-STARTED. The two times reveal a run that has taken
  * another path after the cluster was restored from a backup. */
 #include "store/workflows/workflow_marks.h"
 #include "store/text/number.h"
@@ -8,7 +8,7 @@ static struct bytes mark_of(struct workflow *w, uint32_t n_steps, struct workflo
 {
     struct workflow_step last;
     int64_t started_ms = workflow_step(w, n_steps - 1, &last) ? last.started_ms : 0;
-    snprintf(ret->text, sizeof ret->text, "%u-%llu-%lld-%lld", n_steps, (unsigned long long)w->run.edited_revision,
+    snprintf(ret->text, sizeof ret->text, "%u-%llu-%lld-%lld", n_steps, (unsigned long long)w->run.edition,
              (long long)w->run.created_ms, (long long)started_ms);
     return bytes_of_text(ret->text);
 }

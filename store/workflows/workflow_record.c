@@ -8,8 +8,8 @@
 #define HAS_LEVEL_5 0x40u
 
 enum { IS_NAMED = 1, HAS_WRITES = 2, HAS_ITEMS = 4 }; /* The flags of a step. */
-/* The flags of a run. With HAS_EDIT, edited_revision follows the fields of level 5. */
-enum { HAS_LOCKS = 1, HAS_BUG = 2, BEGAN_STRICT = 4, INSISTS_ON_KEEP = 8, HAS_EDIT = 16 };
+/* The flags of a run. With HAS_EDITION, edition follows the fields of level 5. */
+enum { HAS_LOCKS = 1, HAS_BUG = 2, BEGAN_STRICT = 4, INSISTS_ON_KEEP = 8, HAS_EDITION = 16 };
 
 const char *workflow_state_name(enum workflow_state state)
 {
@@ -60,7 +60,7 @@ static void decode_extension(const uint8_t **at, struct workflow_run *ret)
 static unsigned flags_of(const struct workflow_run *run)
 {
     return (run->has_locks ? HAS_LOCKS : 0) | (run->has_bug ? HAS_BUG : 0) | (run->began_strict ? BEGAN_STRICT : 0) |
-           (run->insists_on_keep ? INSISTS_ON_KEEP : 0) | (run->edited_revision != 0 ? HAS_EDIT : 0);
+           (run->insists_on_keep ? INSISTS_ON_KEEP : 0) | (run->edition != 0 ? HAS_EDITION : 0);
 }
 
 static void encode_level_5(const struct workflow_run *run, struct job_key *head)
@@ -69,8 +69,8 @@ static void encode_level_5(const struct workflow_run *run, struct job_key *head)
     job_key_add_number(head, flags_of(run), 1);
     job_key_add_number(head, (uint64_t)run->time_limit_ms, TIME_BYTES);
     job_key_add_number(head, (uint64_t)run->deadline_ms, 8);
-    if (run->edited_revision != 0)
-        job_key_add_number(head, run->edited_revision, 8);
+    if (run->edition != 0)
+        job_key_add_number(head, run->edition, 8);
 }
 
 static void decode_level_5(const uint8_t **at, struct workflow_run *ret)
@@ -82,7 +82,7 @@ static void decode_level_5(const uint8_t **at, struct workflow_run *ret)
     ret->insists_on_keep = (flags & INSISTS_ON_KEEP) != 0;
     ret->time_limit_ms = (int64_t)job_key_take_number(at, TIME_BYTES);
     ret->deadline_ms = (int64_t)job_key_take_number(at, 8);
-    ret->edited_revision = (flags & HAS_EDIT) != 0 ? job_key_take_number(at, 8) : 0;
+    ret->edition = (flags & HAS_EDITION) != 0 ? job_key_take_number(at, 8) : 0;
 }
 
 struct bytes workflow_record_encode(const struct workflow_run *run, unsigned level,
