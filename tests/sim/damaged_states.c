@@ -53,6 +53,19 @@ static bool has_row(const struct copy *c, const struct row *row)
     return has;
 }
 
+static int stop_at_corrupt_row(void *key_hash, const struct scanned *s)
+{
+    return !s->is_intact && s->row.key_hash == *(const uint64_t *)key_hash;
+}
+
+/* A lookup can succeed although a scan of the table finds the row corrupt. */
+static bool has_intact_row(const struct copy *c, const struct row *row)
+{
+    uint64_t key_hash = row->key_hash;
+    const struct scan scan = {.db = c->db, .space = row->space, .each = stop_at_corrupt_row, .ctx = &key_hash};
+    return has_row(c, row) && scan_rows(&scan) == 0;
+}
+
 /* Only keys are named one by one. */
 static const struct loss *report_of(const struct row *row)
 {
@@ -88,7 +101,7 @@ static int check_original_row(void *ctx, const struct scanned *s)
     if (loss == NULL && (losses.n == 0 || (space_has_keys(row->space) && !row->ephemeral)))
         fail("the salvaged state lacks a row in space %d, and does not say so", row->space);
     for (int i = 1; loss != NULL && loss->fate == LOSS_LOST && i < COPIES; i++)
-        if (copies[i].info.state.applied >= losses.index && has_row(&copies[i], row))
+        if (copies[i].info.state.applied >= losses.index && has_intact_row(&copies[i], row))
             fail("the salvage gives up a row in space %d that is intact in another file", row->space);
     return 0;
 }
