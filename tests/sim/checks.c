@@ -46,6 +46,7 @@ static struct {
     struct point *points;    /* CHECKS_INDEX_MAX */
     struct digests *digests; /* CHECKS_INDEX_MAX */
     uint64_t answered;       /* The last of them. */
+    unsigned level;          /* checks_feature_level() */
     uint8_t *leaders;        /* CHECKS_TERMS_MAX: node + 1 */
     struct entry_seen *entries;
     size_t n_entries, cap;
@@ -370,6 +371,7 @@ int __wrap_store_apply(struct store *s, uint64_t index, uint64_t term, const uin
     const struct listeners *l = &nodes[i].cluster->listeners;
     if (store_level(s) < LEVEL_SERVED && !profile.directed) /* A directed test may append entries by itself. */
         fail("n%d applies entry %llu at feature level %u", i + 1, (unsigned long long)index, store_level(s));
+    all.level = store_level(s) > all.level ? store_level(s) : all.level;
     work_script_check_entry(index, bytes_at(batch, len));
     if (rc != 0 || index >= CHECKS_INDEX_MAX || nodes[i].may_heal)
         return rc;
@@ -391,6 +393,11 @@ int __wrap_store_apply(struct store *s, uint64_t index, uint64_t term, const uin
 uint64_t checks_last_batch(void)
 {
     return all.answered;
+}
+
+unsigned checks_feature_level(void)
+{
+    return all.level;
 }
 
 /* ---- Stamps ---- */
@@ -517,6 +524,7 @@ bool checks_are_suspended(void)
 void checks_begin(void)
 {
     all.is_suspended = false;
+    all.level = LEVEL_SERVED;
     read_checks_begin();
     structures_begin();
     if (all.points == NULL) {

@@ -19,6 +19,8 @@ uint64_t checks_entries_behind(void);
 void checks_all_caught_up(void);
 /* The index of the last batch of commands that any node has applied. */
 uint64_t checks_last_batch(void);
+/* The highest feature level that a node has reached. Every request that is sent from now on meets at least this level. */
+unsigned checks_feature_level(void);
 /* How each node stands, for the reader of a failing seed. */
 void checks_describe(void);
 /* Instead of checks_end(), if no other run follows soon: frees the memory. */

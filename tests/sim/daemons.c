@@ -104,9 +104,20 @@ int __wrap_cluster_open(struct cluster *c, const struct cluster_options *o, char
 /* At startup, and when feature_level_max changes. */
 void __wrap_levels_limit(struct levels *l, unsigned most)
 {
-    if (process_current() != NULL)
+    if (process_current() != NULL) {
+        most = options.holds_level ? LEVEL_SERVED : most;
         own_node()->level_max = most == 0 ? LEVEL_NEWEST : most > LEVEL_SERVED ? most : LEVEL_SERVED;
+    }
     __real_levels_limit(l, most);
+}
+
+void daemons_lift_level(void)
+{
+    options.holds_level = false;
+    for (struct sim_node *n = nodes; n < nodes + n_nodes; n++) {
+        n->level_max = LEVEL_NEWEST;
+        __real_levels_limit(&n->cluster->levels, 0);
+    }
 }
 
 static void forget_cluster(struct sim_node *n)

@@ -13,11 +13,14 @@ struct daemons_options {
     const char *const *flags; /* For all nodes, up to a NULL. Borrowed. */
     /* A node has ended by itself. Called on one of its threads. */
     void (*on_exit)(struct sim_node *n, int status, const char *why);
-    bool uses_names; /* The peer address of node N is nodeN:7501. */
+    bool uses_names;  /* The peer address of node N is nodeN:7501. */
+    bool holds_level; /* At that of the last release, until daemons_lift_level(). */
 };
 /* Call this before nodes_begin(). The first profile.n_nodes nodes bootstrap the cluster. */
 void daemons_begin(const struct daemons_options *options);
 void daemons_end(void);
+/* As if feature_level_max were removed on all nodes. */
+void daemons_lift_level(void);
 /* For world_run(). */
 extern const struct world_hooks daemons_hooks;
 

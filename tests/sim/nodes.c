@@ -475,13 +475,17 @@ static void fill_members(struct replica_member members[NODES_MAX])
     }
 }
 
-/* Of three clusters one is new, one is upgraded as its nodes start again, and one stays at the level of the last release. */
+enum cluster_age nodes_cluster_age(void)
+{
+    uint64_t draw = profile.jobs ? world.seed / 3 : world.seed; /* The remainder has selected the workload of jobs. */
+    return profile.directed ? CLUSTER_IS_NEW : (enum cluster_age)(draw % 3);
+}
+
 static unsigned level_max_of(const struct sim_node *n)
 {
     bool is_first_start = n->level_max == 0 && n->join == NULL;
-    uint64_t draw = workload_runs(&work_schedule) ? world.seed / 3 : world.seed; /* The remainder has selected it. */
-    bool is_held = draw % 3 == 2 || (draw % 3 == 1 && is_first_start);
-    return is_held && !profile.directed ? LEVEL_SERVED : LEVEL_NEWEST;
+    bool is_held = nodes_cluster_age() == CLUSTER_IS_HELD || (nodes_cluster_age() == CLUSTER_RISES && is_first_start);
+    return is_held ? LEVEL_SERVED : LEVEL_NEWEST;
 }
 
 /* Many commands then exceed the limit on changes. The other workloads expect their commands to succeed. */
@@ -896,7 +900,7 @@ void nodes_begin(void)
     nodes_create();
     for (int i = 0; i < n_nodes; i++) {
         node_start(i);
-        if (profile.upgrades)
+        if (profile.upgrades || (profile.jobs && nodes_cluster_age() == CLUSTER_RISES))
             world_in(1000000 + below(CHANCE_FILES, ROLL_US), -1, roll)->a = (uint64_t)i;
     }
 }

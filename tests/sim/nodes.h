@@ -118,6 +118,9 @@ uint64_t node_now_us(const struct sim_node *n);
 /* Let what has gathered leave at the end of this moment. */
 /* In this run, do the nodes have work budgets so small that all requests count as heavy? */
 bool nodes_have_small_budgets(void);
+/* Of three clusters, one is new, one is upgraded under load, and one stays at the feature level of the last release. */
+enum cluster_age { CLUSTER_IS_NEW, CLUSTER_RISES, CLUSTER_IS_HELD };
+enum cluster_age nodes_cluster_age(void);
 void node_wants_turn(int i);
 /* Who leads, as the newest leader sees it; -1: nobody. */
 int nodes_leader(void);

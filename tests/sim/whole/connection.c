@@ -22,6 +22,14 @@ bool value_is(const struct resp_value *v, const char *text)
            ((v->type == RESP_SIMPLE || v->type == RESP_BULK) && strcmp(v->bytes, text) == 0);
 }
 
+const struct resp_value *value_field(const struct resp_value *map, const char *name)
+{
+    for (int64_t i = 0; map->type == RESP_ARRAY && i + 1 < map->n; i += 2)
+        if (value_is(&map->parts[i], name))
+            return &map->parts[i + 1];
+    return &nil;
+}
+
 int64_t value_number(const struct resp_value *v)
 {
     return v->type == RESP_BULK ? atoll(v->bytes) : v->type == RESP_INT ? v->n : 0;
@@ -118,7 +126,7 @@ void connection_close(struct connection *c)
     const char *words[WORDS_MAX];
     vsnprintf(line, sizeof line, format, args);
     tell(c, "sends ", line);
-    if (percent(CHANCE_CLIENTS, INLINE_PERCENT)) {
+    if (percent(CHANCE_CLIENTS, INLINE_PERCENT) && strchr(line, '\t') == nullptr) {
         buf_append(&c->out, line, strlen(line));
         buf_append(&c->out, "\r\n", 2);
     } else {

@@ -35,7 +35,8 @@ bool connection_open(struct connection *c);
 void connection_close(struct connection *c);
 bool connection_is_open(const struct connection *c);
 
-/* Adds a command to the pipeline, inline or as an array. Spaces separate its arguments. */
+/* Adds a command to the pipeline, inline or as an array. Spaces separate its arguments, and a tab
+ * becomes a space within its argument. */
 [[gnu::format(printf, 2, 3)]] void connection_queue(struct connection *c, const char *format, ...);
 /* Sends the pipeline. The functions that receive do this first. */
 void connection_send(struct connection *c);
@@ -60,5 +61,7 @@ static inline bool result_may_be_applied(enum result r)
 
 /* Is it this string, or an error with this code? */
 bool value_is(const struct resp_value *v, const char *text);
+/* Of a map in RESP2. Nil if the field is missing, or if the value is no map. */
+const struct resp_value *value_field(const struct resp_value *map, const char *name);
 /* An integer, or a string with one. Nil is 0. */
 int64_t value_number(const struct resp_value *v);

@@ -14,7 +14,8 @@ struct program {
     void (*run)(struct connection *c);
     /* Gets an open connection, when all clients have returned and all nodes are up. May be NULL. */
     void (*finish)(struct connection *c);
-    bool needs_password; /* For the user `default`. */
+    bool needs_password;  /* For the user `default`. */
+    bool knows_any_level; /* When it runs alone, the cluster may begin at the feature level of the last release. */
 };
 extern const struct program program_sessions, program_pipelines, program_logins, program_transactions, program_blocking,
     program_subscriptions, program_tracking, program_locks, program_workflows, program_quotas;

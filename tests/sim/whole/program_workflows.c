@@ -6,13 +6,22 @@
  *   - A bug stops a run and keeps its lock. A run fails only after an abort or at its deadline, which is never early.
  *   - No finished run holds or awaits a lock, no run awaits a free lock, and in the end all runs have finished.
  *   - A strict run keeps its lock for its undo items even after an unlock, and is never retried once it has finished.
+ * From feature level 7, every run is strict, and:
+ *   - An undo step that is registered before its lock runs without that lock only after a retry by its position.
+ *   - Every run can finish without FORCE, also if a broken lock blocks its child runs.
+ *   - The ID of a final run cannot be created again, and a finished run leaves no dead job.
+ *   - A job that a worker passes on keeps its delay for that worker's session, but not for another one.
+ *   - kept_steps.h checks the replies to SINCE.
  * The second lock and its runs are handled by force, which may take the lock away from work that has begun. */
+#include "store/codec/level.h"
 #include "tests/sim/checks.h"
 #include "tests/sim/os/process.h"
 #include "tests/sim/profile.h"
 #include "tests/sim/whole/connection.h"
+#include "tests/sim/whole/kept_steps.h"
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #define RUNS_MAX 400
 #define UNFINISHED_MAX 5
@@ -22,14 +31,23 @@
 #define FORCED_LOCK 1
 #define SESSION_MS 1500
 #define WORK_US_MAX 40000
-#define SLACK_US 3000 /* The replicated clock counts whole milliseconds. */
-#define DRAIN_US 50000000
-#define TEXT_BYTES 200
+#define SLACK_US 3000      /* The replicated clock counts whole milliseconds. */
+#define DRAIN_US 200000000 /* A child run notices only after a minute that its parent has its lock again. */
+#define BUSY_DRAIN_US 5000000
+#define DRAIN_PAUSE_US 200000
+#define TEXT_BYTES 300
+#define PASS_DELAY_MS 1000
 
 static struct run {
     char name[16];
     int lock;
     bool has_undo, unlocks, is_strict, is_finished;
+    bool has_undo_first; /* It registers the undo step before the lock. */
+    bool has_children;   /* Instead of items. It has the second lock, but is never ended by force. */
+    bool is_new;         /* It was created at feature level 7. */
+    bool ends_strictly;  /* It was neither ending nor finished at some time at feature level 7. */
+    bool may_have_consent, may_have_skipped, may_have_been_deleted;
+    struct kept_steps kept;
     unsigned deadline_ms; /* 0: none. */
     uint64_t deadline_us; /* The deadline is not before this. */
     uint64_t delay_us;    /* It is so much later, unless a retry has been sent. */
@@ -69,6 +87,16 @@ static bool happens(const struct connection *c, unsigned in_100)
     return c->client < PROGRAM_CLIENTS && percent(CHANCE_CLIENTS, in_100); /* finish() causes no failures. */
 }
 
+static bool is_level_7(void)
+{
+    return checks_feature_level() >= LEVEL_SEVENTH;
+}
+
+static int undo_position(const struct run *r)
+{
+    return r->has_undo_first ? 1 : 2;
+}
+
 static void work(void)
 {
     process_sleep_us(1 + below(CHANCE_CLIENTS, WORK_US_MAX));
@@ -81,23 +109,32 @@ static uint64_t soonest_us(uint64_t from_us, unsigned ms)
 
 /* ---- Replies and transactions ---- */
 
-static const struct resp_value *field(const struct resp_value *map, const char *name)
-{
-    static const struct resp_value nil = {.type = RESP_NIL};
-    for (int64_t i = 0; map->type == RESP_ARRAY && i + 1 < map->n; i += 2)
-        if (value_is(&map->parts[i], name))
-            return &map->parts[i + 1];
-    return &nil;
-}
-
 static bool has_state(const struct resp_value *map, const char *state)
 {
-    return value_is(field(map, "state"), state);
+    return value_is(value_field(map, "state"), state);
 }
 
 static bool is_finished(const struct resp_value *run)
 {
     return has_state(run, "done") || has_state(run, "failed") || has_state(run, "canceled");
+}
+
+static bool is_ending(const struct resp_value *run)
+{
+    return value_field(run, "ending")->type != RESP_NIL;
+}
+
+static bool is_held_back(const struct resp_value *step)
+{
+    return value_is(value_field(step, "kind"), "undo") && has_state(step, "failed") &&
+           value_field(step, "map")->type == RESP_NIL;
+}
+
+/* From a reply to WORKFLOW GET. */
+static bool has_registered_undo(const struct run *r, const struct resp_value *run)
+{
+    const struct resp_value *steps = value_field(run, "steps");
+    return steps->n >= undo_position(r) && has_state(&steps->parts[undo_position(r) - 1], "registered");
 }
 
 /* Returns false if the command has not succeeded. */
@@ -110,19 +147,20 @@ static bool note_result(const struct connection *c, enum result result)
 static void note_holder(struct connection *c, int lock, const struct resp_value *info, long long earlier_token)
 {
     struct holder *h = &clients[c->client].holders[lock];
-    const struct resp_value *holders = field(info, "holders");
+    const struct resp_value *holders = value_field(info, "holders");
     *h = (struct holder){0};
     if (info->type == RESP_NIL)
         return;
     connection_check(c, holders->n == 1, "lock %d has %lld holders", lock, (long long)holders->n);
-    h->token = value_number(field(holders->parts, "token"));
-    snprintf(h->name, sizeof h->name, "%s", field(holders->parts, "name")->bytes);
+    h->token = value_number(value_field(holders->parts, "token"));
+    snprintf(h->name, sizeof h->name, "%s", value_field(holders->parts, "name")->bytes);
     connection_check(c, h->token >= earlier_token, "lock %d has token %lld after %lld", lock, h->token, earlier_token);
     connection_check(c, h->token != newest[lock].token || strcmp(h->name, newest[lock].name) == 0,
                      "%s and %s hold lock %d with one token", h->name, newest[lock].name, lock);
     if (h->token > newest[lock].token)
         newest[lock] = *h;
-    if (value_number(field(holders->parts, "left")) == 0) /* A transaction has released it, and left it to expire. */
+    if (value_number(value_field(holders->parts, "left")) ==
+        0) /* A transaction has released it, and left it to expire. */
         h->name[0] = '\0';
 }
 
@@ -163,6 +201,13 @@ static long long token_of(const struct connection *c, const struct run *r)
     return strcmp(h->name, r->name) == 0 ? h->token : 0;
 }
 
+static bool undoes_under_lock(const struct run *r)
+{
+    if (r->ends_strictly)
+        return !r->may_have_consent;
+    return !r->may_have_unlocked || (r->is_strict && !r->has_undo_first);
+}
+
 static bool open_session(struct connection *c)
 {
     struct client *me = &clients[c->client];
@@ -193,13 +238,13 @@ static void work_on_item(struct connection *c)
     me->is_taking = job == NULL;
     if (job == NULL || job->type == RESP_NIL)
         return;
-    long long payload = value_number(field(job, "payload")), token = value_number(field(job, "token"));
+    long long payload = value_number(value_field(job, "payload")), token = value_number(value_field(job, "token"));
     struct item *item = &items[payload < 0 ? -payload : payload];
     const struct run *r = item->run;
     long long lock_token = token_of(c, r);
-    bool needs_lock = r->lock != FORCED_LOCK && (payload > 0 || r->is_strict || !r->may_have_unlocked);
+    bool needs_lock = r->lock != FORCED_LOCK && (payload > 0 || undoes_under_lock(r));
     connection_check(c, lock_token != 0 || !needs_lock, "item %lld of %s begins without the lock", payload, r->name);
-    snprintf(id, sizeof id, "%s", field(job, "id")->bytes);
+    snprintf(id, sizeof id, "%s", value_field(job, "id")->bytes);
     item->has_begun |= payload > 0;
     work();
     bool is_late = payload > 0 && item->is_listed_for_undo, fails = happens(c, 12);
@@ -210,6 +255,29 @@ static void work_on_item(struct connection *c)
     connection_check(c, !is_late, "item %lld of %s overlaps its undo", payload, r->name);
     connection_check(c, token_of(c, r) == lock_token || !needs_lock, "item %lld of %s loses the lock", payload,
                      r->name);
+}
+
+/* ---- Workers of child runs, which sleep between the registration of an undo step and their end ---- */
+
+static void work_on_child(struct connection *c)
+{
+    char name[TEXT_BYTES / 4];
+    if (!note_result(c, connection_call(c, "QUEUE TAKE flow-child %lld", clients[c->client].session)) ||
+        c->reply->type == RESP_NIL ||
+        !note_result(c,
+                     connection_call(c, "WORKFLOW RESUME flow-child %s %lld STRICT", value_field(c->reply, "id")->bytes,
+                                     (long long)value_number(value_field(c->reply, "token")))) ||
+        !has_state(c->reply, "running"))
+        return;
+    snprintf(name, sizeof name, "%s", value_field(c->reply, "name")->bytes);
+    long long token = value_number(value_field(c->reply, "token"));
+    bool undoes = is_ending(c->reply);
+    if (!undoes && transact(c, "WORKFLOW ONUNDO %s %lld undo", name, token) == nullptr)
+        return;
+    const struct resp_value *step = undoes ? transact(c, "WORKFLOW STEP %s %lld 1 undo SUSPEND", name, token)
+                                           : transact(c, "WORKFLOW SLEEP %s %lld * nap 400 SUSPEND", name, token);
+    if (step != nullptr && !value_is(step, "SUSPENDED"))
+        transact(c, "WORKFLOW %s %s %lld %d", undoes ? "COMPLETE" : "FINISH", name, token, undoes ? 1 : 2);
 }
 
 /* ---- Workers of runs. A function returns false if the worker cannot continue with the run. ---- */
@@ -240,12 +308,12 @@ static bool avoids_bug(const struct hold *h)
     const struct resp_value *before =
         transact(h->c, "WORKFLOW GET %s BRIEF;WORKFLOW ABORT %s %lld typo BUG;WORKFLOW GET %s BRIEF", name, name,
                  h->token, name);
-    if (before == NULL || field(before, "ending")->type != RESP_NIL)
+    if (before == NULL || is_ending(before))
         return false;
     const struct resp_value *after = before + 2;
     connection_check(h->c,
-                     has_state(after, "stopped") && field(after, "ending")->type == RESP_NIL &&
-                         field(after, "locks")->n == field(before, "locks")->n,
+                     has_state(after, "stopped") && !is_ending(after) &&
+                         value_field(after, "locks")->n == value_field(before, "locks")->n,
                      "a bug does not just stop %s", name);
     return false;
 }
@@ -265,6 +333,9 @@ static bool await_lock(const struct hold *h)
 static bool map_items(const struct hold *h)
 {
     char words[TEXT_BYTES];
+    if (h->run->has_children)
+        return send_for(h, "MAP", "children flow-child 2 CHILDREN SUSPEND ITEMS int a 0 int b 0") &&
+               has_succeeded(h, h->c->reply);
     int len = sprintf(words, "items flow-items %d PARALLEL 2 ATTEMPTS 2 SUSPEND ITEMS", MAP_SIZE);
     connection_check(h->c, n_items + MAP_SIZE <= ITEMS_MAX, "too many items");
     for (int i = 0; i < MAP_SIZE; i++, n_items++) {
@@ -293,7 +364,7 @@ static bool execute_step(const struct hold *h, long long lock_token)
         return false;
     if (!has_state(step, "running"))
         return has_succeeded(h, step);
-    long long position = value_number(field(step, "position"));
+    long long position = value_number(value_field(step, "position"));
     connection_check(h->c, token_of(h->c, r) == lock_token, "the step of %s begins without token %lld", r->name,
                      lock_token);
     work();
@@ -309,21 +380,30 @@ static bool execute_step(const struct hold *h, long long lock_token)
     return true;
 }
 
+/* An older run may have released the lock before feature level 7. */
+static bool unlock(const struct hold *h)
+{
+    struct run *r = h->run;
+    r->may_have_unlocked = true;
+    const struct resp_value *step = transact(h->c, "WORKFLOW UNLOCK %s %lld flow-lock%d", r->name, h->token, r->lock);
+    if (step != nullptr && r->is_new && r->has_undo)
+        connection_check(h->c, has_state(step, "skipped"), "%s releases the lock of its undo step", r->name);
+    return step != nullptr;
+}
+
 static void go_forward(const struct hold *h)
 {
     struct run *r = h->run;
     char words[TEXT_BYTES];
-    if (!await_lock(h) || !has_succeeded(h, h->c->reply))
+    if ((r->has_undo_first && !send_for(h, "ONUNDO", "items")) || !await_lock(h) || !has_succeeded(h, h->c->reply))
         return;
-    long long lock_token = value_number(field(h->c->reply, "result"));
+    long long lock_token = value_number(value_field(h->c->reply, "result"));
     if ((r->has_undo && !send_for(h, "ONUNDO", "items")) || !map_items(h) || !avoids_bug(h) ||
         !execute_step(h, lock_token))
         return;
-    sprintf(words, "flow-lock%d", r->lock);
-    r->may_have_unlocked = r->unlocks;
-    if (r->unlocks && !send_for(h, "UNLOCK", words))
+    if (r->unlocks && (!unlock(h) || !avoids_bug(h)))
         return;
-    if (r->is_strict && happens(h->c, 30)) {
+    if ((r->is_strict || is_level_7()) && happens(h->c, 30)) {
         abort_run(h);
         return;
     }
@@ -351,8 +431,8 @@ static void undo_items(const struct hold *h, long long map_position)
         !note_result(h->c, connection_call(h->c, "WORKFLOW RESULTS %s %lld", h->run->name, map_position)))
         return;
     for (; map_position != 0 && n_read < h->c->reply->n; n_read++) {
-        long long payload = read[n_read] = value_number(field(&h->c->reply->parts[n_read], "payload"));
-        began[n_read] = value_number(field(&h->c->reply->parts[n_read], "began")) != 0;
+        long long payload = read[n_read] = value_number(value_field(&h->c->reply->parts[n_read], "payload"));
+        began[n_read] = value_number(value_field(&h->c->reply->parts[n_read], "began")) != 0;
         if (began[n_read])
             len += sprintf(list + len, "%s int g%lld %lld", n_began++ == 0 ? " ITEMS" : "", payload, -payload);
     }
@@ -372,15 +452,23 @@ static void go_back(const struct hold *h)
     bool is_locking = false;
     const char *open_map = NULL;
     long long map_position = 0;
-    if (!note_result(h->c, connection_call(h->c, "WORKFLOW GET %s BRIEF", h->run->name)))
+    const struct run *r = h->run;
+    const struct resp_value *run = transact(h->c, "WORKFLOW GET %s BRIEF", r->name);
+    if (run == nullptr)
         return;
-    const struct resp_value *steps = field(h->c->reply, "steps");
+    bool has_requested_lock = value_field(run, "steps")->n >= 2; /* Until then, the server does not know of the lock. */
+    if (r->ends_strictly && !r->may_have_consent && r->lock != FORCED_LOCK && is_ending(run) && has_requested_lock &&
+        has_registered_undo(r, run) && value_field(run, "awaited-lock")->type == RESP_NIL)
+        connection_check(h->c, token_of(h->c, r) != 0, "%s can begin its undo step without the lock", r->name);
+    const struct resp_value *steps = value_field(run, "steps");
     for (int64_t i = 0; i < steps->n; i++) {
         const struct resp_value *step = &steps->parts[i];
-        bool is_map = value_is(field(step, "kind"), "map");
+        bool is_map = value_is(value_field(step, "kind"), "map");
         is_locking |= has_state(step, "locking");
-        map_position = is_map ? i + 1 : map_position;
-        if (has_state(step, "mapping"))
+        map_position = is_map && !r->has_children ? i + 1 : map_position;
+        if (has_state(step, "mapping") && is_map && r->has_children)
+            open_map = "children flow-child 0 SUSPEND";
+        else if (has_state(step, "mapping"))
             open_map = is_map ? "items flow-items 0 SUSPEND" : "items flow-items 0 UNDO SUSPEND";
     }
     if (is_locking && !await_lock(h))
@@ -396,11 +484,37 @@ static void go_back(const struct hold *h)
 static void check_cause(const struct connection *c, const struct run *r, const struct resp_value *run,
                         uint64_t deadline_us)
 {
-    bool has_failed = has_state(run, "failed") || value_is(field(run, "ending"), "failed");
-    bool is_late = value_is(field(run, "error"), "the run exceeded its deadline");
+    bool has_failed = has_state(run, "failed") || value_is(value_field(run, "ending"), "failed");
+    bool is_late = value_is(value_field(run, "error"), "the run exceeded its deadline");
     if (is_late || (has_failed && !r->may_have_aborted))
         connection_check(c, r->deadline_ms != 0 && world.now_us >= deadline_us + r->delay_us,
                          "%s fails without an abort, and before its deadline", r->name);
+}
+
+/* As a worker whose code does not match the run. The same transaction takes a job with its session or a new one. */
+static void pass_on(const struct hold *h, long long id, long long job_token)
+{
+    struct connection *c = h->c;
+    struct client *me = &clients[c->client];
+    bool has_new_session = is_level_7() && happens(c, 50);
+    if (has_new_session && !note_result(c, connection_call(c, "SESSION OPEN TTL %d", SESSION_MS)))
+        return;
+    long long taker = has_new_session ? value_number(c->reply) : me->session;
+    const struct resp_value *replies =
+        transact(c,
+                 "WORKFLOW RELEASE %s %lld REASON STEPMISMATCH\tother\tcode;QUEUE RELEASE flow %lld %lld DELAY %d;"
+                 "QUEUE TAKE flow %lld",
+                 h->run->name, h->token, id, job_token, PASS_DELAY_MS, taker);
+    if (replies == nullptr)
+        return;
+    const struct resp_value *job = replies + 2;
+    if (has_new_session)
+        connection_check(c, job->type != RESP_NIL, "another session does not get the job of %s", h->run->name);
+    if (job->type == RESP_NIL)
+        return;
+    long long taken = value_number(value_field(job, "id"));
+    connection_check(c, has_new_session || taken != id, "a session gets back the job of %s", h->run->name);
+    transact(c, "QUEUE RELEASE flow %lld %lld", taken, (long long)value_number(value_field(job, "token")));
 }
 
 static void work_on_run(struct connection *c)
@@ -408,19 +522,25 @@ static void work_on_run(struct connection *c)
     if (!note_result(c, connection_call(c, "QUEUE TAKE flow %lld", clients[c->client].session)) ||
         c->reply->type == RESP_NIL)
         return;
-    long long id = value_number(field(c->reply, "id")), job_token = value_number(field(c->reply, "token"));
+    long long id = value_number(value_field(c->reply, "id")), job_token = value_number(value_field(c->reply, "token"));
     struct hold h = {c, &runs[id]};
     uint64_t deadline_us = h.run->deadline_us;
     const char *strict = h.run->is_strict ? " STRICT" : "";
-    if (!note_result(c, connection_call(c, "WORKFLOW RESUME flow %lld %lld%s", id, job_token, strict)) ||
-        !has_state(c->reply, "running"))
+    struct kept_steps kept = h.run->kept;
+    const struct resp_value *run =
+        transact(c, "WORKFLOW RESUME flow %lld %lld%s%s;WORKFLOW GET flow:%lld", id, job_token, strict, kept.since, id);
+    if (run == nullptr || !has_state(run, "running"))
         return;
-    check_cause(c, h.run, c->reply, deadline_us);
-    h.token = value_number(field(c->reply, "token"));
-    if (field(c->reply, "ending")->type == RESP_NIL)
-        go_forward(&h);
-    else
+    kept_steps_update(c, &kept, run, value_field(run + 1, "steps"));
+    h.run->kept = kept;
+    check_cause(c, h.run, run, deadline_us);
+    h.token = value_number(value_field(run, "token"));
+    if (is_ending(run))
         go_back(&h);
+    else if (happens(c, 4))
+        pass_on(&h, id, job_token);
+    else
+        go_forward(&h);
 }
 
 /* ---- Sessions and operators ---- */
@@ -452,6 +572,10 @@ static void create_run(struct connection *c)
     struct run *r = &runs[id];
     *r = (struct run){.lock = happens(c, 35) ? FORCED_LOCK : 0, .has_undo = happens(c, 65), .unlocks = happens(c, 30)};
     r->is_strict = happens(c, 40);
+    r->has_undo_first = r->has_undo && happens(c, 40);
+    r->unlocks |= r->has_undo_first && happens(c, 50);
+    r->has_children = r->lock == FORCED_LOCK && happens(c, 40);
+    r->is_new = r->ends_strictly = is_level_7();
     snprintf(r->name, sizeof r->name, "flow:%zu", id);
     if (happens(c, 40)) {
         r->deadline_ms = (unsigned)between(CHANCE_CLIENTS, 100, 3000);
@@ -467,27 +591,77 @@ static void create_run(struct connection *c)
 static void retry(struct connection *c, struct run *r, const char *options)
 {
     uint64_t sent_us = world.now_us;
+    bool was_level_7 = is_level_7();
     r->delay_us = 0;
     const struct resp_value *run = transact(c, "WORKFLOW GET %s BRIEF;WORKFLOW RETRY %s%s", r->name, r->name, options);
     r->is_finished = false;
-    if (run != NULL && value_number(field(run, "strict")) != 0 && value_number(run + 1) != 0)
-        connection_check(c, has_state(run, "stopped"), "a retry changes the strict run %s, which has not stopped",
-                         r->name);
-    if (run == NULL || value_number(run + 1) == 0 || field(run, "ending")->type != RESP_NIL)
+    if (run == NULL || value_number(run + 1) == 0)
+        return;
+    connection_check(c, has_state(run, "stopped") || !(was_level_7 || value_number(value_field(run, "strict")) != 0),
+                     "a retry changes the strict run %s, which has not stopped", r->name);
+    connection_check(c, !is_held_back(value_field(run, "step")) || strstr(options, "POSITION") != nullptr,
+                     "a retry without a position runs the held-back undo step of %s", r->name);
+    if (is_ending(run))
         return;
     if ((is_finished(run) || has_state(run, "stopped")) && soonest_us(sent_us, r->deadline_ms) > r->deadline_us)
         r->deadline_us = soonest_us(sent_us, r->deadline_ms);
+}
+
+/* Whenever no worker holds an ending run, its undo step can be skipped until it begins. */
+static void skip_undo(struct connection *c, struct run *r)
+{
+    r->may_have_skipped = true;
+    const struct resp_value *run =
+        transact(c, "WORKFLOW GET %s BRIEF;WORKFLOW SKIP %s POSITION %d", r->name, r->name, undo_position(r));
+    if (run != nullptr && is_ending(run) && !has_state(run, "running") && has_registered_undo(r, run))
+        connection_check(c, value_number(run + 1) == 1, "the undo step of %s is not skipped", r->name);
+}
+
+static void decide_held_back(struct connection *c, struct run *r)
+{
+    char options[32];
+    if (happens(c, 30)) {
+        retry(c, r, "");
+    } else if (percent(CHANCE_CLIENTS, 50)) {
+        skip_undo(c, r);
+    } else {
+        r->may_have_consent = true;
+        sprintf(options, " POSITION %d", undo_position(r));
+        retry(c, r, options);
+    }
+}
+
+static void decide_gap(struct connection *c, struct run *r, const struct resp_value *run)
+{
+    if (!is_ending(run) || !is_level_7()) {
+        connection_call(c, "WORKFLOW CANCEL %s%s", r->name, is_ending(run) ? " FORCE" : "");
+    } else if (value_field(run, "taken-locks")->n == 0) {
+        retry(c, r, "");
+    } else {
+        r->may_have_skipped = true;
+        connection_call(c, "WORKFLOW SKIP %s", r->name);
+    }
+}
+
+static void check_final(struct connection *c, const struct run *r)
+{
+    enum result result = connection_call(c, "WORKFLOW CREATE flow ID %td", r - runs);
+    connection_check(c, result != RESULT_DONE, "the ID of the final run %s is accepted", r->name);
 }
 
 /* Checks a run, and lets it continue if it has stopped. */
 static void inspect(struct connection *c, struct run *r)
 {
     uint64_t deadline_us = r->deadline_us;
+    bool was_level_7 = is_level_7();
     const struct resp_value *run = transact(c, "WORKFLOW GET %s BRIEF", r->name);
     if (run == NULL)
         return;
-    bool holds = token_of(c, r) != 0, awaits = field(run, "awaited-lock")->type != RESP_NIL;
-    bool says_it_holds = field(run, "locks")->n > 0;
+    r->ends_strictly |= was_level_7 && !is_ending(run) && !is_finished(run);
+    connection_check(c, !r->ends_strictly || !is_finished(run) || !value_is(value_field(run, "job-state"), "dead"),
+                     "%s has finished with a dead job", r->name);
+    bool holds = token_of(c, r) != 0, awaits = value_field(run, "awaited-lock")->type != RESP_NIL;
+    bool says_it_holds = value_field(run, "locks")->n > 0;
     r->is_finished = run->type == RESP_NIL || is_finished(run);
     connection_check(c, !r->is_finished || !(holds || says_it_holds || awaits), "%s has finished with a lock", r->name);
     if (r->lock != FORCED_LOCK) {
@@ -496,19 +670,27 @@ static void inspect(struct connection *c, struct run *r)
         connection_check(c, awaits || holds == says_it_holds, "%s and its lock disagree", r->name);
     }
     check_cause(c, r, run, deadline_us);
-    bool has_gap = r->is_strict && field(run, "taken-locks")->type != RESP_NIL;
-    if (has_state(run, "stopped") && has_gap)
-        connection_call(c, "WORKFLOW CANCEL %s%s", r->name, field(run, "ending")->type != RESP_NIL ? " FORCE" : "");
+    bool has_gap = (r->is_strict || was_level_7) && value_field(run, "taken-locks")->type != RESP_NIL;
+    bool is_final = was_level_7 && (has_state(run, "failed") || has_state(run, "canceled"));
+    if (has_state(run, "stopped") && is_held_back(value_field(run, "step")))
+        decide_held_back(c, r);
+    else if (has_state(run, "stopped") && has_gap)
+        decide_gap(c, r, run);
+    else if (was_level_7 && is_ending(run) && r->has_undo && happens(c, 10))
+        skip_undo(c, r);
+    else if (is_final && r->lock != FORCED_LOCK && happens(c, 40))
+        check_final(c, r);
     else if (has_state(run, "stopped"))
-        retry(c, r, value_number(field(run, "bug")) != 0 ? " IFBUG" : "");
+        retry(c, r, value_number(value_field(run, "bug")) != 0 ? " IFBUG" : "");
     else if (r->is_finished && run->type != RESP_NIL && happens(c, 50))
         retry(c, r, "");
 }
 
 static void use_force(struct connection *c, struct run *r)
 {
-    size_t at = below(CHANCE_CLIENTS, 5);
+    size_t at = r->has_children ? 4 : below(CHANCE_CLIENTS, 5);
     r->delay_us = 0;
+    r->may_have_been_deleted |= at == 1;
     if (at == 0)
         connection_call(c, "WORKFLOW CANCEL %s FORCE", r->name);
     else if (at == 1)
@@ -544,7 +726,11 @@ static void run(struct connection *c)
     while (program_goes_on()) {
         for (int i = 0; i < 4 && open_session(c); i++) {
             size_t at = below(CHANCE_CLIENTS, 100);
-            (at < 3 ? lock_in_session : at < 28 ? operate : at < 60 ? work_on_run : work_on_item)(c);
+            (at < 3    ? lock_in_session
+             : at < 28 ? operate
+             : at < 57 ? work_on_run
+             : at < 66 ? work_on_child
+                       : work_on_item)(c);
         }
     }
     clients[c->client].is_in_doubt = true;
@@ -570,7 +756,7 @@ static void check_undone(struct connection *c, const struct run *r)
     long long first_kept = ITEMS_MAX;
     connection_call(c, "WORKFLOW GET %s BRIEF", r->name);
     if (has_state(c->reply, "done") && connection_call(c, "WORKFLOW RESULTS %s 3", r->name) == RESULT_DONE)
-        first_kept = value_number(field(c->reply->parts, "payload"));
+        first_kept = value_number(value_field(c->reply->parts, "payload"));
     for (long long i = 1; i < (long long)n_items; i++) {
         bool is_kept = i >= first_kept && i < first_kept + MAP_SIZE;
         if (items[i].run == r && items[i].has_begun)
@@ -579,25 +765,42 @@ static void check_undone(struct connection *c, const struct run *r)
     }
 }
 
+static void check_dead_items(struct connection *c)
+{
+    if (connection_call(c, "QUEUE JOBS flow-items STATE dead COUNT 1000") != RESULT_DONE)
+        return;
+    const struct resp_value *jobs = &c->reply->parts[1];
+    for (int64_t i = 0; i < jobs->n; i++) {
+        const struct run *r = items[llabs(value_number(value_field(&jobs->parts[i], "payload")))].run;
+        connection_check(c, !r->is_new || r->may_have_been_deleted, "%s has left a dead item", r->name);
+    }
+}
+
 static void finish(struct connection *c)
 {
     const struct run *unfinished;
-    uint64_t end_us = world.now_us + DRAIN_US;
+    uint64_t began_us = world.now_us;
     c->errors = EXPECTED_ERRORS;
     for (size_t i = 0; i < n_runs; i++)
         runs[i].is_finished = false;
     while ((unfinished = inspect_all(c)) != NULL) {
-        connection_check(c, world.now_us < end_us && open_session(c), "%s does not finish", unfinished->name);
+        connection_check(c, world.now_us < began_us + DRAIN_US && open_session(c), "%s does not finish",
+                         unfinished->name);
         work_on_run(c);
+        work_on_child(c);
         work_on_item(c);
+        if (world.now_us > began_us + BUSY_DRAIN_US)
+            process_sleep_us(DRAIN_PAUSE_US);
         work();
     }
     for (const struct run *r = runs; r < runs + n_runs; r++)
-        if (r->has_undo && r->lock != FORCED_LOCK)
+        if (r->has_undo && !r->may_have_skipped && r->lock != FORCED_LOCK)
             check_undone(c, r);
     connection_call(c, "LOCK LIST MATCH flow-lock*");
     connection_check(c, c->reply->n == 0, "a lock is held after all runs have finished");
-    say("workflows: %zu runs", n_runs);
+    work(); /* The timers of the last runs cancel their dead items. */
+    check_dead_items(c);
+    say("workflows: %zu runs, up to feature level %u", n_runs, checks_feature_level());
 }
 
-const struct program program_workflows = {.name = "workflows", .run = run, .finish = finish};
+const struct program program_workflows = {.name = "workflows", .run = run, .finish = finish, .knows_any_level = true};

@@ -19,6 +19,7 @@
 #define HEAL_MS 8000 /* A link notices a dead connection after 5 s, and then dials within 1 s. */
 #define CALM_MS 3000
 #define END_MS_MAX 60000
+#define FINISH_MS_MAX 210000
 #define THINK_US_MIN 20000
 #define HEAL_THINK_US 400000
 #define PROGRAMS_A_RUN 2
@@ -150,10 +151,10 @@ static bool have_clients_returned(void)
     return n_running == 0;
 }
 
-static void await_clients(void)
+static void await_clients(int limit_ms)
 {
-    if (!world_run_until(world.now_us + END_MS_MAX * UINT64_C(1000), &daemons_hooks, have_clients_returned))
-        fail("%u clients still wait, %d ms after the calm phase", n_running, END_MS_MAX);
+    if (!world_run_until(world.now_us + (uint64_t)limit_ms * 1000, &daemons_hooks, have_clients_returned))
+        fail("%u clients still wait, %d ms after the calm phase", n_running, limit_ms);
 }
 
 /* ---- A run ---- */
@@ -179,6 +180,12 @@ static const char *const *draw_flags(void)
     return flags;
 }
 
+static void lift_level(struct event *)
+{
+    say("the feature level may rise");
+    daemons_lift_level();
+}
+
 static void begin(uint64_t seed, const struct run_options *o)
 {
     world_begin(seed);
@@ -188,8 +195,11 @@ static void begin(uint64_t seed, const struct run_options *o)
     checks_begin();
     net_begin();
     choose_programs(o->program);
-    daemons_begin(
-        &(struct daemons_options){draw_flags(), on_exit_of, .uses_names = seed % STALE_NAMES_EVERY_SEEDS == 0});
+    enum cluster_age age = n_chosen == 1 && chosen[0]->knows_any_level ? nodes_cluster_age() : CLUSTER_IS_NEW;
+    daemons_begin(&(struct daemons_options){draw_flags(), on_exit_of, .uses_names = seed % STALE_NAMES_EVERY_SEEDS == 0,
+                                            .holds_level = age != CLUSTER_IS_NEW});
+    if (age == CLUSTER_RISES)
+        world_in(1 + below(CHANCE_FILES, o->fault_ms * 1000 + 1), -1, lift_level);
     nodes_begin();
     nodes[seed / STALE_NAMES_EVERY_SEEDS % (uint64_t)n_nodes].has_stale_names = true;
     start_clients(0, PROGRAM_CLIENTS - 1);
@@ -212,7 +222,7 @@ static void run(uint64_t seed, const struct run_options *o)
     phase = PHASE_CALM;
     run_for(CALM_MS);
     phase = PHASE_ENDING;
-    await_clients();
+    await_clients(END_MS_MAX);
     for (size_t i = 0; i < n_chosen; i++) {
         say("%s: %u operations since the cluster has healed", chosen[i]->name, calm_progress[i]);
         if (calm_progress[i] == 0)
@@ -224,7 +234,7 @@ static void run(uint64_t seed, const struct run_options *o)
     }
     checks_all_caught_up();
     start_clients(PROGRAM_CLIENTS, PROGRAM_CLIENTS);
-    await_clients();
+    await_clients(FINISH_MS_MAX);
     say("seed %llu: %d nodes, %zu faults, %llu events, digest %016llx", (unsigned long long)seed, n_nodes, faults_n(),
         (unsigned long long)world.events, (unsigned long long)world.digest);
     checks_release();

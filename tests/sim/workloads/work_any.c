@@ -107,6 +107,9 @@ static const char *const job_writes[] = {
     "WORKFLOW LOCK $W $U $c WAIT $t", "WORKFLOW LOCK $W $U $c KEY $n TIMEOUT $t SUSPEND", "WORKFLOW UNLOCK $W $U $c",
     "WORKFLOW ABORT $W $U $v BUG", "WORKFLOW RETRY $W IFBUG", "WORKFLOW MAP $W $U f0 $q 1 UNDO ITEMS raw $g $v",
     "WORKFLOW CREATE $q DEADLINE $t",
+    /* Decisions, and marks. */
+    "WORKFLOW ABORT $W $U $v UNDO", "WORKFLOW ABORT $W $U $v POSITION $n", "WORKFLOW RETRY $W POSITION $n",
+    "WORKFLOW SKIP $W POSITION $n", "WORKFLOW START $W $S SINCE $n-0-0-0", "WORKFLOW RESUME $Q $J $T SINCE $n",
     /* $r: a cron expression. */
     "SCHEDULE SET $c $r $q PAYLOAD $v", "SCHEDULE SET $c $r $q NOOVERLAP MISSED all GROUP $g BATCH $a",
     "SCHEDULE RUN $c", "SCHEDULE PAUSE $c", "SCHEDULE RESUME $c", "SCHEDULE DUE $c $n000"};

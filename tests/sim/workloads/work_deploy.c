@@ -1,7 +1,8 @@
 /* work_deploy.c - a defined workflow deploys to mock hosts. It builds, installs on four hosts
  * with a map of jobs, and on two more with child runs. Most runs register a rollback, and the last child has an undo
- * step of its own. Two operators create, cancel, retry and rewind runs. The hosts are outside the cluster, so nothing
- * fences them: a worker only checks its session's lease before it acts. The checks are on what the hosts have received:
+ * step of its own. Two operators create, cancel and retry runs, and below feature level 7 they also rewind runs. The
+ * hosts are outside the cluster, so nothing fences them: a worker only checks its session's lease before it acts. The
+ * checks are on what the hosts have received:
  *   - all hosts have the build of a run that is done, and no host has a build of a run that was undone;
  *   - nothing is installed after its rollback, or again after its completion was acknowledged;
  *   - no more hosts are being changed than the window allows, and the results are in the order of the list;
@@ -317,9 +318,11 @@ static void plan_with_job(struct worker *w, struct client_state *s)
         worker_command(w, "WORKFLOW FINISH %s %llu %u RESULT %llu", s->name, s->token, n_steps, s->build);
         break;
     case ABORT:
+        worker_command(w, "WORKFLOW ABORT %s %llu broken%s", s->name, s->token,
+                       percent(CHANCE_CLIENTS, 60) ? " UNDO" : "");
+        break;
     case RELEASE:
-        worker_command(w, "WORKFLOW %s %s %llu %s", s->next == ABORT ? "ABORT" : "RELEASE", s->name, s->token,
-                       s->next == ABORT ? "broken" : "SUSPEND");
+        worker_command(w, "WORKFLOW RELEASE %s %llu SUSPEND", s->name, s->token);
         break;
     default:
         plan_end_of_work(w, s);

@@ -4,7 +4,10 @@
  *   - a call with a token succeeds while its hold is certain, and is rejected once the hold is over;
  *   - a step that has ended cannot be completed again;
  *   - no wait times out early, or although its step or run was ready. This holds under all faults;
- *   - after the faults, the workers finish all runs. An acknowledged signal is never sent again. */
+ *   - after the faults, the workers finish all runs. An acknowledged signal is never sent again;
+ *   - from feature level 7, only an abort with UNDO fails a run, and a final run cannot be retried or have a dead job. */
+#include "store/codec/level.h"
+#include "tests/sim/checks.h"
 #include "tests/sim/workloads/workflow_model.h"
 #include <stdcountof.h>
 
@@ -19,6 +22,7 @@ enum kind {
     WAIT_RUN,
     CANCEL,
     STEER,
+    RETRY_FINAL,
     TAKE,
     END_JOB,
     START,
@@ -31,6 +35,7 @@ enum kind {
     /* These end the hold. */
     RELEASE,
     SUSPEND,
+    STOP,
     ABORT,
     FINISH,
 };
@@ -61,6 +66,16 @@ static size_t some_open_run(bool may_have_job, size_t *ret)
             below(CHANCE_CLIENTS, ++n) == 0)
             *ret = i;
     return n;
+}
+
+static bool is_strict(void)
+{
+    return checks_feature_level() >= LEVEL_SEVENTH;
+}
+
+static bool is_final(const struct flow_run *run)
+{
+    return is_strict() && (run->outcome.end == FLOW_FAILED || run->outcome.end == FLOW_CANCELED);
 }
 
 /* ---- Coordinators ---- */
@@ -119,8 +134,12 @@ static void plan_for_run(struct worker *w, size_t number)
 
 static void plan_coordinator(struct worker *w)
 {
-    size_t number = 0, n = some_open_run(true, &number);
-    if (n < OPEN_RUNS_MAX && !workers_are_calm() && flows.n_runs < FLOW_RUNS_MAX) {
+    size_t number = 0, n = some_open_run(true, &number), any = below(CHANCE_CLIENTS, flows.n_runs + 1);
+    if (any < flows.n_runs && is_final(&flows.runs[any]) && percent(CHANCE_CLIENTS, 20)) {
+        w->call.kind = RETRY_FINAL;
+        w->call.subject = any;
+        worker_command(w, "WORKFLOW RETRY r%zu", any);
+    } else if (n < OPEN_RUNS_MAX && !workers_are_calm() && flows.n_runs < FLOW_RUNS_MAX) {
         flow_add_run();
         plan_for_run(w, flows.n_runs - 1);
     } else if (n > 0) {
@@ -164,8 +183,8 @@ static void plan_end(struct worker *w, struct flow_hold *h, enum kind kind)
     run->finish_asked = run->finish_asked || kind == FINISH;
     if (kind == FINISH)
         worker_command(w, "WORKFLOW FINISH r%zu %llu %u RESULT %llu", h->run, token, run->n_steps, token);
-    else if (kind == ABORT)
-        worker_command(w, "WORKFLOW ABORT r%zu %llu broken", h->run, token);
+    else if (kind == ABORT || kind == STOP)
+        worker_command(w, "WORKFLOW ABORT r%zu %llu broken%s", h->run, token, kind == ABORT ? " UNDO" : "");
     else
         worker_command(w, "WORKFLOW RELEASE r%zu %llu%s", h->run, token, kind == SUSPEND ? " SUSPEND" : "");
 }
@@ -203,6 +222,8 @@ static enum kind next_with_token(const struct client_state *s)
         return FINISH;
     if (s->is_blocked && at < 60)
         return run->has_job ? SUSPEND : RELEASE;
+    if ((at == 1 || at == 2) && is_strict())
+        return STOP;
     if (at < 5)
         return at == 0 && !run->is_steered ? ABORT : RELEASE;
     return !s->is_executing ? ANNOUNCE : at < 20 ? FAIL : at < 40 ? CHECKPOINT : COMPLETE;
@@ -216,16 +237,19 @@ static void plan_start(struct worker *w, size_t run, uint64_t job_token)
     w->call.wait_ms = percent(CHANCE_CLIENTS, 50) ? workers_some_wait_ms() : 0;
     if (job_token != 0)
         snprintf(job, sizeof job, " QUEUE runs ID r%zu TOKEN %llu", run, (unsigned long long)job_token);
-    worker_command(w, "WORKFLOW START r%zu %llu WAIT %llu%s", run, (unsigned long long)w->session,
-                   (unsigned long long)w->call.wait_ms, job);
+    worker_command(w, "WORKFLOW START r%zu %llu WAIT %llu%s%s", run, (unsigned long long)w->session,
+                   (unsigned long long)w->call.wait_ms, job, flows.runs[run].since);
 }
 
 static void plan_end_job(struct worker *w, struct client_state *s)
 {
     bool has_finished = flows.runs[s->job_run].outcome.end != FLOW_UNFINISHED;
     w->call.kind = END_JOB;
-    worker_command(w, "QUEUE %s runs r%zu %llu%s", has_finished ? "COMPLETE" : "RELEASE", s->job_run,
-                   (unsigned long long)s->job_token, has_finished ? "" : " DELAY 200");
+    if (is_final(&flows.runs[s->job_run]))
+        worker_command(w, "QUEUE FAIL runs r%zu %llu broken DEAD", s->job_run, (unsigned long long)s->job_token);
+    else
+        worker_command(w, "QUEUE %s runs r%zu %llu%s", has_finished ? "COMPLETE" : "RELEASE", s->job_run,
+                       (unsigned long long)s->job_token, has_finished ? "" : " DELAY 200");
     s->job_token = 0;
 }
 
@@ -367,8 +391,8 @@ static void judge_refusal(const struct worker *w, struct response r)
 {
     const struct flow_run *run = &flows.runs[w->call.subject];
     struct client_state *s = &states[w->client];
-    bool is_late =
-        w->call.kind == SIGNAL && response_is_error(r, "REFUSED") && (run->finish_asked || run->cancel_asked);
+    bool is_late = w->call.kind == SIGNAL && response_is_error(r, "REFUSED") &&
+                   (run->finish_asked || run->cancel_asked || run->abort_asked);
     if ((w->call.kind == START || w->call.kind == END_JOB) && response_is_error(r, "STALETOKEN"))
         s->job_token = 0;
     else if (!is_late && !(w->call.kind == STEER && response_is_error(r, "REFUSED")))
@@ -385,6 +409,9 @@ static void judge(struct worker *w, struct response r)
     if (call->kind == COMPLETE_AGAIN) {
         if (r.head.tag != OUTCOME_REFUSAL)
             fail("workflow: '%.80s' has completed a step that had ended", call->lines[0]);
+    } else if (call->kind == RETRY_FINAL) {
+        if (!response_is_error(r, "REFUSED"))
+            fail("workflow: the retry of the final run %zu was not refused", call->subject);
     } else if (call->kind >= ANNOUNCE) {
         judge_token(w, r);
     } else if (r.head.tag == OUTCOME_REFUSAL) {

@@ -68,6 +68,10 @@ struct flow_hold *flow_started(const struct worker *w, size_t run, struct respon
     struct flow_hold *h = &flows.holds[flows.n_holds++];
     *h = (struct flow_hold){.run = run, .lease = w->lease, .token = token, .deadline_us = NEVER, .over = NEVER};
     note_token(run, token);
+    if (response_has_field(started, "mark")) {
+        struct bytes mark = response_bytes(response_field(started, "mark"));
+        snprintf(flows.runs[run].since, sizeof flows.runs->since, " SINCE %.*s", (int)mark.len, mark.base);
+    }
     return h;
 }
 
@@ -155,12 +159,13 @@ void flow_run_ended(size_t number, enum flow_end end, uint64_t result)
              number, (int)end, (unsigned long long)result);
 }
 
-static void check_steps(size_t number, uint64_t asked, struct response steps)
+/* The reply omits the first n_known steps. */
+static void check_steps(size_t number, uint64_t asked, struct response steps, size_t n_known)
 {
     const struct flow_run *run = &flows.runs[number];
-    size_t n = response_count(steps);
-    for (size_t i = 0; i < n; i++)
-        if (!flow_check_step(number, asked, response_at(steps, i)) && i + 1 < n)
+    size_t n = n_known + response_count(steps);
+    for (size_t i = n_known; i < n; i++)
+        if (!flow_check_step(number, asked, response_at(steps, i - n_known)) && i + 1 < n)
             fail("workflow: step %zu of run %zu has not finished, but a later one has begun", i + 1, number);
     for (size_t position = n + 1; position <= run->n_steps; position++)
         if (run->steps[position].outcome.end != FLOW_UNFINISHED && run->steps[position].outcome.moment < asked)
@@ -174,7 +179,8 @@ bool flow_check_run(size_t number, uint64_t asked, struct response r)
     run->exists = true;
     run->is_stopped = response_is_text(response_field(r, "state"), "stopped");
     if (response_has_field(r, "steps"))
-        check_steps(number, asked, response_field(r, "steps"));
+        check_steps(number, asked, response_field(r, "steps"),
+                    response_has_field(r, "known-steps") ? response_field_number(r, "known-steps") : 0);
     if (end != FLOW_UNFINISHED)
         flow_run_ended(number, end, response_field_number(r, "result"));
     else if (run->outcome.end != FLOW_UNFINISHED && run->outcome.moment < asked)
@@ -212,4 +218,7 @@ void flow_check_end(int node)
         check_run_at_end(node, number);
     if (response_field_number(response_of_state(node, "WORKFLOW COUNTS"), "running") != 0)
         fail("workflow: all runs have finished, but n%d counts some as running", node + 1);
+    struct response queue = response_of_state(node, "QUEUE INFO runs");
+    if (!response_is_nil(queue) && response_field_number(queue, "dead") != 0)
+        fail("workflow: n%d has a dead job, although its run is final", node + 1);
 }

@@ -35,6 +35,7 @@ struct flow_run {
     bool is_steered; /* RETRY or SKIP was sent, and may arrive at any time. */
     unsigned signals_sent, signals_acknowledged;
     uint64_t latest_token, superseded; /* The highest known token, and when it became known. */
+    char since[96];                    /* " SINCE mark" from any earlier start, or empty. */
     struct flow_outcome outcome;
 };
 
