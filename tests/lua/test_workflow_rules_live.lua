@@ -319,13 +319,13 @@ return context.with_clients(connect, {
 
   { "reads, locks, nested runs and other coroutines are allowed between steps", function(state)
     local run = coroutine.wrap(function()
-      return (state.workflow("allowed", function(w)
+      return state.workflow("allowed", function(w)
         state.transaction(function(tx) tx.get("neighbor") end)
         assert(state.with_lock("reader", function() return not state.exists("neighbor") end))
         assert(state.workflow("allowed-inner", function(inner) inner.step("write", function() state.set("inner", 1) end) end))
         coroutine.yield()
         return w.step("read", function() return state.get("neighbor") + state.get("inner") end)
-      end))
+      end)
     end)
     run()
     assert(state.set("neighbor", 1))
@@ -382,13 +382,15 @@ return context.with_clients(connect, {
   { "undo steps may share a variable that does not select their item", function(state)
     local log = {}
     local _, _, code = state.workflow("unshared", function(w)
-      local current, n_done, order = nil, 0, nil
+      local current, order
+      local n_done = 0
       for _, host in ipairs({ "a", "b" }) do
         current = host
         w.on_undo("own", function() log[#log + 1] = host .. current end, { key = host })
         w.on_undo("keyed", function(step) log[#log + 1] = step.key .. current end, { key = host })
         w.on_undo("same", function() log[#log + 1] = order .. n_done end, { key = host })
-        order, n_done = w.step("reserve", function() return "order" end, { key = host }), n_done + 1
+        order = w.step("reserve", function() return "order" end, { key = host })
+        n_done = n_done + 1
       end
       w.fail("declined")
     end)
@@ -415,7 +417,7 @@ return context.with_clients(connect, {
     local run = run_with_undo(state, "endless", function(w)
       seen.starts = seen.starts + 1
       for i = 1, 10000 do
-        w.patched(i)
+        w.step("short", nothing, { key = i })
       end
     end)
     check.equal({ run.state, seen.starts }, { "stopped", 1 })

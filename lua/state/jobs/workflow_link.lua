@@ -50,7 +50,7 @@ local WAIT_MS_MAX = job_link.WAIT_MS_MAX
 ---@field step_stops boolean? the running step must not be interrupted
 ---@field exit holdfast.WorkflowExit? why the worker cannot continue
 
----@class holdfast.WorkflowExit
+---@class holdfast.WorkflowExit: holdfast.WorkflowEnd
 ---@field message string
 ---@field code string
 ---@field position? integer of the step whose failure is the reason
