@@ -11,6 +11,8 @@ _JUMPS = frozenset(dis.hasjrel + dis.hasjabs)
 _NEVER_CONTINUE = ("JUMP_FORWARD", "JUMP_BACKWARD", "JUMP_ABSOLUTE", "RETURN_VALUE", "RETURN_CONST", "RAISE_VARARGS",
                    "RERAISE")
 
+Graph = dict[int, list[int]]  # By offset.
+
 
 @dataclass(frozen=True)
 class Names:
@@ -27,7 +29,7 @@ class Assignment:
 
     is_before: bool = True
     is_after: bool = False
-    is_always_after: bool = False
+    is_always_after: bool = False  # Unless an exception intervenes.
 
 
 @functools.lru_cache(_CACHED_MAX)
@@ -48,7 +50,7 @@ def assignments_around(code: CodeType, offset: int, is_called_in_loop: bool) -> 
     A function that a loop calls is a part of each round too, but its own variables are new in each call."""
     instructions = list(dis.get_instructions(code))
     call = max(each.offset for each in instructions if each.offset <= offset)
-    successors = _successors(code, instructions)
+    usual, successors = _successors(code, instructions)
     later = _reachable(successors, call)
     if call not in later and not is_called_in_loop:
         return None
@@ -60,7 +62,7 @@ def assignments_around(code: CodeType, offset: int, is_called_in_loop: bool) -> 
     assignments = {}
     for name, stores in places.items():
         after = [store for store in stores if store > call]
-        is_unavoidable = call in later and call not in _reachable(successors, call, after)
+        is_unavoidable = call in _reachable(usual, call) and call not in _reachable(usual, call, after)
         assignments[name] = Assignment(min(stores) < call, bool(after), is_unavoidable)
     return assignments
 
@@ -72,20 +74,21 @@ def _with_nested(code: CodeType) -> Iterator[CodeType]:
             yield from _with_nested(constant)
 
 
-def _successors(code: CodeType, instructions: list[dis.Instruction]) -> dict[int, list[int]]:
-    handlers = getattr(dis.Bytecode(code), "exception_entries", ())  # Python 3.10 has jumps instead.
-    successors = {}
+def _successors(code: CodeType, instructions: list[dis.Instruction]) -> tuple[Graph, Graph]:
+    """Return the instructions that can follow each instruction: without an exception, and in any case."""
+    entries = getattr(dis.Bytecode(code), "exception_entries", ())
+    usual: Graph = {}
+    possible: Graph = {}
     for each, following in zip(instructions, [*instructions[1:], None]):
-        targets = [entry.target for entry in handlers if entry.start <= each.offset < entry.end]
-        if each.opcode in _JUMPS:
-            targets.append(each.argval)
-        if following and not each.opname.startswith(_NEVER_CONTINUE):
-            targets.append(following.offset)
-        successors[each.offset] = targets
-    return successors
+        targets = [following.offset] if following and not each.opname.startswith(_NEVER_CONTINUE) else []
+        handlers = [entry.target for entry in entries if entry.start <= each.offset < entry.end]
+        if each.opcode in _JUMPS:  # In Python 3.10, a jump names the handler of a block.
+            (handlers if each.opname.startswith("SETUP_") else targets).append(each.argval)
+        usual[each.offset], possible[each.offset] = targets, targets + handlers
+    return usual, possible
 
 
-def _reachable(successors: dict[int, list[int]], start: int, avoided: Collection[int] = ()) -> set[int]:
+def _reachable(successors: Graph, start: int, avoided: Collection[int] = ()) -> set[int]:
     found: set[int] = set()
     pending = [start]
     for offset in pending:

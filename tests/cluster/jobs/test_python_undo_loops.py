@@ -91,9 +91,10 @@ def in_map(w, hosts):
 
 def reset_result(w, hosts):
     for host in hosts:
-        machine = None
-        w.on_undo("remove", lambda step: remove(machine), key=host)
-        machine = install(w, host)
+        with w.lock(host):
+            machine = None
+            w.on_undo("remove", lambda step: remove(machine), key=host)
+            machine = install(w, host)
 
 
 def later_result(w, hosts):
