@@ -68,7 +68,6 @@ def test_a_worker_notices_another_run_of_the_same_name(node):
         if job.payload == "old2":
             run.cancel(force=True)
             client.write("WORKFLOW", "DELETE", run.name)
-            node.advance(1)
             defined.start(1, "new")
             client.work(defined, (pauses, pause), limit=5)
 
