@@ -154,16 +154,18 @@ def test_a_canceled_run_undoes_a_map_whose_items_hold_the_token_of_a_broken_lock
     def flow(w, _):
         lock = w.lock("production")
         items = [{"host": host, "token": lock.token} for host in "ab"]
-        results = w.map("install", installs, items, undo=lambda item, result: {"host": item["host"], "from": result})
+        results = w.map("install", installs, items,
+                        undo=lambda item, result: {"host": item["host"], "from": result, "token": lock.token})
         w.on_undo("notify", lambda step: log.append(results))
         w.wait("verdict")
 
     def install(job):
+        client.write("GUARD", "production", job.payload["token"], "SET", job.payload["host"], 1)
         log.append((job.payload["host"], job.payload.get("from")))
         return "old-" + job.payload["host"]
 
     with connect(node) as client:
-        log, installs, defined = [], client.queue("installs"), client.define_workflow("flow", flow)
+        log, installs, defined = [], client.queue("installs", attempts=1), client.define_workflow("flow", flow)
         run = defined.start()
         client.work(defined, (installs, install), limit=4)
         client.write("LOCK", "BREAK", "production")
