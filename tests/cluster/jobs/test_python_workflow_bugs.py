@@ -1,7 +1,7 @@
 """Python workflows whose code is wrong: a bug stops the run, and `check` finds it beforehand."""
 import asyncio
 
-from cluster import wait_for
+from cluster import Cluster, wait_for
 from job_shell import same
 from python_programs import connect, holdfast, raises
 
@@ -83,6 +83,17 @@ def test_a_rejection_that_would_repeat_stops_the_run_once(node):
         same(client.work(defined, until_empty=True), holdfast.Counts(failed=len(cases)))
         for text, run in runs.items():
             with raises(holdfast.Stopped, text):
+                run.result(wait=0)
+
+
+def test_a_missing_permission_stops_the_run_once():
+    with Cluster(1) as c:
+        c.nodes[0].call("ACL", "SETUSER", "worker", "on", ">secret", "~*", "&*", "+@all", "-workflow|sleep")
+        with holdfast.Client(c.addresses(), profile="none", user="worker", password="secret") as client:
+            defined = client.define_workflow("flow", lambda w, _: w.sleep("nap", 1))
+            run = defined.start()
+            client.work(defined, limit=1)
+            with raises(holdfast.Stopped, "NOPERM"):
                 run.result(wait=0)
 
 
