@@ -142,7 +142,10 @@ class Workflow:
         return lock
 
     def unlock(self, name: Key) -> None:
-        """Release a lock of `w.lock` before the run ends. The run keeps a lock that its undo steps need."""
+        """Release a lock of `w.lock` before the run ends. The run keeps a lock to which an undo step belongs.
+
+        An undo step belongs to the locks that the run holds at its registration, and to those that the run takes
+        before its next step or map."""
         held = self._locks.get(as_text(self._execution.attempt.backend.name(name)))
         if held is None:
             raise RuntimeError(f"cannot unlock {name!r}: the run has not locked it with w.lock")
@@ -191,7 +194,9 @@ class Workflow:
                 if_interrupted: IfInterrupted = "retry") -> None:
         """Register a step that runs if the run fails or is canceled. These steps run in reverse order.
 
-        The run stops as a bug if the function would read a variable that a later round of its loop has assigned."""
+        The run keeps the step's locks until it ends: those that it holds now, and those that it takes before its next
+        step or map. The run stops as a bug if the function would read a variable that a later round of its loop has
+        assigned."""
         words = [name, *_step_options(function, attempts, backoff, timeout, if_interrupted)]
         self._register(name, key, [function],
                        lambda record: self._run_step([record["position"], *words], key, function, False))
