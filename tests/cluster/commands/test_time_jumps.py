@@ -29,7 +29,7 @@ def flow(w, _):
     w.sleep("nap", 86400)
     w.step("flaky", flaky, attempts=2, backoff=86400)
     try:
-        return w.wait("approved", 86400)
+        return w.wait("approved", 86400, on_failure="raise")
     except holdfast.Timeout:
         return "expired"
 client.work(client.define_workflow("flow", flow))
