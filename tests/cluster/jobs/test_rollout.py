@@ -265,7 +265,7 @@ class Chaos(Deploy):
         try:
             self.send("WORKFLOW", "RETRY", self.run)
         except ReplyError as e:
-            expect(e.code == "REFUSED" and self.info()["state"] in ("failed", "canceled"), "the retry has failed: %s", e)
+            expect(e.code == "REFUSED" and self.info()["state"] in ("failed", "canceled"), "the retry: %s", e)
 
     def meddle(self):
         if self.random.random() < 0.5:

@@ -1,10 +1,10 @@
-"""Strict workflows in Python, the replay that collects undo steps, and what `holdfast` reports about such runs."""
+"""The three rules in Python, the replay that collects undo steps, and what `holdfast` reports about such runs."""
 import contextlib
 import os
 import subprocess
 
 from cluster import HOLDFAST
-from job_shell import NO, REFUSED, Shell, same
+from job_shell import REFUSED, Shell, same
 from python_programs import connect, holdfast, raises
 
 
@@ -49,14 +49,14 @@ def handles(w, items):
 
 
 def run_with_undo(client, name, body):
-    """Returns a strict run that has an undo step, and whether it was undone."""
+    """Returns a run that has an undo step, and whether it was undone."""
     undone, items = [], client.queue(name + "-items", attempts=1)
 
     def flow(w, _):
         w.on_undo("refund", undone.append)
         return body(w, items)
 
-    defined = client.define_workflow(name, flow, strict=True)
+    defined = client.define_workflow(name, flow)
     run = defined.start("x")
     client.work(defined, (items, lambda job: None if job.payload == "good" else throw()), until_empty=True)
     same(defined.check() if not run.get().bug else [], [])
@@ -75,7 +75,7 @@ def test_only_a_decision_undoes_a_run(node):
     with connect(node) as client:
         for i, body in enumerate(stops):
             run, was_undone = run_with_undo(client, f"stops{i}", body)
-            same((i, run.get().state, run.get().strict, run.get().bug, was_undone), (i, "stopped", True, i < 3, False))
+            same((i, run.get().state, run.get().bug, was_undone), (i, "stopped", i < 3, False))
         for i, body in enumerate(decisions):
             run, was_undone = run_with_undo(client, f"decides{i}", body)
             same((i, run.get().state, was_undone), (i, "failed", True))
@@ -96,7 +96,7 @@ def test_a_with_block_keeps_its_lock_for_its_undo_steps(node):
             if w.wait("verdict") is not None:
                 w.fail("unhealthy")
 
-        defined = client.define_workflow("deploy", deploy, strict=True)
+        defined = client.define_workflow("deploy", deploy)
         v2, v3 = defined.start("v2", "v2"), defined.start("v3", "v3")
         v3.signal("verdict")
         client.work(defined, limit=2)
@@ -108,7 +108,7 @@ def test_a_with_block_keeps_its_lock_for_its_undo_steps(node):
 def test_an_undo_step_gets_the_recorded_results_or_does_not_run(node):
     changes = [("before", typo), ("before", throw), ("after", typo), ("before", lambda w: w.step("new", throw))]
     with connect(node) as client:
-        for i, (strict, (place, change)) in enumerate((s, c) for s in (False, True) for c in changes):
+        for i, (place, change) in enumerate(changes):
             refunds, hooks = [], {"before": nothing, "after": nothing}
 
             def order(w, _, refunds=refunds, hooks=hooks):
@@ -120,7 +120,7 @@ def test_an_undo_step_gets_the_recorded_results_or_does_not_run(node):
                 payments.append(reply)
                 w.wait("shipped")
 
-            defined = client.define_workflow(f"order{i}", order, strict=strict)
+            defined = client.define_workflow(f"order{i}", order)
             run = defined.start(1)
             client.work(defined, limit=1)
             hooks[place] = change
@@ -135,7 +135,7 @@ def test_an_undo_step_gets_the_recorded_results_or_does_not_run(node):
 def test_the_refusal_of_a_retry_prints_a_command_that_starts_the_work_again(node):
     shell = Shell(node.address())
     with connect(node, namespace="shop") as client:
-        defined = client.define_workflow("order", lambda w, _: w.fail("declined"), strict=True)
+        defined = client.define_workflow("order", lambda w, _: w.fail("declined"))
         defined.start("-7", {"note": "it's $5"}, group="ada")
         client.work(defined, until_empty=True)
         process = shell.start("workflow", "retry", "--namespace", "shop", "order:-7")
@@ -148,29 +148,6 @@ def test_the_refusal_of_a_retry_prints_a_command_that_starts_the_work_again(node
         same(shell.json("queue", "show", "shop:order", "--", "again--7")[0]["group"], "ada")
 
 
-def test_a_retry_under_the_older_rules_names_committed_steps_and_other_holders(node):
-    def deploy(w, undoes):
-        w.lock("production")
-        if undoes:
-            w.on_undo("roll back", nothing)
-        w.step("install", nothing, key="web1")
-        w.step("verify", throw)
-
-    shell = Shell(node.address())
-    with connect(node) as client:
-        defined = client.define_workflow("deploy", deploy)
-        for undoes in (False, True):
-            defined.start(int(undoes), undoes)
-        client.work(defined, until_empty=True)
-        shell("workflow", "retry", "deploy:1", error="committed steps again: 3 (install[web1])\n")
-        shell("workflow", "retry", "deploy:0", error="another holder has had lock 'production' since workflow")
-        shell("workflow", "retry", "deploy:0", status=NO)
-        client.work(defined, until_empty=True)
-        defined.start(2, False)
-        client.work(defined, until_empty=True)
-        shell("workflow", "retry", "deploy:2", error="no other holder has had a lock of workflow 'deploy:2'")
-
-
 def test_a_deadlock_is_shown(node):
     def transfer(w, accounts):
         w.lock(accounts[0])
@@ -179,7 +156,7 @@ def test_a_deadlock_is_shown(node):
 
     shell = Shell(node.address())
     with connect(node) as client:
-        defined = client.define_workflow("transfer", transfer, strict=True)
+        defined = client.define_workflow("transfer", transfer)
         runs = [defined.start(1, ["a", "b"]), defined.start(2, ["b", "a"])]
         client.work(defined, limit=2)
         same("deadlock" in shell("status"), False)
