@@ -32,7 +32,6 @@ local WAIT_MS_MAX = job_link.WAIT_MS_MAX
 ---@field confirmed_ms? number when the latest request succeeded
 ---@field is_check boolean? `workflow.check` replays the run, and does not hold it
 ---@field is_defined boolean every step is named
----@field ending? "failed"|"canceled"
 ---@field is_ending boolean the run has failed or was canceled, so the function is replayed only to find its undo steps
 ---@field kept holdfast.KeptRun
 ---@field replay holdfast.Replay

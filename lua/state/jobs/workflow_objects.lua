@@ -339,6 +339,9 @@ local function add_structure(hold, object)
   --- and the running jobs of a map have ended. Register one before the work that it undoes, because that work can fail when
   --- it is half done. If an undo step fails, the run stops until you retry or skip that step.
   ---
+  --- An undo step belongs to the locks that the run holds at this call, and to those that it acquires before its next step or map.
+  --- The run keeps these locks until it ends.
+  ---
   --- `fn` reads its variables when it runs. In a loop, let it read `step.key` or variables that are local to the loop. Where Lua can
   --- show that undo steps share the variable that holds their key, the run stops as a bug.
   ---
@@ -460,8 +463,7 @@ local function add_locks(hold, object)
     return workflow_locks.enter(hold, full, key_of(options), step or {})
   end
 
-  --- Releases a lock of `w.lock` before the run ends. The run keeps the lock if it has registered an undo step since
-  --- `w.lock`.
+  --- Releases a lock of `w.lock` before the run ends. The run keeps the lock if an [undo step](#won_undo) belongs to it.
   ---
   --- Returns `true`. The call raises an error if the run does not hold the lock.
   ---

@@ -40,12 +40,11 @@ function older_runs.find_uncaught(hold, reason)
   return hold.raised and hold.raised.message:sub(1, #reason) == reason and hold.raised.position or nil
 end
 
---- Can an error at the end of the replay be the reason why the run is ending?
+--- The code of such a run may end with an error that was meant to undo it.
 ---@param hold holdfast.WorkflowHold
----@param reason string
 ---@return boolean
-function older_runs.may_end_with(hold, reason)
-  return hold.is_older and (hold.ending == "failed" or older_runs.find_uncaught(hold, reason) ~= nil)
+function older_runs.may_end_with_error(hold)
+  return hold.is_older
 end
 
 return older_runs

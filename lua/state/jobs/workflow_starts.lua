@@ -117,7 +117,7 @@ end
 local function find_replay_error(hold, outcome)
   local reason = not hold.exit and hold.n_skipped == 0 and not outcome[1] and reasons.of(outcome)
   local undo = hold.replay.undos[#hold.replay.undos]
-  if not reason or older_runs.may_end_with(hold, reason) and not workflow_undo.find_unreached(hold) then
+  if not reason or older_runs.may_end_with_error(hold) and not workflow_undo.find_unreached(hold) then
     return nil
   end
   return undo and format("%s; the undo steps wait until you correct the code, or skip the undo step '%s' by its position, %d", reason,
@@ -197,7 +197,7 @@ end
 function workflow_starts.with_hold(hold, run, body)
   local conn, thread, outer = hold.conn, threads.task() or MAIN_THREAD, workflow_starts.current(hold.conn)
   hold.n_unserved, hold.n_holds, hold.outer = conn.n_unserved, holds.n_added, outer
-  hold.is_defined, hold.is_older, hold.ending, hold.is_ending = run.defined == 1, run.strict ~= 1, run.ending, run.ending ~= nil
+  hold.is_defined, hold.is_older, hold.is_ending = run.defined == 1, run.strict ~= 1, run.ending ~= nil
   hold.undo, hold.patched, hold.n_skipped, hold.locks, hold.sections, hold.waits = {}, {}, 0, {}, {}, {}
   hold.grants, hold.registrations = {}, {}
   for _, name in ipairs(run.locks or {}) do

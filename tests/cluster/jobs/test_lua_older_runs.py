@@ -86,3 +86,18 @@ def test_a_run_that_an_error_has_failed_finishes_its_undo_steps():
     """, flow + """
     continue("order", flow(function(w) return pcall(w.step, "mail", down) end, function() error("sold out") end))
     """, ["apologized", "refunded pay-1", "failed\tsold out"])
+
+
+def test_a_later_error_stops_the_run_and_a_cancel_undoes_it():
+    flow = """
+    local function flow(w)
+      w.on_undo("refund", function() print("refunded") end)
+      w.wait("packed")
+      error("sold out", 0)
+    end"""
+    at_both_levels(flow + """
+    begin("order", flow)
+    client.workflow_control("order:run").signal("packed")""", flow + """
+    continue("order", flow).cancel()
+    client.work({ client.define_workflow("order", flow) }, QUIET)
+    print(client.workflow_control("order:run").get().state)""", ["stopped\tsold out", "refunded", "canceled"])
