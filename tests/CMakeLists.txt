@@ -29,6 +29,14 @@ add_executable(buggy_holdfast ../node/cli/full/main.c support/buggy_ops.c)
 target_link_libraries(buggy_holdfast hf_node_cli_full -Wl,--wrap=op_run)
 set_target_properties(buggy_holdfastd buggy_holdfast PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
 
+# The node of harness/workflow_trials/, which has a manual clock in a cluster of any size.
+add_library(trial_node INTERFACE)
+target_sources(trial_node INTERFACE ../node/server/main.c harness/workflow_trials/cluster_clock.c)
+target_link_libraries(trial_node INTERFACE hf_node_server -Wl,--wrap=node_open_clock)
+add_executable(trial_holdfastd)
+target_link_libraries(trial_holdfastd trial_node)
+add_dependencies(usual_programs trial_holdfastd)
+
 add_subdirectory(sim simulator) # The program is tests/sim in the build directory.
 add_subdirectory(transcripts)
 

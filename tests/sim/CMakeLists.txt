@@ -98,7 +98,7 @@ endfunction()
 planted_program(sim_planted sim_plants ${CMAKE_CURRENT_SOURCE_DIR}/plants.txt main.c)
 target_link_libraries(sim_planted simulator)
 
-# The generator of strict workflows must find these: tests/planted/.
-planted_program(planted_holdfastd strict_plants ${CMAKE_SOURCE_DIR}/tests/harness/strict/plants.txt
-  ../../node/server/main.c ../support/planted_server.c)
-target_link_libraries(planted_holdfastd hf_node_server)
+# The workflow trials must find these: tests/planted/.
+planted_program(planted_holdfastd workflow_plants ${CMAKE_SOURCE_DIR}/tests/harness/workflow_trials/plants.txt
+  ../support/planted_server.c)
+target_link_libraries(planted_holdfastd trial_node)

@@ -1,4 +1,4 @@
-/* planted_server.c - enables the bug of tests/harness/strict/plants.txt that the variable HOLDFAST_PLANT names. */
+/* planted_server.c - enables the bug of tests/harness/workflow_trials/plants.txt that HOLDFAST_PLANT names. */
 #include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
