@@ -223,6 +223,18 @@ groups:
           summary: "{{ $labels.job }} has {{ $value }} stopped workflows that wait for a person."
           runbook: docs/operating/runbook.md#a-workflow-has-stopped
 
+      # A failed run is final and stays until its retention ends, so this rule looks only at a rise.
+      - alert: HoldfastWorkflowFailed  # a run has failed in the last 15 minutes
+        expr: |
+          max by (job) (holdfast_workflows{state="failed"} and on (job, instance) holdfast_ready == 1)
+          - min_over_time(
+            max by (job) (holdfast_workflows{state="failed"} and on (job, instance) holdfast_ready == 1)[15m:1m]
+          ) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} runs of workflows in {{ $labels.job }} have failed in the last 15 minutes."
+          runbook: docs/operating/runbook.md#a-workflow-has-failed
+
       - alert: HoldfastScheduleBlocked  # a schedule cannot put its job
         expr: max by (job) (holdfast_schedules_blocked and on (job, instance) holdfast_ready == 1) > 0
         for: 5m

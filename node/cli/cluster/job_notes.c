@@ -15,7 +15,7 @@
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-.:/@+,="
 #define UNTAKEN_MS 30000 /* A worker that is merely restarting takes a job sooner. */
 
-enum listing { QUEUES, STOPPED_RUNS, FAILED_RUNS, IDLE_RUNS, RUNNING_RUNS, SCHEDULES, N_LISTINGS };
+enum listing { QUEUES, STOPPED_RUNS, IDLE_RUNS, RUNNING_RUNS, SCHEDULES, N_LISTINGS };
 
 static const struct {
     const char *command, *state;
@@ -24,7 +24,6 @@ static const struct {
 } listings[N_LISTINGS] = {
     [QUEUES] = {"QUEUE", NULL, "queues", "queue list"},
     [STOPPED_RUNS] = {"WORKFLOW", "stopped", "stopped workflow runs", "workflow list --state stopped"},
-    [FAILED_RUNS] = {"WORKFLOW", "failed", "failed workflow runs", "workflow list --state failed"},
     [IDLE_RUNS] = {"WORKFLOW", "idle", "idle workflow runs", "workflow list --state idle"},
     [RUNNING_RUNS] = {"WORKFLOW", "running", "running workflow runs", "workflow list --state running"},
     [SCHEDULES] = {"SCHEDULE", NULL, "schedules", "schedule list"},
@@ -46,12 +45,6 @@ static int64_t untaken_jobs(const struct resp_value *queue)
 static int64_t paused_jobs(const struct resp_value *queue)
 {
     return view_int(queue, "paused") != 0 ? view_int(queue, "waiting") : 0;
-}
-
-static int64_t each(const struct resp_value *run)
-{
-    (void)run;
-    return 1;
 }
 
 static int64_t has_bug(const struct resp_value *run)
@@ -95,7 +88,6 @@ static const struct kind {
      "see", "workflow show", "", ", and correct the code"},
     {STOPPED_RUNS, needs_person, "workflow run has stopped and needs a person",
      "workflow runs have stopped and need a person", "see", "workflow show", ""},
-    {FAILED_RUNS, each, "workflow run has failed", "workflow runs have failed", "see", "workflow show", ""},
     {IDLE_RUNS, is_deadlocked, "workflow run is in a deadlock", "workflow runs are in a deadlock", "see",
      "workflow show", ""},
     {RUNNING_RUNS, is_deadlocked, "running workflow run is in a deadlock", "running workflow runs are in a deadlock",
@@ -205,7 +197,7 @@ static bool may_have_notes(const struct report_node *node, const char *info, enu
     if (listing == IDLE_RUNS || listing == RUNNING_RUNS) /* A deadlock needs two locks. */
         return fields_int(node->info->bytes, "active_locks") > 1 &&
                fields_int(info, listing == IDLE_RUNS ? "workflows_idle" : "workflows_running") > 0;
-    return fields_int(info, listing == STOPPED_RUNS ? "workflows_stopped" : "workflows_failed") > 0;
+    return fields_int(info, "workflows_stopped") > 0;
 }
 
 static void add_notes(const struct ctl *ctl, struct report *r, const char *address, enum listing listing)

@@ -67,7 +67,7 @@ def test_runs_schedules_and_idle_queues():
         "QUEUE": [{"name": "idle", "waiting": 4, "oldest": 60000},
                   {"name": "busy", "waiting": 9, "active": 1, "oldest": 60000},
                   {"name": "fresh", "waiting": 2, "oldest": 10}],
-        "stopped": [{"name": "deploy:1"}], "failed": [{"name": "deploy:2"}, {"name": "deploy:3"}],
+        "stopped": [{"name": "deploy:1", "bug": 1}, {"name": "deploy:2"}, {"name": "deploy:3"}],
         "SCHEDULE": [{"name": "full", "error": "the queue is full"},
                      {"name": "late", "overdue-at": 5}, {"name": "fine"}]}
 
@@ -79,13 +79,13 @@ def test_runs_schedules_and_idle_queues():
         entries = listed[args[-1] if args[0] == "WORKFLOW" else args[0]]
         return b"*2\r\n$-1\r\n*%d\r\n" % len(entries) + b"".join(map(flat_map, entries))
 
-    info = {"jobs": "queues=3,backlog_age_ms=60000", "workflows_stopped": 1, "workflows_failed": 2,
+    info = {"jobs": "queues=3,backlog_age_ms=60000", "workflows_stopped": 3, "workflows_failed": 2,
             "schedules_overdue": 1}
     with fakes(info) as (node,):
         answer_info, node.answer = node.answer, answer
         report = status_of(node)
         expect(report["well"] and [note.split("'")[1] for note in report["notes"]] == [
-            "holdfast queue show idle", "holdfast workflow show deploy:1", "holdfast workflow list --state failed",
+            "holdfast queue show idle", "holdfast workflow show deploy:1", "holdfast workflow list --state stopped",
             "holdfast schedule show full", "holdfast schedule show late"], "%s", report["notes"])
 
 

@@ -168,6 +168,9 @@ CASES = [
     ("NodeDown", {**backlog(5, ready=[0]), 'holdfast_ready{instance="b"}': 1}),
     ("DeadJobs", replicated({'holdfast_jobs{state="dead"}': 2})), (None, replicated({'holdfast_jobs{state="done"}': 2, 'holdfast_jobs{state="dead"}': 0})),
     ("WorkflowStopped", replicated({'holdfast_workflows{state="stopped"}': 1})), (None, replicated({'holdfast_workflows{state="idle"}': 1})),
+    ("WorkflowFailed", replicated({'holdfast_workflows{state="failed"}': "3+0x80 2 3+0"})),  # After a removal.
+    (None, replicated({'holdfast_workflows{state="failed"}': "0+0x70 1+0"})),  # It failed 20 minutes ago.
+    (None, {**replicated({'holdfast_workflows{state="failed"}': 5}), 'holdfast_workflows{state="failed",instance="a"}': "0+0x85 5+0"}),  # A node has caught up.
     ("ScheduleBlocked", replicated(dict(holdfast_schedules_blocked=1))), (None, replicated(dict(holdfast_schedules_blocked=0))),
     ("ScheduleOverdue", replicated({'holdfast_schedules_overdue{schedule="nightly"}': 1})), ("ScheduleOverdue", replicated(dict(holdfast_schedules_overdue=2))),
     (None, replicated(dict(holdfast_schedules_overdue="1+0x85 0+0"))), ("NodeDown", only_on_a_stale_node("holdfast_schedules_overdue")),
