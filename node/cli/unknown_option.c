@@ -12,10 +12,10 @@
 #define USE_CERT "Set HOLDFAST_CERT and HOLDFAST_KEY, or use a client profile."
 #define USE_PROFILE "Set HOLDFAST_PROFILE to the path of the client profile."
 
-/* Options of other tools that are environment variables here. */
+/* Options of other tools that are environment variables here, and options that no longer exist. */
 static const struct {
     const char *option, *advice;
-} variables[] = {
+} replacements[] = {
     {"password", USE_PASSWORD},
     {"password-file", USE_PASSWORD},
     {"pass", USE_PASSWORD},
@@ -30,6 +30,8 @@ static const struct {
     {"profile", USE_PROFILE},
     {"config", USE_PROFILE},
     {"context", USE_PROFILE},
+    {"from-step", "A run never repeats a finished step. To continue a stopped run, omit the option.\n"
+                  "To do the work again, cancel the run, and start a run with a new ID."},
 };
 
 struct closest {
@@ -92,11 +94,11 @@ static bool print_owners(const char *option)
     return n > 0;
 }
 
-static const char *find_variable(const char *typed)
+static const char *find_replacement(const char *typed)
 {
-    for (size_t i = 0; i < countof(variables); i++)
-        if (strcmp(typed, variables[i].option) == 0)
-            return variables[i].advice;
+    for (size_t i = 0; i < countof(replacements); i++)
+        if (strcmp(typed, replacements[i].option) == 0)
+            return replacements[i].advice;
     return NULL;
 }
 
@@ -119,12 +121,12 @@ void suggest_option(const struct command_line *line, const struct ctl_command *c
                     const char *typed)
 {
     struct closest c = {typed, WORD_UNRELATED};
-    const char *variable = find_variable(typed);
-    bool may_be_abbreviated = line->unknown_letter == 0 && (command != NULL || variable == NULL);
+    const char *replacement = find_replacement(typed);
+    bool may_be_abbreviated = line->unknown_letter == 0 && (command != NULL || replacement == NULL);
     if (may_be_abbreviated && print_full_names(line, command, verb, typed))
         return;
-    if (variable != NULL) {
-        fprintf(stderr, "%s\n", variable);
+    if (replacement != NULL) {
+        fprintf(stderr, "%s\n", replacement);
         return;
     }
     if (command != NULL && command->has_json && strcmp(typed, "json") == 0) {

@@ -84,7 +84,7 @@ static int wait_once(struct ctl_request *r, int64_t wait_ms, struct resp_value *
 
 /* The first request does not block, so that a wrong address is reported soon. Outages do not end the wait. */
 enum ctl_exit job_call_wait_for(struct ctl_request *r, const char *kind, const char *name, int64_t limit_ms,
-                                struct resp_value **ret)
+                                job_note_fn *note, struct resp_value **ret)
 {
     const struct ctl *ctl = r->ctl;
     struct outage outage = {limit_ms >= 0 ? channel_now_ms() + limit_ms : INT64_MAX};
@@ -92,6 +92,8 @@ enum ctl_exit job_call_wait_for(struct ctl_request *r, const char *kind, const c
                        default_timeout_ms(ctl->options)); /* --timeout limits the wait, not each request. */
     int rc = wait_once(r, 0, ret);
     while (outage_should_retry(&outage, ctl->client, rc) || (rc == 0 && (*ret)->type == RESP_NIL)) {
+        if (rc == 0 && note != nullptr && note(ctl, name))
+            note = nullptr;
         int64_t left_ms = outage.deadline_ms - channel_now_ms();
         if (rc == 0)
             resp_value_free(*ret);
@@ -109,7 +111,7 @@ enum ctl_exit job_call_wait_for(struct ctl_request *r, const char *kind, const c
 enum ctl_exit job_call_wait(struct ctl_request *r, const char *kind, const char *name, struct resp_value **ret)
 {
     const struct command_line *o = r->ctl->options;
-    return job_call_wait_for(r, kind, name, option_given(o, "timeout") ? o->timeout_ms : -1, ret);
+    return job_call_wait_for(r, kind, name, option_given(o, "timeout") ? o->timeout_ms : -1, nullptr, ret);
 }
 
 enum ctl_exit job_print_outcome(const struct ctl *ctl, const struct resp_value *map, const char *kind, const char *name)

@@ -21,11 +21,14 @@ enum ctl_exit job_call_send(const struct ctl_request *r, struct resp_value **ret
 enum ctl_exit job_call_write(const struct ctl_request *r, int64_t *ret);
 /* Sends a read whose reply is a map. For nil it reports that the `kind` of that name does not exist. */
 enum ctl_exit job_call_get(const struct ctl_request *r, const char *kind, const char *name, struct resp_value **ret);
+/* Reports what holds up the job or run. True: it has reported something, and is not called again. */
+typedef bool job_note_fn(const struct ctl *ctl, const char *name);
 /* Repeats a blocking request, to which it adds the time in ms, until the reply is a map or --timeout has expired. */
 enum ctl_exit job_call_wait(struct ctl_request *r, const char *kind, const char *name, struct resp_value **ret);
-/* The same, with a limit instead of --timeout. A negative limit is none. */
+/* The same, with a limit instead of --timeout. A negative limit is none. `note` may be NULL. It is called before each
+ * request that blocks. */
 enum ctl_exit job_call_wait_for(struct ctl_request *r, const char *kind, const char *name, int64_t limit_ms,
-                                struct resp_value **ret);
+                                job_note_fn *note, struct resp_value **ret);
 /* Prints the result of a job or run that is done. For any other state, it reports the error and returns CTL_NO. */
 enum ctl_exit job_print_outcome(const struct ctl *ctl, const struct resp_value *map, const char *kind,
                                 const char *name);

@@ -3,8 +3,6 @@
 #include <inttypes.h>
 #include <string.h>
 
-#define STEPS_NAMED_MAX 6
-
 struct resp_value *workflow_read(const struct ctl_request *r)
 {
     struct resp_value *reply = NULL;
@@ -36,14 +34,14 @@ bool workflow_has_finished(const struct resp_value *run)
     return workflow_in_state(run, "done") || workflow_in_state(run, "failed") || workflow_in_state(run, "canceled");
 }
 
-bool workflow_is_strict(const struct resp_value *run)
+bool workflow_is_ending(const struct resp_value *run)
 {
-    return run != NULL && view_int(run, "strict") != 0;
+    return run != nullptr && view_field(run, "ending") != nullptr;
 }
 
 bool workflow_is_final(const struct resp_value *run)
 {
-    return workflow_is_strict(run) && workflow_has_finished(run) && !workflow_in_state(run, "done");
+    return workflow_in_state(run, "failed") || workflow_in_state(run, "canceled");
 }
 
 bool workflow_needs_code(const struct resp_value *run)
@@ -61,15 +59,6 @@ struct resp_value *workflow_read_awaited_lock(const struct ctl *ctl, const struc
 {
     const struct ctl_request *info = NEW_READ(ctl, "LOCK INFO %s", view_text(run, "awaited-lock"));
     return view_field(run, "awaited-lock") != NULL ? workflow_read(info) : NULL;
-}
-
-enum ctl_exit workflow_print_outcome(const struct ctl *ctl, const struct resp_value *run, const char *name)
-{
-    enum ctl_exit status = job_print_outcome(ctl, run, "workflow", name);
-    if (workflow_has_bug(run))
-        ctl_say(status,
-                "a bug has stopped the run, and it continues with corrected code; see 'holdfast workflow show'");
-    return status;
 }
 
 void workflow_print_step_name(FILE *to, const struct resp_value *step)
@@ -148,101 +137,33 @@ void workflow_note_resumer(const struct ctl *ctl, const struct resp_value *run)
     }
 }
 
-/* ---- The steps ---- */
+/* ---- Undo steps ---- */
 
-/* Returns the reply of WORKFLOW GET, or NULL. */
-static struct resp_value *read_steps(const struct ctl *ctl, const char *name, int64_t from_step, int64_t count)
+static void add_if_undo_left(const struct resp_value *step, struct workflow_undos *undos)
 {
-    return workflow_read(
-        NEW_READ(ctl, "WORKFLOW GET %s BRIEF FROMSTEP %" PRId64 " COUNT %" PRId64, name, from_step, count));
-}
-
-void workflow_describe_steps(const struct ctl *ctl, const char *name, int64_t first, int64_t last,
-                             char ret[STEPS_TEXT_BYTES])
-{
-    int len = first > last    ? snprintf(ret, STEPS_TEXT_BYTES, "no step")
-              : first == last ? snprintf(ret, STEPS_TEXT_BYTES, "step %" PRId64, first)
-                              : snprintf(ret, STEPS_TEXT_BYTES, "steps %" PRId64 " to %" PRId64, first, last);
-    struct resp_value *page = first <= last ? read_steps(ctl, name, first, STEPS_NAMED_MAX) : NULL;
-    const struct resp_value *steps = page != NULL ? view_field(page, "steps") : NULL;
-    int64_t n = 0;
-    for (; steps != NULL && steps->type == RESP_ARRAY && n < steps->n && n < STEPS_NAMED_MAX && first + n <= last; n++)
-        len += snprintf(ret + len, STEPS_TEXT_BYTES - (size_t)len, "%s%.60s", n == 0 ? " (" : ", ",
-                        view_text(&steps->parts[n], "name"));
-    if (n > 0)
-        snprintf(ret + len, STEPS_TEXT_BYTES - (size_t)len, "%s)", first + n <= last ? ", ..." : "");
-    resp_value_free(page);
-}
-
-static void name_repeated_step(const struct resp_value *step, struct workflow_survey *s)
-{
-    size_t len = strlen(s->repeated);
-    const char *key = view_text(step, "key");
-    if (s->n_repeated++ < REPEATED_NAMED_MAX)
-        snprintf(s->repeated + len, sizeof s->repeated - len, "%s%" PRId64 " (%.60s%s%.30s%s)", len > 0 ? ", " : "",
-                 view_int(step, "position"), view_text(step, "name"), *key ? "[" : "", key, *key ? "]" : "");
-}
-
-static void survey_step(const struct resp_value *step, struct workflow_survey *s)
-{
-    bool has_succeeded = workflow_in_state(step, "done") || workflow_in_state(step, "skipped");
-    if (has_succeeded)
-        s->last_succeeded = view_int(step, "position");
-    const struct resp_value *map = view_field(step, "map");
-    if (workflow_in_state(step, "failed") || workflow_in_state(step, "expired") ||
-        (workflow_in_state(step, "done") && map != NULL && view_int(map, "done") < view_int(map, "size")))
-        s->last_failed = view_int(step, "position");
-    bool has_effects = map != NULL ? view_int(map, "done") > 0 : workflow_in_state(step, "done");
-    if (has_effects && (workflow_is_kind(step, "step") || workflow_is_kind(step, "map")) &&
-        view_int(step, "position") >= s->from_step)
-        name_repeated_step(step, s);
-    s->n_locks += (workflow_is_kind(step, "lock") && view_int(step, "attempt") > 0) - workflow_is_kind(step, "unlock");
-    bool is_uncovered = workflow_is_kind(step, "step") || (workflow_is_kind(step, "map") && !s->awaits_own_map);
-    s->has_early_work |= is_uncovered && !s->has_general_undo;
-    s->awaits_own_map = workflow_is_kind(step, "undo") && map != NULL;
-    if (!workflow_is_kind(step, "undo"))
+    if (!workflow_is_kind(step, "undo") || workflow_in_state(step, "done") || workflow_in_state(step, "skipped"))
         return;
-    s->has_general_undo |= map == NULL;
-    if (s->first_undo == 0)
-        s->first_undo = view_int(step, "position");
-    if (!has_succeeded)
-        s->last_undo_left = view_int(step, "position");
-    s->n_undo_left += !has_succeeded;
-    s->is_undone |= !workflow_in_state(step, "registered");
+    undos->n_left++;
+    memmove(undos->next + 1, undos->next, sizeof undos->next - sizeof *undos->next);
+    undos->next[0] = (struct workflow_undo){.position = view_int(step, "position")};
+    FILE *name = fmemopen(undos->next[0].name, sizeof undos->next[0].name - 1, "w");
+    if (name == nullptr)
+        return;
+    workflow_print_step_name(name, step);
+    fclose(name);
 }
 
-/* Returns the number of steps that it has read. */
-static int64_t survey_page(const struct ctl *ctl, const char *name, int64_t from_step, struct workflow_survey *s)
+struct workflow_undos workflow_read_undos(const struct ctl *ctl, const struct resp_value *run)
 {
-    struct resp_value *page = read_steps(ctl, name, from_step, JOB_CALL_PAGE);
-    const struct resp_value *steps = page != NULL ? view_field(page, "steps") : NULL;
-    int64_t n = steps != NULL && steps->type == RESP_ARRAY ? steps->n : 0;
-    for (int64_t i = 0; i < n; i++)
-        survey_step(&steps->parts[i], s);
-    resp_value_free(page);
-    return n;
-}
-
-struct workflow_survey workflow_survey_from(const struct ctl *ctl, const struct resp_value *run, int64_t from_step)
-{
-    struct workflow_survey s = {.from_step = from_step};
-    if (run == NULL)
-        return s;
-    for (int64_t n_seen = 0, n = 1; n > 0 && n_seen < view_int(run, "step-count"); n_seen += n)
-        n = survey_page(ctl, view_text(run, "name"), n_seen + 1, &s);
-    s.is_undone = s.is_undone && view_field(run, "ending") == NULL;
-    return s;
-}
-
-bool workflow_has_passed_failure(const struct resp_value *run, const struct workflow_survey *survey)
-{
-    const struct resp_value *step = view_field(run, "step");
-    return workflow_in_state(run, "failed") && survey->last_failed > 0 &&
-           (workflow_in_state(step, "done") || workflow_in_state(step, "skipped"));
-}
-
-bool workflow_has_lost_locks(const struct resp_value *run, const struct workflow_survey *survey)
-{
-    const struct resp_value *locks = view_field(run, "locks");
-    return locks != NULL && survey->n_locks > locks->n && !survey->is_undone;
+    struct workflow_undos undos = {};
+    for (int64_t n_seen = 0, n = 1; n > 0 && n_seen < view_int(run, "step-count"); n_seen += n) {
+        struct resp_value *page =
+            workflow_read(NEW_READ(ctl, "WORKFLOW GET %s BRIEF FROMSTEP %" PRId64, view_text(run, "name"), n_seen + 1));
+        const struct resp_value *steps = page != nullptr ? view_field(page, "steps") : nullptr;
+        n = steps != nullptr && steps->type == RESP_ARRAY ? steps->n : 0;
+        for (int64_t i = 0; i < n; i++)
+            add_if_undo_left(&steps->parts[i], &undos);
+        resp_value_free(page);
+    }
+    return undos;
 }

@@ -219,9 +219,9 @@ static enum ctl_exit print_failures(const struct ctl *ctl, struct resp_value *st
 static enum ctl_exit print_for_people(const struct ctl *ctl, const struct resp_value *run)
 {
     static const char *const fields[] = {
-        "name",         "state",       "ending",      "input",       "result", "error", "strict", "locks",
-        "awaited-lock", "taken-locks", "deadline-in", "parent",      "worker", "queue", "job",    "job-state",
-        "starts",       "created-at",  "changed-at",  "finished-at", "user",   NULL};
+        "name",         "state",       "ending",      "input",      "result",      "error", "locks",
+        "awaited-lock", "taken-locks", "deadline-in", "parent",     "worker",      "queue", "job",
+        "job-state",    "starts",      "created-at",  "changed-at", "finished-at", "user",  NULL};
     enum ctl_exit status = view_map(ctl, run, fields);
     if (status == CTL_OK && view_int(run, "step-count") > 0)
         status = print_timeline(ctl, run);

@@ -3,6 +3,7 @@
 #include "node/cli/base/payload.h"
 #include "node/cli/base/text.h"
 #include "node/cli/jobs/workflow.h"
+#include "node/client/leader_conn.h"
 #include "store/codec/job_args.h"
 #include <string.h>
 
@@ -15,14 +16,43 @@ static enum ctl_exit read_input(const struct ctl *ctl)
     return ctl->argc > 3 ? payload_read_at_most(ctl, ctl->argv[3], JOB_PAYLOAD_BYTES_MAX, ctl->value) : CTL_OK;
 }
 
-static void note_state(const struct ctl *ctl, const char *name, bool is_new)
+/* A cluster at feature level 6 accepts the ID of a final run. */
+static enum ctl_exit judge_existing(const struct ctl *ctl, const struct resp_value *run, const char *name)
+{
+    if (workflow_is_final(run))
+        return workflow_refuse_final(ctl, run);
+    ctl_say(CTL_OK, "workflow '%s' already exists%s%s, so nothing was started and its input is unchanged", name,
+            run != nullptr ? " in state " : "", run != nullptr ? view_text(run, "state") : "");
+    if (workflow_is_ending(run))
+        return ctl_say(CTL_REFUSED, "workflow '%s' is ending, and cannot succeed; start a run with a new ID", name);
+    return workflow_in_state(run, "stopped") ? CTL_NO : CTL_OK;
+}
+
+/* Success means that the run is done, or will continue. The user may lack the permission to read the run. */
+static enum ctl_exit check_existing(const struct ctl *ctl, const char *name)
+{
+    struct resp_value *reply = nullptr;
+    enum ctl_exit status = ctl_request_call(NEW_READ(ctl, "WORKFLOW GET %s BRIEF COUNT 1", name), &reply);
+    if (status == CTL_OK && !leader_conn_reply_is(reply, "NOPERM"))
+        status = job_call_check(&reply);
+    if (status != CTL_OK)
+        return status;
+    const struct resp_value *run = view_pairs(reply) > 0 ? reply : nullptr;
+    status = judge_existing(ctl, run, name);
+    if (status == CTL_NO && option_given(ctl->options, "wait"))
+        status = CTL_OK; /* The wait reports the outcome. */
+    else
+        workflow_note_obstacle(ctl, run);
+    resp_value_free(reply);
+    return status;
+}
+
+static enum ctl_exit note_new(const struct ctl *ctl, const char *name)
 {
     struct resp_value *run = workflow_peek(ctl, name);
-    if (!is_new)
-        ctl_say(CTL_OK, "workflow '%s' already exists%s%s, so nothing was started and its input is unchanged", name,
-                run != NULL ? " in state " : "", run != NULL ? view_text(run, "state") : "");
     workflow_note_resumer(ctl, run);
     resp_value_free(run);
+    return CTL_OK;
 }
 
 static enum ctl_exit print_name(const struct ctl *ctl, const struct resp_value *reply)
@@ -37,15 +67,9 @@ static enum ctl_exit print_name(const struct ctl *ctl, const struct resp_value *
 
 static enum ctl_exit print_outcome(const struct ctl *ctl, const char *name)
 {
-    struct ctl_request *wait = NEW_READ(ctl, "WORKFLOW WAIT %s", name);
-    struct resp_value *run = NULL;
-    enum ctl_exit status = job_call_wait_for(wait, "workflow", name, option_number(ctl->options, "wait", 0), &run);
+    enum ctl_exit status = workflow_await(ctl, name, option_number(ctl->options, "wait", 0));
     if (status == CTL_TIMED_OUT)
         ctl_say(status, "workflow '%s' is not canceled; use 'holdfast workflow wait' to wait longer", name);
-    if (status != CTL_OK)
-        return status;
-    status = workflow_print_outcome(ctl, run, name);
-    resp_value_free(run);
     return status;
 }
 
@@ -54,7 +78,9 @@ static enum ctl_exit print_started(const struct ctl *ctl, struct resp_value *rep
     const char *name = view_text(reply, "name");
     if (name[0] == '\0')
         return ctl_surprised();
-    note_state(ctl, name, view_int(reply, "new") != 0);
+    enum ctl_exit status = view_int(reply, "new") != 0 ? note_new(ctl, name) : check_existing(ctl, name);
+    if (status != CTL_OK)
+        return status;
     return option_given(ctl->options, "wait") ? print_outcome(ctl, name) : print_name(ctl, reply);
 }
 
@@ -63,7 +89,7 @@ const struct ctl_verb workflow_start_verb = {
     .name = "start", .usage = "WORKFLOW [ID [INPUT]] [OPTION...]", .args_min = 1, .args_max = 3, .run = action_run,
     .action = ACTION(.prepare = read_input, .print = print_started,
                      .write = "WORKFLOW CREATE $1 [ID $2] [KEEP $keep] [DELAY $delay] [DEADLINE $deadline] "
-                              "[PRIORITY $priority] [GROUP $group] [INPUT $VALUE] [TYPE $TYPE]"),
+                              "[PRIORITY $priority] [GROUP $group] [INPUT $VALUE] [TYPE $TYPE] STRICT"),
     .options = OPTIONS(
         OPTION_TYPE_AND_JSON("the input"),
         {"delay", "TIME", OPTION_DURATION_OR_ZERO,
@@ -75,7 +101,7 @@ const struct ctl_verb workflow_start_verb = {
          .help = "Set the priority, from -1000000 to 1000000. Higher goes first (default: 0)."},
         {"group", "GROUP", .help = "Put the run's job into a group of the queue WORKFLOW."},
         {"keep", "TIME", OPTION_DURATION_OR_ZERO,
-         .help = "Keep the run for TIME after it has finished (default: 30d)."},
+         .help = "Keep the run for TIME after it has finished (default: that of the workflow, or 30d)."},
         {"wait", "TIME", OPTION_DURATION,
          .help = "Wait at most TIME until the run has finished or stopped, and print its result instead of its name."},
         OPTION_NAMESPACE),
@@ -83,15 +109,16 @@ const struct ctl_verb workflow_start_verb = {
         .summary = "Start a run of a defined workflow, and print its name",
         .details = "The run is named WORKFLOW:ID, and a worker of the queue WORKFLOW executes it. If ID is omitted or "
                    "empty, the cluster generates one. The command is idempotent by ID: if the run exists, nothing "
-                   "changes, even if the run has failed or INPUT differs.\n"
+                   "changes, even if INPUT differs. The command then fails if that run has stopped, is ending, "
+                   "has failed or was canceled.\n"
                    "INPUT may have 512 KiB. If INPUT is '-', it is read from standard input. The workflow receives a "
                    "JSON object or array decoded.",
         .examples = "holdfast workflow start deploy v2 '{\"version\": \"v2\"}'\n"
                     "holdfast workflow start report --delay 1h\n"
                     "holdfast workflow start deploy v3 --wait 100ms || echo $?",
-        .exits = "0\tThe run was started or exists. With --wait, it is done.\n"
-                 "1\tWith --wait, the run has failed or stopped, or was canceled.\n"
+        .exits = "0\tThe run was started, is under way, or is done. With --wait, it is done.\n"
+                 "1\tThe run has stopped. With --wait, also if it fails or is canceled meanwhile.\n"
                  "4\tThe outcome is unknown. The run was started once or not at all.\n"
-                 "5\tThe cluster rejected the run, for example because its queue is full.\n"
+                 "5\tThe run was rejected, for example because its ID has failed or its queue is full.\n"
                  "9\tThe time of --wait expired. The run continues."}};
 // clang-format on

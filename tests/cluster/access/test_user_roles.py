@@ -55,7 +55,7 @@ DENIED = ("GET b:secret", "VLIST b:", "CLIENT LIST", "SLOWLOG GET", "MONITOR", "
 
 FOREIGN = ("keys b:*", "keys --namespace b", "get --prefix b:", "del --prefix b:", "del --match [b]*", "lock list b:*",
            "queue list b:", "queue resume --all --namespace b", "queue retry b:q --dead", "workflow list b:",
-           "workflow list --recent --namespace b", "workflow retry --state failed b:", "schedule list b:",
+           "workflow list --recent --namespace b", "workflow retry --state stopped b:", "schedule list b:",
            "schedule resume --all --namespace b", "versions list --prefix b:", "revert --prefix b: --to 0s", "watch b:",
            "export --prefix b:", "export --match b:*", "export --sqlite out.db --prefix b:")
 FOREIGN_LUA = """

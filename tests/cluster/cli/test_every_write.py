@@ -49,7 +49,7 @@ WRITES = [
     ("workflow signal w:1 go --id 1", "SIGNAL", "stored"),
     ("workflow cancel w:1", "CANCEL", "OK"),
     ("workflow delete w:1", "DELETE", None),
-    ("workflow skip asleep", "SKIP", "OK"),
+    ("workflow skip asleep --step 1", "SKIP", "OK"),
     ("workflow retry stopped", "RETRY", None),
 ]
 READS = {"get", "keys", "wait", "watch", "list", "info", "show", "jobs", "errors", "now"}

@@ -52,7 +52,7 @@ def test_every_command_stores_the_same_type(node: SharedNode, sh: Shell) -> None
         sh("queue", "put", name + "-lines", "--lines", *option, stdin=value.encode())
         sh("workflow", "start", name + "-run", 1, "-", *option, stdin=value.encode())
         sh("schedule", "set", name, "@yearly", name, value, *option)
-        for verb, words in (("signal", ["go"]), ("skip", [])):
+        for verb, words in (("signal", ["go"]), ("skip", ["--step", "1"])):
             start_waiting(name + verb)
             sh("workflow", verb, name + verb, *words, value, *option)
         held = sh("ephemeral", name + "-held", value, *option, "--", HOLDFAST, "get", name + "-held",

@@ -6,6 +6,7 @@ import subprocess
 import lua_programs
 from cluster import HOLDFAST, expect
 from job_shell import NO, REFUSED, UNAVAILABLE, USAGE, Shell, same
+from job_states import end_job
 from shared_node import SharedNode
 
 NAME = "a[b]* c"  # As a pattern, it would match the namespace OTHER.
@@ -142,11 +143,11 @@ def test_workflows(node, sh):
     step = NAME + ":go"  # Only the names of runs and queues lose the namespace.
     for name in (NAME, OTHER):
         same(sh("workflow", "start", "w", "1", "--namespace", name), "w:1\n")
-        sh("workflow", "cancel", "w:1", "--namespace", name)
+        end_job(node, name + ":w", "FAIL", "out of memory", "DEAD")
     for words in ([], ["w:"], ["--recent"]):
         runs = sh.json("workflow", "list", *words, *INSIDE)
         same([(run["name"], run["queue"]) for run in runs], [("w:1", "w")])
-    same(sh("workflow", "retry", "--state", "canceled", *INSIDE), "1\n")
+    same(sh("workflow", "retry", "--state", "stopped", *INSIDE), "1\n")
     token = node.call("WORKFLOW", "START", NAME + ":-run", node.call("SESSION", "OPEN", "TTL", 600000))[5]
     node.call("WORKFLOW", "AWAIT", NAME + ":-run", token, 1, step)
     same(sh.json("workflow", "show", *INSIDE, "--", "-run")[0]["steps"][0]["name"], step)

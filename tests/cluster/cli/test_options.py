@@ -66,7 +66,7 @@ def test_an_abbreviation_is_rejected_with_the_full_name() -> None:
         ("queue put q x --a 3", "--attempts"),
         # These are the full names of other commands' options.
         ("queue put q x --at 3", "--attempts"),
-        ("workflow retry w --from 2", "--from-step"),
+        ("workflow retry w --lim 2", "--limit"),
         ("drain --for", "--force"),
         ("drain 1 --for", "--force"),
         ("drain --for n1", "--force"),

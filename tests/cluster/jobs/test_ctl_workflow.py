@@ -5,39 +5,7 @@ import subprocess
 
 from cluster import HOLDFAST, expect
 from job_shell import ESCAPED, HOSTILE, NO, REFUSED, TIMED_OUT, USAGE, losing_reply, pairs, same
-
-
-class Worker:
-    def __init__(self, node, name, queue=None):
-        self.node, self.name, self.session = node, name, node.call("SESSION", "OPEN", "TTL", 600000, "NAME", "worker-7")
-        self.token = self.begin(queue)[b"token"]
-
-    def take(self, queue):
-        job = pairs(self.node.call("QUEUE", "TAKE", queue, self.session, "WAIT", 60000))
-        self.job_token = job[b"token"]
-        return job[b"id"]
-
-    def begin(self, queue):
-        tie = ["QUEUE", queue, "ID", self.take(queue), "TOKEN", self.job_token] if queue else []
-        return pairs(self.node.call("WORKFLOW", "START", self.name, self.session, *tie))
-
-    def step(self, name):
-        self("COMPLETE", pairs(self("STEP", "*", name))[b"position"])
-
-    def __call__(self, subcommand, *words):
-        return self.node.call("WORKFLOW", subcommand, self.name, self.token, *words)
-
-    def die(self):
-        self.node.call("SESSION", "CLOSE", self.session)
-
-
-class Resumer(Worker):
-    """The worker of the next run of a defined workflow."""
-
-    def begin(self, queue):
-        run = pairs(self.node.call("WORKFLOW", "RESUME", self.name, self.take(self.name), self.job_token))
-        self.name = run[b"name"]
-        return run
+from run_workers import Resumer, Worker
 
 
 def start(node, sh, workflow, run_id=1):
@@ -54,15 +22,10 @@ def waits_for(sh, name):
     return row[titles.index("WAITS FOR")]
 
 
-def follow_advice(sh, name, verb, command="workflow", step=None):
-    """Pastes the command that `workflow show` suggests into bash. Returns its output.
-
-    `step` is the position that the advice must leave to the user.
-    """
+def follow_advice(sh, name, verb, command="workflow"):
+    """Pastes the command that `workflow show` suggests into bash. Returns its output."""
     line, = [line for line in sh("workflow", "show", "--", name).splitlines()
              if line.startswith("    holdfast %s %s" % (command, verb))]
-    same("--from-step N " in line, step is not None)
-    line = line.replace("--from-step N", "--from-step %s" % step)
     env = dict(sh.env, PATH=os.path.dirname(os.path.abspath(HOLDFAST)))
     return subprocess.run(["/bin/bash", "-c", line.replace("holdfast", "holdfast -t 60", 1)], env=env, check=True,
                           capture_output=True, text=True).stdout
@@ -74,7 +37,8 @@ def test_a_stopped_run_says_what_it_needs(node, sh) -> None:
     w("COMPLETE", 1, "RESULT", "image-7")
     w("STEP", 2, "migrate", "IFINTERRUPTED", "STOP")
     w("CHECKPOINT", 2, "row 500")
-    sh("workflow", "skip", "deploy", status=REFUSED)
+    sh("workflow", "skip", "deploy", status=NO, error="give its position with --step")
+    sh("workflow", "skip", "deploy", "--step", 2, status=REFUSED)
     with node.ticking():
         sh("workflow", "wait", "deploy", "--timeout", "20ms", status=TIMED_OUT)
     w.die()
@@ -134,10 +98,9 @@ def test_a_long_timeline_is_complete(node, sh) -> None:
         w("COMPLETE", position, "RESULT", "x" * 262144)
     same([step["position"] for step in sh.json("workflow", "show", "long")[0]["steps"]], list(range(1, 21)))
     same(sh("workflow", "show", "long").count("result: x"), 20)
-    sh("workflow", "retry", "long", "--from-step", 3, error="repeats steps 3 to 20 (s3, s4, s5, s6, s7, s8, ...)")
     sh("workflow", "signal", "newer", "s")
     same([(run["name"], run["step_count"]) for run in sh.json("workflow", "list", "--recent")],
-         [("newer", 0), ("long", 2)])
+         [("newer", 0), ("long", 20)])
     same(len(sh.json("workflow", "list", "lo")), 1)
 
 
@@ -147,7 +110,8 @@ def test_users_text_is_escaped_and_quoted(node, sh) -> None:
     w("STEP", 1, HOSTILE)
     w("ABORT", HOSTILE)
     same(sh("workflow", "list").count(ESCAPED), 3)
-    same(sh("workflow", "show", "--", name).count(ESCAPED), 7)
+    out = sh("workflow", "show", "--", name)
+    same((out.count(ESCAPED), "\x1b" in out), (11, False))
     follow_advice(sh, name, "retry")
     same(sh.json("workflow", "list")[0]["state"], "idle")
 
@@ -174,7 +138,7 @@ def test_start_is_idempotent_and_can_wait(node, sh) -> None:
     sh("queue", "pause", "report")
     sh("workflow", "start", "report", "s", error="is paused")
     follow_advice(sh, "report:s", "resume", "queue")
-    same(Resumer(node, "report").name, b"report:s")
+    same(Resumer(node, "report").name, "report:s")
     sh("workflow", "start", "bad", "id", "--json", status=USAGE, error="need an INPUT")
     sh("workflow", "start", "bad", "id", "{", "--json", status=REFUSED)
     same(sh.json("workflow", "list", "bad"), [])
@@ -190,8 +154,7 @@ def test_a_signal_with_an_id_is_sent_once(node, sh) -> None:
     same(sh.json("workflow", "signal", w.name, "approved", "--id", "a"), [{"delivered": False, "repeated": True}])
     same(show(sh, w.name)["signals"], [])
     sh("workflow", "signal", w.name, "approved", "--id", "b")
-    sh("workflow", "retry", w.name, "--from-step", 1, error="stored signals dropped from workflow 'deploy:1': 1")
-    same(show(sh, w.name)["signals"], [])
+    same(show(sh, w.name)["signals"], ["approved"])
 
 
 def test_a_run_without_its_job(node, sh) -> None:
@@ -205,9 +168,9 @@ def test_a_run_without_its_job(node, sh) -> None:
     w = Worker(node, "w", queue="q")
     w("ABORT", "broken")
     node.call("QUEUE", "FAIL", "q", "j", w.job_token, "broken", "DEAD")
-    sh("workflow", "signal", "w", "go", error="it has failed")
+    sh("workflow", "signal", "w", "go", error="it has stopped")
     sh("queue", "remove", "q", "j")
-    same(sh("workflow", "retry", "--state", "failed", error="is done or gone"), "1\n")
+    same(sh("workflow", "retry", "--state", "stopped", error="is done or gone"), "1\n")
     expect("Put a job that starts the run" in sh("workflow", "show", "w"), "the missing job is not shown")
     sh("queue", "put", "q", "x")
     Worker(node, "w", queue="q")("FINISH", 1)
@@ -223,82 +186,15 @@ def test_a_defined_run_gets_a_new_job(node, sh) -> None:
     same(pairs(Resumer(node, "deploy")("AWAIT", "*", "go"))[b"state"], b"done")
 
 
-def test_the_advice_repeats_a_failure_that_the_run_has_handled(node, sh) -> None:
-    def fail(w):
-        w("STEP", "*", "page")
-        w("ABORT", "gave up")
-
-    w = start(node, sh, "deploy")
-    w("STEP", "*", "install")
-    w("FAIL", 1, "disk full")
-    w("STEP", "*", "page")
-    w("COMPLETE", 2)
-    w("ONUNDO", "clean")
-    sh("workflow", "cancel", w.name, "--force")
-    sh("workflow", "retry", w.name, "--from-step", 3, error="discarded without running")
-    fail(Resumer(node, "deploy"))
-    sh("workflow", "retry", w.name, error="step 1 of workflow 'deploy:1' stays failed")
-    fail(Resumer(node, "deploy"))
-    follow_advice(sh, w.name, "retry", step=1)
-    same(pairs(Resumer(node, "deploy")("STEP", "*", "install"))[b"state"], b"running")
-
-
-def test_the_advice_does_not_keep_a_step_that_may_have_been_reversed(node, sh) -> None:
-    def order(run_id):
-        w = start(node, sh, "order", run_id)
-        w.step("reserve")
-        w("STEP", "*", "charge")
-        w("FAIL", 2, "card declined")
-        w.step("unreserve")
-        w("ABORT", "not paid")
-        return w.name
-
-    name = order(1)
-    expect("--from-step 2" not in sh("workflow", "show", name), "the advice charges without a reservation")
-    sh("workflow", "retry", name, error="'holdfast workflow show' explains")
-    Resumer(node, "order")("ABORT", "not paid")
-    follow_advice(sh, name, "retry", step=1)
-    same(pairs(Resumer(node, "order")("STEP", "*", "reserve"))[b"state"], b"running")
-    sh("workflow", "retry", order(2), "--from-step", 2,
-       error="keeps step 1 (reserve), and repeats steps 2 to 3 (charge, unreserve)\n"
-             "holdfast: workflow 'order:2' had continued after the failure of step 2")
-
-
-def test_the_advice_does_not_repeat_a_step_that_may_not_have_been_undone(node, sh) -> None:
-    w = start(node, sh, "order")
-    w.step("pay")
-    w("ONUNDO", "unreserve")
-    w("ONUNDO", "recall")
-    w("ABORT", "out of stock")
-    w = Resumer(node, "order")
-    w("STEP", 3, "recall")
-    w("COMPLETE", 3)
-    sh("workflow", "cancel", w.name, "--force")
-    out = sh("workflow", "show", w.name)
-    expect("from step 2 or an earlier" in out and "have not succeeded: 1" in out, out)
-    follow_advice(sh, w.name, "retry", step=2)
-    same([step["name"] for step in show(sh, w.name)["steps"]], ["pay"])
-
-
-def test_the_advice_repeats_a_map_that_has_tolerated_failures(node, sh) -> None:
-    w = start(node, sh, "deploy")
-    words = "install", "installs", 1, "MAXFAILURES", 1, "SUSPEND", "ITEMS", "str", "", "web1"
-    w("MAP", *words)
-    node.call("QUEUE", "FAIL", "installs", w.take("installs"), w.job_token, "down", "DEAD")
-    Resumer(node, "deploy")("ABORT", "some hosts have failed")
-    follow_advice(sh, w.name, "retry", step=1)
-    same(Resumer(node, "deploy")("MAP", *words), "SUSPENDED")
-
-
 def test_a_failing_map_names_the_child_that_holds_it_up(node, sh) -> None:
     w = start(node, sh, "deploy")
     w("MAP", "regions", "region", 2, "CHILDREN", "SUSPEND", "ITEMS", "str", "", "eu", "str", "", "us")
     waiting, failed = Resumer(node, "region"), Resumer(node, "region")
     waiting("AWAIT", "*", "go", "SUSPEND")
-    failed("ABORT", "no capacity")
-    sh("workflow", "retry", failed.name, status=REFUSED, error="waits for its other items")
+    failed("ABORT", "no capacity", "UNDO")
+    sh("workflow", "retry", failed.name, status=REFUSED, error="holdfast workflow show deploy:1")
     expect("Failed items: 1" in sh("workflow", "show", w.name), "the failure is not mentioned")
-    expect("workflow signal %s go" % waiting.name.decode() in follow_advice(sh, w.name, "show"), "the child is not shown")
+    expect("workflow signal %s go" % waiting.name in follow_advice(sh, w.name, "show"), "the child is not shown")
 
 
 def test_a_mismatch_is_visible(node, sh) -> None:
@@ -308,8 +204,8 @@ def test_a_mismatch_is_visible(node, sh) -> None:
     node.call("QUEUE", "RELEASE", "deploy", "1", w.job_token, "DELAY", 3600000)
     same(waits_for(sh, w.name), "matching code")
     sh("workflow", "signal", w.name, "go", error="matching code")
-    follow_advice(sh, w.name, "retry", step=1)
-    Resumer(node, "deploy")("FINISH", 0)
+    follow_advice(sh, w.name, "cancel")
+    same(show(sh, w.name)["state"], "canceled")
 
 
 def test_undo_steps_need_a_worker_or_a_decision(node, sh) -> None:
@@ -321,7 +217,6 @@ def test_undo_steps_need_a_worker_or_a_decision(node, sh) -> None:
     w("COMPLETE", 4)
     sh("workflow", "cancel", w.name, status=NO, error="a worker must run its undo steps (3 left)")
     sh("queue", "cancel", "deploy", "1", status=NO, error="already ending")
-    sh("workflow", "retry", w.name, "--from-step", 1, status=REFUSED, error="cancel --force")
     expect("idle (ending)" in sh("workflow", "list") and "install[web1]" in sh("workflow", "list"), "the listing")
     for position, name, verb in [(3, "third", "retry"), (3, "third", "skip"), (2, "second", "cancel")]:
         w = Resumer(node, "deploy")
@@ -329,14 +224,12 @@ def test_undo_steps_need_a_worker_or_a_decision(node, sh) -> None:
         w("FAIL", position, "no route", "TRACE", "main.lua:7\n\tin undo")
         same(waits_for(sh, w.name), "a decision")
         out = sh("workflow", "show", w.name)
-        expect("Undo step '%s' has failed" % name in out and "worker-7" in out and "\n    in undo\n" in out, out)
+        expect("undo step '%s' has failed" % name in out and "worker-7" in out and "\n    in undo\n" in out, out)
         follow_advice(sh, w.name, verb)
     run = show(sh, w.name)
     same((run["state"], [step["state"] for step in run["steps"]]),
          ("canceled", ["registered", "failed", "skipped", "done"]))
     same([(a["attempt"], a["worker"]) for a in run["steps"][2]["history"]], [(1, "worker-7"), (2, "worker-7")])
-    sh("workflow", "retry", w.name, error="starts over")
-    same(show(sh, w.name)["steps"], [])
 
 
 def test_a_dead_job_stops_its_defined_run(node, sh) -> None:
@@ -348,7 +241,7 @@ def test_a_dead_job_stops_its_defined_run(node, sh) -> None:
     w("ABORT", "a bug", "TRACE", "main.lua:9")
     expect("main.lua:9" in sh("workflow", "show", w.name), "the traceback is not shown")
     same(sh("queue", "remove", "deploy", "--dead", error="holdfast workflow delete"), "0\n")
-    sh("workflow", "delete", w.name)
+    sh("workflow", "delete", w.name, "--force")
     same(sh.json("queue", "jobs", "deploy"), [])
 
 
@@ -386,13 +279,11 @@ def test_child_runs(node, sh) -> None:
     w("MAP", "regions", "deploy", 1, "CHILDREN", "SUSPEND", "ITEMS", "str", "", "eu")
     child = Resumer(node, "deploy")
     same(sh.fields("workflow", "show", child.name)["parent"], "deploy:1")
-    child("ABORT", "no capacity")
+    child("ABORT", "no capacity", "UNDO")
     Resumer(node, "deploy")("ABORT", "the map has failed")
     out = follow_advice(sh, child.name, "show")
-    expect("the map has failed" in out and "A child run that has been undone" in out, out)
-    same(sh.json("workflow", "retry", "--state", "failed", child.name, status=NO, error="was not retried"),
-         [{"retried": 0, "refused": 1}])
-    same(sh("workflow", "retry", "--state", "failed"), "1\n")
+    expect("the map has failed" in out and "To repeat the failed items" in out, out)
+    same(sh("workflow", "retry", "--state", "stopped"), "1\n")
 
     child = Resumer(node, "deploy")
     child("ONUNDO", "drain")
@@ -408,12 +299,12 @@ def test_child_runs(node, sh) -> None:
 def test_retry_in_bulk(node, sh) -> None:
     for workflow, run_id in [("deploy", 1), ("deploy", 2), ("deploy", 3), ("other", 1)]:
         start(node, sh, workflow, run_id)("ABORT", "broken")
-    same(sh("workflow", "retry", "--state", "failed", "deploy:", "--limit", 1), "1\n")
+    same(sh("workflow", "retry", "--state", "stopped", "deploy:", "--limit", 1), "1\n")
     node.call("QUEUE", "CONFIG", "deploy", "MAXJOBS", 2)
-    same(sh("workflow", "retry", "--state", "failed", "deploy:", status=NO,
+    same(sh("workflow", "retry", "--state", "stopped", "deploy:", status=NO,
             error="'deploy:3' was not retried: QUEUEFULL"), "1\n")
-    same([run["name"] for run in sh.json("workflow", "list", "--state", "failed")], ["deploy:3", "other:1"])
-    same(sh("workflow", "retry", "--state", "stopped"), "0\n")
+    same([run["name"] for run in sh.json("workflow", "list", "--state", "stopped")], ["deploy:3", "other:1"])
+    same(sh("workflow", "retry", "--state", "stopped", "none:"), "0\n")
     for words in ([], ["--state", "idle"], ["other:1", "--limit", 1]):
         sh("workflow", "retry", *words, status=USAGE)
 
@@ -458,20 +349,18 @@ def test_locks_and_their_holders(node, sh) -> None:
     expect("shop:deploy:1" in sh("lock", "list"), "the owner is not listed")
 
     first("UNLOCK", "shop:dns")
-    expect("no longer holds" not in sh("workflow", "show", first.name), "an unlock counts as a loss")
+    expect("has lost" not in sh("workflow", "show", first.name), "an unlock counts as a loss")
     same(sh("lock", "break", "shop:production"), "1\n")
     sh("workflow", "wait", first.name, status=NO, error="stopped")
-    expect("no longer holds a lock" in sh("workflow", "show", first.name), "the loss is not shown")
-    follow_advice(sh, first.name, "retry")
-    same(waits_for(sh, first.name), "lock shop:production")
-    Resumer(node, "shop:deploy")("ABORT", "broken")
-    expect("no longer holds a lock" in sh("workflow", "show", second.name), "a failed run seems to keep its lock")
+    sh("workflow", "retry", first.name, status=REFUSED, error="has lost a lock, so it cannot continue")
+    follow_advice(sh, first.name, "cancel")
+    same(show(sh, first.name)["state"], "canceled")
 
 
 def test_an_undo_step_that_is_a_map(node, sh) -> None:
     w = start(node, sh, "deploy")
     w("ONUNDO", "install")
-    w("ABORT", "broken")
+    w("ABORT", "broken", "UNDO")
     words = "install", "installs", 1, "UNDO", "SUSPEND"
     Resumer(node, "deploy")("MAP", *words, "ITEMS", "str", "", "restore web1")
     same(waits_for(sh, w.name), "1 of 1 items")
@@ -490,5 +379,5 @@ def test_a_deadline(node, sh) -> None:
     with node.ticking():
         sh("workflow", "start", "deploy", "late", "--deadline", "10ms", "--wait", "1m", status=NO,
            error="exceeded its deadline")
-    follow_advice(sh, "deploy:late", "retry")
+    same(follow_advice(sh, "deploy:late", "start"), "deploy:again-late\n")
     sh("workflow", "start", "deploy", "--deadline", "0", status=USAGE)

@@ -60,21 +60,20 @@ def test_parents_deadlines_and_workers_are_not_taken_for_people(node):
     child = pairs(node.call("WORKFLOW", "LIST", "PREFIX", "child:")[1][0])[b"name"]
     as_user(node, "bob", "WORKFLOW", "CANCEL", "parent:1")
     wait_for(lambda: pairs(node.call("WORKFLOW", "GET", "parent:1"))[b"state"] == b"canceled", 30, "the cancellation")
-    as_user(node, "alice", "WORKFLOW", "RETRY", "parent:1")
-    wait_for(lambda: len(events(node, child)) == 3, 30, "the child's retry")
-    same(story(node, "parent:1"), ["started command alice", "canceled command bob", "retried command alice"])
-    same(story(node, child), ["started parent -", "canceled parent -", "retried parent -"])
+    same(story(node, "parent:1"), ["started command alice", "canceled command bob"])
+    same(story(node, child), ["started parent -", "canceled parent -"])
 
     as_user(node, "alice", "WORKFLOW", "CREATE", "late", "ID", 1, "DEADLINE", 1)
     node.advance(1)
     same(story(node, "late:1"), ["started command alice", "expired deadline -"])
-    as_user(node, "bob", "QUEUE", "RETRYMANY", "late")
-    same(story(node, "late:1")[2], "retried queue bob")
 
     node.call("WORKFLOW", "CREATE", "buggy", "ID", 1)
     node.call("WORKFLOW", "ABORT", *resume(node, "buggy"), "a typo", "BUG")
     as_user(node, "robot", "WORKFLOW", "RETRY", "buggy:1", "IFBUG")
     same(story(node, "buggy:1"), ["started command default", "retried worker robot"])
+    node.call("WORKFLOW", "ABORT", *resume(node, "buggy"), "a typo", "BUG")
+    as_user(node, "bob", "QUEUE", "RETRYMANY", "buggy")
+    same(story(node, "buggy:1")[2], "retried queue bob")
 
 
 def test_commands_on_the_job_of_a_tied_run(node):
@@ -98,12 +97,14 @@ def test_a_flood_displaces_neither_the_start_nor_an_approval(node):
     as_user(node, "alice", "WORKFLOW", "CREATE", "ship", "ID", 1)
     as_user(node, "bob", "WORKFLOW", "SIGNAL", "ship:1", "approved")
     flood()
-    step = pairs(node.call("WORKFLOW", "AWAIT", *resume(node, "ship"), "*", "approved"))
+    held = resume(node, "ship")
+    step = pairs(node.call("WORKFLOW", "AWAIT", *held, "*", "approved"))
     same(pairs(step[b"sender"])[b"user"], b"bob")
-    node.call("WORKFLOW", "RETRY", "ship:1", "FROMSTEP", 1)
     flood()
-    for verb in ("CANCEL", "RETRY") * 60:
-        node.call("WORKFLOW", verb, "ship:1")
+    for _ in range(121):
+        node.call("WORKFLOW", "ABORT", *held, "broken")
+        node.call("WORKFLOW", "RETRY", "ship:1")
+        held = resume(node, "ship")
     kept = story(node, "ship:1")
     expect(len(kept) == 100 and {"started command alice", "signaled command bob"} < set(kept), "%s", kept)
     numbers = [event[b"number"] for event in events(node, "ship:1")]
@@ -118,7 +119,7 @@ def test_show_prints_events_and_a_copy_keeps_them(node):
     node.call("WORKFLOW", "AWAIT", name, token, "*", HOSTILE)
     as_user(node, "alice", "WORKFLOW", "SIGNAL", name, HOSTILE)
     node.call("WORKFLOW", "AWAIT", name, token, "*", "review", "SUSPEND")
-    shell("workflow", "skip", name)
+    shell("workflow", "skip", name, "--step", 2)
     as_user(node, "bob", "WORKFLOW", "SIGNAL", name, "later", "PAYLOAD", "yes")
     as_user(node, "carol", "QUEUE", "PUT", "other", "x")
     shown = shell("workflow", "show", name)
@@ -172,24 +173,9 @@ def test_python_tells_a_skip_from_a_signal_and_can_return_the_sender(node):
     with connect(node) as client:
         defined = client.define_workflow("ship", flow)
         for number, (action, *command) in enumerate((("signaled", "signal", "ship:0", "ok"),
-                                                     ("skipped", "skip", "ship:1"))):
+                                                     ("skipped", "skip", "ship:1", "--step", 1))):
             run = defined.start(number)
             client.work(defined, limit=1)
             Shell(node.address())("workflow", *command)
             client.work(defined, limit=1)
             same((run.result()["action"], run.result()["user"]), (action, "default"))
-
-
-def test_show_advises_no_plain_retry_that_would_repeat_writes(node):
-    node.call("WORKFLOW", "CREATE", "ship", "ID", 1)
-    held = resume(node, "ship")
-    node.call("WORKFLOW", "ONUNDO", *held, "install")
-    node.call("WORKFLOW", "MAP", *held, "install", "hosts", 0)
-    node.call("WORKFLOW", "STEP", *held, "*", "charge")
-    node.call("EVAL", "return redis.call('WORKFLOW', 'COMPLETE', ARGV[1], ARGV[2], 3)", 0, *held)
-    node.call("WORKFLOW", "ABORT", *held, "no stock")
-    node.call("WORKFLOW", "MAP", *resume(node, "ship"), "install", "hosts", 0, "UNDO")
-    shell = Shell(node.address())
-    shell("workflow", "retry", "ship:1", status=5, error="repeat the writes of step 3")
-    shown = shell("workflow", "show", "ship:1")
-    expect("retry --from-step N ship:1" in shown and "retry ship:1" not in shown, "%s", shown)
