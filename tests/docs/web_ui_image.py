@@ -84,7 +84,8 @@ def run_deploy(node: Node) -> None:
         time.sleep(3)
         outcome = ["COMPLETE"] if i < 9 else ["FAIL", "no space left on device"]
         wire.call("QUEUE", outcome[0], "installs", job["id"], job["token"], *outcome[1:])
-    wire.call("WORKFLOW", "ABORT", *run, b"map 'rollout' failed: " + fields(wire.call(*rollout, "WAIT", 5000))["error"])
+    wire.call("WORKFLOW", "ABORT", *run, b"map 'rollout' failed: " + fields(wire.call(*rollout, "WAIT", 5000))["error"],
+              "POSITION", 3)
 
 
 def wait_for_next_second(node: Node) -> None:

@@ -1,11 +1,16 @@
 """Inspecting and managing jobs, runs, schedules and locks in a real browser."""
 import json
+import os
+import re
+import subprocess
 
 import lua_programs
 from browser import Browser
-from cluster import expect, wait_for
+from cluster import HOLDFAST, expect, wait_for
+from job_shell import Shell, same
 from job_states import EXPOSED, create_one_of_each, end_job, kill_job, start_workflow
 from replies import fields, run_all
+from run_workers import DECISIONS, descendant_under_taken_lock, held_back
 from sessions import HOUR_MS, contend, open_session, waiter
 from web import MARKUP, PASSWORD, Protected
 from web_pages import click, confirm, expect_no_harm, find, go, log_in, look_with_devices, shown_text
@@ -53,13 +58,13 @@ def test_a_team_repairs_and_approves_its_deploy():
         create_one_of_each(w, "rival:secret", "the rival's error")
         worker = lua_programs.start(c, WORKER, HOLDFAST_USER="shop", HOLDFAST_PASSWORD="pw")
         open_as(b, node, "shop", "pw")
-        b.wait_text("browse-page", "shop:deploy:v1", "failed")
+        b.wait_text("browse-page", "shop:deploy:v1", "needs a person")
         b.wait_text("attention", "2 dead")
-        expect("rival" not in shown_text(b) and "stopped" not in shown_text(b), "the page shows another team's jobs")
+        expect("rival" not in shown_text(b) and "2 stopped" not in shown_text(b), "the page shows another team's jobs")
         look_with_devices(b, "overview")
         click(b, "shop:deploy:v1")
-        b.wait_text("browse-page", "has failed at install", "no space left on web2", '"version": "v1"', "app:v1")
-        look_with_devices(b, "failed-run")
+        b.wait_text("browse-page", "has stopped at install", "no space left on web2", '"version": "v1"', "app:v1")
+        look_with_devices(b, "stopped-run")
         click(b, "#2")
         b.wait_text("browse-page", "Attempt 1 failed", "stack traceback")
         look_with_devices(b, "dead-job")
@@ -131,7 +136,7 @@ def manage_a_queue(b, w):
 def manage_runs(b, w):
     for i in range(3):
         w.call("WORKFLOW", "ABORT", *start_workflow(w, "batch:%d" % i, open_session(w), ["a"]), "broken")
-    go(b, "runs", state="failed", search="batch:")
+    go(b, "runs", state="stopped", search="batch:")
     click(b, "Retry all that match")
     confirm(b, "batch:", "Retry all")
     b.wait_text("outcome", "Retried 3 runs")
@@ -140,13 +145,17 @@ def manage_runs(b, w):
     click(b, "Cancel 3 runs")
     confirm(b, "3 runs", "Cancel")
     b.wait_text("outcome", "Canceled 3 runs")
-    go(b, "run", name="batch:0")
+    go(b, "runs", state="canceled")
+    b.wait_text("browse-page", "3 runs shown")
+    expect(buttons(b) == [], "final runs have the buttons %s", buttons(b))
+    w.call("WORKFLOW", "ABORT", *start_workflow(w, "raced", open_session(w), ["a"]), "broken")
+    go(b, "run", name="raced")
     click(b, "Retry", "main button.primary")
-    w.call("WORKFLOW", "RETRY", "batch:0")
-    w.call("WORKFLOW", "SLEEP", *start_workflow(w, "batch:0", open_session(w), []), 2, "soak", HOUR_MS)
-    confirm(b, "batch:0", "Retry")
+    w.call("WORKFLOW", "RETRY", "raced")
+    w.call("WORKFLOW", "SLEEP", *start_workflow(w, "raced", open_session(w), []), 2, "soak", HOUR_MS)
+    confirm(b, "raced", "Retry")
     b.wait_text("outcome", "Nothing was done")
-    expect(fields(fields(w.call("WORKFLOW", "GET", "batch:0"))["step"])["state"] == b"sleeping", "the sleep has ended")
+    expect(fields(fields(w.call("WORKFLOW", "GET", "raced"))["step"])["state"] == b"sleeping", "the sleep has ended")
 
 
 def manage_a_schedule_and_a_lock(b, w, node):
@@ -219,7 +228,7 @@ def test_bugs_locks_and_undone_items():
         w.call("WORKFLOW", "LOCK", "next", token, MARKUP)
         run = start_workflow(w, "undoing", session, [])
         w.call("WORKFLOW", "ONUNDO", *run, "install")
-        w.call("WORKFLOW", "ABORT", *run, "broken")
+        w.call("WORKFLOW", "ABORT", *run, "broken", "UNDO")
         w.call("WORKFLOW", "MAP", *start_workflow(w, "undoing", session, []), "install", "installs", 1, "UNDO",
                "ITEMS", "str", "", "restore web1")
         end_job(w, "installs", "FAIL", "no route", "DEAD")
@@ -233,7 +242,7 @@ def test_bugs_locks_and_undone_items():
         b.screenshot("lock-wait")
         click(b, "typo")
         b.wait_text("browse-page", "stopped by a bug", "main.lua:9", "Correct the code")
-        expect("Skip the step" not in buttons(b), "a failure that the code has handled can be skipped")
+        expect("Skip step 2" not in buttons(b), "a failure that the code has handled can be skipped")
         look_with_devices(b, "bug")
         click(b, MARKUP, "main a")
         b.wait_text("browse-details", "typo (run)", "no limit")
@@ -244,46 +253,10 @@ def test_bugs_locks_and_undone_items():
         expect_no_harm(b)
 
 
-FAULTY = """
-local undone = state.define_workflow("undone", function(w)
-  w.step("pay", function(step) step.complete(true, function(tx) tx.increment("payments") end) end)
-  w.on_undo("unreserve", function() end)
-  w.step("charge", function() assert(state.get("repaired"), "card declined") end)
-end)
-local late = state.define_workflow("late", function(w)
-  w.step("optional", function() error("handled") end, { on_failure = "return" })
-  error("later bug")
-end)
-undone.start("1")
-late.start("1")
-assert(state.work({ undone, late }))
-"""
-
-
-def test_runs_that_need_more_than_a_retry_slow():
+def test_a_bulk_action_reports_its_limit_and_an_unknown_outcome_slow():
     with Protected() as c, Browser() as b, c.nodes[0].wire() as w:
-        worker = lua_programs.start(c, FAULTY, HOLDFAST_PASSWORD=PASSWORD)
-        run = start_workflow(w, "renamed", open_session(w), ["old-name"])
-        w.call("WORKFLOW", "RELEASE", *run, "REASON", "STEPMISMATCH step 1 is recorded as old-name")
         open_as(b, c.nodes[0], "default", PASSWORD)
-        b.wait_text("browse-page", "does not fit the code", "card declined", "later bug")
-        click(b, "renamed")
-        click(b, "Retry from here")
-        confirm(b, "old-name", "Retry from here")
-        b.wait_text("browse-page", "No steps yet")
-        go(b, "run", name="late:1")
-        b.wait_text("browse-page", "later bug")
-        expect("has failed at" not in shown_text(b) and "Skip the step" not in buttons(b), "the wrong step is blamed")
-        go(b, "run", name="undone:1")
-        b.wait_text("browse-page", "has failed at charge")
-        expect(buttons(b).count("Retry from here") == 2, "the buttons are %s", buttons(b))
-        w.call("SET", "repaired", "yes")
-        click(b, "Retry from here", ".steps li:nth-child(2) button")
-        b.wait_text("question", "Kept: step 1.", "Executed again: steps 2 to 3")
-        confirm(b, "unreserve", "Retry from here")
-        wait_for(lambda: state_of(w, "WORKFLOW", "GET", "undone:1") == b"done", 30, "the run to finish")
-        expect(w.call("GET", "payments") == b"1", "the payment was repeated")
-        worker.kill()
+        b.wait_text("browse-page", "Nothing needs")
         put_many(w, "mail", 1000)
         go(b, "queue", name="mail")
         click(b, "Cancel all")
@@ -383,7 +356,7 @@ def test_a_deadlock_is_shown_and_a_final_run_has_no_retry():
         runs = [start_workflow(w, name, session, []) for name in ("first", "second")]
         for run, lock in zip(runs * 2, "abba"):
             w.call("WORKFLOW", "LOCK", *run, lock)
-        w.call("WORKFLOW", "CREATE", "order", "ID", 1, "STRICT")
+        w.call("WORKFLOW", "CREATE", "order", "ID", 1)
         w.call("WORKFLOW", "CANCEL", "order:1")
         open_as(b, c.nodes[0], "default", PASSWORD)
         go(b, "runs")
@@ -393,3 +366,43 @@ def test_a_deadlock_is_shown_and_a_final_run_has_no_retry():
         go(b, "run", name="order:1")
         b.wait_text("browse-page", "order:1 canceled")
         expect(buttons(b) == [], "a final run has the buttons %s", buttons(b))
+        go(b, "job", queue="order", id=1)
+        b.wait_text("browse-page", "1 canceled")
+        expect(buttons(b) == [], "the job of a final run has the buttons %s", buttons(b))
+
+
+def offered_commands(b):
+    return b.value("[...document.querySelectorAll('main .option > code')].map(e => e.textContent)")
+
+
+def test_each_decision_has_its_buttons_and_commands():
+    with Protected() as c, Browser() as b, c.nodes[0].wire() as w:
+        sh = Shell(c.addresses())
+        sh.env.update(HOLDFAST_PASSWORD=PASSWORD, PATH=os.path.dirname(os.path.abspath(HOLDFAST)))
+        names = {prepare: prepare(w, prepare.__name__) for prepare in DECISIONS}
+        open_as(b, c.nodes[0], "default", PASSWORD)
+        b.wait_text("browse-page", "child_without_code-c:", "does not fit the code")
+        for prepare, name in names.items():
+            wanted = re.findall(r"^    (holdfast workflow (?!show).*)", sh("workflow", "show", name), re.M)
+            go(b, "run", name=name)
+            b.wait_text("browse-page", name, *wanted)
+            same(offered_commands(b), wanted)
+            if prepare in (held_back, descendant_under_taken_lock):
+                look_with_devices(b, prepare.__name__)
+        for prepare, button, outcome in [(held_back, "Execute without the lock", "waits for a worker"),
+                                         (descendant_under_taken_lock, "Skip step 3", "was skipped")]:
+            go(b, "run", name=names[prepare])
+            click(b, button)
+            confirm(b, "undo step", button)
+            b.wait_text("outcome", outcome)
+        same(state_of(w, "WORKFLOW", "GET", names[held_back]), b"idle")
+        grandchild = names[descendant_under_taken_lock]
+        wait_for(lambda: state_of(w, "WORKFLOW", "GET", grandchild) == b"canceled", 30, "the grandchild to end")
+
+        hostile = "-it's $(false)! é" + MARKUP
+        w.call("WORKFLOW", "ABORT", *start_workflow(w, hostile, open_session(w), []), "broken")
+        go(b, "run", name=hostile)
+        b.wait_text("browse-page", "holdfast workflow retry -- ")
+        subprocess.run(["/bin/bash", "-c", offered_commands(b)[0]], env=sh.env, check=True, capture_output=True)
+        same(state_of(w, "WORKFLOW", "GET", hostile), b"idle")
+        expect_no_harm(b)

@@ -20,9 +20,9 @@ function actions(queue, { id, state, token, workflow }) {
     },
   });
   return [
-    (state === "dead" || state === "canceled") && action("RETRY", "The job is waiting for a worker.", {
+    (state === "dead" || (state === "canceled" && !isRun)) && action("RETRY", "The job is waiting for a worker.", {
       label: "Retry", kind: "primary",
-      ask: workflow && { title: ["Retry the job ", label(id), "?"], text: "If its run has failed, the run is retried too. A run that has been undone starts over, and executes all steps again." },
+      ask: workflow && { title: ["Retry the job ", label(id), "?"], text: "Its run continues, unless that run has ended or needs a decision." },
     }),
     state === "delayed" && !workflow && action("RETRY", "The job is waiting for a worker.", { label: "Run now", kind: "primary" }),
     !isFinished && action("CANCEL", "The job was canceled.", {
@@ -48,7 +48,7 @@ const facts = (queue, job) => factList([
 
 /** @param {any} job @returns {any} */
 const ownerNote = ({ state, workflow, parent }) => state === "dead" && (workflow ?? parent) &&
-  note("If the run ", runLink(workflow ?? parent), " has failed or stopped, retry the run instead of this job.");
+  note("If the run ", runLink(workflow ?? parent), " has stopped, retry the run instead of this job.");
 
 /** @param {Route} route @returns {Promise<any>} */
 export async function jobPage({ queue = "", id = "" }) {

@@ -3,14 +3,14 @@ import { isDenied, may, nullIfDenied, readAll, scope } from "../base/api.js";
 import { about, badge, code, count, faint, html, note, several } from "../base/draw.js";
 import { link, pagedTable, pager } from "../base/route.js";
 import { label } from "../base/text.js";
-import { ago, deniedPage, duration, errorLine, queueLink, readTimed, runLink, searchForm, section } from "./parts.js";
+import { ago, deniedPage, duration, errorLine, nowMs, queueLink, readTimed, runLink, searchForm, section } from "./parts.js";
 import { isStalled } from "./queue.js";
 import { MISMATCH, isMismatched, readRuns, runBadge, runCounts } from "./runs.js";
 import { readSchedules, scheduleLink, scheduleProblem } from "./schedules.js";
 
 /** @typedef {import("../base/route.js").Route} Route */
 
-const READ_AT_ONCE = 1000, SHOWN = 5, RUN_READS_MAX = 10, RATE_SPAN_MS = 20000;
+const READ_AT_ONCE = 1000, SHOWN = 5, RUN_READS_MAX = 10, RATE_SPAN_MS = 20000, FAILURE_SHOWN_MS = 3600000;
 let samples = [];
 addEventListener("login", () => (samples = []));
 
@@ -26,6 +26,7 @@ export async function showAttention(show) {
 // ---- What needs attention ----
 
 const incident = (title, time, ...text) => html("div", { class: "incident" }, html("div", { class: "head" }, html("span", {}, title), faint(time)), html("div", {}, text));
+const runWithError = (run) => incident([runLink(run.name), " ", runBadge(run)], ago(run["changed-at"]), errorLine(run.error, 300));
 const more = (route, text) => html("div", { class: "incident" }, link(route, text));
 
 /** @param {string} state @param {bigint} [total] @returns {Promise<{runs: any[], rows: any[]}>} */
@@ -37,11 +38,18 @@ async function runIncidents(state, total) {
   return { runs, rows: [runs.map((run) => incident([runLink(run.name), " ", runBadge(run)], ago(run["changed-at"]), text(run))), hasMore && more({ tab: "runs", state }, all)] };
 }
 
+/** A failed run is final, so nobody could clear its entry. @returns {Promise<any[]>} */
+async function recentFailures() {
+  const page = await readRuns({ state: "failed" }, SHOWN + 1, RUN_READS_MAX).catch(nullIfDenied);
+  const runs = page?.items?.filter((run) => nowMs() - Number(run["finished-at"]) < FAILURE_SHOWN_MS) ?? [];
+  return [runs.slice(0, SHOWN).map(runWithError), runs.length > SHOWN && more({ tab: "runs", state: "failed" }, "All failed runs")];
+}
+
 /** @returns {Promise<any[]>} */
 async function mismatchIncidents() {
   const filter = { state: "idle", search: MISMATCH }, page = await readRuns(filter, SHOWN + 1, RUN_READS_MAX).catch(nullIfDenied);
   const runs = page?.items?.filter(isMismatched) ?? [];
-  return [runs.slice(0, SHOWN).map((run) => incident([runLink(run.name), " ", runBadge(run)], ago(run["changed-at"]), errorLine(run.error, 300))),
+  return [runs.slice(0, SHOWN).map(runWithError),
     runs.length > SHOWN && more({ tab: "runs", ...filter }, "All runs that do not fit the code")];
 }
 
@@ -81,9 +89,9 @@ async function scheduleIncidents() {
 
 /** @param {any[]} queues @param {boolean} isPartial @returns {Promise<HTMLElement>} */
 async function attention(queues, isPartial) {
-  const counts = await runCounts(), stopped = await runIncidents("stopped", counts?.stopped), failed = await runIncidents("failed", counts?.failed);
+  const counts = await runCounts(), stopped = await runIncidents("stopped", counts?.stopped);
   const awaiting = await runIncidents("awaiting", counts && counts.idle + counts.running === 0n ? 0n : undefined);
-  const rows = html("div", {}, await missingPermissions(), stopped.rows, counts?.idle !== 0n && await mismatchIncidents(), failed.rows, await deadIncidents(queues, [...stopped.runs, ...failed.runs]),
+  const rows = html("div", {}, await missingPermissions(), stopped.rows, counts?.idle !== 0n && await mismatchIncidents(), counts?.failed !== 0n && await recentFailures(), await deadIncidents(queues, stopped.runs),
     await scheduleIncidents(), await unservedIncidents(queues), awaiting.rows);
   return section("Needs attention", isPartial && "in the queues listed below", rows.hasChildNodes() ? rows : note("Nothing needs your attention."));
 }

@@ -50,7 +50,7 @@ export async function queueHeading(route) {
 // ---- Actions on many jobs ----
 
 const VERBS = {
-  RETRY: { verb: "Retry", past: "Retried", kind: "primary", states: ["dead", "canceled"], text: "Each job gets all its attempts again. The job of a failed workflow retries its run, which starts over if it has been undone." },
+  RETRY: { verb: "Retry", past: "Retried", kind: "primary", states: ["dead", "canceled"], text: "Each job gets all its attempts again. A job is skipped if its run has ended or needs a decision." },
   RUN: { word: "RETRY", verb: "Run", past: "Released", kind: "primary", states: ["delayed"], text: "Each job skips the rest of its delay." },
   CANCEL: { verb: "Cancel", past: "Canceled", kind: "danger", states: OPEN_STATES, text: "Canceled jobs do not run, and an active job is taken from its worker. The job of a workflow cancels its run. An item of a map counts as failed." },
   REMOVE: { verb: "Remove", past: "Removed", kind: "danger", states: ["dead", "done", "canceled"], text: "Their payloads, results and errors are deleted. This cannot be undone." },

@@ -1,15 +1,16 @@
 // run.js - one run: what it needs from a person, its input, its result, its steps and its events. In the route, `at` is
 // the offset of the page of steps.
 import { buttons } from "../base/actions.js";
-import { may, nullIfDenied, read } from "../base/api.js";
+import { nullIfDenied, read } from "../base/api.js";
 import { badge, bar, count, factList, faint, html, note, several, table } from "../base/draw.js";
 import { link, offsetPager, pager, position } from "../base/route.js";
 import { block, label } from "../base/text.js";
 import { holderLink, lockLink } from "../data/locks.js";
+import { decision } from "./decisions.js";
 import { itemTable, mapProgress, readFailedItems } from "./items.js";
 import { callout, duration, failedAttempts, heading, jobLink, moment, nowMs, queueLink, readTimed, runLink, section, storedValue, took } from "./parts.js";
-import { answerWait, retryFrom, runActions } from "./run_actions.js";
-import { RETRIED_STATES, cannotContinue, isAwaiting, isCause, isMismatched, runBadge, stepName } from "./runs.js";
+import { answerWait, runActions } from "./run_actions.js";
+import { isAwaiting, isCause, isMismatched, runBadge, stepName } from "./runs.js";
 import { STEP_TONES } from "./states.js";
 
 /** @typedef {import("../base/route.js").Route} Route */
@@ -18,7 +19,7 @@ const PAGE_STEPS = 50, INLINE_BYTES = 120, FAILED_ITEMS_SHOWN = 5;
 
 /** The start of a patch or an undo step is the time at which it was recorded. */
 const isRecord = (step) => step.kind === "patch" || step.kind === "undo";
-const endOf = (run, step) => Number(step["finished-at"] ?? (RETRIED_STATES.includes(run.state) ? run["changed-at"] : nowMs()));
+const endOf = (run, step) => Number(step["finished-at"] ?? (["stopped", "failed", "canceled"].includes(run.state) ? run["changed-at"] : nowMs()));
 
 // ---- What the run needs ----
 
@@ -37,8 +38,7 @@ async function failure(run) {
   const items = step?.map ? await readFailedItems(run.name, step, 0, FAILED_ITEMS_SHOWN) : [];
   return callout(run.state === "stopped" ? "warn" : "bad", html("b", {}, `The run ${ending}`, step && [" at ", stepName(step)]), run.error && block(run.error),
     step?.map && itemTable(step.map, items), trace && html("details", { open: "" }, html("summary", {}, "Traceback"), block(trace)),
-    cannotContinue(run) && !run.ending && note("The run is strict, so it cannot continue. To do its work again, start a run with a new ID."),
-    Boolean(run.bug) && note("The run keeps its recorded steps and its locks. Correct the code, and then ", run.defined ? "restart a worker, or retry the run." : run.job ? "retry the run." : "start its program again."));
+    run.state === "failed" && note("The run never continues. To do its work again, start a run with a new ID."));
 }
 
 /** @param {any} run @returns {Promise<HTMLElement>} */
@@ -50,10 +50,10 @@ async function lockWait(run) {
 
 /** @param {any} run @returns {Promise<any>} */
 async function need(run) {
+  if (isMismatched(run)) return callout("warn", html("b", {}, "The workers' code does not fit the recorded steps"), block(run.error));
   const rest = run.ending && run.state !== "stopped" && note("The run ends when its running step, its active jobs and its undo steps have finished. Those need workers.");
   if (run.state === "stopped" || run.state === "failed" || run.ending === "failed") return [await failure(run), rest];
   if (run.ending) return callout("orange", html("b", {}, "The run is being canceled"), rest);
-  if (isMismatched(run)) return callout("warn", html("b", {}, "The workers' code does not fit the recorded steps"), block(run.error));
   if (isAwaiting(run)) {
     const left = run.step["due-in"] !== null && faint(` ${duration(run.step["due-in"])} left`);
     return callout("pink", html("div", { class: "head" }, html("span", {}, html("b", {}, "Waiting for the signal ", label(run.step.name)), left), await buttons([answerWait(run)])));
@@ -86,16 +86,8 @@ function stepValue(name, bytes) {
   return html("details", {}, html("summary", {}, `${name} `, label(bytes, 60)), storedValue(bytes, name));
 }
 
-/** A run that has been undone must register all its undo steps again. @param {any} run @returns {Promise<number>} The last position from which it can be retried. */
-async function lastRetryPosition(run) {
-  if (run.strict || run.ending || !(RETRIED_STATES.includes(run.state) || isMismatched(run))) return 0;
-  if (run.step?.kind !== "undo" || run.step.state === "registered") return Infinity;
-  const { steps = [] } = await read(0, "WORKFLOW", "GET", run.name, "BRIEF") ?? {};
-  return Number(steps.find((step) => step.kind === "undo")?.position ?? run.step.position);
-}
-
-/** @param {any} run @param {any} step @param {boolean} canRetry @returns {Promise<HTMLElement>} */
-async function stepRow(run, step, canRetry) {
+/** @param {any} run @param {any} step @returns {HTMLElement} */
+function stepRow(run, step) {
   const failures = step.history ?? [], items = (fields) => ({ tab: "items", name: run.name, step: step.position, ...fields });
   return html("li", { "data-key": step.position },
     html("div", { class: "step" },
@@ -104,16 +96,12 @@ async function stepRow(run, step, canRetry) {
     step.map && [mapProgress(step.map), pager("", { "Failed items": step.map.failed + step.map.canceled > 0 && items({ failed: 1 }), "All items": items() })],
     step.error && step.state !== "done" && html("div", { class: "trouble bad" }, block(step.error)),
     stepValue(step.kind === "lock" ? "token" : "result", step.result), stepValue("checkpoint", step.checkpoint),
-    failures.length > 0 && html("details", {}, html("summary", {}, several(failures.length, "failed attempt")), failedAttempts(failures)),
-    canRetry && await buttons([retryFrom(run, step)]));
+    failures.length > 0 && html("details", {}, html("summary", {}, several(failures.length, "failed attempt")), failedAttempts(failures)));
 }
 
-/** @param {Route} route @param {any} run @returns {Promise<HTMLElement>} */
-async function stepList(route, run) {
-  const rows = [], total = Number(run["step-count"]), end = position(route.at) + run.steps.length;
-  const last = await lastRetryPosition(run);
-  if (last > 0) await may(run.steps.map((step) => retryFrom(run, step).command)); // One request for all buttons.
-  for (const step of run.steps) rows.push(await stepRow(run, step, step.position <= last));
+/** @param {Route} route @param {any} run @returns {HTMLElement} */
+function stepList(route, run) {
+  const rows = run.steps.map((step) => stepRow(run, step)), total = Number(run["step-count"]), end = position(route.at) + run.steps.length;
   const isShort = run.steps.length < PAGE_STEPS && end < total; // Large results end a page early.
   return section("Steps", total > 0 && count(total), rows.length > 0 ? html("ol", { class: "steps" }, rows) : note("No steps yet."),
     isShort ? pager("", { First: end > run.steps.length && { ...route, at: undefined }, Next: { ...route, at: end } }) : offsetPager(route, "at", PAGE_STEPS, total, "steps"));
@@ -146,9 +134,9 @@ export async function runPage(route) {
   const run = await readTimed("WORKFLOW", "GET", name, "FROMSTEP", position(route.at) + 1, "COUNT", PAGE_STEPS, "HISTORY");
   if (!run) return heading(path, label(name), null, note("This run does not exist. A finished run is removed after its retention."));
   return [
-    heading(path, [label(name, 512), " ", runBadge(run)], await buttons(runActions(run)), html("div", {}, await need(run), run.state !== "stopped" && run["awaited-lock"] && await lockWait(run)), facts(run)),
+    heading(path, [label(name, 512), " ", runBadge(run)], await buttons(runActions(run)), html("div", {}, await need(run), await decision(run), run.state !== "stopped" && run["awaited-lock"] && await lockWait(run)), facts(run)),
     typeof run.input === "string" && section("Input", run["input-type"], storedValue(run.input, "input")),
-    await stepList(route, run),
+    stepList(route, run),
     run.result !== null && section("Result", run["result-type"], storedValue(run.result, "result")),
     run.events?.length > 0 && eventList(run.events),
     run.history?.length > 0 && section("Failures outside steps", "newest first", failedAttempts(run.history, false)),

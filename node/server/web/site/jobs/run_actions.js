@@ -1,14 +1,13 @@
 // run_actions.js - what a person can do to one run.
 import { Outdated, readFirst, send } from "../base/actions.js";
 import { label, utf8 } from "../base/text.js";
-import { OPEN_STATES, RETRIED_STATES, cannotContinue, isAwaiting, isCause, stepName } from "./runs.js";
+import { OPEN_STATES, isAwaiting, isMismatched, stepName } from "./runs.js";
 
 /** @typedef {import("../base/actions.js").Action} Action */
 
 const REPEATED = 2n;
 const valueFields = (what) => [{ name: "value", label: `${what} (optional)` }, { name: "type", label: "Its type", choices: { str: "text", json: "JSON" } }];
 const valueArguments = (word, { value, type }) => (value ? [word, utf8(value), "TYPE", type] : []);
-const stepRange = (first, last) => (first < last ? `steps ${first} to ${last}` : `step ${first}`);
 const positionOf = (run) => [run?.state === "running" ? "idle" : run?.state, run?.step?.position, run?.step?.state, run?.step?.["started-at"]].join();
 
 /** @param {Object<string, string>} answers @returns {?string} */
@@ -61,29 +60,37 @@ const otherSignal = (run) => ({
   },
 });
 
-/** @param {any} run @param {any} step @returns {Action} */
-export const retryFrom = (run, step) => onCurrentStep(run, {
-  label: "Retry from here", kind: "danger", command: ["WORKFLOW", "RETRY", run.name, "FROMSTEP", step.position],
-  ask: { title: ["Retry ", label(run.name), " from ", stepName(step), "?"], text: [
-    step.position > 1 && `Kept: ${stepRange(1, Number(step.position) - 1)}. A kept step counts as done, even if its work was reversed later. `,
-    `Executed again: ${stepRange(step.position, run["step-count"])}, with all writes and other effects, even after a success. Undo steps among them are discarded without running.`] },
-}, "The run starts again from that step.");
-
 /** @param {any} run @returns {any} */
-function retryText(run) {
-  if (run.step?.kind === "undo" && run.step.state !== "registered" && !run.ending) {
-    return `The run has been undone, so it starts over. All steps are executed again, including any that no undo step has reversed. To keep the first steps, use "Retry from here".`;
-  }
-  if (run.bug && run.step?.state !== "interrupted") return "The run continues after its recorded steps. It stops again unless the workers have the corrected code.";
-  if (run.step?.map && run.step.state !== "done") return ["The items of ", stepName(run.step), " that are not done get new jobs. Finished steps are not repeated, but a child run that has been undone starts over."];
-  const repeats = run.step && !["done", "skipped"].includes(run.step.state);
-  return [repeats && ["The step ", stepName(run.step), " is executed again. "], run.step?.state === "interrupted" && "It was interrupted, so it may have done a part of its work. ",
-    "Finished steps are not repeated, and a failure that the code has handled stays.",
-    run.steps.some((step) => step.kind === "lock") && run.locks.length === 0 && " Other holders of its locks may have changed the work of those steps meanwhile."];
+function retryText({ bug, step, ending }) {
+  if (bug && step?.state !== "interrupted") return "The run continues after its recorded steps. It stops again unless the workers have the corrected code.";
+  if (!step || ["done", "skipped"].includes(step.state) || (ending && step.kind !== "undo")) return "The run continues. Finished steps are not repeated.";
+  if (step.map) return ["The items of ", stepName(step), " that are not done get new jobs. Finished steps are not repeated."];
+  return ["The step ", stepName(step), " is executed again. ", step.state === "interrupted" && "It was interrupted, so it may have done a part of its work. ", "Finished steps are not repeated."];
 }
 
 /** @param {any} run @returns {Action} */
-function cancel(run) {
+export const retry = (run) => onCurrentStep(run, {
+  label: "Retry", kind: "primary", command: ["WORKFLOW", "RETRY", run.name], ask: { title: ["Retry ", label(run.name), "?"], text: retryText(run) },
+}, "The run was retried, and waits for a worker.");
+
+/** @param {any} run @returns {Action} */
+export const retryWithoutLock = (run) => onCurrentStep(run, {
+  label: "Execute without the lock", kind: "danger", command: ["WORKFLOW", "RETRY", run.name, "POSITION", run.step.position],
+  ask: { title: ["Execute ", stepName(run.step), " without its lock?"], text: "The undo step can overwrite the work of another holder of the lock." },
+}, "The undo step waits for a worker.");
+
+/** @param {any} run @param {any} step @returns {Action} */
+export const skip = (run, step) => onCurrentStep(run, {
+  label: `Skip step ${step.position}`, kind: "danger", command: ["WORKFLOW", "SKIP", run.name, "POSITION", step.position],
+  ask: {
+    title: ["Skip ", stepName(step), " of ", label(run.name), "?"], fields: run.ending ? [] : valueFields("Result"), check,
+    text: step.state === "mapping" ? "Any child runs of this step end without their undo steps. Reverse their work by hand."
+      : "The run continues as if this step had succeeded. Use this if you have done the step's work by hand.",
+  },
+}, "The step was skipped.");
+
+/** @param {any} run @returns {Action} */
+export function cancel(run) {
   const command = ["WORKFLOW", "CANCEL", run.name, ...(run.ending ? ["FORCE"] : [])];
   const text = run.ending ? "The run ends now. Its remaining undo steps are not executed." : "The run loses its worker, its jobs are canceled, and its undo steps are executed.";
   return {
@@ -92,23 +99,14 @@ function cancel(run) {
   };
 }
 
-/** @param {any} run @returns {Array<Action | false>} */
+/** The actions that need no decision of decisions.js. @param {any} run @returns {Array<Action | false>} */
 export function runActions(run) {
-  const { name, state, step } = run, isDelayed = OPEN_STATES.includes(state) && ["backoff", "sleeping"].includes(step?.state);
-  const isStuck = ["stopped", "failed"].includes(state) && isCause(run, step) && step.kind !== "lock" && !cannotContinue(run);
+  const { name, state, step } = run, isOpen = OPEN_STATES.includes(state), isUnderWay = isOpen && state !== "stopped" && !isMismatched(run);
   return [
-    RETRIED_STATES.includes(state) && !cannotContinue(run) && onCurrentStep(run, {
-      label: "Retry", kind: "primary", command: ["WORKFLOW", "RETRY", name], ask: { title: ["Retry ", label(name), "?"], text: retryText(run) },
-    }, "The run was retried, and waits for a worker."),
-    isDelayed && state !== "stopped" && !(run.strict && step.state === "backoff") && onCurrentStep(run, {
-      label: "Continue now", command: run.strict ? ["WORKFLOW", "SKIP", name, "POSITION", step.position] : ["WORKFLOW", "RETRY", name],
-      ask: { title: ["Skip the rest of the delay of ", stepName(step), "?"] },
+    isUnderWay && step?.state === "sleeping" && onCurrentStep(run, {
+      label: "Continue now", command: ["WORKFLOW", "SKIP", name, "POSITION", step.position], ask: { title: ["Skip the rest of the delay of ", stepName(step), "?"] },
     }, "The run continues."),
-    isStuck && onCurrentStep(run, {
-      label: "Skip the step", kind: "danger", command: ["WORKFLOW", "SKIP", name],
-      ask: { title: ["Skip ", stepName(step), "?"], text: "The run continues as if this step had succeeded. Use this if you have finished the step by hand.", fields: valueFields("Result"), check },
-    }, "The step was skipped, and the run continues."),
-    OPEN_STATES.includes(state) && !run.ending && !isAwaiting(run) && otherSignal(run),
-    OPEN_STATES.includes(state) && cancel(run),
+    isOpen && !run.ending && !isAwaiting(run) && otherSignal(run),
+    isUnderWay && cancel(run),
   ];
 }

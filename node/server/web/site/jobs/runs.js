@@ -12,15 +12,13 @@ import { RUN_TONES } from "./states.js";
 /** @typedef {import("./listing.js").Page} Page */
 
 const FILTERS = { "": "all", stopped: "stopped", failed: "failed", awaiting: "waiting for a signal", running: "running", idle: "idle", pending: "pending", done: "done", canceled: "canceled" };
-export const RETRIED_STATES = ["stopped", "failed", "canceled"], OPEN_STATES = ["pending", "running", "idle", "stopped"];
+export const OPEN_STATES = ["pending", "running", "idle", "stopped"];
 
 /** @param {any} run @returns {boolean} */
 export const isAwaiting = (run) => run.step?.state === "waiting" && (run.state === "idle" || run.state === "running");
 export const MISMATCH = "STEPMISMATCH";
 /** @param {any} run @returns {boolean} True if the code of the workers does not fit the recorded steps. */
 export const isMismatched = (run) => run.state === "idle" && Boolean(run.error?.startsWith(MISMATCH));
-/** @param {any} run @returns {boolean} True for a strict run that has ended, or that has lost a lock. */
-export const cannotContinue = (run) => Boolean(run.strict) && (run.state !== "stopped" || (Boolean(run["taken-locks"]) && !run.ending));
 /** The code may have handled a step's failure, and failed later. A run that fails because of a step quotes that step's error. @param {any} run @param {any} step */
 export const isCause = (run, step) => ["failed", "interrupted", "expired"].includes(step?.state) &&
   ((run.state === "stopped" && step.position === run.step.position && (step.state === "interrupted" || step.kind === "undo")) ||
@@ -28,8 +26,8 @@ export const isCause = (run, step) => ["failed", "interrupted", "expired"].inclu
 /** @param {any} step @returns {any[]} */
 export const stepName = (step) => [label(step.name), step.key && [faint(" "), label(`[${step.key}]`)]];
 /** @param {any} run @returns {HTMLElement} */
-export const runBadge = (run) => (run.state === "stopped" ? badge("warn", run.bug ? "stopped by a bug" : "needs a person") : run.ending ? badge("orange", "ending")
-  : isMismatched(run) ? badge("warn", "does not fit the code") : run.deadlock ? badge("warn", "deadlock")
+export const runBadge = (run) => (run.state === "stopped" ? badge("warn", run.bug ? "stopped by a bug" : "needs a person")
+  : isMismatched(run) ? badge("warn", "does not fit the code") : run.ending ? badge("orange", "ending") : run.deadlock ? badge("warn", "deadlock")
   : run["awaited-lock"] ? badge("pink", "waits for a lock")
   : isAwaiting(run) ? badge("pink", "waits for a signal") : badge(RUN_TONES[run.state], run.state));
 
@@ -59,11 +57,11 @@ export async function readRuns({ state, search, cursor }, wanted = PAGE_ITEMS, r
 // ---- Actions on many runs ----
 
 const VERBS = [
-  { word: "RETRY", verb: "Retry", past: "Retried", kind: "primary", states: RETRIED_STATES, text: "Each run repeats the step at which it ended. A strict run that has ended is refused. Any other run that has been undone starts over, and also repeats the steps that no undo step has reversed." },
+  { word: "RETRY", verb: "Retry", past: "Retried", kind: "primary", states: ["stopped"], text: "Each run repeats the step at which it has stopped. A run that lacks a lock is skipped." },
   { word: "CANCEL", verb: "Cancel", past: "Canceled", kind: "danger", states: OPEN_STATES, text: "Each run loses its worker, and its undo steps are executed." },
 ];
 
-/** A retry of a run that is under way would skip its sleep. @param {import("./listing.js").Tally} tally @param {any} verb @param {any[]} runs */
+/** A retry has no POSITION, so it never executes an undo step without its lock. @param {import("./listing.js").Tally} tally @param {any} verb @param {any[]} runs */
 const changeRuns = (tally, { word, states }, runs) => changeEach(tally, runs.map((run) => run.name), {
   get: (name) => ["WORKFLOW", "GET", name, "BRIEF", "COUNT", 1], change: (name) => ["WORKFLOW", word, name],
   objection: (run) => !states.includes(run.state) && `it is ${run.state}`,
