@@ -341,9 +341,10 @@ def map_cases(size, token):
     pipelines = [
         [("WORKFLOW", "MAP", "loading", token, "m", "q", 1000000, "ITEMS", *("raw", "", "v" * (size.value // 2000)) * min(size.args, 1000))],
         [("WORKFLOW", "RESULTS", "wide", 1)] * 20,
-        [("WORKFLOW", "CANCEL", "wide"), ("WORKFLOW", "RETRY", "wide")] * 5,
-        [("WORKFLOW", "CANCEL", "family"), ("WORKFLOW", "RETRY", "family")] * 5,
-        [("WORKFLOW", "CANCEL", "undone", "FORCE"), ("WORKFLOW", "RETRY", "undone")] * 20,
+        [("WORKFLOW", "CANCEL", "wide")],
+        [("WORKFLOW", "CANCEL", "family")],
+        [("WORKFLOW", "CANCEL", "undone"), *(("WORKFLOW", "SKIP", "undone", "POSITION", i + 1) for i in range(20)),
+         ("WORKFLOW", "CANCEL", "undone", "FORCE")],
         [("WORKFLOW", "DELETE", name, "FORCE") for name in ("wide", "family", "undone")],
         [("MULTI",), *(("WORKFLOW", "CREATE", "created", "ID", "%0255d" % i, "INPUT", "x" * 600) for i in range(n // 2)), ("EXEC",)]]
     yield from (("workflow", pipeline) for pipeline in pipelines)

@@ -39,5 +39,5 @@ def stop_workflow(w: Wire, name: str, steps: list[str]) -> None:
 def create_one_of_each(w: Wire, name: str, reason: str) -> None:
     kill_job(w, name, reason, "ID", name)
     stop_workflow(w, name, ["build", name])
-    w.call("WORKFLOW", "ABORT", *start_workflow(w, "failed", open_session(w), []), reason)
+    w.call("WORKFLOW", "ABORT", *start_workflow(w, "failed", open_session(w), []), reason, "UNDO")
     w.call("SCHEDULE", "SET", name, "@yearly", name, "PAYLOAD", "secret payload")

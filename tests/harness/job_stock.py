@@ -51,7 +51,7 @@ def stock_workflows(w, session, job_token):
 
     first = ("STEP 1 build ATTEMPTS 3", "FAIL 1 broken DELAY 0", "STEP 1 build ATTEMPTS 3", "COMPLETE 1 RESULT [1] TYPE json")
     run("done", *first, "SLEEP 2 nap 0", "AWAIT 3 never TIMEOUT 0", "FINISH 3 RESULT 7 TYPE int", options=("KEEP", 99 * HOUR))
-    run("failed", "STEP 1 build", "ABORT broken")
+    run("failed", "STEP 1 build", "ABORT broken UNDO")
     run("sleeping", "SLEEP 1 nap %d" % (3 * HOUR + HOUR // 2), "RELEASE")
     run("waiting", "AWAIT 1 go", "RELEASE")
     run("backoff", "STEP 1 build ATTEMPTS 2", "FAIL 1 broken DELAY %d" % (2 * HOUR + HOUR // 2), "RELEASE")

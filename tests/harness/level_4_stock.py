@@ -60,7 +60,7 @@ def write_workflows(w: Wire, session: int) -> None:
     resume(w, "release", session, "MAP install host 3 PARALLEL 1 CHILDREN SUSPEND ITEMS str g a str g b str g c")
     resume(w, "host", session, "FINISH 0 RESULT installed")
     create("undoing")
-    resume(w, "release", session, "ONUNDO rollback", "ABORT broken")
+    resume(w, "release", session, "ONUNDO rollback", "ABORT broken UNDO")
     create("new", "DELAY", DAY_MS + 1800000)
 
 

@@ -131,7 +131,7 @@ class RandomStock:
             *[("CREATE", self.one(*self.queues),
                *self.options(ID=self.id(), INPUT=self.typed(512 << 10), GROUP=self.id(), DELAY=self.ms()))] * 3,
             ("SIGNAL", name, self.id(), *self.options(PAYLOAD=self.typed(256 << 10), ID=self.id(), KEEP=CENTURY)),
-            ("CANCEL", name, *self.options(FORCE=())), ("RETRY", name, *self.options(FROMSTEP=self.one(1, 2))),
+            ("CANCEL", name, *self.options(FORCE=())), ("RETRY", name, *self.options(POSITION=self.one(1, 2))),
             ("SKIP", name, *self.options(RESULT=self.typed(256 << 10))), ("DELETE", name)))
 
     def work_on_run(self) -> None:
@@ -154,7 +154,7 @@ class RandomStock:
              *self.options(PARALLEL=self.one(1, 1000), MAXFAILURES=self.one(1, 1000000), CHILDREN=(), ATTEMPTS=1,
                            SUSPEND=()), "ITEMS", *items),
             ("FINISH", *run, position - 1, *self.options(RESULT=self.typed(256 << 10))),
-            ("ABORT", *run, self.text(5000)),
+            ("ABORT", *run, self.text(5000), *self.options(UNDO=())),
             ("RELEASE", *run, *self.options(REASON=self.text(5000), SUSPEND=()))))
 
     def change_schedule(self) -> None:
