@@ -1,7 +1,9 @@
 """The programs of the last release, for tests that run them alongside today's. build_releases.sh builds them."""
 import os
+import subprocess
 
-from cluster import BUILD, Cluster, Unavailable
+from cli import WAIT_S
+from cluster import BUILD, PATIENCE, Cluster, Unavailable, expect
 
 RELEASES = os.environ.get("HOLDFAST_RELEASED", os.path.join(BUILD, "released"))
 LEVELS = {"0.1": 1, "0.2": 2, "0.3": 3, "0.4": 4, "0.5": 5, "0.6": 6}  # The highest feature level of each release.
@@ -34,3 +36,10 @@ def on_release(version: str, c: Cluster, n_current: int = 0) -> Cluster:
         c.close(error)
         raise
     return c
+
+
+def old_holdfast(c: Cluster, *words: str, **variables: str) -> None:
+    done = subprocess.run([release_build(LAST) + "/holdfast", "--timeout", "30", *words], cwd=c.dir, check=False,
+                          env=os.environ | {"HOLDFAST_NODES": c.addresses()} | variables, capture_output=True,
+                          text=True, timeout=WAIT_S * PATIENCE)
+    expect(done.returncode == 0, "holdfast %s: %s", LAST, done)

@@ -1,9 +1,8 @@
 """The backups, exports, bundles and setup directories that the CLI of a release has written stay usable."""
 import os
-import subprocess
 
-from cli import WAIT_S, holdfast
-from cluster import PATIENCE, Cluster, expect
+from cli import holdfast
+from cluster import Cluster, expect
 from hosts.machines import Machines
 from level_4_stock import continue_workflows, resume
 from level_6_stock import continue_strict_runs
@@ -11,19 +10,12 @@ from levels import wait_level
 from logins import PASSWORD, LockedCluster
 from recordings import releases_from, unpack
 from released import ROWS, alike
-from releases import LAST, LEVELS, release_build
+from releases import LEVELS, old_holdfast
 from replies import fields
 from sessions import open_session
 from wire import Wire
 
 KEY_READS = ("GET", "VGET", "HGETALL", "LRANGE")
-
-
-def old_holdfast(c: Cluster, *words: str, **variables: str) -> None:
-    done = subprocess.run([release_build(LAST) + "/holdfast", "--timeout", "30", *words], cwd=c.dir, check=False,
-                          env=os.environ | {"HOLDFAST_NODES": c.addresses()} | variables, capture_output=True,
-                          text=True, timeout=WAIT_S * PATIENCE)
-    expect(done.returncode == 0, "holdfast %s: %s", LAST, done)
 
 
 def continue_level_5(w: Wire) -> None:
