@@ -12,12 +12,13 @@ from typing import Any
 from clients import Client, Driver, Drivers, Message
 from cluster import Failed, Node, expect, wait_for
 from contract import PATH, Case, Step, value_of
-from replies import fields
+from replies import fields, run_all
 from traffic import Traffic
 
 TICK_S = 60  # Of the node's manual clock. No timer of a client fires within a tick.
 LONG_TICKS = 200  # For waits and sessions that must not expire.
 WAIT_S = 10
+RUN = "flow:one"  # The run to which the steps `cluster run`, `workflow` and `record_steps` refer.
 
 
 class Skipped(Exception):
@@ -230,6 +231,22 @@ class Play:
             wire.pipeline([*(("SESSION", "KEEPALIVE", each["id"]) for each in short),
                            ("CLOCK", "ADVANCE", round(seconds * 1000 / n_parts))] * n_parts)
 
+    def record_steps(self, n: int) -> None:
+        """A worker would need a round trip for each step."""
+        with self.stage.node.wire() as wire:
+            session = wire.call("SESSION", "OPEN", "TTL", LONG_TICKS * TICK_S * 1000)
+            job = fields(wire.call("QUEUE", "TAKE", self.key("flow"), session))
+            run = fields(wire.call("WORKFLOW", "RESUME", self.key("flow"), job["id"], job["token"], "STRICT"))
+            held = run["name"], run["token"]
+            run_all(wire, [("WORKFLOW", "STEP", *held, "*", "poll", "KEY", i + 1, "DONE") for i in range(n)])
+            wire.call("QUEUE", "RELEASE", self.key("flow"), job["id"], job["token"])
+
+    def check_run(self, state: str, *words: str) -> None:
+        """The run has this state, and these words in its error."""
+        run = fields(self.stage.node.call("WORKFLOW", "GET", self.key(RUN), "BRIEF"))
+        if run["state"] != state.encode() or not all(word.encode() in (run["error"] or b"") for word in words):
+            raise self.mismatch([run["state"], run["error"]])
+
     def observe(self, what: str, name: str) -> list[Any]:
         if what == "stored":
             return [word.decode() if isinstance(word, bytes) else word
@@ -258,6 +275,12 @@ class Play:
             self.traffic.check_sends_no_more(*words)
         elif step.call == "call":
             node.call(words[0], self.key(words[1]), *words[2:])
+        elif step.call == "workflow":
+            node.call("WORKFLOW", words[0], self.key(RUN), *words[1:])
+        elif step.call == "record_steps":
+            self.record_steps(words[0])
+        elif step.call == "run":
+            self.check_run(*step.expected.split())
         else:
             def is_so() -> bool:
                 return self.fits(step.expected, {"results": self.observe(step.call, words[0])}, words[0])

@@ -1,8 +1,10 @@
 """The driver for Python with threads. The actors of a process share one client, and SIGINT cancels a wait."""
+import contextlib
 import json
 from typing import Any
 
 import holdfast
+from drivers.programs import Programs
 from drivers.protocol import Actor, Reply, results, send, serve_in_threads
 
 
@@ -120,8 +122,20 @@ class PythonActor(Actor):
         self.client.queue(queue).put("payload")
         return results()
 
-    def do_start(self, workflow: str) -> Reply:
-        self.client.define_workflow(workflow).start()
+    def do_start(self, workflow: str, id: str | None = None) -> Reply:
+        self.client.define_workflow(workflow).start(id)
+        return results()
+
+    def do_work(self, program: str, **options: Any) -> Reply:
+        def between_steps() -> None:
+            send(self.name, results("running"))
+            call, *arguments = self.serve()
+            with contextlib.suppress(Exception):
+                getattr(self, "do_" + call)(*arguments)
+
+        programs = Programs(self.client, self.client.queue("hosts"), between_steps)
+        flow = self.client.define_workflow("flow", lambda w, _: getattr(programs, program)(w))
+        self.client.work(flow, (programs.hosts, lambda job: self.client.increment(job.payload["counter"])), **options)
         return results()
 
     def do_rate_limit(self, key: str, limit: int, window: float, **options: Any) -> Reply:

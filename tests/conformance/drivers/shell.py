@@ -251,8 +251,8 @@ class ShellActor(Actor):
         finish(self.start("queue put", queue, "payload"))
         return results()
 
-    def do_start(self, workflow: str) -> Reply:
-        finish(self.start("workflow start", workflow))
+    def do_start(self, workflow: str, id: str | None = None) -> Reply:
+        finish(self.start("workflow start", workflow, *([id] if id else [])))
         return results()
 
     def do_rate_limit(self, key: str, limit: int, window: float, wait: float | None = None, **options: Any) -> Reply:

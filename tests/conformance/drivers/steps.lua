@@ -1,5 +1,6 @@
 -- Translates steps to calls of the Lua client. lua_blocking.lua and lua_loop.lua deliver the requests.
 local state = require "holdfast"
+local programs = require "programs"
 local codec = require "state.transport" -- Only for the JSON of requests and replies.
 
 local unpack = table.unpack or unpack -- luacheck: ignore 113
@@ -175,8 +176,25 @@ function calls.put(_, _, queue)
   return results()
 end
 
-function calls.start(_, _, workflow)
-  client.define_workflow(workflow).start()
+function calls.start(_, options, workflow)
+  client.define_workflow(workflow).start(options.id)
+  return results()
+end
+
+function calls.work(actor, options, program)
+  local function between_steps()
+    steps.send(actor.name, results("running"))
+    local write = steps.serve(actor)
+    pcall(calls[write[1]], actor, {}, unpack(write, 2))
+  end
+  local hosts = client.queue("hosts")
+  local flow = client.define_workflow("flow", function(w)
+    programs[program](w, { client = client, hosts = hosts, between_steps = between_steps })
+  end)
+  local function count(job)
+    client.increment(job.payload.counter)
+  end
+  client.work({ flow, { hosts, count } }, options)
   return results()
 end
 
