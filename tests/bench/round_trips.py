@@ -227,7 +227,7 @@ LUA_COMPLETER = LUA_QUEUE + """
 a.work(function(job) pause() job.complete(1, function(tx) tx.increment(name .. ':done') end, %s) end)"""
 PYTHON_QUEUE = "queue = client.queue(name)\nfor i in range(n): queue.put(i)\n"
 LUA_STEPPER = """function body(w) for i = 1, n do w.step('s' .. i, pause) end end
-flow = state.define_workflow(name, body, { strict = %s }) flow.start(1) state.work({ flow })"""
+flow = state.define_workflow(name, body) flow.start(1) state.work({ flow })"""
 WORKERS = {
     "Lua": lua(LUA_QUEUE + "a.work(pause)"),
     "Lua, `job.complete` with writes": lua(LUA_COMPLETER % "nil"),
@@ -237,14 +237,13 @@ WORKERS = {
     "Python, `job.complete` with writes and `take_next`": python(PYTHON_QUEUE + """
 queue.work(lambda job: (pause(), job.complete(1, lambda tx: tx.increment(name + ':done'), take_next=True)))""")}
 STEPPERS = {
-    "Lua": lua(LUA_STEPPER % "true"),
-    "Lua, older rules": lua(LUA_STEPPER % "false"),
+    "Lua": lua(LUA_STEPPER),
     "Python": python("""def body(w, _): [w.step(f's{i}', pause) for i in range(n)]
-flow = client.define_workflow(name, body, strict=True); flow.start('1'); client.work(flow)""")}
+flow = client.define_workflow(name, body); flow.start('1'); client.work(flow)""")}
 LUA_FLOW = """function body(w) w.step('first', pause) w.wait('go', 600) w.step('last', pause) end
-flow = state.define_workflow(name, body, { strict = true })\n"""
+flow = state.define_workflow(name, body)\n"""
 PYTHON_FLOW = """def body(w, _): w.step('first', pause); w.wait('go', 600); w.step('last', pause)
-flow = client.define_workflow(name, body, strict=True)\n"""
+flow = client.define_workflow(name, body)\n"""
 FLOWS = {  # The worker, and the program that starts, signals and awaits the runs.
     "Lua": (lua(LUA_FLOW + "pause() state.work({ flow })"),
             lua(LUA_FLOW + """for i = 1, n do

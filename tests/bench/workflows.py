@@ -104,8 +104,7 @@ local function resume(w, n)
   end
 end
 local name = os.getenv("WORKFLOW")
-local sources = { state.define_workflow(os.getenv("QUEUE"), ({ steps = steps, map = map, resume = resume })[name],
-  { strict = true }) }
+local sources = { state.define_workflow(os.getenv("QUEUE"), ({ steps = steps, map = map, resume = resume })[name]) }
 sources[2] = name == "map" and { items, function(job) return 2 * job.payload end } or nil
 assert(state.work(sources))
 """
