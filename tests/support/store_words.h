@@ -69,7 +69,8 @@ static inline void assert_no_parts(struct coord *f)
     assert_int_equal(rows_total(f->store->rows, SPACE_PARTS).count, 0);
 }
 
-/* Run a command, its words parted by blanks, as a client does that has chosen this database. */
+/* Run a command, as a client does that has chosen this database. Spaces separate its words, and a tab becomes a
+ * space within its word. */
 [[gnu::format(printf, 3, 4)]] static inline const char *say(struct coord *f, unsigned database, const char *format,
                                                             ...);
 static inline const char *say(struct coord *f, unsigned database, const char *format, ...)
@@ -85,8 +86,11 @@ static inline const char *say(struct coord *f, unsigned database, const char *fo
     va_start(args, format);
     vsnprintf(line, sizeof line, format, args);
     va_end(args);
-    for (char *word; (word = strsep(&rest, " ")) != NULL; n++)
+    for (char *word; (word = strsep(&rest, " ")) != NULL; n++) {
+        for (char *tab; (tab = strchr(word, '\t')) != nullptr;)
+            *tab = ' ';
         words[n] = bytes_of_text(word);
+    }
     if (commands_prepare_at(&limits, words, n, &e, &row, WALL_MS, 1) != PREPARED_DATA) {
         snprintf(f->text, sizeof f->text, "%s", e.error);
         return f->text;

@@ -1,14 +1,18 @@
 /* test_node_workflow_random.c - random commands of workers and operators keep the invariants of runs, maps and jobs.
  * Whatever state they leave can be exported and imported. Correct workers then finish every run, with an operator only
- * where a run shows that it needs one, and no lock stays held. Deleting everything leaves no row behind. Some rounds
- * begin at feature level 4. Half of the rounds reach level 6, where the runs of the first workflow are strict. */
+ * where a run shows that it needs one, and no lock stays held. Deleting everything leaves no row behind.
+ *
+ * The feature level rises in most rounds. At level 6, the runs of the first workflow are strict. From level 7:
+ *   - the operator needs FORCE only for a run whose job cannot return, and a skip that an error advises has an effect;
+ *   - a final run stays final, and a finished run leaves no dead job;
+ *   - the steps that a start reports as known are those that the run had at the start that returned the mark. */
 #include "store/dump/dump.h"
-#include "tests/support/workflow_words.h"
+#include "tests/support/kept_steps.h"
 #include "tests/support/size.h"
 #include "tests/support/unit.h"
 #include <stdcountof.h>
 
-#define ROUNDS test_rounds(40)
+#define ROUNDS test_rounds(80)
 #define COMMANDS 400
 #define HOLDS 3
 #define PLAIN_RUNS 3
@@ -53,7 +57,13 @@ static const char *const worker_commands[] = {
     "WORKFLOW LOCK $W l1 KEY $n SUSPEND",
     "WORKFLOW LOCK $W l$n KEY $n TIMEOUT $t",
     "WORKFLOW UNLOCK $W l$n",
+    "WORKFLOW ONUNDO $W u$n;WORKFLOW LOCK $W l$n SUSPEND",
+    "WORKFLOW LOCK $W l2;WORKFLOW ONUNDO $W u$n;WORKFLOW UNLOCK $W l2",
+    "WORKFLOW LOCK $W l1;WORKFLOW MAP $W m$n $d 2 CHILDREN SUSPEND ITEMS raw  a raw  b",
+    "WORKFLOW ONUNDO $W u$n;WORKFLOW STEP $W * s$n;WORKFLOW COMPLETE $W $p;WORKFLOW LOCK $W l1",
     "WORKFLOW UNLOCK $W l1 KEY $n",
+    "WORKFLOW ONUNDO $W u$n;WORKFLOW STEP $W * s$n;WORKFLOW COMPLETE $W $p;WORKFLOW LOCK $W l1;"
+    "WORKFLOW MAP $W m$n $d 1 CHILDREN SUSPEND ITEMS raw  a",
     "WORKFLOW ABORT $W typo BUG",
     "WORKFLOW FINISH $W $n RESULT x",
     "WORKFLOW ABORT $W why",
@@ -61,6 +71,7 @@ static const char *const worker_commands[] = {
     "WORKFLOW ABORT $W why POSITION $n",
     "WORKFLOW RELEASE $W",
     "WORKFLOW RELEASE $W SUSPEND",
+    "WORKFLOW RELEASE $W REASON STEPMISMATCH\tcode;QUEUE RELEASE $J DELAY $t",
     "QUEUE COMPLETE $J RESULT x",
     "QUEUE FAIL $J why",
     "QUEUE FAIL $J why DEAD",
@@ -73,6 +84,7 @@ static const char *const operator_commands[] = {"WORKFLOW CREATE $d ID $n INPUT 
                                                 "WORKFLOW RETRY $w IFBUG",
                                                 "LOCK ACQUIRE l$n $S TTL $t",
                                                 "LOCK BREAK l$n",
+                                                "LOCK BREAK l1;LOCK ACQUIRE l1 $S TTL $t",
                                                 "WORKFLOW SIGNAL $w s$n",
                                                 "WORKFLOW SIGNAL $w s$n ID $n",
                                                 "WORKFLOW CANCEL $w",
@@ -81,7 +93,9 @@ static const char *const operator_commands[] = {"WORKFLOW CREATE $d ID $n INPUT 
                                                 "WORKFLOW RETRY $w",
                                                 "WORKFLOW RETRY $w",
                                                 "WORKFLOW RETRY $w FROMSTEP $n",
+                                                "WORKFLOW RETRY $w POSITION $n",
                                                 "WORKFLOW SKIP $w",
+                                                "WORKFLOW SKIP $w POSITION $n",
                                                 "WORKFLOW DELETE $w",
                                                 "WORKFLOW RESULTS $w $n",
                                                 "WORKFLOW GET $w HISTORY",
@@ -103,25 +117,28 @@ static const char *const rare_commands[] = {"QUEUE CANCELMANY $Q waiting",
                                             "QUEUE CONFIG $Q MAXJOBS $n KEEP 1 KEEPDEAD 1",
                                             "QUEUE CONFIG $Q MAXJOBS 100 FAIR 1 TIMEOUT $t"};
 
+/* The first and the last feature level of a round. */
+static const enum feature_level round_levels[][2] = {{LEVEL_SEVENTH, LEVEL_SEVENTH}, {LEVEL_SIXTH, LEVEL_SEVENTH},
+                                                     {LEVEL_FIFTH, LEVEL_SIXTH},     {LEVEL_SEVENTH, LEVEL_SEVENTH},
+                                                     {LEVEL_SIXTH, LEVEL_SEVENTH},   {LEVEL_FOURTH, LEVEL_FIFTH},
+                                                     {LEVEL_SEVENTH, LEVEL_SEVENTH}, {LEVEL_SIXTH, LEVEL_SIXTH},
+                                                     {LEVEL_FOURTH, LEVEL_SEVENTH},  {LEVEL_SIXTH, LEVEL_SEVENTH}};
+
 static struct {
     struct coord *f;
     struct chance chance;
-    bool is_level_5;
-    enum feature_level last_level; /* Of this round. */
+    enum feature_level level;
     long long session;
     struct held jobs[HOLDS], runs[HOLDS];
     char names[RUNS_MAX][FIELD_BYTES];
     size_t n_names;
+    char unswept[RUNS_MAX][FIELD_BYTES]; /* The runs that had finished at the last rise or import. */
+    size_t n_unswept;
 } t;
 
 static size_t below(size_t n)
 {
     return (size_t)chance_below(&t.chance, n);
-}
-
-static bool is_level_6(void)
-{
-    return t.is_level_5 && t.last_level == LEVEL_SIXTH;
 }
 
 static void list_runs(void)
@@ -186,7 +203,7 @@ static bool find_next_step(const char *reply, struct step *ret)
 
 static void execute(struct held w, const struct step *step, const char *suspend)
 {
-    bool may_map = t.is_level_5 && strcmp(step->state, "registered") == 0 && below(2) == 0;
+    bool may_map = t.level >= LEVEL_FIFTH && strcmp(step->state, "registered") == 0 && below(2) == 0;
     if (strcmp(step->kind, "undo map") == 0 || may_map)
         run(t.f, "WORKFLOW MAP %s %lld %s q0 2 UNDO%s ITEMS raw  a raw  b", w.name, w.token, step->name, suspend);
     else if (strcmp(step->kind, "lock") == 0)
@@ -221,7 +238,7 @@ static void drive(struct held w)
         if (strcmp(t.f->text, "nil") == 0)
             with_run(t.f, w, "RELEASE", "");
         if (t.f->text[0] == '!' && strstr(t.f->text, " lock '") != NULL) /* Random commands have taken it meanwhile. */
-            with_run(t.f, w, "ABORT", is_level_6() ? " why UNDO" : " why");
+            with_run(t.f, w, "ABORT", t.level >= LEVEL_SIXTH ? " why UNDO" : " why");
         if (t.f->text[0] == '!')
             fail_msg("a correct worker of %s was rejected: %s", w.name, t.f->text);
     }
@@ -267,32 +284,51 @@ static int put_blank(char *at, char what, size_t hold)
     }
 }
 
-/* A node would not propose these at feature level 4. */
-static bool needs_level_5(const char *command)
+/* A node would not propose such a command. */
+static bool needs_higher_level(const char *command)
 {
-    static const char *const words[] = {"WORKFLOW LOCK", "UNLOCK", " UNDO", "BUG", "DEADLINE"};
-    for (size_t i = 0; i < countof(words); i++)
-        if (strstr(command, words[i]) != NULL)
+    static const struct {
+        const char *words;
+        enum feature_level level;
+    } needs[] = {{"WORKFLOW LOCK", LEVEL_FIFTH}, {"UNLOCK", LEVEL_FIFTH},
+                 {" UNDO", LEVEL_FIFTH},         {"BUG", LEVEL_FIFTH},
+                 {"DEADLINE", LEVEL_FIFTH},      {"ABORT $W why ", LEVEL_SIXTH},
+                 {"POSITION", LEVEL_SIXTH},      {"RETRY $w POSITION", LEVEL_SEVENTH}};
+    for (size_t i = 0; i < countof(needs); i++)
+        if (t.level < needs[i].level && strstr(command, needs[i].words) != NULL)
             return true;
     return false;
 }
 
 static struct held resume(struct held job)
 {
-    const char *strict = is_level_6() && job.name[1] == '0' ? " STRICT" : "";
-    return held_run(run(t.f, "WORKFLOW RESUME %s %s %lld%s", job.name, job.id, job.token, strict));
+    char name[2 * FIELD_BYTES];
+    const char *strict = t.level >= LEVEL_SIXTH && job.name[1] == '0' ? " STRICT" : "";
+    snprintf(name, sizeof name, "%s:%s", job.name, job.id);
+    run(t.f, "WORKFLOW RESUME %s %s %lld%s%s", job.name, job.id, job.token, strict, kept_steps_option(name));
+    return kept_steps_check(t.f, name);
 }
 
+static struct held start(const char *name, struct held job)
+{
+    run(t.f, "WORKFLOW START %s %lld QUEUE %s ID %s TOKEN %lld%s", name, t.session, job.name, job.id, job.token,
+        kept_steps_option(name));
+    return kept_steps_check(t.f, name);
+}
+
+/* Semicolons separate several commands. */
 static void send_template(const char *from, size_t hold)
 {
-    char line[512], *to = line;
-    if ((!t.is_level_5 && needs_level_5(from)) || (!is_level_6() && strstr(from, "ABORT $W why ") != NULL))
+    if (needs_higher_level(from))
         return;
-    for (; *from != '\0'; from++)
-        to += *from == '$' ? put_blank(to, *++from, hold) : sprintf(to, "%c", *from);
-    run(t.f, "%s", line);
-    if (getenv("HOLDFAST_VERBOSE") != NULL)
-        print_message("%s -> %.200s\n", line, t.f->text);
+    do {
+        char line[512], *to = line;
+        for (; *from != '\0' && *from != ';'; from++)
+            to += *from == '$' ? put_blank(to, *++from, hold) : sprintf(to, "%c", *from);
+        run(t.f, "%s", line);
+        if (getenv("HOLDFAST_VERBOSE") != NULL)
+            print_message("%s -> %.200s\n", line, t.f->text);
+    } while (*from++ == ';');
 }
 
 /* A run that is not defined may be nested in a defined one, or have no job. */
@@ -304,11 +340,11 @@ static void get_work(size_t hold)
     name_plain_run(job, below(PLAIN_RUNS), name);
     if (job.token == 0 && below(10) == 0)
         t.runs[hold] = held_run(run(t.f, "WORKFLOW START %s %lld KEEP 1%s", name, t.session,
-                                    t.is_level_5 && below(4) == 0 ? " DEADLINE 2000" : ""));
+                                    t.level >= LEVEL_FIFTH && below(4) == 0 ? " DEADLINE 2000" : ""));
     if (job.token == 0)
         return;
     t.jobs[hold] = job;
-    t.runs[hold] = job.name[0] == 'd' && below(8) > 0 ? resume(job) : start_in(t.f, name, job, t.session);
+    t.runs[hold] = job.name[0] == 'd' && below(8) > 0 ? resume(job) : start(name, job);
     if (job.name[0] == 'q' && below(2) == 0)
         send_template(below(2) == 0 ? "QUEUE COMPLETE $J RESULT x" : "QUEUE FAIL $J why DEAD", hold);
 }
@@ -319,12 +355,26 @@ static void replace_session(void)
     t.session = open_session(t.f);
 }
 
-static void raise_level(struct coord *f)
+static void note_unswept_runs(void)
 {
-    coord_raise_level(f, LEVEL_FIFTH);
-    if (t.last_level == LEVEL_SIXTH)
-        coord_raise_level(f, LEVEL_SIXTH);
-    t.is_level_5 = true;
+    list_runs();
+    t.n_unswept = 0;
+    for (size_t i = 0; i < t.n_names; i++)
+        if (is_any_of(run(t.f, "WORKFLOW GET %s BRIEF", t.names[i]), "state", "done failed canceled"))
+            strcpy(t.unswept[t.n_unswept++], t.names[i]);
+}
+
+static void raise_level(struct coord *f, enum feature_level to)
+{
+    while (store_level(f->store) < to)
+        coord_raise_level(f, store_level(f->store) + 1);
+}
+
+static void set_level(enum feature_level level)
+{
+    raise_level(t.f, level);
+    t.level = level;
+    note_unswept_runs();
 }
 
 static void do_something(void)
@@ -421,13 +471,33 @@ static bool wants_all(void *ctx, struct bytes name)
     return true;
 }
 
+static int count_in(const char *text, const char *part)
+{
+    int n = 0;
+    for (; (text = strstr(text, part)) != nullptr; text++)
+        n++;
+    return n;
+}
+
+/* For each listed run: whether it is an older run, and how many of its undo steps are held back. */
+static void describe_rules(int ret[RUNS_MAX][2])
+{
+    for (size_t i = 0; i < t.n_names; i++) {
+        const char *reply = run(t.f, "WORKFLOW GET %s BRIEF", t.names[i]);
+        ret[i][0] = strstr(reply, "strict: 1") == nullptr;
+        ret[i][1] = count_in(reply, "kind: 'undo', state: 'failed', attempt: 0");
+    }
+}
+
 static void move_to_new_store(void)
 {
     struct copy c = {0};
+    int before[RUNS_MAX][2], after[RUNS_MAX][2];
     char error[256], path[FIXTURE_PATH];
     workflow_words_setup((void **)&c.to);
-    if (t.is_level_5)
-        raise_level(c.to);
+    raise_level(c.to, t.level);
+    note_unswept_runs();
+    describe_rules(before);
     c.to->clock_ms = t.f->clock_ms;
     snprintf(path, sizeof path, "%s", t.f->store->path);
     assert_int_equal(store_flush_now(t.f->store), 0);
@@ -442,6 +512,8 @@ static void move_to_new_store(void)
     buf_release(&c.head);
     coord_teardown((void **)&t.f);
     t.f = c.to;
+    describe_rules(after);
+    assert_memory_equal(before, after, t.n_names * sizeof *before);
     t.session = open_session(t.f);
     memset(t.runs, 0, sizeof t.runs);
     memset(t.jobs, 0, sizeof t.jobs);
@@ -463,7 +535,7 @@ static void work_on(struct held job)
         name_plain_run(job, i, name);
         if (run(t.f, "WORKFLOW GET %s BRIEF", name)[0] == '{' && field_is(t.f->text, "queue", job.name) &&
             field_is(t.f->text, "job", job.id))
-            drive(start_in(t.f, name, job, t.session));
+            drive(start(name, job));
     }
     if (job.name[0] == 'q')
         with_job(t.f, job, "COMPLETE", "");
@@ -479,7 +551,36 @@ static void attend_waiter(const char *name, const char *lock, int round)
     if (strcmp(owner, name) == 0)
         return;
     assert_false(is_any_of(run(t.f, "WORKFLOW GET %s BRIEF", owner), "state", "done failed canceled"));
-    run(t.f, "WORKFLOW CANCEL %s FORCE", name);
+    if (t.level < LEVEL_SEVENTH || run(t.f, "WORKFLOW CANCEL %s", name)[0] == '!')
+        run(t.f, "WORKFLOW CANCEL %s FORCE", name);
+}
+
+/* No worker can come for the undo steps of such a run. */
+static bool needs_force(const char *refusal)
+{
+    return strstr(refusal, "cannot retry the job") != nullptr;
+}
+
+/* Does what the error of a stopped run advises. A skip is refused while the jobs of a map are running. */
+static void decide(const char *name, const char *reply)
+{
+    char error[512];
+    const char *at = strstr(reply, " error: ");
+    snprintf(error, sizeof error, "%.*s", (int)(strstr(at, ", result") - at), at);
+    const char *consent = strstr(error, "or retry step ");
+    if (consent != nullptr && below(2) == 0) {
+        assert_contains(run(t.f, "WORKFLOW RETRY %s", name), "REFUSED");
+        run(t.f, "WORKFLOW RETRY %s POSITION %lld", name, number_after(consent, "step "));
+    } else if (strstr(error, "skip that step") != nullptr) {
+        if (strcmp(run(t.f, "WORKFLOW SKIP %s", name), "0") == 0)
+            fail_msg("a run cannot be skipped, although its error advises it: %s",
+                     run(t.f, "WORKFLOW GET %s BRIEF", name));
+    } else if (run(t.f, "WORKFLOW RETRY %s", name)[0] == '!' && !needs_force(t.f->text)) {
+        bool advises_skip = strstr(t.f->text, "skip ") != nullptr;
+        run(t.f, "WORKFLOW %s %s", advises_skip ? "SKIP" : "CANCEL", name);
+    }
+    if (needs_force(t.f->text))
+        run(t.f, "WORKFLOW CANCEL %s FORCE", name);
 }
 
 /* Gives a run what it visibly lacks: a signal, a decision, or a job. Returns whether it has finished. */
@@ -487,17 +588,20 @@ static bool attend(const char *name, int round)
 {
     struct step step;
     char lock[FIELD_BYTES];
+    coord_pass(t.f, 1); /* A map learns through its timer that its last item has ended. */
     const char *reply = run(t.f, "WORKFLOW GET %s BRIEF", name);
     if (reply[0] != '{' || is_any_of(reply, "state", "pending done failed canceled"))
         return true;
     bool is_defined = number_after(reply, "defined: ") != 0;
     bool has_job = is_any_of(reply, "job-state", "waiting delayed active");
     if (field_is(reply, "state", "stopped") || (is_defined && field_is(reply, "job-state", ""))) {
-        if (run(t.f, "WORKFLOW RETRY %s", name)[0] == '!')
+        if (t.level >= LEVEL_SEVENTH)
+            decide(name, reply);
+        else if (run(t.f, "WORKFLOW RETRY %s", name)[0] == '!')
             run(t.f, "WORKFLOW CANCEL %s FORCE", name);
-    } else if (t.is_level_5 && field_of(reply, "awaited-lock", lock)[0] != '\0') {
+    } else if (t.level >= LEVEL_FIFTH && field_of(reply, "awaited-lock", lock)[0] != '\0') {
         attend_waiter(name, lock, round);
-    } else if (find_next_step(reply, &step) && strcmp(step.kind, "wait") == 0) {
+    } else if (find_next_step(reply, &step) && strcmp(step.state, "waiting") == 0) {
         run(t.f, "WORKFLOW SIGNAL %s %s", name, step.name);
     } else if (strstr(reply, "state: 'mapping'") != NULL) {
         char queue[FIELD_BYTES];
@@ -514,6 +618,9 @@ static void fail_as_stuck(const char *name)
     fprintf(stderr, "%s\n", run(t.f, "WORKFLOW LIST STATE idle"));
     for (size_t i = 0; i < countof(queues); i++)
         fprintf(stderr, "%s: %s\n", queues[i], run(t.f, "QUEUE JOBS %s STATE delayed", queues[i]));
+    fprintf(stderr, "%s\n", run(t.f, "WORKFLOW LIST STATE stopped"));
+    fprintf(stderr, "%s\n", run(t.f, "WORKFLOW GET %s BRIEF", name));
+    fprintf(stderr, "%s\n", run(t.f, "WORKFLOW RETRY %s", name));
     fail_msg("the run %s is stuck", name);
 }
 
@@ -522,7 +629,7 @@ static void drain(void)
     const char *unfinished = "";
     for (size_t i = 0; i < countof(queues); i++)
         if (run(t.f, "QUEUE INFO %s", queues[i])[0] == '{')
-            run(t.f, "QUEUE CONFIG %s MAXJOBS 1000%s", queues[i], t.is_level_5 ? " STARTTIMEOUT 0" : "");
+            run(t.f, "QUEUE CONFIG %s MAXJOBS 1000%s", queues[i], t.level >= LEVEL_FIFTH ? " STARTTIMEOUT 0" : "");
     for (int round = 0; unfinished != NULL; round++) {
         if (round == DRAIN_ROUNDS_MAX)
             fail_as_stuck(unfinished);
@@ -536,6 +643,56 @@ static void drain(void)
         for (size_t i = 0; i < t.n_names; i++)
             unfinished = attend(t.names[i], round) ? unfinished : t.names[i];
         assert_invariants(t.f);
+    }
+}
+
+/* ---- Finished runs, from feature level 7 ---- */
+
+static void check_final(const char *name)
+{
+    const char *reply = run(t.f, "WORKFLOW GET %s BRIEF", name);
+    if (!is_any_of(reply, "state", "failed canceled"))
+        return;
+    if (number_after(reply, "defined: ") != 0 && strstr(name, "item-") == nullptr && strstr(name, "run-") == nullptr)
+        assert_contains(run(t.f, "WORKFLOW CREATE %.2s ID %s", name, name + strlen("d0:")), "which is final");
+    assert_contains(run(t.f, "WORKFLOW RETRY %s", name), "which is final");
+    assert_contains(run(t.f, "WORKFLOW SKIP %s", name), "which is final");
+}
+
+static void check_no_dead_item(const char *name, long long position)
+{
+    char queue[FIELD_BYTES], id[FIELD_BYTES];
+    const char *map = strstr(run(t.f, "WORKFLOW GET %s BRIEF FROMSTEP %lld COUNT 1", name, position), "map: {");
+    if (map == nullptr)
+        return;
+    field_of(map, "queue", queue);
+    for (int index = 1; run(t.f, "WORKFLOW RESULTS %s %lld INDEX %d COUNT 1", name, position, index)[1] == '{'; index++)
+        if (field_of(t.f->text, "job", id)[0] != '\0' && run(t.f, "QUEUE GET %s %s", queue, id)[0] == '{' &&
+            field_is(t.f->text, "state", "dead"))
+            fail_msg("the finished run %s has left the dead job %s", name, t.f->text);
+}
+
+static void check_no_dead_job(const char *name)
+{
+    for (size_t i = 0; i < t.n_unswept; i++)
+        if (strcmp(t.unswept[i], name) == 0)
+            return;
+    const char *reply = run(t.f, "WORKFLOW GET %s BRIEF", name);
+    if (!is_any_of(reply, "state", "done failed canceled"))
+        return;
+    if (number_after(reply, "defined: ") != 0 && field_is(reply, "job-state", "dead"))
+        fail_msg("a finished run has a dead job: %s", reply);
+    for (long long position = number_after(reply, "step-count: "); position > 0; position--)
+        check_no_dead_item(name, position);
+}
+
+static void check_finished_runs(void)
+{
+    coord_pass(t.f, 1);
+    list_runs();
+    for (size_t i = 0; i < t.n_names; i++) {
+        check_final(t.names[i]);
+        check_no_dead_job(t.names[i]);
     }
 }
 
@@ -560,18 +717,21 @@ TEST(every_run_can_finish_after_any_commands)
         memset(t.runs, 0, sizeof t.runs);
         memset(t.jobs, 0, sizeof t.jobs);
         workflow_words_setup((void **)&t.f);
-        t.is_level_5 = false;
-        t.last_level = below(2) == 0 ? LEVEL_SIXTH : LEVEL_FIFTH;
+        const enum feature_level *levels = round_levels[(size_t)round % countof(round_levels)];
+        kept_steps_forget();
+        set_level(levels[0]);
         t.session = open_session(t.f);
-        for (size_t i = 0, n = COMMANDS / 4 + below(COMMANDS); i < n; i++) {
-            if (!t.is_level_5 && (round % 4 > 0 || below(COMMANDS) == 0))
-                raise_level(t.f);
+        for (size_t i = 0, n = COMMANDS / 4 + below(COMMANDS), rise = n / 2 + below(n / 2); i < n; i++) {
+            if (i == rise && t.level < levels[1])
+                set_level(levels[1]);
             do_something();
             if (below(COMMANDS) == 0)
                 move_to_new_store();
             assert_invariants(t.f);
         }
         drain();
+        if (t.level >= LEVEL_SEVENTH)
+            check_finished_runs();
         delete_everything();
         coord_teardown((void **)&t.f);
     }
