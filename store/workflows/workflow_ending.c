@@ -70,6 +70,11 @@ static bool stop_at_gap(struct workflow *w)
 /* The run would otherwise wait for a lock that another holder may keep for days. */
 static void give_up_unneeded_locks(struct workflow *w)
 {
+    struct workflow_map map;
+    /* Only its queue shows whether the items are child runs, and an import writes the queues after the runs. */
+    if (workflow_load_open_map(w, &map) && map.counts[MAP_ITEM_OPEN] > 0 &&
+        jobs_record(w->cx, JOB_KIND_QUEUE, job_key_bytes(&map.queue)) == nullptr)
+        return;
     for (struct workflow_step lock = {}; workflow_locks_next_lost(w, &lock);) {
         if (!workflow_step_regains_lock(&lock) || workflow_gaps_has_undo_under(w, &lock))
             continue;
