@@ -2,6 +2,7 @@
  * if the worker's session had ended. */
 #include "store/jobs/workflow_copy.h"
 #include "store/queues/job_links.h"
+#include "store/workflows/carried_locks.h"
 #include "store/workflows/workflow_ending.h"
 #include "store/workflows/workflow_job.h"
 #include "store/workflows/workflow_locks.h"
@@ -464,14 +465,19 @@ bool workflow_import_commit(struct op_context *cx, const struct job_stage *stage
 {
     struct workflow w;
     struct workflow_step last;
+    struct carried_locks carried;
     if (!demand_consistent(cx, stage, head))
         return false;
-    if (workflow_open(cx, head->text[FIELD_NAME], &w)) {
+    bool replaces = workflow_open(cx, head->text[FIELD_NAME], &w);
+    carried_locks_take(&w, &carried);
+    if (replaces) {
         workflow_delete(&w);
         workflow_open(cx, head->text[FIELD_NAME], &w);
     }
-    if (!workflow_demand_creation(&w))
+    if (!workflow_demand_creation(&w)) {
+        carried_locks_give(&w, &carried); /* Releases them all. */
         return false;
+    }
     if (stage->n_parts > 0)
         take_stage(&w, stage);
     describe_run(&w, head);
@@ -483,6 +489,7 @@ bool workflow_import_commit(struct op_context *cx, const struct job_stage *stage
         workflow_interrupt(&w, bytes_of_text("the workflow was restored from a copy"));
     if (cx->level >= LEVEL_FIFTH)
         workflow_locks_rebuild(&w, w.run.n_steps + 1);
+    carried_locks_give(&w, &carried);
     if (w.run.state == WORKFLOW_STOPPED)
         workflow_locks_restore(&w);
     workflow_settle(&w);
