@@ -70,8 +70,8 @@ def run(execution: Execution, queue: Queue, words: list[Any], triples: list[Trip
 def results(execution: Execution, step: Record, triples: list[Triple]) -> list[Any]:
     """An earlier start may have had the same items in another order, so a result belongs to its payload.
 
-    The list of an ending run may differ, for example in the token of a lock that the run has regained. The results
-    without a matching payload then fill the remaining places in order."""
+    The list of an ending run may differ, and so may the token of a lock that the run has regained. The results without
+    a matching payload then fill the remaining places in order."""
     places: defaultdict[tuple[str, bytes], deque[int]] = defaultdict(deque)
     for index, (kind, _, data) in enumerate(triples):
         places[kind, data].append(index)
@@ -116,7 +116,8 @@ def _check_same_list(execution: Execution, step: Record, n_items: int, unmatched
     advice = "run the earlier code or cancel the run, and compute a list that can vary in a step"
     if size != n_items and step["state"] != "skipped":
         execution.mismatch(f"has a map '{step['name']}' of {size} items, but the worker's list has {n_items}; {advice}")
-    if unmatched:
+    if unmatched and not any(record["kind"] == "lock" and record["attempt"] > 1
+                             for record in execution.records[:step["position"]]):
         execution.mismatch(f"has a map '{step['name']}' whose item {unmatched[0]['index']} is not in the worker's "
                            f"list; {advice}")
 

@@ -217,8 +217,21 @@ function workflow_maps.reverse(hold, map, step)
   return reverse
 end
 
---- An ending run may compute another list, as with the new token of a lock that it has regained. Its results then have the
---- recorded order.
+--- The items may hold the token of a lock, and a lock that was granted again, as after an import, has a new token.
+---@param hold holdfast.WorkflowHold
+---@param step table a map
+---@return boolean
+local function follows_regained_lock(hold, step)
+  for position = 1, step.position - 1 do
+    local record = hold.replay.records[position]
+    if record and record.kind == "lock" and record.attempt > 1 then
+      return true
+    end
+  end
+  return false
+end
+
+--- A run that is ending, or has regained a lock, may compute another list. Its results then have the recorded order.
 ---@param hold holdfast.WorkflowHold
 ---@param map holdfast.Map
 ---@param step table a finished step
@@ -231,7 +244,7 @@ function workflow_maps.results(hold, map, step)
     outcomes[item.index] = { place = place, result = result, error = item.state ~= "done" and (item.error or "the item was not begun") or nil }
     unplaced.index = unplaced.index or not place and item.index
   end)
-  if unplaced.index and not hold.is_ending then
+  if unplaced.index and not hold.is_ending and not follows_regained_lock(hold, step) then
     workflow_replay.mismatch(hold, format("has a map '%s' whose item %d is not in the worker's list; %s", map.name, unplaced.index, REMEDY))
   elseif size ~= map.size and step.state ~= "skipped" and not hold.is_ending then
     workflow_replay.mismatch(hold, format("has a map '%s' of %d items, but the worker's list has %d; %s", map.name, size, map.size, REMEDY))
