@@ -18,6 +18,7 @@ struct job_work {
     bool has_begun;     /* A worker has started it. */
     bool is_unfinished; /* It may continue, even if the job is dead. */
     bool has_stopped;   /* It is unfinished, and waits for a person. */
+    bool is_final;      /* It has failed or was canceled, and can never continue. */
 };
 
 struct job_owner {

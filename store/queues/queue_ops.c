@@ -91,6 +91,18 @@ static void replace_payload(struct job_queue *q, struct job *job, const struct j
     job_queue_close(q);
 }
 
+/* Putting a job into a workflow's queue starts a run, so it is refused like WORKFLOW CREATE. */
+static void reply_repeated_id(struct job_queue *q, const struct job *job)
+{
+    if (q->cx->level >= LEVEL_SEVENTH && (job->flags & JOB_IS_RUN) && job_owner(q)->work_of(q, job).is_final)
+        jobs_refuse(
+            q->cx,
+            "REFUSED the run of job '%.*s' of queue '%.*s' has failed or was canceled, which is final; use a new ID",
+            SHOW(job->id), SHOW(q->name));
+    else
+        reply_put(q->cx, job, false);
+}
+
 static void queue_op_put(struct op_context *cx, const struct command *c)
 {
     struct job_args a;
@@ -117,7 +129,7 @@ static void queue_op_put(struct op_context *cx, const struct command *c)
             replace_payload(&q, &job, &a);
         reply_put(cx, &job, false);
     } else if (a.has[ARG_ID] && job_queue_find(&q, a.text[ARG_ID], &job)) {
-        reply_put(cx, &job, false);
+        reply_repeated_id(&q, &job);
     } else if (queue_demand_room(&q, 1)) {
         queue_describe_job(cx, &a, &job);
         job_queue_add(&q, &job, a.text[ARG_PAYLOAD]);

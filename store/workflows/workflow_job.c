@@ -421,7 +421,8 @@ struct job_work workflow_job_work(struct job_queue *q, const struct job *job)
     return (struct job_work){.exists = true,
                              .has_begun = w.run.starts > 0,
                              .is_unfinished = !workflow_state_is_finished(w.run.state),
-                             .has_stopped = w.run.state == WORKFLOW_STOPPED};
+                             .has_stopped = w.run.state == WORKFLOW_STOPPED,
+                             .is_final = workflow_is_final(&w)};
 }
 
 bool workflow_job_needs_position(struct job_queue *q, const struct job *job)
