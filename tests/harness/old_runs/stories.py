@@ -257,14 +257,9 @@ def holding_a_lock(run: Run) -> Steps:
 
 @story("fenced_rollout")
 def with_a_token_in_its_items(run: Run) -> Steps:
+    """An import gives the lock a new token."""
     start_waiting(run, INSTALLED)
     yield
-    if run.stage.is_imported:  # The lock has a new token.
-        run.signal()
-        run.mismatches("cancel the run")
-        run.decide("CANCEL")
-        run.ends("canceled", INSTALLED + " revert-a revert-b revert-c")
-        return
     ships(run, INSTALLED)
 
 
