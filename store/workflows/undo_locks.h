@@ -11,7 +11,7 @@
 
 /* For a lock that the run needs: does the next undo step belong to it? If not, neither does an earlier one. */
 bool workflow_undo_needs_lock(struct workflow *w, const struct workflow_step *lock);
-/* Call it when the run begins to end. Reads every step if there is an undo step. */
+/* Call it when the run begins to end, and if it records a lock afterward. Reads every step if there is an undo step. */
 void workflow_hold_back_undos(struct workflow *w);
 
 static inline bool workflow_is_held_back(const struct workflow *w, const struct workflow_step *step)

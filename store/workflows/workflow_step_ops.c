@@ -6,6 +6,7 @@
 #include "store/queues/job_groups.h"
 #include "store/queues/queue_ops.h"
 #include "store/workflows/workflow_deadlocks.h"
+#include "store/workflows/workflow_ending.h"
 #include "store/workflows/workflow_fanout.h"
 #include "store/workflows/workflow_gaps.h"
 #include "store/workflows/undo_locks.h"
@@ -284,12 +285,40 @@ static void workflow_op_record(struct op_context *cx, const struct command *c)
 
 /* ---- Locks ---- */
 
+/* The run has begun to end before its worker could request this lock. The record of the request holds back the undo
+ * steps that belong to the lock. The worker loses the run. */
+static void record_missed_lock(struct request *r)
+{
+    struct workflow *w = &r->w;
+    add_step(r);
+    workflow_finish_step(w, &r->step, STEP_CANCELED);
+    workflow_hold_back_undos(w);
+    workflow_settle(w);
+    workflow_save(w);
+    workflow_job_follow(w);
+    workflow_reply_step(w, &r->step);
+}
+
+static bool has_missed_lock(struct request *r)
+{
+    struct workflow_step current;
+    return r->w.cx->level >= LEVEL_SEVENTH && r->is_new && workflow_is_ending(&r->w) &&
+           (!workflow_current_step(&r->w, &current) ||
+            (current.state != STEP_RUNNING && !workflow_step_blocks(&current)));
+}
+
 /* The step of a run that was imported while it waited is READY. Closing the run requests the lock. */
 static void workflow_op_lock(struct op_context *cx, const struct command *c)
 {
     struct request r;
     struct workflow_step kept;
-    if (!find_step(cx, c, STEP_KIND_LOCK, &r) || !admit(&r))
+    if (!find_step(cx, c, STEP_KIND_LOCK, &r))
+        return;
+    if (has_missed_lock(&r)) {
+        record_missed_lock(&r);
+        return;
+    }
+    if (!admit(&r))
         return;
     if (r.is_new && workflow_locks_find_kept(&r.w, r.name, &kept)) {
         add_step(&r);

@@ -354,6 +354,29 @@ return context.with_clients(connect, {
     check.equal({ run.get().state, state.get("a"), state.get("b"), seen.results }, { "canceled", "old", "old", { "a", "b" } })
   end },
 
+  { "an undo step waits for a decision if the run ends between it and its lock", function(state)
+    local log = {}
+    local flow = state.define_workflow("missed", function(w)
+      w.on_undo("rollback", function() log[#log + 1] = "rollback" end)
+      context.call("WORKFLOW", "CANCEL", state.key(w.name))
+      w.lock("missed")
+      w.step("deploy", nothing)
+    end)
+    local run = assert(flow.start("x"))
+    work(state, { flow })
+    check.equal({ run.get().state, log }, { "stopped", {} })
+    contains(run.get().error, "which the run has never held")
+    assert(run.retry({ step = 1 }))
+    work(state, { flow })
+    check.equal({ run.get().state, log }, { "canceled", { "rollback" } })
+  end },
+
+  { "a lock with an owner is a write between steps", function(state)
+    local run = run_with_undo(state, "owned", function() state.lock("owned", { owner = "me", ttl = 60 }) end)
+    check.equal({ run.state, (state.is_locked("owned")) }, { "stopped", false })
+    contains(run.error, "OWNER")
+  end },
+
   { "undo steps that share the variable of their loop stop the run, and are not executed", function(state)
     local hosts, log = { "a", "b" }, {}
     local loops = {

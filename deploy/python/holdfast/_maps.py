@@ -1,6 +1,7 @@
 """The items of a workflow's map: sending them, reading their results, and building the jobs that reverse them."""
 import contextlib
 import inspect
+import re
 from collections import defaultdict, deque
 from collections.abc import Callable
 from typing import Any
@@ -14,6 +15,7 @@ from ._values import Word, as_bytes, as_dict, decode, encode
 Triple = tuple[str, bytes, bytes]  # The type, the group and the payload of an item.
 Group = Word | Callable[[Any], Word] | None
 
+_NUMBER = re.compile(rb"(\d+)")
 _CHUNK_ITEMS_MAX, _CHUNK_BYTES_MAX = 1000, 256 * 1024
 _NOT_BEGUN = "the item was not begun"
 
@@ -82,9 +84,10 @@ def results(execution: Execution, step: Record, triples: list[Triple]) -> list[A
             matched[free.popleft()] = item
         else:
             unmatched.append(item)
+    filled = dict(zip((index for index in range(len(triples)) if index not in matched), unmatched))
     if not execution.is_ending:
-        _check_same_list(execution, step, len(triples), unmatched)
-    matched |= zip((index for index in range(len(triples)) if index not in matched), unmatched)
+        _check_same_list(execution, step, triples, filled)
+    matched |= filled
     return [_result(execution, matched[index]) if index in matched else FailedItem(_NOT_BEGUN)
             for index in range(len(triples))]
 
@@ -111,15 +114,25 @@ def reversing_jobs(execution: Execution, step: Record | None, undo: Callable[[An
     return jobs
 
 
-def _check_same_list(execution: Execution, step: Record, n_items: int, unmatched: list[Record]) -> None:
+def _check_same_list(execution: Execution, step: Record, triples: list[Triple], filled: dict[int, Record]) -> None:
+    """`filled` has the recorded items that the list lacks, by the places that they would get."""
     size = as_dict(step["map"])["size"]
     advice = "run the earlier code or cancel the run, and compute a list that can vary in a step"
-    if size != n_items and step["state"] != "skipped":
-        execution.mismatch(f"has a map '{step['name']}' of {size} items, but the worker's list has {n_items}; {advice}")
-    if unmatched and not any(record["kind"] == "lock" and record["attempt"] > 1
-                             for record in execution.records[:step["position"]]):
-        execution.mismatch(f"has a map '{step['name']}' whose item {unmatched[0]['index']} is not in the worker's "
-                           f"list; {advice}")
+    if size != len(triples) and step["state"] != "skipped":
+        execution.mismatch(f"has a map '{step['name']}' of {size} items, but the worker's list has {len(triples)}; "
+                           f"{advice}")
+    new_tokens = {as_bytes(each["result"]) for each in (execution.records if filled else ())
+                  if each["kind"] == "lock" and each["attempt"] > 1 and each["result"]}
+    for index, item in filled.items():
+        if not _differs_only_in(new_tokens, as_bytes(item["payload"]), triples[index][2]):
+            execution.mismatch(f"has a map '{step['name']}' whose item {item['index']} is not in the worker's list; "
+                               f"{advice}")
+
+
+def _differs_only_in(new_tokens: set[bytes], recorded: bytes, payload: bytes) -> bool:
+    """A lock that was granted again, as after an import, has a new token. An item may still hold the earlier one."""
+    old, new = _NUMBER.split(recorded), _NUMBER.split(payload)
+    return len(old) == len(new) and all(a == b or b in new_tokens for a, b in zip(old, new))
 
 
 def _recorded_items(execution: Execution, step: Record) -> list[Record]:

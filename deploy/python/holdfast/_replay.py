@@ -274,6 +274,8 @@ class Workflow:
                     raise RuntimeError(f"w.{kind} {name!r} frees the worker, so the run cannot keep the session's lock "
                                        f"{claims[0].name!r}; use w.lock, or release the lock first")
                 return self._execute(record, run)
+            if kind == "lock" and record is None:
+                self._undos.report_missed_lock(name, key)
             self._undos.pass_over()
             return {}
 

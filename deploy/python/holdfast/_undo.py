@@ -4,6 +4,7 @@ from types import CodeType
 
 from . import _older_runs
 from ._closures import LoopVariables
+from ._errors import Lost
 from ._execution import Bug, Decision, Execution, Exit, Record
 from ._values import Word, options
 
@@ -52,6 +53,17 @@ class Undos:
         self._n_passed_over += 1
         if self._n_passed_over > _PASSED_OVER_MAX or not (self.missing() or self._execution.unreached_result()):
             raise Replayed
+
+    def report_missed_lock(self, name: Word, key: Word | None) -> None:
+        """For a lock that an ending run has not recorded. If no work has followed the latest undo step, that step
+        belongs to the lock. The cluster then takes the run from the worker, and holds the undo step back."""
+        execution, undos = self._execution, self._execution.open_undos()
+        has_level_7 = "mark" in execution.run
+        if not undos or undos[-1]["state"] != "registered" or self._n_passed_over or not has_level_7:
+            return
+        if all(each["kind"] not in ("step", "map") for each in execution.records[undos[-1]["position"]:]):
+            execution.record("LOCK", name, *options(KEY=key))
+            execution.leave(Lost("the run has ended before it got a lock"))
 
     def find(self, replay: Callable[[], object], is_failed_step: Callable[[Exception], bool]) -> None:
         """Replay the workflow's function. Any other error than a step's may leave a closure without its values."""

@@ -217,45 +217,53 @@ function workflow_maps.reverse(hold, map, step)
   return reverse
 end
 
---- The items may hold the token of a lock, and a lock that was granted again, as after an import, has a new token.
+--- A lock that was granted again, as after an import, has a new token. A recorded item may still hold the earlier one.
 ---@param hold holdfast.WorkflowHold
----@param step table a map
+---@param recorded string
+---@param payload string?
 ---@return boolean
-local function follows_regained_lock(hold, step)
-  for position = 1, step.position - 1 do
-    local record = hold.replay.records[position]
-    if record and record.kind == "lock" and record.attempt > 1 then
-      return true
-    end
-  end
-  return false
+local function differs_only_in_tokens(hold, recorded, payload)
+  local next_number = recorded:gmatch("%d+")
+  return recorded == (payload or ""):gsub("%d+", function(number)
+    local earlier = next_number()
+    return hold.replay.new_tokens[number] and earlier or number
+  end)
 end
 
---- A run that is ending, or has regained a lock, may compute another list. Its results then have the recorded order.
+--- An ending run may compute another list. The results without a matching item then fill the remaining places in order.
 ---@param hold holdfast.WorkflowHold
 ---@param map holdfast.Map
 ---@param step table a finished step
 ---@return any[] results
 ---@return table<integer, string> errors
 function workflow_maps.results(hold, map, step)
-  local place_of, outcomes, unplaced = placer(map), {}, {}
-  local size = read_items(hold, step, function(item, result)
-    local place = place_of(item)
-    outcomes[item.index] = { place = place, result = result, error = item.state ~= "done" and (item.error or "the item was not begun") or nil }
-    unplaced.index = unplaced.index or not place and item.index
-  end)
-  if unplaced.index and not hold.is_ending and not follows_regained_lock(hold, step) then
-    workflow_replay.mismatch(hold, format("has a map '%s' whose item %d is not in the worker's list; %s", map.name, unplaced.index, REMEDY))
-  elseif size ~= map.size and step.state ~= "skipped" and not hold.is_ending then
-    workflow_replay.mismatch(hold, format("has a map '%s' of %d items, but the worker's list has %d; %s", map.name, size, map.size, REMEDY))
+  local place_of, results, errors, is_filled, unplaced = placer(map), {}, {}, {}, {}
+  local function fill(i, item, result)
+    results[i], errors[i], is_filled[i] = result, item.state ~= "done" and (item.error or "the item was not begun") or nil, true
   end
-  local results, errors = {}, {}
   for i = 1, map.size do
     results[i] = false
   end
-  for index, outcome in ipairs(outcomes) do
-    local i = unplaced.index and index or outcome.place
-    results[i], errors[i] = outcome.result, outcome.error
+  local size = read_items(hold, step, function(item, result)
+    local i = place_of(item)
+    if i then
+      fill(i, item, result)
+    else
+      unplaced[#unplaced + 1] = { item = item, result = result }
+    end
+  end)
+  local free = 1
+  for _, each in ipairs(unplaced) do
+    while is_filled[free] do
+      free = free + 1
+    end
+    if not hold.is_ending and not differs_only_in_tokens(hold, each.item.payload, map.items[3 * free]) then
+      workflow_replay.mismatch(hold, format("has a map '%s' whose item %d is not in the worker's list; %s", map.name, each.item.index, REMEDY))
+    end
+    fill(free, each.item, each.result)
+  end
+  if size ~= map.size and step.state ~= "skipped" and not hold.is_ending then
+    workflow_replay.mismatch(hold, format("has a map '%s' of %d items, but the worker's list has %d; %s", map.name, size, map.size, REMEDY))
   end
   return results, errors
 end

@@ -67,6 +67,9 @@ local function locate(hold, kind, name, options)
     check_execution(hold, { kind = kind, name = name, key = key }, not record)
     hold.is_ending = hold.is_check == true -- See workflow_checks.lua.
   end
+  if hold.is_ending and kind == "lock" and not record then
+    workflow_undo.report_missed_lock(hold, name, key)
+  end
   if hold.is_ending then
     return workflow_undo.admit(hold, is_finished and record or nil, options) and record or nil, nil
   elseif is_finished then
@@ -311,7 +314,8 @@ local function add_structure(hold, object)
     if map.options.undo then
       check_between_steps(hold, "map")
       if not hold.is_ending and not workflow_replay.peek(hold, "undo", text, key_of(options)) then
-        check_execution(hold, { kind = "map", name = text, key = key_of(options) }, true)
+        local kind = workflow_replay.peek(hold, "map", text, key_of(options)) and "undo" or "map"
+        check_execution(hold, { kind = kind, name = text, key = key_of(options) }, true)
       end
       workflow_undo.register(hold, { name = text, key = key_of(options), map = map })
     end

@@ -26,6 +26,7 @@ local FINISHED = check.set_of "done failed skipped expired"
 ---@field unreached table<integer, table> by position
 ---@field n_unreached_of table<string, integer> by the result of `key_of`
 ---@field last_unreached integer a position; 0 if every record has been reached
+---@field new_tokens table<string, true> of the locks that were granted more than once
 ---@field patches table[] except the optional ones
 ---@field undos table[] the undo steps that have not succeeded, in order
 
@@ -67,6 +68,8 @@ local function add(hold, record)
   replay.n_unreached_of[key] = (replay.n_unreached_of[key] or 0) + 1
   if record.kind == "patch" then
     replay.patches[#replay.patches + 1] = record
+  elseif record.kind == "lock" and record.attempt > 1 and record.result then
+    replay.new_tokens[record.result] = true
   elseif record.kind == "undo" and record.state ~= "done" and record.state ~= "skipped" then
     replay.undos[#replay.undos + 1] = record
   end
@@ -78,7 +81,7 @@ end
 function workflow_replay.load(hold, run)
   local kept = hold.kept
   hold.replay = { n_steps = 0, records = {}, named = {}, is_used = {}, positional = {}, n_positional = 0, unreached = {},
-    n_unreached_of = {}, last_unreached = 0, patches = {}, undos = {} }
+    n_unreached_of = {}, last_unreached = 0, new_tokens = {}, patches = {}, undos = {} }
   kept_runs.truncate(kept, run["known-steps"] or 0)
   kept_runs.add_steps(kept, run.steps or {})
   while #kept.steps < (run["step-count"] or 0) do

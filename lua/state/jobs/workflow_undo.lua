@@ -43,8 +43,10 @@ end
 ---@param hold holdfast.WorkflowHold
 ---@param undo holdfast.UndoStep
 function workflow_undo.register(hold, undo)
-  check_variables(hold, undo)
   local record = workflow_replay.find_named(hold, "undo", undo.name, undo.key)
+  if not (record and (record.state == "done" or record.state == "skipped")) then
+    check_variables(hold, undo)
+  end
   if record then
     hold.undo[record.position] = undo
   elseif not hold.is_ending then
@@ -77,6 +79,25 @@ function workflow_undo.find_unreached(hold)
     end
   end
   return nil
+end
+
+--- For a lock that an ending run has not recorded. If no work has followed the latest undo step, that step belongs to the lock.
+--- The cluster then takes the run from the worker, and holds the undo step back.
+---@param hold holdfast.WorkflowHold
+---@param full string
+---@param key? string
+function workflow_undo.report_missed_lock(hold, full, key)
+  local records, undo = hold.replay.records, hold.replay.undos[#hold.replay.undos]
+  if not undo or undo.state ~= "registered" or hold.n_skipped > 0 or not hold.kept.mark then -- Level 6 returns no mark.
+    return
+  end
+  for position = undo.position + 1, #records do
+    if records[position].kind == "step" or records[position].kind == "map" then
+      return
+    end
+  end
+  workflow_link.record(hold, "LOCK", { full, key and "KEY", key })
+  workflow_link.exit(hold, "the run has ended before it got a lock", "lost")
 end
 
 --- For a step of an ending run. Unwinds the function if the replay is complete.

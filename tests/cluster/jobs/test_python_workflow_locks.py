@@ -1,10 +1,14 @@
 """The locks, deadlines and undone maps of Python workflows."""
 import logging
+import os
 import threading
 from unittest import mock
 
+import cli
+from cluster import expect
 from job_shell import same
 from python_programs import connect, holdfast, raises
+from shared_node import SharedNode
 
 
 def holder(client, name):
@@ -40,6 +44,50 @@ def test_a_run_keeps_its_lock_through_suspensions_and_undo(node):
         second.signal("end")
         client.work(defined, until_empty=True)
         same(second.result(), None)
+
+
+def test_an_undo_step_waits_for_a_decision_if_the_run_ends_between_it_and_its_lock(node):
+    log = []
+
+    def flow(w, _):
+        w.on_undo("rollback", lambda step: log.append("rollback"))
+        node.call("WORKFLOW", "CANCEL", w.name)
+        w.lock("production")
+        w.step("deploy", lambda step: None)
+
+    with connect(node) as client:
+        defined = client.define_workflow("deploy", flow)
+        run = defined.start(1)
+        client.work(defined, until_empty=True)
+        with raises(holdfast.Stopped, "which the run has never held"):
+            run.result(wait=0)
+        same((log, run.retry(step=1)), ([], True))
+        client.work(defined, until_empty=True)
+        same((run.get().state, log), ("canceled", ["rollback"]))
+
+
+def test_after_an_import_only_the_token_of_an_item_may_differ():
+    def work(node, host, limit):
+        def flow(w, _):
+            lock = w.lock("production")
+            results = w.map("install", installs, [[host, lock.token]])
+            w.wait("approved")
+            return results
+
+        with connect(node) as client:
+            installs, defined = client.queue("installs"), client.define_workflow("deploy", flow)
+            run, entries = defined.start(1), [defined, (installs, lambda job: job.payload[0])]
+            client.work(*entries, limit=limit)
+            return run.get()
+
+    with SharedNode() as source, SharedNode() as target:
+        export = os.path.join(source.dir, "export")
+        work(source, "web900", limit=3)
+        source.call("WORKFLOW", "SIGNAL", "deploy:1", "approved")
+        cli.holdfast(source, "export", export)
+        cli.holdfast(target, "import", export)
+        expect("STEPMISMATCH" in work(target, "web901", limit=1).error, "another host is accepted")
+        same(work(target, "web900", limit=1).result, ["web900"])
 
 
 def test_a_lock_can_time_out_and_be_taken_again(node):

@@ -8,6 +8,7 @@
 The oracle never reads the record of a step. It follows each run through its program by what the workers report."""
 import collections
 import itertools
+import re
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
@@ -343,6 +344,11 @@ class Run:
         needed = set() if self.is_finished else self.locks
         self.expect(needed - self.broken <= owned, 3, f"needs the locks {sorted(needed)}, but has {sorted(owned)}")
         is_locking = self.op["kind"] == "lock" and not self.is_finished
-        if is_locking and (is_waiting or self.op["lock"] in owned):
+        has_missed_lock = is_locking and self.status.ending and not self.change and self.op["lock"] not in self.locks
+        if is_locking and (is_waiting or self.op["lock"] in owned or has_missed_lock):
             self.request_lock(self.op["lock"], is_granted=self.op["lock"] in owned)
+        # The replay of an ending run can reach a lock that the oracle does not expect yet.
+        missed = re.search(r"lock '(\w+)', which the run has never held", self.status.error)
+        if missed and (self.change or self.op["kind"] in ("sleep", "wait", "change")):
+            self.request_lock(missed[1], is_granted=False)
         self.expect(owned <= needed | ({self.op["lock"]} if is_locking else set()), 3, f"still has {sorted(owned)}")
