@@ -371,10 +371,41 @@ return context.with_clients(connect, {
     check.equal({ run.get().state, log }, { "canceled", { "rollback" } })
   end },
 
-  { "a lock with an owner is a write between steps", function(state)
-    local run = run_with_undo(state, "owned", function() state.lock("owned", { owner = "me", ttl = 60 }) end)
-    check.equal({ run.state, (state.is_locked("owned")) }, { "stopped", false })
-    contains(run.error, "OWNER")
+  { "a run does not finish on a path that leaves out its recorded steps", function(state)
+    local flow = state.define_workflow("early", function(w)
+      if not state.get("early-paid") then
+        w.step("charge", function() state.set("early-paid", true) end)
+        w.wait("packed")
+      end
+    end)
+    local run = assert(flow.start("x"))
+    work_once(state, { flow })
+    assert(run.signal("packed"))
+    work_once(state, { flow })
+    check.equal({ run.get().state, flow.check()[1].problem }, { "idle", "mismatch" })
+    contains(run.get().error, "would finish without the recorded step 'charge'")
+  end },
+
+  { "a key that varies stops the run, instead of repeating its step at every start", function(state)
+    local seen = { n_charges = 0 }
+    local flow = state.define_workflow("varying", function(w)
+      w.step("charge", function() seen.n_charges = seen.n_charges + 1 end, { key = seen.n_charges })
+      w.wait("packed", nil, { key = "parcel" })
+      w.step("ship", nothing)
+    end)
+    local run = assert(flow.start("x"))
+    work_once(state, { flow })
+    assert(run.signal("packed"))
+    work(state, { flow })
+    check.equal({ run.get().state, seen.n_charges }, { "stopped", 2 })
+    contains(run.get().error, "check that its key is the same at every start")
+  end },
+
+  { "freeing the lock of an owner is a write between steps", function(state)
+    assert(state.lock("owned", { owner = "me", ttl = 60 }))
+    local run = run_with_undo(state, "owned", function() state.unlock("owned", { owner = "me" }) end)
+    check.equal({ run.state, (state.is_locked("owned")) }, { "stopped", true })
+    assert(state.unlock("owned", { owner = "me" }))
   end },
 
   { "undo steps that share the variable of their loop stop the run, and are not executed", function(state)

@@ -91,6 +91,7 @@ class Execution:
         self.n_steps = 0  # With those of this start.
         self._unreached: dict[StepId, Record] = {}
         self._reached: set[StepId] = set()
+        self._overtaker: StepId | None = None  # The first step that was added before all records had been reached.
         self._patches: list[StepId] = []
 
     def leave(self, error: Error | None) -> NoReturn:
@@ -102,7 +103,11 @@ class Execution:
             raise self.exit
 
     def mismatch(self, text: str, kind: type[StepsChanged] = StepsChanged) -> NoReturn:
-        self.leave(kind(f"STEPMISMATCH workflow '{self.run['name']}' {text}"))
+        message = f"STEPMISMATCH workflow '{self.run['name']}' {text}"
+        if self._overtaker:  # Every further start could execute another such step.
+            self.leave(Bug(RuntimeError(f"{message}; this start has added the {_label(self._overtaker)}, so check that "
+                                        "its key is the same at every start")))
+        self.leave(kind(message))
 
     def refuse_write(self, command: str) -> NoReturn:
         """A write in a `finally` block after `w.fail` is a bug too, and must not be dropped unnoticed."""
@@ -247,6 +252,17 @@ class Execution:
             if not is_optional and (not new_key or self._loop_key(old) in (b"", new_key)):
                 self.mismatch(f"has a recorded {_label(old)} that the worker's code has not reached before the new "
                               f"{_label(new)}; keep the recorded name, or guard the change with w.patched", NewStep)
+        if self._unreached and not self._overtaker and self.unreached():
+            self._overtaker = new
+
+    def check_end(self) -> None:
+        """A function that returns without a recorded step has taken another path than an earlier start, and may have
+        left out the remaining work too. A loop over a set can end before it reaches every key."""
+        self.check_patches()
+        for old in self._unreached:
+            if old[0] != "undo" and not self._loop_key(old):
+                self.mismatch(f"would finish without the recorded {_label(old)}; let only the input and the results "
+                              "of steps decide the path, or guard the change with w.patched")
 
     def _loop_key(self, step_id: StepId) -> bytes:
         """A lock's name tells the rounds of a loop apart, as a key does."""

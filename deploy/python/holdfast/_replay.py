@@ -303,7 +303,7 @@ class Workflow:
     def _result_words(self, result: object) -> list[Word]:
         """The workflow's function has returned this result."""
         self._execution.check_held()
-        self._execution.check_patches()
+        self._execution.check_end()
         try:
             return result_words(result)
         except Exception as error:

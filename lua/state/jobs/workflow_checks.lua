@@ -41,7 +41,7 @@ local function judge_end(hold, outcome)
     return "bug", fault or reason
   end
   for _, record in ipairs(hold.replay.records) do
-    local is_needed = reason or not record.key or record.kind == "patch" or not workflow_replay.is_finished(record)
+    local is_needed = reason or (record.key or "") == "" or record.kind == "patch" or not workflow_replay.is_finished(record)
     if hold.replay.unreached[record.position] and record.kind ~= "undo" and is_needed then
       return "mismatch", format("the code ends without reaching step %d, %s '%s'%s", record.position, record.kind, record.name,
         reason and ": " .. reason or "")

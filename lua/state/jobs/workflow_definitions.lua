@@ -201,8 +201,8 @@ local function bind_definitions(state, conn)
   local s = state
 
   --- Defines a workflow, whose runs any client can start and any worker of [`state.work`](#statework) executes. `fn` receives
-  --- the run's input. It is called from its beginning at each start, and its steps are found by their name and `key`, in any
-  --- order. A sleep, a wait, a backoff or a map frees the worker. Every run follows [the three rules](../guides/workflows.md#the-three-rules).
+  --- the run's input. It is called from its beginning at each start, and its steps are found by their name and `key`.
+  --- A sleep, a wait, a backoff or a map frees the worker. Every run follows [the three rules](../guides/workflows.md#the-three-rules).
   ---
   --- A *bug* stops the run and undoes nothing. A bug is any failure of `fn` outside its steps, a write to Holdfast outside its steps, a
   --- result that cannot be stored, or a step that the cluster rejects. Each worker retries such runs when it starts.

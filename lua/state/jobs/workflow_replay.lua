@@ -26,6 +26,7 @@ local FINISHED = check.set_of "done failed skipped expired"
 ---@field unreached table<integer, table> by position
 ---@field n_unreached_of table<string, integer> by the result of `key_of`
 ---@field last_unreached integer a position; 0 if every record has been reached
+---@field overtaker? string describes the first step that this start has added before it had reached all records
 ---@field new_tokens table<string, true> of the locks that were granted more than once
 ---@field patches table[] except the optional ones
 ---@field undos table[] the undo steps that have not succeeded, in order
@@ -163,7 +164,18 @@ end
 ---@param text string
 ---@param code? string (default: "steps_changed")
 function workflow_replay.mismatch(hold, text, code)
-  workflow_link.exit(hold, format("STEPMISMATCH workflow '%s' %s", hold.full, text), code or "steps_changed")
+  local message = format("STEPMISMATCH workflow '%s' %s", hold.full, text)
+  if hold.replay.overtaker and not hold.is_check then -- Every further start could execute another such step.
+    workflow_link.exit(hold, format("%s; this start has added the %s, so check that its key is the same at every start", message,
+      hold.replay.overtaker), workflow_link.BUG)
+  end
+  workflow_link.exit(hold, message, code or "steps_changed")
+end
+
+---@param step { kind: string, name: string, key: string? }
+---@return string
+local function label(step)
+  return format("%s '%s'%s", step.kind, step.name, step.key and step.key ~= "" and format(" with the key '%s'", step.key) or "")
 end
 
 --- Call it before the worker executes or records anything. Older code must not continue a run that has taken a patch.
@@ -205,11 +217,27 @@ function workflow_replay.check_new(hold, step)
   workflow_replay.check_patches(hold)
   local record = find_overtaken(hold, key_of(hold, step))
   if record then
-    workflow_replay.mismatch(hold, format("would get the new %s '%s' before the recorded %s '%s' (step %d); keep the recorded name "
-      .. "and key, or guard the change with w.patched", step.kind, step.name, record.kind, record.name, record.position),
-      hold.is_check and "new_step" or nil)
+    workflow_replay.mismatch(hold, format("would get the new %s before the recorded %s (step %d); keep the recorded name and key, "
+      .. "or guard the change with w.patched", label(step), label(record), record.position), hold.is_check and "new_step" or nil)
   elseif hold.replay.n_steps >= STEPS_MAX then
     workflow_link.exit(hold, format("the run has too many steps (limit: %d); use a map or child runs", STEPS_MAX), workflow_link.BUG)
+  elseif hold.replay.last_unreached > 0 then
+    hold.replay.overtaker = hold.replay.overtaker or label(step)
+  end
+end
+
+--- Call it when the function has returned. If it has left out a recorded step, it has taken another path than an earlier start,
+--- and may have left out the remaining work too. A loop over a hash table can end before it reaches every key.
+---@param hold holdfast.WorkflowHold
+function workflow_replay.check_end(hold)
+  local replay = hold.replay
+  workflow_replay.check_patches(hold)
+  for position = 1, replay.last_unreached do
+    local record = replay.unreached[position]
+    if record and record.key == "" and record.kind ~= "undo" and key_of(hold, record) == "" then
+      workflow_replay.mismatch(hold, format("would finish without the recorded %s (step %d); let only the input and the results of "
+        .. "steps decide the path, or guard the change with w.patched", label(record), position))
+    end
   end
 end
 

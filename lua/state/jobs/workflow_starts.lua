@@ -165,7 +165,7 @@ local function execute(hold, run, fn)
       return reason and stop(hold, reason, outcome) or { message = "the undo steps have finished", code = "lost" }
     end
   elseif not hold.exit then
-    errors.try(workflow_replay.check_patches, hold)
+    errors.try(reasons.of(outcome) and workflow_replay.check_patches or workflow_replay.check_end, hold)
   end
   local exit = hold.exit
   if exit and (exit.code == workflow_link.BUG or exit.code == workflow_link.STEP_FAILED) then

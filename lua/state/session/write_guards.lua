@@ -37,7 +37,7 @@ local function innermost()
   return found
 end
 
---- The name of a request's command, such as "QUEUE PUT" or "LOCK RELEASE OWNER".
+--- The name of a request's command, such as "QUEUE PUT".
 ---@param ... any the words; the last argument may be an array of further words
 ---@return string
 local function command_of(...)
@@ -48,13 +48,7 @@ local function command_of(...)
     i = i + 3
   end
   local name = upper(words[i])
-  local command = HAS_SUBCOMMANDS[name] and words[i + 1] and name .. " " .. upper(words[i + 1]) or name
-  for k = i + 3, name == "LOCK" and #words or 0 do
-    if upper(words[k]) == "OWNER" then -- Such a lock outlasts its session.
-      return command .. " OWNER"
-    end
-  end
-  return command
+  return HAS_SUBCOMMANDS[name] and words[i + 1] and name .. " " .. upper(words[i + 1]) or name
 end
 
 --- Call it before a request is sent. Raises the guard's error.

@@ -6,6 +6,7 @@ local _ENV = require "state.runtime.standard"()
 local hold_news = require "state.session.hold_news"
 local holds = require "state.session.holds"
 local link = require "state.session.link"
+local write_guards = require "state.session.write_guards"
 
 ---@class holdfast.NamedLease
 ---@field token integer
@@ -57,6 +58,7 @@ end
 ---@return string? message
 ---@return holdfast.Code? code
 function named_locks.unlock(conn, full, name)
+  write_guards.check("write", "unlock with an owner") -- A replay could free a later hold of that owner.
   local unreleased, lease = holds.unreleased(conn, full, name), conn.named_leases[key_of(full, name)]
   named_locks.give_up(lease)
   local ok, released, code = link.write(conn, "LOCK", "RELEASE", full, "OWNER", name)

@@ -39,6 +39,39 @@ def test_a_new_record_before_an_unreached_one_waits_for_other_code(node):
             same(run.result(), "sent")
 
 
+def test_a_run_does_not_finish_on_a_path_that_leaves_out_its_recorded_steps(node):
+    def flow(w, _):
+        if not client.get("paid"):
+            w.step("charge", lambda step: client.set("paid", True))
+            w.wait("packed")
+
+    with connect(node) as client:
+        defined = client.define_workflow("early", flow)
+        run = defined.start()
+        client.work(defined, limit=1)
+        run.signal("packed")
+        client.work(defined, limit=1)
+        same((run.get().state, [each.problem for each in defined.check()]), ("idle", ["mismatch"]))
+        same("would finish without the recorded step 'charge'" in run.get().error, True)
+
+
+def test_a_key_that_varies_stops_the_run(node):
+    def flow(w, _):
+        w.step("charge", charges.append, key=len(charges))
+        w.wait("packed", key="parcel")
+        w.step("ship", nothing)
+
+    with connect(node) as client:
+        charges, defined = [], client.define_workflow("varying", flow)
+        run = defined.start()
+        client.work(defined, limit=1)
+        run.signal("packed")
+        client.work(defined, until_empty=True)
+        with raises(holdfast.Stopped, "check that its key is the same at every start"):
+            run.result(wait=0)
+        same(len(charges), 2)
+
+
 def test_the_rounds_of_a_keyed_loop_may_change_their_order(node):
     def flow(w, _):
         if hosts[0] == "a":
