@@ -76,6 +76,13 @@ static void print_state(FILE *to, const struct resp_value *run)
 
 /* ---- The listing ---- */
 
+// clang-format off
+static const struct view_column *const columns = COLUMNS(
+    {"workflow", "name"}, {"state", .print = print_state}, {"steps", "step-count"},
+    {"last step", .print = print_last_step}, {"changed", "changed-at"},
+    {"error", .width_max = 60, .is_whole_in_pipe = true}, {"waits for", .print = print_waits_for}, {"locks"}, {"user"});
+// clang-format on
+
 struct listing {
     struct view_table table;
     struct buf held_up; /* The names of the runs that may be unable to end, each with its NUL. */
@@ -159,7 +166,7 @@ static enum ctl_exit workflow_list(struct ctl *ctl)
     bool is_recent = option_given(ctl->options, "recent");
     if (is_recent && ctl->argc > 1)
         return ctl_say(CTL_USAGE, "--recent cannot be used with a PREFIX");
-    struct listing l = {.table.columns = ctl->action->columns};
+    struct listing l = {.table.columns = columns};
     enum ctl_exit status =
         is_recent && namespace_prefix()[0] != '\0' ? list_recent_in_namespace(ctl, &l) : list_all(ctl, &l);
     status = view_end(ctl, &l.table, status, "no workflows");
@@ -172,11 +179,6 @@ static enum ctl_exit workflow_list(struct ctl *ctl)
 // clang-format off
 const struct ctl_verb workflow_list_verb = {
     .name = "list", .usage = "[PREFIX] [--state STATE]", .args_max = 1, .run = workflow_list,
-    .action = ACTION(
-        .columns = COLUMNS({"workflow", "name"}, {"state", .print = print_state}, {"steps", "step-count"},
-                           {"last step", .print = print_last_step}, {"changed", "changed-at"},
-                           {"error", .width_max = 60, .is_whole_in_pipe = true},
-                           {"waits for", .print = print_waits_for}, {"locks"}, {"user"})),
     .options = OPTIONS(
         {"state", "STATE", .only_one = "--state or --dead",
          .help = "Select the runs that are pending, running, idle, stopped, done, failed or canceled."},
