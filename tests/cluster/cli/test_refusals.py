@@ -28,5 +28,6 @@ def test_a_failed_job_is_reported_and_has_no_result(node: SharedNode, sh: Shell)
     sh("queue", "work", "q", "--until-empty", "--", "false", error="job 'auto-1' of queue 'q', attempt 1: ")
     sh("workflow", "start", "w", 1)
     sh("workflow", "cancel", "w:1")
-    for line in ("queue wait q auto-1", "workflow wait w:1", "workflow start w 1 --wait 1m"):
+    for line in ("queue wait q auto-1", "workflow wait w:1"):
         same(sh(*line.split(), status=NO, error="is in state"), "")
+    same(sh("workflow", "start", "w", 1, "--wait", "1m", status=REFUSED, error="which is final"), "")

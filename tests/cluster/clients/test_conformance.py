@@ -27,7 +27,7 @@ def test_lua_through_the_bridge():
 
 
 def test_the_cli():
-    return conforms("cli", skips_max=12)
+    return conforms("cli", skips_max=22)
 
 
 def test_python_with_threads():

@@ -99,7 +99,8 @@ def undo_a_long_run(node):
         for verb, *words in calls:
             node.call("WORKFLOW", verb, "long", token, *words)
 
-    play(("ONUNDO", "rollback", "KEY", "eu"), ("PATCH", "waves"), *[("SLEEP", "*", "nap", 0, "KEY", i) for i in range(21)], ("ABORT", "the cause"))
+    play(("ONUNDO", "rollback", "KEY", "eu"), ("PATCH", "waves"), *[("SLEEP", "*", "nap", 0, "KEY", i) for i in range(21)],
+         ("ABORT", "the cause", "UNDO"))
     play(("STEP", 1, "rollback"))
 
 

@@ -44,7 +44,7 @@ static const struct heavy {
     {SCRIPT("'DEL'"), " k", ""},
     {SCRIPT("'MSET'"), " k", " v"},
     {SCRIPT("'HDEL','hash'"), " ", ""},
-    {"EVAL for\ti=1,300\tdo\tredis.call('PUBLISH','c',('x'):rep(999))end 0", ""},
+    {"EVAL for\ni=1,300\ndo\nredis.call('PUBLISH','c',('x'):rep(999))end 0", ""},
 };
 
 static void fill(struct coord *f, const char *head)
