@@ -182,6 +182,8 @@ class Observer:
         self.observe()
         if answer == "write" and worker.effect and worker.effect.kind in ("check", "change"):
             return  # The code has caught the error, and has not called the client since.
+        if run and not run.matches(worker.code):
+            return  # The worker may leave the run to other code instead.
         if run and effect.kind == "check" and answer in BUGS and not run.status.ending and not run.is_finished:
             has_caught_error = run.has_failed(None)  # That error came first.
             run.expect(run.status.state == "stopped" and (run.status.bug or has_caught_error), 1, "has ignored a bug")
