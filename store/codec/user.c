@@ -154,6 +154,20 @@ bool user_has_hash(const struct user *u, struct bytes hex)
     return found;
 }
 
+struct bytes user_newest_hash(const struct user *u)
+{
+    struct bytes hash = bytes_of_text("");
+    for (struct bytes text = u->text, word; user_next_word(&text, &word) && user_word_kind(word) <= WORD_HASH;)
+        if (user_word_kind(word) == WORD_HASH)
+            hash = rest_of(word, 1);
+    return hash;
+}
+
+bool user_is_locked_out(const struct user *u)
+{
+    return !u->on || (!u->nopass && user_newest_hash(u).len == 0);
+}
+
 bool user_may_all(const struct user *u)
 {
     return is(u->rights, USER_ALL_RIGHTS);
@@ -223,6 +237,53 @@ size_t user_prefixes(struct bytes rights, struct bytes *ret)
             ret[n] = prefix;
     }
     return n;
+}
+
+/* ---- Comparing ---- */
+
+static bool covers_pattern(struct bytes rights, const struct user_pattern *wanted, const struct glob_meter *meter)
+{
+    unsigned granted = 0;
+    charge(meter, RULE_PASSES * rights.len);
+    for (struct user_pattern p; user_next_pattern(&rights, wanted->access, &p);) {
+        struct bytes prefix = glob_plain_head(p.glob);
+        bool is_prefix = is(rest_of(p.glob, prefix.len), "*");
+        if (is_prefix ? bytes_have_prefix(wanted->glob, prefix) : bytes_equal(wanted->glob, p.glob))
+            granted |= p.access;
+        if ((wanted->access & ~granted) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Takes the next rule about commands off a text. False: there is none. */
+static bool next_command_rule(struct bytes *rights, struct bytes *ret)
+{
+    while (user_next_word(rights, ret))
+        if (user_word_kind(*ret) == WORD_COMMANDS)
+            return true;
+    return false;
+}
+
+/* True if `now` allows all commands, or has the rules of `before` and then only adds commands. */
+static bool covers_commands(struct bytes now, struct bytes before)
+{
+    bool allows_all = false, extends = true;
+    struct bytes rule, old;
+    while (next_command_rule(&now, &rule)) {
+        allows_all = is(rule, "+@all") || (allows_all && rule.base[0] == '+');
+        extends &= next_command_rule(&before, &old) ? bytes_equal(rule, old) : rule.base[0] == '+';
+    }
+    return allows_all || (extends && !next_command_rule(&before, &old));
+}
+
+bool user_rights_cover(struct bytes now, struct bytes before, const struct glob_meter *meter)
+{
+    struct bytes patterns = before;
+    for (struct user_pattern p; user_next_pattern(&patterns, ACCESS_KEYS | ACCESS_CHANNELS, &p);)
+        if (!covers_pattern(now, &p, meter))
+            return false;
+    return covers_commands(now, before) && (user_hides_names(before) || !user_hides_names(now));
 }
 
 /* ---- Changing: in a draft a blank follows each word ---- */

@@ -75,6 +75,10 @@ bool user_next_word(struct bytes *text, struct bytes *ret);
 enum user_word user_word_kind(struct bytes word);
 /* Has it a password whose hash begins so? The time this takes does not tell how much of it was right. */
 bool user_has_hash(const struct user *u, struct bytes hex);
+/* The hash of the password that was added last. Empty: the user has none. */
+struct bytes user_newest_hash(const struct user *u);
+/* Is it disabled, or without any password that would log it in? */
+bool user_is_locked_out(const struct user *u);
 bool user_may_all(const struct user *u);
 /* Do these rights allow reading the key or lock of this name? Reading all keys? */
 bool user_may_read(struct bytes rights, struct bytes name);
@@ -91,6 +95,9 @@ uint64_t user_quota(struct bytes text);
 /* The literal beginnings of the key patterns that the user may write, or for a reader, read. Returns their number, which
  * is 0 if a pattern begins with a wildcard. They point into `rights`. ret may be NULL. */
 size_t user_prefixes(struct bytes rights, struct bytes *ret);
+
+/* Do the rights `now` allow everything that `before` allows? False if the patterns or commands are hard to compare. */
+bool user_rights_cover(struct bytes now, struct bytes before, const struct glob_meter *meter);
 
 struct user_draft {
     size_t len;
@@ -115,7 +122,7 @@ const char *user_change_metered(struct bytes text, struct bytes rules, const str
  * From feature level 5, the stamp of a write whose author is recorded continues with a zero byte, the client's address,
  * another zero byte, and the client's name. */
 #define USER_PROOF_CHARS 8
-#define USER_PROOF_SELF "********" /* The client has changed its own user, and stays logged in. */
+#define USER_PROOF_SELF "********" /* The client has locked its own user out. From level 7, only for that version. */
 #define USER_STAMP_HEAD (8 + USER_PROOF_CHARS)
 
 #define AUTHOR_TEXT_BYTES_MAX 128 /* Each of the three. */

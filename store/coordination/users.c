@@ -68,9 +68,13 @@ uint32_t users_tag(struct bytes name)
 
 /* ---- Stamps ---- */
 
-static bool is_logged_in(const struct user *u, struct bytes proof)
+static bool is_logged_in(const struct user *u, struct bytes stamp, unsigned level)
 {
-    return bytes_equal(proof, bytes_of_text(USER_PROOF_SELF)) || (u->on && (u->nopass || user_has_hash(u, proof)));
+    struct bytes proof = bytes_at(stamp.base + 8, USER_PROOF_CHARS);
+    if (bytes_equal(proof, bytes_of_text(USER_PROOF_SELF)) &&
+        (level < LEVEL_SEVENTH || little_u64(stamp.base) >= u->version))
+        return true;
+    return u->on && (u->nopass || user_has_hash(u, proof));
 }
 
 static struct bytes stamp_or_default(struct bytes stamp)
@@ -79,20 +83,19 @@ static struct bytes stamp_or_default(struct bytes stamp)
     return stamp.len >= USER_STAMP_HEAD ? stamp : bytes_at(unstamped, sizeof unstamped - 1);
 }
 
-static bool stamp_holds(struct rows *rows, struct bytes stamp, struct user *ret, enum refusal *ret_why)
+static bool stamp_holds(struct op_context *cx, struct bytes stamp, struct user *ret, enum refusal *ret_why)
 {
     *ret_why = REFUSAL_LOGGED_OUT;
-    if (!users_find(rows, user_stamp_name(stamp), ret) ||
-        !is_logged_in(ret, bytes_at(stamp.base + 8, USER_PROOF_CHARS)))
+    if (!users_find(cx->rows, user_stamp_name(stamp), ret) || !is_logged_in(ret, stamp, cx->level))
         return false;
     *ret_why = REFUSAL_RIGHTS_CHANGED;
     return little_u64(stamp.base) >= ret->narrowed;
 }
 
-bool users_stamp_holds(struct rows *rows, struct bytes stamp, enum refusal *ret_why)
+bool users_stamp_holds(struct op_context *cx, struct bytes stamp, enum refusal *ret_why)
 {
     struct user u;
-    return stamp_holds(rows, stamp_or_default(stamp), &u, ret_why);
+    return stamp_holds(cx, stamp_or_default(stamp), &u, ret_why);
 }
 
 bool users_admit(struct op_context *cx, const struct command *c)
@@ -103,7 +106,7 @@ bool users_admit(struct op_context *cx, const struct command *c)
     if (!cx->caller.is_client || (c->stamp.len == 0 && rows_total(cx->rows, SPACE_USERS).count == 0))
         return true;
     struct bytes stamp = stamp_or_default(c->stamp), name = user_stamp_name(stamp);
-    if (!stamp_holds(cx->rows, stamp, &u, &why)) {
+    if (!stamp_holds(cx, stamp, &u, &why)) {
         op_refuse(cx, why);
         return false;
     }
@@ -132,10 +135,14 @@ static bool charge_rules(void *cx, uint64_t steps)
     return true;
 }
 
+bool users_rights_allow(struct op_context *cx, struct bytes rights, char access, const struct bytes *name)
+{
+    return user_may_access(rights, access, name, &(struct glob_meter){charge_rules, cx});
+}
+
 bool users_caller_may(struct op_context *cx, char access, const struct bytes *name)
 {
-    return cx->caller.rights.len == 0 ||
-           user_may_access(cx->caller.rights, access, name, &(struct glob_meter){charge_rules, cx});
+    return cx->caller.rights.len == 0 || users_rights_allow(cx, cx->caller.rights, access, name);
 }
 
 bool users_caller_sees(struct op_context *cx, struct bytes name)
@@ -191,6 +198,14 @@ void users_put(struct op_context *cx, struct bytes name, const struct user *u)
     put(cx, name, &value, u->narrowed);
 }
 
+/* Tools replace all rights in order to add one. That must not disconnect the user's clients, or fail their requests. */
+static bool narrows(struct op_context *cx, const struct user *before, const struct user_draft *draft)
+{
+    struct bytes rights = user_parse(bytes_at(draft->text, draft->len)).rights;
+    return draft->narrows && (cx->level < LEVEL_SEVENTH ||
+                              !user_rights_cover(rights, before->rights, &(struct glob_meter){charge_rules, cx}));
+}
+
 static void users_set(struct op_context *cx, const struct command *c)
 {
     struct user u = {0};
@@ -214,7 +229,7 @@ static void users_set(struct op_context *cx, const struct command *c)
     u.text = bytes_at(draft.text, draft.len);
     if (is_new)
         u.created = cx->level >= LEVEL_THIRD ? version : 0;
-    if (is_new || draft.narrows)
+    if (is_new || narrows(cx, &before, &draft))
         u.narrowed = version;
     rotation_put_user(cx, c->args[0], &before, &u);
     outcome_ok(cx->out);

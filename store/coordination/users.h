@@ -15,7 +15,9 @@ void users_put(struct op_context *cx, struct bytes name, const struct user *u);
 /* Before a command that came from a node's client side: sets cx->caller. False: the refusal is answered. */
 bool users_admit(struct op_context *cx, const struct command *c);
 /* Would a command with this stamp, which may be empty, still be admitted? If not, *ret_why is the refusal. */
-bool users_stamp_holds(struct rows *rows, struct bytes stamp, enum refusal *ret_why);
+bool users_stamp_holds(struct op_context *cx, struct bytes stamp, enum refusal *ret_why);
+/* user_may_access(), which charges the work meter. */
+bool users_rights_allow(struct op_context *cx, struct bytes rights, char access, const struct bytes *name);
 /* user_may_access() for the caller. It charges the work meter, as do the three checks of names below. */
 bool users_caller_may(struct op_context *cx, char access, const struct bytes *name);
 /* May a reply show the caller details of this key or lock? Of every key? Always true below feature level 3. */

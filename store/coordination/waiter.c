@@ -188,5 +188,5 @@ int64_t waiter_deadline_ms(const struct op_context *cx, int64_t ms)
 
 bool waiter_is_revoked(struct op_context *cx, const struct waiter *w, enum refusal *ret_why)
 {
-    return w->is_stamped && !users_stamp_holds(cx->rows, w->stamp, ret_why);
+    return w->is_stamped && !users_stamp_holds(cx, w->stamp, ret_why);
 }

@@ -18,15 +18,24 @@
 
 static bool find(struct conn *c, struct user *ret)
 {
-    return node_user(c->node, bytes_of_text(c->login.user), ret);
+    struct own_change *own = &c->login.own;
+    if (!node_user(c->node, bytes_of_text(c->login.user), ret))
+        return false;
+    if (own->awaits_version && ret->version >= own->spared_below) {
+        own->awaits_version = false;
+        own->spared_below = user_is_locked_out(ret) ? ret->version + 1 : 0;
+    }
+    return true;
 }
 
 /* The setting requirepass stands in for a password of the default user while the cluster has none. */
 static bool opens(struct server *s, const struct login *l, const struct user *u)
 {
     const char *required = server_password_hash(s);
-    if (l->changed_itself || !u->on)
-        return l->changed_itself;
+    if (u->version < l->own.spared_below)
+        return true;
+    if (!u->on)
+        return false;
     if (!u->nopass)
         return user_has_hash(u, bytes_at(l->hash, USER_HASH_CHARS));
     return *required == '\0' || strcmp(l->user, USER_DEFAULT) != 0 ||
@@ -211,12 +220,13 @@ bool login_stamp(struct conn *c, struct buf *buf, size_t at, bool names_client)
 {
     const struct login *l = &c->login;
     uint8_t stamp[USER_STAMP_HEAD + USER_NAME_BYTES_MAX + 2 * (1 + AUTHOR_TEXT_BYTES_MAX)];
-    if (l->version == 0 && l->hash[0] == '\0' && !l->changed_itself && !names_client)
+    bool is_spared = l->own.is_locked_out && l->version < l->own.spared_below;
+    if (l->version == 0 && l->hash[0] == '\0' && !is_spared && !names_client)
         return true;
     struct bytes name = bytes_of_text(l->user);
     size_t len = USER_STAMP_HEAD + name.len;
     little_put_u64(stamp, l->version);
-    memcpy(stamp + 8, l->changed_itself ? USER_PROOF_SELF : l->hash, USER_PROOF_CHARS);
+    memcpy(stamp + 8, is_spared ? USER_PROOF_SELF : l->hash, USER_PROOF_CHARS);
     memcpy(stamp + USER_STAMP_HEAD, name.base, name.len);
     if (names_client) {
         len += add_stamp_field(stamp + len, c->facts.address);
@@ -234,17 +244,39 @@ void login_describe_password(struct conn *c, struct encoding *e)
     e->uses_node_password = is_needed && node_user(c->node, bytes_of_text(USER_DEFAULT), &u) && u.nopass;
 }
 
+/* The rules are applied to the user as it is now. When the reply arrives, the user may have a password from a later
+ * change, which the connection must not take on. False: the rules are invalid. */
+static bool foresee_own_change(struct conn *c, struct bytes rules)
+{
+    struct user u;
+    struct user_draft draft;
+    struct login *l = &c->login;
+    if (!find(c, &u) || user_change(u.text, rules, &draft) != nullptr)
+        return false;
+    u = user_parse(bytes_at(draft.text, draft.len));
+    struct bytes hash = user_newest_hash(&u);
+    bool keeps_password = hash.len == 0 || user_has_hash(&u, bytes_at(l->hash, USER_HASH_CHARS));
+    memcpy(l->own.hash, keeps_password ? l->hash : (const char *)hash.base, USER_HASH_CHARS);
+    l->own.locks_out = user_is_locked_out(&u);
+    return true;
+}
+
 void login_changes_users(struct conn *c, const struct encoding *e)
 {
     bool is_own = e->op == OP_USER_SET && bytes_equal(e->args[0], bytes_of_text(c->login.user));
-    c->login.changes = is_own ? CHANGES_ITSELF : CHANGES_OTHERS;
+    c->login.changes = is_own && foresee_own_change(c, e->args[1]) ? CHANGES_ITSELF : CHANGES_OTHERS;
 }
 
 /* The other nodes hear with the next heartbeat that a change holds: its client may go to any of them then. */
 void login_answered(struct conn *c, bool is_done)
 {
-    c->login.changed_itself |= is_done && c->login.changes == CHANGES_ITSELF;
-    c->login.changes = CHANGES_NOBODY;
+    struct login *l = &c->login;
+    if (is_done && l->changes == CHANGES_ITSELF) {
+        memcpy(l->hash, l->own.hash, sizeof l->hash);
+        l->own.spared_below = l->version + 1; /* This node may not have applied the change yet. */
+        l->own.awaits_version = l->own.is_locked_out = l->own.locks_out;
+    }
+    l->changes = CHANGES_NOBODY;
     if (is_done && c->life != CONN_CLOSED)
         conn_delay(c, 2 * server_config(c->server)->heartbeat_ms);
 }

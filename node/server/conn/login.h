@@ -7,11 +7,21 @@
 
 struct rights_progress;
 
+/* A connection that changes its own user stays logged in. If its password no longer works, it takes on the user's
+ * newest one. If nobody can log in as the user any more, it may correct that until the user changes again. */
+struct own_change {
+    char hash[USER_HASH_CHARS + 1]; /* The connection's, once the change has succeeded. */
+    bool locks_out;                 /* The change leaves the user disabled, or without a password. */
+    bool is_locked_out;             /* The latest change that has succeeded did so, */
+    bool awaits_version;            /* and this node has not yet seen the version that it made. */
+    uint64_t spared_below;          /* The versions of the user below this one accept the connection in any case. */
+};
+
 struct login {
     char user[USER_NAME_BYTES_MAX + 1];
     char hash[USER_HASH_CHARS + 1]; /* "": none was given. */
     uint64_t version;               /* Of the user, when its last request was admitted. */
-    bool changed_itself;            /* Its own user: it is not logged out by that, and can mend a mistake. */
+    struct own_change own;
     enum { CHANGES_NOBODY, CHANGES_OTHERS, CHANGES_ITSELF } changes; /* Its unanswered request. */
     uint64_t next_try_ms;
 };

@@ -150,9 +150,9 @@ TEST(a_stamp_holds_until_something_is_taken_away)
     s = fixture_open(&o);
     assert_int_equal(verdict(s, first, "aaaaaaaaapp"), REFUSAL_RIGHTS_CHANGED);
     assert_int_equal(verdict(s, second, "aaaaaaaaapp"), 0);
-    change(s, "app", "off");
+    uint64_t third = change(s, "app", "off");
     assert_int_equal(verdict(s, second, "aaaaaaaaapp"), REFUSAL_LOGGED_OUT);
-    assert_int_equal(verdict(s, second, USER_PROOF_SELF "app"), 0);
+    assert_int_equal(verdict(s, third, USER_PROOF_SELF "app"), 0);
     assert_int_equal(ask(s, 0, NULL, OP_USER_DEL, "app", USER_DEFAULT), 0);
     assert_int_equal(verdict(s, second, USER_PROOF_SELF "app"), REFUSAL_LOGGED_OUT);
     change(s, "app", "on #" A);
