@@ -1,6 +1,5 @@
 /* tokens.c - see tokens.h. A token that is told carries the time left, so it never lasts longer elsewhere. */
 #include "node/server/cluster/tokens.h"
-#include "store/base/hex.h"
 #include <endian.h>
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
@@ -22,11 +21,10 @@ static void keep(struct tokens *t, const uint8_t digest[TOKEN_DIGEST_BYTES], uin
     place->until_ms = until_ms;
 }
 
-bool tokens_make(struct tokens *t, const uint8_t chance[TOKEN_CHARS / 2], uint64_t until_ms, char text[TOKEN_CHARS + 1])
+bool tokens_add(struct tokens *t, const char *text, uint64_t until_ms)
 {
     uint8_t digest[TOKEN_DIGEST_BYTES];
-    *hex_encode(chance, TOKEN_CHARS / 2, text) = '\0';
-    if (!digest_of(text, TOKEN_CHARS, digest))
+    if (!digest_of(text, strlen(text), digest))
         return false;
     keep(t, digest, until_ms);
     return true;

@@ -18,9 +18,8 @@ struct tokens {
     size_t next;
 };
 
-/* chance: 16 bytes that nobody can guess. False: no memory. */
-bool tokens_make(struct tokens *t, const uint8_t chance[TOKEN_CHARS / 2], uint64_t until_ms,
-                 char text[TOKEN_CHARS + 1]);
+/* The text begins with TOKEN_CHARS characters that nobody can guess. False: no memory. */
+[[nodiscard]] bool tokens_add(struct tokens *t, const char *text, uint64_t until_ms);
 bool tokens_accept(const struct tokens *t, const char *text, size_t len, uint64_t now_ms);
 /* Are they the same secret? Takes as long whether they are or not. */
 bool tokens_same(const char *a, size_t a_len, const char *b, size_t b_len);

@@ -3,11 +3,13 @@
 #include "node/server/commands/commands_internal.h"
 #include "node/server/cluster/cluster.h"
 #include "node/server/conn/login.h"
+#include "node/server/conn/voucher.h"
 #include "node/server/joining/join.h"
 #include "node/server/member/identity/identity.h"
 #include "node/server/member/node.h"
 #include "node/server/member/status/status.h"
 #include "node/settings/secret_text.h"
+#include "store/base/hex.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -243,11 +245,18 @@ static void run_member_transfer(struct call *call)
 
 /* ---- Joining ---- */
 
+/* The tokens of release 0.6 have no voucher. */
+static bool is_current_token(struct node *n, struct bytes token)
+{
+    return tokens_accept(&node_cluster(n)->tokens, (const char *)token.base, token.len, node_now_ms(n)) &&
+           (token.len <= TOKEN_CHARS || voucher_holds(n, bytes_at(token.base + TOKEN_CHARS, token.len - TOKEN_CHARS)));
+}
+
 static bool token_is_good(const struct call *call, const struct bytes *token)
 {
     struct bytes standing = secret_trim(bytes_of_text(node_config(call->node)->join_token)), sent = secret_trim(*token);
     return tokens_same((const char *)standing.base, standing.len, (const char *)sent.base, sent.len) ||
-           tokens_accept(&node_cluster(call->node)->tokens, (const char *)sent.base, sent.len, node_now_ms(call->node));
+           is_current_token(call->node, sent);
 }
 
 static const struct node_member *member_at(const struct node_status *s, const char *address)
@@ -291,18 +300,24 @@ static void run_member_join(struct call *call)
     }
 }
 
+static bool make_token(struct call *call, const uint8_t chance[TOKEN_CHARS / 2], int64_t ttl_s,
+                       char ret[TOKEN_CHARS + VOUCHER_CHARS + 1])
+{
+    voucher_make(call->conn, hex_encode(chance, TOKEN_CHARS / 2, ret));
+    return tokens_add(&node_cluster(call->node)->tokens, ret, node_now_ms(call->node) + (uint64_t)ttl_s * 1000);
+}
+
 static void run_member_token(struct call *call)
 {
     uint8_t chance[TOKEN_CHARS / 2];
-    char token[TOKEN_CHARS + 1];
+    char token[TOKEN_CHARS + VOUCHER_CHARS + 1];
     int64_t ttl_s = MEMBER_TOKEN_TTL_S;
     if (call->n > 3 ||
         (call->n == 3 && (!arg_int(&call->args[2], &ttl_s) || ttl_s < 1 || ttl_s > MEMBER_TOKEN_TTL_MAX_S)))
         resp_errorf(call->out, REPLY_TOKEN_TTL, MEMBER_TOKEN_TTL_MAX_S);
     else if (uv_random(NULL, NULL, chance, sizeof chance, 0, NULL) != 0)
         resp_error(call->out, REPLY_NO_CHANCE);
-    else if (!tokens_make(&node_cluster(call->node)->tokens, chance, node_now_ms(call->node) + (uint64_t)ttl_s * 1000,
-                          token))
+    else if (!make_token(call, chance, ttl_s, token))
         resp_error(call->out, REPLY_NO_MEMORY);
     else {
         cluster_tell_tokens(node_cluster(call->node));

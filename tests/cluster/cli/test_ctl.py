@@ -152,8 +152,8 @@ def test_values_and_statuses():
         gives(c, NO, "del", "none")
         gives(c, 0, "ping")
         expect(len(read_json(c, "status")["nodes"]) == 3, "status as json")
-        expect(len(read_json(c, "member", "token")["token"]) == 32, "a token as json")
-        expect(len(read_json(c, "member", "token", "7d")["token"]) == 32, "a token with a lifetime in days")
+        expect(len(read_json(c, "member", "token")["token"]) == 48, "a token as json")
+        expect(len(read_json(c, "member", "token", "7d")["token"]) == 48, "a token with a lifetime in days")
         for node in c.nodes:
             node.kill()
         gives(c, UNAVAILABLE, "get", "k", "--timeout", "300ms")

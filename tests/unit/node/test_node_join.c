@@ -97,11 +97,9 @@ TEST(the_file_is_there_or_not)
 TEST(a_token_is_good_for_its_time)
 {
     struct tokens t = {.next = 0};
-    uint8_t chance[TOKEN_CHARS / 2] = {1, 2, 3};
-    char token[TOKEN_CHARS + 1], other[TOKEN_CHARS + 1];
+    char token[] = "0123456789abcdef0123456789abcdef", other[] = "other";
     assert_false(tokens_accept(&t, "", 0, 0));
-    assert_true(tokens_make(&t, chance, 1000, token));
-    assert_int_equal(strlen(token), TOKEN_CHARS);
+    assert_true(tokens_add(&t, token, 1000));
     assert_true(tokens_accept(&t, token, TOKEN_CHARS, 999));
     assert_false(tokens_accept(&t, token, TOKEN_CHARS, 1000));
     assert_false(tokens_accept(&t, token, TOKEN_CHARS - 1, 999));
@@ -109,8 +107,8 @@ TEST(a_token_is_good_for_its_time)
     assert_false(tokens_accept(&t, token, TOKEN_CHARS, 999));
     token[0] ^= 1;
     for (uint8_t i = 0; i < TOKENS_MAX; i++) {
-        chance[0] = (uint8_t)(100 + i);
-        assert_true(tokens_make(&t, chance, 1000, other));
+        other[0] = (char)('a' + i);
+        assert_true(tokens_add(&t, other, 1000));
     }
     assert_false(tokens_accept(&t, token, TOKEN_CHARS, 999)); /* The oldest has gone. */
     assert_false(tokens_same("", 0, "", 0));
@@ -120,10 +118,9 @@ TEST(a_token_is_good_for_its_time)
 TEST(a_token_is_known_to_all_who_heard_of_it)
 {
     struct tokens a = {.next = 0}, b = {.next = 0};
-    const uint8_t chance[TOKEN_CHARS / 2] = {7};
     uint8_t frame[TOKEN_FRAME_BYTES];
-    char token[TOKEN_CHARS + 1];
-    assert_true(tokens_make(&a, chance, 1000, token));
+    const char token[] = "0123456789abcdef0123456789abcdef";
+    assert_true(tokens_add(&a, token, 1000));
     assert_false(tokens_tell(&a, 0, 1000, frame));
     assert_false(tokens_tell(&a, 1, 0, frame));
     assert_true(tokens_tell(&a, 0, 400, frame));
