@@ -10,7 +10,7 @@
 #include "store/coordination/users.h"
 #include "store/coordination/waiter.h"
 #include "store/records/job_holds.h"
-#include "store/schedules/schedule.h"
+#include "store/schedules/schedule_user.h"
 #include "store/workflows/workflow_job.h"
 #include "store/workflows/workflow_locks.h"
 #include "store/text/number.h"
@@ -89,6 +89,17 @@ static void pause_schedule(struct op_context *cx, struct bytes name, const struc
     s.fields[SCHEDULE_PAUSED] = 1;
     s.fields[SCHEDULE_OBSTACLE] = OBSTACLE_NONE;
     schedule_store(cx, &s);
+}
+
+/* A schedule that runs must not stop because its user is forgotten. It then belongs to the cluster. */
+static void disown_schedule(struct op_context *cx, struct bytes name, const struct refound *r)
+{
+    struct schedule s;
+    (void)r;
+    if (!schedule_load(cx, name, &s) || schedule_stop_of(cx, &s) != STOP_NONE)
+        return;
+    job_names_remove(cx, JOB_KIND_SCHEDULE, name);
+    job_names_add(cx, JOB_KIND_SCHEDULE, name);
 }
 
 static void each_name(struct op_context *cx, enum job_kind kind, const struct refound *r,
@@ -215,15 +226,26 @@ int store_refound_user(struct store *s, struct bytes name, const struct bytes *t
     return rc != 0 ? rc : store_configure(s, s->applied + 1, s->applied_term, s->conf, s->conf_len);
 }
 
+static int forget_users(struct store *s, const struct refound *r)
+{
+    struct outcome_buf unused = {0};
+    struct op_context cx = store_context(s, &unused, s->clock_ms);
+    if (store_has_jobs(s))
+        each_name(&cx, JOB_KIND_SCHEDULE, r, disown_schedule);
+    rows_clear_in(s->rows, SPACE_USERS);
+    return store_check_run(s, &unused);
+}
+
 int store_refound(struct store *s, const struct refound *r)
 {
-    if (r->forgets_users && rows_total(s->rows, SPACE_USERS).count > 0)
-        rows_clear_in(s->rows, SPACE_USERS);
+    int rc = r->forgets_users && rows_total(s->rows, SPACE_USERS).count > 0 ? forget_users(s, r) : 0;
+    if (rc != 0)
+        return rc;
     if (store_level(s) >= LEVEL_THIRD)
         s->identity = (struct cluster_identity){r->identity, s->applied + 1};
     s->revision = r->revision;
     s->is_recovering = true;
-    int rc = end_clients(s);
+    rc = end_clients(s);
     s->is_recovering = false;
     if (rc == 0 && store_has_jobs(s))
         rc = refound_jobs(s, r);

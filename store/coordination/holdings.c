@@ -102,11 +102,13 @@ struct user_name user_name_copy(struct bytes name)
     return copy;
 }
 
-/* The user who gets what the running command creates. Empty: nobody. An import restores the items of all users. */
-static struct bytes holder(struct op_context *cx)
+/* The user who gets what the running command creates. Empty: nobody. An import restores the items of all users.
+ * A schedule acts on behalf of its user, who must be known even while there is no other. */
+static struct bytes holder(struct op_context *cx, enum holding kind)
 {
+    bool needs_user = cx->level >= LEVEL_SEVENTH && kind == HOLDING_SCHEDULES && cx->caller.name.len > 0;
     if (cx->level < LEVEL_FIFTH || (!cx->caller.is_client && cx->caller.name.len == 0) ||
-        cx->nesting.command->op == OP_JOBS_IMPORT || !users_are_several(cx->rows))
+        cx->nesting.command->op == OP_JOBS_IMPORT || (!needs_user && !users_are_several(cx->rows)))
         return bytes_of_text("");
     return cx->caller.name.len > 0 ? cx->caller.name : bytes_of_text(USER_DEFAULT);
 }
@@ -119,7 +121,7 @@ uint64_t holdings_of(struct op_context *cx, enum holding kind, struct bytes user
 
 uint64_t holdings_of_caller(struct op_context *cx, enum holding kind)
 {
-    return holdings_of(cx, kind, holder(cx));
+    return holdings_of(cx, kind, holder(cx, kind));
 }
 
 bool holdings_allow(struct op_context *cx, enum holding kind, uint64_t used, uint64_t max)
@@ -132,7 +134,7 @@ struct holdings_reason holdings_reason(struct op_context *cx, enum holding kind,
     struct holdings_reason reason = {""};
     if (used >= max)
         return reason;
-    struct bytes user = holder(cx);
+    struct bytes user = holder(cx, kind);
     snprintf(reason.text, sizeof reason.text, "; user '%.*s' has %" PRIu64 ", and the rest is kept for other users",
              (int)user.len, (const char *)user.base, holdings_of_caller(cx, kind));
     return reason;
@@ -142,7 +144,7 @@ struct user_name holdings_add(struct op_context *cx, enum holding kind, struct b
 {
     struct tree t;
     struct key key;
-    struct bytes user = holder(cx);
+    struct bytes user = holder(cx, kind);
     if (user.len > 0) {
         if (!open_tree(cx, &t))
             create_tree(cx, &t);

@@ -1,5 +1,6 @@
 /* job_view.c - every view takes a few lookups of O(log n). */
 #include "store/jobs/job_view.h"
+#include "store/schedules/schedule_user.h"
 
 static void copy_name(struct bytes text, struct job_view_name *ret)
 {
@@ -112,7 +113,9 @@ bool job_view_schedule(struct op_context *cx, struct bytes name, struct schedule
         return false;
     ret->is_paused = s.fields[SCHEDULE_PAUSED] != 0;
     ret->obstacle = ret->is_paused ? OBSTACLE_NONE : (enum schedule_obstacle)s.fields[SCHEDULE_OBSTACLE];
-    int64_t next_s = ret->is_paused ? CRON_NEVER : schedule_next_s(cx, &s, s.fields[SCHEDULE_CURSOR_S]);
+    ret->is_stopped = !ret->is_paused && schedule_stop_of(cx, &s) != STOP_NONE;
+    int64_t next_s =
+        ret->is_paused || ret->is_stopped ? CRON_NEVER : schedule_next_s(cx, &s, s.fields[SCHEDULE_CURSOR_S]);
     ret->next_ms = next_s == CRON_NEVER ? 0 : next_s * 1000;
     ret->last_ms = s.fields[SCHEDULE_LAST_S] * 1000;
     ret->succeeded_ms = s.fields[SCHEDULE_SUCCESS_S] * 1000;

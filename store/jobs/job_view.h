@@ -69,6 +69,7 @@ enum slot_total { SLOT_TOTAL_PUT, SLOT_TOTAL_MISSED, SLOT_TOTAL_OVERLAPPED, SLOT
 
 struct schedule_view {
     bool is_paused;
+    bool is_stopped; /* It is not paused, but its user has lost access (schedule_user.h). */
     int64_t next_ms, last_ms, succeeded_ms;
     bool is_overdue; /* schedule_overdue_s() */
     uint64_t totals[SLOT_TOTALS];

@@ -2,7 +2,7 @@
  * therefore missed, as in an outage, and no slot runs twice. */
 #include "store/jobs/schedule_copy.h"
 #include "store/schedules/period_claims.h"
-#include "store/schedules/schedule.h"
+#include "store/schedules/schedule_user.h"
 #include <stdcountof.h>
 #include <stdio.h>
 
@@ -62,7 +62,9 @@ bool schedule_export(struct job_export *e, struct bytes name)
     struct schedule s;
     char rule[ZONE_RULE_BYTES], changes[ZONE_LISTED_BYTES];
     if (!schedule_load(e->cx, name, &s))
-        return false; /* A read has failed. */
+        return false;                             /* A read has failed. */
+    if (schedule_stop_of(e->cx, &s) != STOP_NONE) /* The copy has no user, and must not begin to put jobs. */
+        s.fields[SCHEDULE_PAUSED] = true;
     job_export_begin(e, ITEM_SCHEDULE, name);
     for (enum schedule_text which = 0; which < SCHEDULE_TEXTS; which++)
         job_export_nonempty(e, text_fields[which], schedule_text(&s, which));

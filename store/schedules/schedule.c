@@ -218,7 +218,9 @@ bool schedule_define(struct op_context *cx, struct schedule *s, struct bytes pay
                     SHOW(s->name), SCHEDULES_MAX, job_names_reason(cx, JOB_KIND_SCHEDULE, SCHEDULES_MAX).text);
         return false;
     }
-    if (is_new)
+    if (!is_new && cx->level >= LEVEL_SEVENTH)
+        job_names_remove(cx, JOB_KIND_SCHEDULE, s->name);
+    if (is_new || cx->level >= LEVEL_SEVENTH)
         job_names_add(cx, JOB_KIND_SCHEDULE, s->name);
     jobs_put_record(cx, JOB_KIND_SCHEDULE_PAYLOAD, s->name, payload.len > 0 ? payload : bytes_of_text(""),
                     ROW_NO_EXPIRY);

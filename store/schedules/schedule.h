@@ -76,7 +76,8 @@ void schedule_store(struct op_context *cx, const struct schedule *s);
 /* The same, for a change that does not affect the slots. Keeps the timer. */
 void schedule_store_state(struct op_context *cx, const struct schedule *s);
 /* Creates or replaces a schedule from its name, fields and texts, which may come from outside, as in an import. False:
- * they are invalid or there are too many schedules, nothing has changed, and the error has been replied. */
+ * they are invalid or there are too many schedules, nothing has changed, and the error has been replied. From feature
+ * level 7, the caller becomes its user (schedule_user.h). */
 bool schedule_define(struct op_context *cx, struct schedule *s, struct bytes payload);
 void schedule_delete(struct op_context *cx, struct bytes name);
 /* Moves the cursor to the current time. */

@@ -2,6 +2,7 @@
 #include "store/coordination/users.h"
 #include "store/queues/queue_ops.h"
 #include "store/schedules/schedule_jobs.h"
+#include "store/schedules/schedule_user.h"
 #include "store/schedules/schedule_zone.h"
 
 #define NUM_RELEASE (JOB_NUMS + ZONE_NUMS) /* From feature level 4, SET has the release and some single changes. */
@@ -94,7 +95,8 @@ static void schedule_op_set(struct op_context *cx, const struct command *c)
     bool exists = schedule_load(cx, s.name, &old);
     if (cx->level >= LEVEL_FOURTH && !choose_zone(cx, c, exists ? &old : NULL, &s))
         return;
-    if (exists && has_same_definition(&old, &s) && bytes_equal(schedule_payload(cx, s.name), a.text[ARG_PAYLOAD])) {
+    if (exists && has_same_definition(&old, &s) && bytes_equal(schedule_payload(cx, s.name), a.text[ARG_PAYLOAD]) &&
+        schedule_stop_of(cx, &old) == STOP_NONE) {
         outcome_int(cx->out, 0);
         return;
     }
@@ -170,12 +172,33 @@ static void schedule_op_run(struct op_context *cx, const struct command *c)
     outcome_bulk(cx->out, id.base, id.len);
 }
 
+/* Resumes a stopped schedule on behalf of the caller. */
+static void take_over(struct op_context *cx, struct schedule *s)
+{
+    if (cx->caller.rights.len > 0 && !schedule_is_permitted(cx, s, cx->caller.rights)) {
+        jobs_refuse(cx,
+                    "NOPERM to take over the stopped schedule '%.*s', the user must be allowed to run SCHEDULE SET, "
+                    "and to write the queue '%.*s'",
+                    SHOW(s->name), SHOW(schedule_text(s, SCHEDULE_QUEUE)));
+        return;
+    }
+    if (s->fields[SCHEDULE_PAUSED])
+        schedule_begin_now(cx, s);
+    s->fields[SCHEDULE_PAUSED] = false;
+    if (schedule_define(cx, s, op_scratch_copy(cx, SCRATCH_SCHEDULE_PAYLOAD, schedule_payload(cx, s->name))))
+        outcome_int(cx->out, 1);
+}
+
 static void schedule_op_pause(struct op_context *cx, const struct command *c)
 {
     struct schedule s;
     if (!demand_schedule(cx, c, &s))
         return;
     int64_t paused = c->op == OP_SCHEDULE_PAUSE;
+    if (!paused && schedule_stop_of(cx, &s) != STOP_NONE) {
+        take_over(cx, &s);
+        return;
+    }
     outcome_int(cx->out, s.fields[SCHEDULE_PAUSED] != paused);
     if (s.fields[SCHEDULE_PAUSED] == paused)
         return;
@@ -214,15 +237,27 @@ static void reply_definition(struct op_context *cx, const struct schedule *s)
     jobs_reply_int(cx, "overlap", !s->fields[SCHEDULE_NO_OVERLAP]);
 }
 
-static void reply_state(struct op_context *cx, const struct schedule *s)
+static void reply_error(struct op_context *cx, const struct schedule *s, enum schedule_stop stop)
 {
+    static const char *const stops[] = {
+        [STOP_USER_REMOVED] = "its user was removed; resume the schedule to take it over",
+        [STOP_USER_DISABLED] = "its user is disabled; resume the schedule to take it over",
+        [STOP_USER_NOT_PERMITTED] = "its user lacks a permission; resume it to take it over",
+    };
     static const char *const obstacles[] = {
         [OBSTACLE_NONE] = "",
         [OBSTACLE_QUEUE_FULL] = "the queue is full; add workers or raise its MAXJOBS",
         [OBSTACLE_TOO_MANY_QUEUES] = "cannot create the queue: the cluster has too many queues",
     };
+    const char *error = stop != STOP_NONE ? stops[stop] : obstacles[s->fields[SCHEDULE_OBSTACLE]];
+    jobs_reply_text_or_nil(cx, "error", bytes_of_text(error));
+}
+
+static void reply_state(struct op_context *cx, const struct schedule *s, enum schedule_stop stop)
+{
     struct job_name last_job = {0};
-    int64_t next_s = s->fields[SCHEDULE_PAUSED] ? CRON_NEVER : schedule_next_s(cx, s, s->fields[SCHEDULE_CURSOR_S]);
+    bool is_idle = s->fields[SCHEDULE_PAUSED] || stop != STOP_NONE;
+    int64_t next_s = is_idle ? CRON_NEVER : schedule_next_s(cx, s, s->fields[SCHEDULE_CURSOR_S]);
     if (s->fields[SCHEDULE_LAST_S] != 0)
         schedule_job_id(s, (struct schedule_job){.at_s = s->fields[SCHEDULE_LAST_S]}, &last_job);
     jobs_reply_int(cx, "paused", s->fields[SCHEDULE_PAUSED]);
@@ -233,7 +268,7 @@ static void reply_state(struct op_context *cx, const struct schedule *s)
     jobs_reply_int(cx, "total-missed", s->fields[SCHEDULE_TOTAL_MISSED]);
     jobs_reply_int(cx, "total-overlapped", s->fields[SCHEDULE_TOTAL_OVERLAPPED]);
     jobs_reply_int_or_nil(cx, "skipped-at", s->fields[SCHEDULE_SKIPPED_S] * 1000);
-    jobs_reply_text_or_nil(cx, "error", bytes_of_text(obstacles[s->fields[SCHEDULE_OBSTACLE]]));
+    reply_error(cx, s, stop);
 }
 
 static void reply_options(struct op_context *cx, const struct schedule *s)
@@ -257,13 +292,16 @@ static bool reply_schedule(struct op_context *cx, struct bytes name, const struc
         return false;
     bool has_successes = cx->level >= LEVEL_FOURTH;
     const struct user_name user = job_names_user(cx, JOB_KIND_SCHEDULE, name);
-    outcome_map(cx->out, (user.len > 0) + DEFINITION_PAIRS + STATE_PAIRS + OPTION_PAIRS +
+    enum schedule_stop stop = schedule_stop_of(cx, &s);
+    outcome_map(cx->out, (user.len > 0) + (stop != STOP_NONE) + DEFINITION_PAIRS + STATE_PAIRS + OPTION_PAIRS +
                              (has_successes ? SUCCESS_PAIRS : 0) + (a->has[ARG_BRIEF] ? 0 : PAYLOAD_PAIRS));
     reply_definition(cx, &s);
-    reply_state(cx, &s);
+    reply_state(cx, &s, stop);
     reply_options(cx, &s);
     if (user.len > 0)
         jobs_reply_text(cx, "user", user_name_bytes(&user));
+    if (stop != STOP_NONE)
+        jobs_reply_int(cx, "stopped", 1);
     if (!a->has[ARG_BRIEF]) {
         jobs_reply_text(cx, "payload", schedule_payload(cx, name));
         jobs_reply_text(cx, "type", bytes_of_text(value_type_name((int)s.fields[SCHEDULE_PAYLOAD_TYPE])));

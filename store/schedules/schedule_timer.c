@@ -1,6 +1,7 @@
 /* schedule_timer.c - puts the jobs of the slots that are due. A job and the new cursor are written by the same log
  * entry, so each slot gets one job whichever node leads, and however often the leader names the timer. */
 #include "store/schedules/schedule_jobs.h"
+#include "store/schedules/schedule_user.h"
 
 #define MISSED_COUNTED_MAX 1000
 #define WORK_LAST_SLOT (40 * WORK_A_US)
@@ -25,14 +26,9 @@ static int missed_slots_to_run(struct op_context *cx, const struct schedule *s, 
     return s->fields[SCHEDULE_MISSED] == MISSED_LAST && schedule_next_s(cx, s, missed_s) > now_s;
 }
 
-/* Moves the cursor over the missed slots that get no job. */
-static void drop_missed(struct op_context *cx, struct schedule *s, int64_t now_s)
+/* Moves the cursor to until_s, and counts the slots from first_s on as missed. */
+static void skip_slots(struct op_context *cx, struct schedule *s, int64_t first_s, int64_t until_s)
 {
-    int64_t first_s = next_slot(cx, s), until_s = now_s - SCHEDULE_LATE_S_MAX - 1;
-    if (first_s > until_s)
-        return;
-    for (int n = missed_slots_to_run(cx, s, until_s, now_s); n > 0 && first_s <= until_s; n--)
-        until_s = last_slot(cx, s, first_s, until_s) - 1;
     if (first_s > until_s)
         return;
     int64_t n = 0;
@@ -41,6 +37,17 @@ static void drop_missed(struct op_context *cx, struct schedule *s, int64_t now_s
     s->fields[SCHEDULE_TOTAL_MISSED] += n;
     s->fields[SCHEDULE_SKIPPED_S] = last_slot(cx, s, first_s, until_s);
     s->fields[SCHEDULE_CURSOR_S] = until_s;
+}
+
+/* Moves the cursor over the missed slots that get no job. */
+static void drop_missed(struct op_context *cx, struct schedule *s, int64_t now_s)
+{
+    int64_t first_s = next_slot(cx, s), until_s = now_s - SCHEDULE_LATE_S_MAX - 1;
+    if (first_s > until_s)
+        return;
+    for (int n = missed_slots_to_run(cx, s, until_s, now_s); n > 0 && first_s <= until_s; n--)
+        until_s = last_slot(cx, s, first_s, until_s) - 1;
+    skip_slots(cx, s, first_s, until_s);
 }
 
 static enum schedule_obstacle run_slot(struct op_context *cx, struct schedule *s, int64_t slot_s)
@@ -67,6 +74,8 @@ void schedule_timer(struct op_context *cx, struct bytes name)
     if (!schedule_load(cx, name, &s))
         return;
     int64_t now_s = jobs_time_ms(cx) / 1000;
+    if (schedule_stop_of(cx, &s) != STOP_NONE)
+        skip_slots(cx, &s, next_slot(cx, &s), now_s);
     drop_missed(cx, &s, now_s);
     uint64_t work_max = cx->work.done + JOBS_WORK_MAX;
     enum schedule_obstacle obstacle = OBSTACLE_NONE;

@@ -30,8 +30,8 @@ local CRON_BYTES_MAX = 255
 ---@field total_put integer slots that got a job
 ---@field total_missed integer slots that the `missed` policy dropped
 ---@field total_overlapped integer slots that were skipped because of `overlap = false`
----@field error? string why the slot at `next_at` is waiting, such as a full queue
----@field user? string the user who created it, if the cluster has recorded one
+---@field error? string why it puts no job, such as a full queue or a removed user
+---@field user? string the user on whose behalf it puts jobs, if the cluster has recorded one
 
 ---@param conn table
 ---@param full string

@@ -174,3 +174,36 @@ void usage_note_locks(const struct ctl *ctl, const char *rules)
         resp_value_free(list);
     }
 }
+
+static void note_schedule(const struct resp_value *schedule, bool has_lost_login)
+{
+    bool is_stopped = view_int(schedule, "stopped") != 0;
+    if (!is_stopped && !has_lost_login)
+        return;
+    fputs(is_stopped ? "One of its schedules has stopped. To take it over, run: holdfast schedule resume "
+                     : "One of its schedules goes on until the upgrade ends. To stop it, run: holdfast schedule pause ",
+          stdout);
+    escape_print_shell_word(stdout, view_text(schedule, "name"));
+    puts(namespace_opt_out());
+}
+
+void usage_note_schedules(const struct ctl *ctl, const char *user, bool has_lost_login)
+{
+    struct resp_value *page = nullptr;
+    for (struct bytes from = bytes_of_text(""); from.base != nullptr;) {
+        struct resp_value *previous = page;
+        page = nullptr;
+        client_call(ctl->client, false, 4, (const char *const[]){"SCHEDULE", "LIST", "FROM", (const char *)from.base},
+                    (const size_t[]){strlen("SCHEDULE"), strlen("LIST"), strlen("FROM"), from.len}, &page);
+        resp_value_free(previous);
+        if (page == nullptr || page->type != RESP_ARRAY || page->n != 2) {
+            ctl_say(CTL_OK, "warning: cannot list the schedules of %s; see 'holdfast schedule list'", user);
+            break;
+        }
+        for (int64_t i = 0; i < page->parts[1].n; i++)
+            if (strcmp(view_text(&page->parts[1].parts[i], "user"), user) == 0)
+                note_schedule(&page->parts[1].parts[i], has_lost_login);
+        from = bytes_at(page->parts[0].type == RESP_BULK ? page->parts[0].bytes : nullptr, page->parts[0].len);
+    }
+    resp_value_free(page);
+}

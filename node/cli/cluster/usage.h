@@ -15,5 +15,8 @@ int64_t usage_count_sessions(const struct ctl *ctl, const char *user);
 enum ctl_exit usage_await_no_sessions(const struct ctl *ctl, const char *user);
 /* Locks with owners outlive sessions. Reports on standard error those under each "PREFIX*" that a user may write. */
 void usage_note_locks(const struct ctl *ctl, const char *rules);
+/* Names the user's schedules that are stopped, and how to take them over. If the user has lost its login, it also names
+ * those that go on, as they do below feature level 7. */
+void usage_note_schedules(const struct ctl *ctl, const char *user, bool has_lost_login);
 
 #define USAGE_LOCKS_WARNING "A program that can no longer log in may rely on its locks for up to its session's TTL."

@@ -25,6 +25,8 @@ static void print_next(FILE *to, const struct resp_value *schedule)
 {
     if (view_int(schedule, "paused") != 0)
         fputs("paused", to);
+    else if (view_int(schedule, "stopped") != 0)
+        fputs("stopped", to);
     else
         view_print(to, schedule, "next-at");
 }
@@ -115,7 +117,7 @@ static const struct ctl_verb list_verb = {
         .summary = "List the schedules with their next slots",
         .details = "PREFIX selects the schedules whose names start with it. SUCCEEDED is when a job of the "
                    "schedule was last completed. It is marked '(overdue)' after a whole period without a success. "
-                   "ERROR is the reason why a slot is still waiting for its job, such as a full queue.",
+                   "ERROR is the reason why the schedule puts no job, such as a full queue or a removed user.",
         .examples = "holdfast schedule list"}};
 
 static const struct ctl_verb show_verb = {
@@ -158,7 +160,9 @@ static const struct ctl_verb resume_verb = {
     .action = ACTION(.write = "SCHEDULE RESUME $1", .print = action_print_changed),
     .options = OPTIONS_RESUME,
     .help = {
-        .summary = "Continue a paused schedule with its next slot",
+        .summary = "Continue a paused schedule, or take over a stopped one",
+        .details = "A schedule is stopped while its user is removed, disabled or not permitted to set it. Resuming it "
+                   "by name makes you its user. --all skips stopped schedules.",
         .examples = "holdfast schedule resume nightly"}};
 
 static const struct ctl_verb delete_verb = {

@@ -21,6 +21,13 @@ static enum ctl_exit resume_page(const struct ctl *ctl, struct resp_value *maps,
             return ctl_surprised();
         if (view_int(&maps[i], "paused") == 0 || is_excepted(ctl, name))
             continue;
+        if (view_int(&maps[i], "stopped") != 0) { /* Resuming takes it over, which needs a decision of its own. */
+            ctl_say(CTL_OK,
+                    "the schedule '%s' stays paused, because its user has lost access; to take it over, "
+                    "resume it by name",
+                    name->bytes);
+            continue;
+        }
         status =
             job_call_write(NEW_WRITE(ctl, "%s RESUME %.*s", ctl->command->name, (int)name->len, name->bytes), &changed);
         *n_resumed += changed;

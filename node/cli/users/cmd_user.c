@@ -196,6 +196,8 @@ static enum ctl_exit change_user(struct user_call *call, const struct account *a
     buf_release(&rules);
     if (status == CTL_OK)
         print_permissions(call, "Changed");
+    if (status == CTL_OK && !keeps_permissions)
+        usage_note_schedules(call->ctl, call->name, false);
     return status;
 }
 
@@ -309,6 +311,8 @@ static enum ctl_exit disable(struct user_call *call)
     if (strcmp(call->name, BUNDLE_USER_DEFAULT) == 0)
         puts("The backups and the CLI on the nodes need another login; see "
              "docs/operating/users.md#disable-the-user-default.");
+    else
+        usage_note_schedules(call->ctl, call->name, true);
     return user_files_hand_over(&call->files, call->name, caller.text);
 }
 
@@ -334,6 +338,7 @@ static enum ctl_exit remove_user(struct user_call *call)
         return status;
     printf("Removed the user %s%s. Its keys and jobs remain.\n", call->name,
            user_files_delete(&call->files, call->name) ? " and its bundle" : "");
+    usage_note_schedules(call->ctl, call->name, true);
     status = user_files_hand_over(&call->files, call->name, caller.text);
     if (status == CTL_OK && n > 0 && (status = usage_await_no_sessions(call->ctl, call->name)) == CTL_OK)
         printf("Ended its %" PRId64 " session%s.\n" USAGE_LOCKS_WARNING "\n", n, n == 1 ? "" : "s");
@@ -447,7 +452,8 @@ static const struct ctl_verb disable_verb = {
     .name = "disable", .usage = "NAME", .args_min = 1, .args_max = 1, .run = run, .options = OPTIONS(OPTION_DIR),
     .help = {
         .summary = "Log a user out, and reject its logins",
-        .details = "The user's sessions last until they expire, or until 'holdfast session kill' ends them.\n"
+        .details = "The user's sessions last until they expire, or until 'holdfast session kill' ends them. Its "
+                   "schedules stop, except those of the user default.\n"
                    "To disable the user default, log in as another administrator with --user. The profile in the "
                    "cluster's directory then switches to that administrator.",
         .omits_output = true,
@@ -464,7 +470,8 @@ static const struct ctl_verb remove_verb = {
     .name = "remove", .usage = "NAME", .args_min = 1, .args_max = 1, .run = run, .options = OPTIONS(OPTION_DIR),
     .help = {
         .summary = "Remove a user, and its files in the cluster's directory",
-        .details = "The user's keys and jobs remain. Its sessions end, which frees their locks. "
+        .details = "The user's keys and jobs remain. Its schedules stop until someone resumes them. Its sessions end, "
+                   "which frees their locks. "
                    "Locks with an owner remain; see 'holdfast help lock break'. " USAGE_LOCKS_WARNING,
         .omits_output = true,
         .examples = "holdfast user remove ann"}};

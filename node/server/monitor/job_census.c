@@ -220,7 +220,7 @@ static void visit_schedule(struct job_census *c, struct op_context *cx)
     }
     w->summary.n_schedules++;
     w->summary.n_paused_schedules += s.is_paused;
-    w->summary.n_blocked_schedules += s.obstacle != OBSTACLE_NONE;
+    w->summary.n_blocked_schedules += s.obstacle != OBSTACLE_NONE || s.is_stopped;
     w->summary.n_overdue_schedules += s.is_overdue;
     if (may_list(w, w->summary.n_listed_schedules))
         list_schedule(w, &s);

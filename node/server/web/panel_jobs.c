@@ -207,13 +207,13 @@ static json_t *schedule_json(const struct panel *p, const struct census_entry *e
 {
     static const char *const obstacles[] = {[OBSTACLE_QUEUE_FULL] = "the queue is full",
                                             [OBSTACLE_TOO_MANY_QUEUES] = "there are too many queues"};
+    const char *obstacle = s->is_stopped ? "its user has lost access" : obstacles[s->obstacle];
     json_t *schedule = entry_json(p, e);
     json_object_update_new(schedule,
                            json_pack("{so so so sb ss? so so}", "cron", name_json(p, job_view_name_bytes(&s->cron)),
                                      "zone", name_json(p, job_view_name_bytes(&s->zone)), "queue",
                                      name_json(p, job_view_name_bytes(&s->queue)), "paused", s->is_paused, "obstacle",
-                                     obstacles[s->obstacle], "next_ms", time_json(s->next_ms), "last_ms",
-                                     time_json(s->last_ms)));
+                                     obstacle, "next_ms", time_json(s->next_ms), "last_ms", time_json(s->last_ms)));
     set_number(schedule, "put", s->totals[SLOT_TOTAL_PUT]);
     set_number(schedule, "missed", s->totals[SLOT_TOTAL_MISSED]);
     set_number(schedule, "overlapped", s->totals[SLOT_TOTAL_OVERLAPPED]);

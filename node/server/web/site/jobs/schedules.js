@@ -16,7 +16,7 @@ export const scheduleProblem = (s) => (s.error ? ["Its next job cannot be put: "
 /** @param {Partial<Route>} route @returns {Promise<[?string, any[]]>} */
 export const readSchedules = ({ prefix = "", from = "" }) => readTimed("SCHEDULE", "LIST", "PREFIX", prefix, "FROM", from, "COUNT", READ_AT_ONCE);
 
-const status = (s) => (s.paused ? badge("grey", "paused") : s.error ? badge("bad", "blocked") : s["overdue-at"] && badge("bad", "overdue"));
+const status = (s) => (s.paused ? badge("grey", "paused") : s.error ? badge("bad", s.stopped ? "stopped" : "blocked") : s["overdue-at"] && badge("bad", "overdue"));
 const cron = (s) => [label(s.cron), " ", faint(s.zone)];
 
 /** @param {Route} route @returns {Promise<any>} */
@@ -30,12 +30,12 @@ export async function schedulesPage(route) {
 }
 
 /** @param {any} s @returns {import("../base/actions.js").Action[]} */
-const actions = ({ name, queue, paused }) => [
+const actions = ({ name, queue, paused, stopped }) => [
   {
     label: "Run now", kind: "primary", command: ["SCHEDULE", "RUN", name], outcome: (id) => ["Put the job ", jobLink(queue, id), "."],
     ask: { title: ["Run ", label(name), " now?"], text: ["This puts one additional job into the queue ", label(queue), "."] },
   },
-  paused ? { label: "Resume", command: ["SCHEDULE", "RESUME", name], outcome: () => "The schedule continues with its next slot." } : {
+  paused || stopped ? { label: stopped ? "Take over" : "Resume", command: ["SCHEDULE", "RESUME", name], outcome: () => "The schedule continues with its next slot." } : {
     label: "Pause", command: ["SCHEDULE", "PAUSE", name], outcome: () => "The schedule is paused.",
     ask: { title: ["Pause ", label(name), "?"], text: "The slots that pass during the pause get no job, not even later." },
   },

@@ -1,0 +1,48 @@
+/* schedule_user.c - the user is the one under whom the schedule's name is recorded (holdings.h). The payload's record is
+ * written only with a definition, so a user who was created after it merely has the same name. */
+#include "store/schedules/schedule_user.h"
+#include "store/coordination/users.h"
+#include <stdcountof.h>
+
+/* The user default cannot be removed, and is disabled to close a cluster and not to dismiss a person. */
+static bool belongs_to_cluster(struct bytes user)
+{
+    return user.len == 0 || bytes_equal(user, bytes_of_text(USER_DEFAULT));
+}
+
+/* The state does not know the table of commands. A test compares these names with ACL DRYRUN. */
+static bool allows_command(struct bytes rights)
+{
+    static const char *const names[] = {"@all", "@write", "@slow", "@jobs", "schedule", "schedule|set"};
+    bool is_allowed = false;
+    for (struct bytes word; user_next_word(&rights, &word);)
+        for (size_t i = 0; user_word_kind(word) == WORD_COMMANDS && i < countof(names); i++)
+            if (bytes_equal(bytes_at(word.base + 1, word.len - 1), bytes_of_text(names[i])))
+                is_allowed = word.base[0] == '+';
+    return is_allowed;
+}
+
+bool schedule_is_permitted(struct op_context *cx, const struct schedule *s, struct bytes rights)
+{
+    const struct bytes queue = schedule_text(s, SCHEDULE_QUEUE);
+    work_add(&cx->work, rights.len);
+    return allows_command(rights) && users_rights_allow(cx, rights, 'R', &s->name) &&
+           users_rights_allow(cx, rights, 'W', &s->name) && users_rights_allow(cx, rights, 'W', &queue);
+}
+
+enum schedule_stop schedule_stop_of(struct op_context *cx, const struct schedule *s)
+{
+    struct user u;
+    if (cx->level < LEVEL_SEVENTH)
+        return STOP_NONE;
+    const struct user_name name = job_names_user(cx, JOB_KIND_SCHEDULE, s->name);
+    if (belongs_to_cluster(user_name_bytes(&name)))
+        return STOP_NONE;
+    const struct row *payload = jobs_record(cx, JOB_KIND_SCHEDULE_PAYLOAD, s->name);
+    uint64_t defined = payload != nullptr ? payload->version : 0;
+    if (!users_find(cx->rows, user_name_bytes(&name), &u) || u.created > defined)
+        return STOP_USER_REMOVED;
+    if (!u.on)
+        return STOP_USER_DISABLED;
+    return schedule_is_permitted(cx, s, u.rights) ? STOP_NONE : STOP_USER_NOT_PERMITTED;
+}
