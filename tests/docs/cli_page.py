@@ -24,7 +24,7 @@ TOPICS = {
     "setup": ("Cluster setup", "set up and maintain the machines of a cluster with TLS and a password", "setup"),
     "membership": ("Membership and restarts", "change the members and the leader, and stop or restart nodes",
                    "member leader drain rolling-restart"),
-    "users": ("Users and certificates", "manage users, their passwords and TLS certificates", "user cert"),
+    "users": ("Users and certificates", "manage users, their passwords and TLS certificates", "user cert protect"),
     "backups": ("Backups and migration", "back up, restore, export, import and query data, and recover a lost cluster",
                 "backup restore export import sql recover"),
     "other": ("Other commands", "serve the Lua module, and provide help and shell completion",
