@@ -118,3 +118,5 @@ bool links_seek(struct links *l, uint64_t peer, const char *address);
 #define LINK_NAME_MAX 64
 /* Writes "host:port", or "[host]:port" for IPv6. */
 void link_address_name(const struct sockaddr_storage *a, char name[LINK_NAME_MAX]);
+/* The same for the address that the listener is bound to. Returns false if there is no listener. */
+bool links_listener_name(const struct links *l, char name[LINK_NAME_MAX]);

@@ -12,16 +12,21 @@ static bool has_host_name(const char *address)
     return link_address_split(address, host, port) && !resolver_is_numeric(host);
 }
 
+bool links_listener_name(const struct links *l, char name[LINK_NAME_MAX])
+{
+    struct sockaddr_storage own;
+    if (uv_tcp_getsockname(&l->listener, (struct sockaddr *)&own, &(int){sizeof own}) != 0)
+        return false;
+    link_address_name(&own, name);
+    return true;
+}
+
 /* A machine with several addresses may not connect from the address on which it listens. */
 static void announce_listener(struct link_conn *c)
 {
-    struct sockaddr_storage own;
-    int len = sizeof own;
     char name[LINK_NAME_MAX];
-    if (!has_host_name(c->peer->address) || uv_tcp_getsockname(&c->l->listener, (struct sockaddr *)&own, &len) != 0)
-        return;
-    link_address_name(&own, name);
-    links_send(c->l, c->id, FRAME_LISTENER, name, strlen(name), NULL, 0);
+    if (has_host_name(c->peer->address) && links_listener_name(c->l, name))
+        links_send(c->l, c->id, FRAME_LISTENER, name, strlen(name), NULL, 0);
 }
 
 void link_origin_on_up(struct link_conn *c)

@@ -77,7 +77,8 @@ bool endpoint_is_loopback(const union endpoint *e)
 {
     if (e->any.sa_family == AF_INET)
         return ntohl(e->v4.sin_addr.s_addr) >> IN_CLASSA_NSHIFT == IN_LOOPBACKNET;
-    return IN6_IS_ADDR_LOOPBACK(&e->v6.sin6_addr);
+    const struct in6_addr *a = &e->v6.sin6_addr;
+    return IN6_IS_ADDR_LOOPBACK(a) || (IN6_IS_ADDR_V4MAPPED(a) && a->s6_addr[12] == IN_LOOPBACKNET);
 }
 
 void endpoint_set_port(union endpoint *e, const char *port)
