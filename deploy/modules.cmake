@@ -109,7 +109,7 @@ module(node/health store/codec node/client)
 module(node/server/logging lib_sockets)
 
 # the node's certificate, CAs and peer secret, reloaded when they change
-module(node/server/tls raft/tls node/settings node/server/logging)
+module(node/server/tls raft/net raft/tls node/settings node/server/logging)
 
 # blocked clients, subscribers and the change history of this node
 module(node/server/events store/text store/codec store/rows store raft/io raft/log)

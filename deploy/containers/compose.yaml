@@ -1,10 +1,10 @@
 # A three-node cluster on one machine. In this directory, run:
 #
 #   (umask 077; printf 'HOLDFAST_%s\n' PASSWORD=$(openssl rand -hex 16) JOIN_TOKEN=$(openssl rand -hex 16) >.env)
-#   docker compose up --build --wait && docker compose exec holdfast-0 holdfast status
+#   docker compose run --build --rm --entrypoint holdfast holdfast-0 protect /secrets peer-secret
+#   docker compose up --wait && docker compose exec holdfast-0 holdfast status
 #
-# docs/operating/containers.md covers the peer secret, TLS, backups and recovery, and states how this file has been
-# tested.
+# docs/operating/containers.md covers TLS, backups and recovery, and states how this file has been tested.
 name: holdfast
 
 x-node: &node
@@ -21,6 +21,7 @@ x-node: &node
     HOLDFAST_MEMBERS: 1=holdfast-0:7501,2=holdfast-1:7501,3=holdfast-2:7501
     HOLDFAST_JOIN: holdfast-0:7401,holdfast-1:7401,holdfast-2:7401
     HOLDFAST_JOIN_TOKEN: ${HOLDFAST_JOIN_TOKEN:?}
+    HOLDFAST_PEER_SECRET_FILE: /secrets/peer-secret
     HOLDFAST_REQUIREPASS: ${HOLDFAST_PASSWORD:?}
     HOLDFAST_PASSWORD: ${HOLDFAST_PASSWORD:?}
     HOLDFAST_METRICS_LISTEN: ${HOLDFAST_METRICS_LISTEN:-127.0.0.1:7601}

@@ -724,7 +724,10 @@ static void judge_protection(struct report *r)
             snprintf(names + strlen(names), sizeof names - strlen(names), "%s%s", *names != '\0' ? ", " : "",
                      r->nodes[i].name);
     if (*names != '\0')
-        report_find(r, FINDING_NOTE, "open to other machines without a password: %s; set requirepass_file", names);
+        report_find(r, FINDING_NOTE,
+                    "open to other machines without a password or peer secret: %s; see "
+                    "docs/operating/manual-configuration.md#protect-a-running-cluster",
+                    names);
 }
 
 static int by_size(const void *a, const void *b)

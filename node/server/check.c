@@ -7,6 +7,7 @@
 #include "node/settings/installed.h"
 #include "node/settings/secrets.h"
 #include "node/settings/warnings.h"
+#include "node/server/tls/exposure.h"
 #include "node/server/tls/trust.h"
 #include <errno.h>
 #include <fcntl.h>
@@ -225,6 +226,8 @@ int check_run(struct config *config)
         fprintf(stderr, "holdfastd: %s\n", error);
         return NODE_EXIT_USAGE;
     }
+    if (!exposure_check(config, config->peer_listen))
+        return NODE_EXIT_USAGE;
     for (size_t i = 0; config_setting_at(i) != NULL; i++)
         if (config_warning(config, config_setting_at(i), error))
             fprintf(stderr, "holdfastd: warning: %s\n", error);

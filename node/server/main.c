@@ -3,6 +3,7 @@
 #include "node/server/daemon.h"
 #include "node/server/logging/exit.h"
 #include "node/server/logging/log.h"
+#include "node/server/tls/exposure.h"
 #include "node/server/tls/trust.h"
 #include "node/settings/memory.h"
 #include "node/settings/secrets.h"
@@ -59,5 +60,5 @@ int main(int argc, char **argv)
         break;
     }
     log_take_stderr();
-    return daemon_run(&config, argv);
+    return exposure_check(&config, config.peer_listen) ? daemon_run(&config, argv) : NODE_EXIT_USAGE;
 }

@@ -34,8 +34,7 @@ static const struct config_setting settings[] = {
      "That time doubles whenever the node loses leadership again soon."},
 
     {"listen", GROUP_NETWORK, SETTING_ADDRESS, false, FIELD(listen), 0, 0, "127.0.0.1:7401",
-     "The address on which the node accepts clients. Set a password before you listen on an address that other "
-     "machines can reach."},
+     "The address on which the node accepts clients."},
     {"advertise", GROUP_NETWORK, SETTING_ADDRESS, false, FIELD(advertise), 0, 0, "",
      "The client address that the node publishes to clients and to other nodes. Set it when 'listen' is 0.0.0.0 or "
      "[::].",
@@ -53,7 +52,7 @@ static const struct config_setting settings[] = {
      "Allow web UI logins over plain HTTP from other machines. Passwords and data can then be read in transit."},
     {"web_login_without_password", GROUP_NETWORK, SETTING_SWITCH, true, FIELD(web_login_without_password), 0, 1, "no",
      "Allow web UI logins as users that have no password. On a cluster without a password, everyone who can log in to "
-     "the web UI can then read all keys."},
+     "the web UI can then read all keys. From other machines, this also needs protected_mode = no."},
     {"web_login_idle_s", GROUP_NETWORK, SETTING_SECONDS, true, FIELD(web_login_idle_s), 1, 604800, "1800",
      "End a web UI login after this many seconds without a request."},
     {"web_login_max_s", GROUP_NETWORK, SETTING_SECONDS, true, FIELD(web_login_max_s), 1, 604800, "43200",
@@ -102,6 +101,11 @@ static const struct config_setting settings[] = {
      "overrides it. A reload can set or change the password, but cannot remove it."},
     {"requirepass_file", GROUP_AUTHENTICATION, SETTING_PATH, false, FIELD(requirepass_file), 0, 4000, "",
      "A file that contains the value of requirepass.", "the systemd credential requirepass, if present"},
+    {"protected_mode", GROUP_AUTHENTICATION, SETTING_SWITCH, false, FIELD(protected_mode), 0, 1, "yes",
+     "Refuse to start if other machines can reach a port without a credential. Unless its address is a loopback "
+     "address, a client port needs a password in the settings or required client certificates, and the peer port "
+     "needs a required peer secret or peer_tls = require. A user without a password can log in from another machine "
+     "only with a client certificate."},
     {"inherit_protection", GROUP_AUTHENTICATION, SETTING_SWITCH, false, FIELD(inherit_protection), 0, 1, "yes",
      "Enforce the cluster's password and TLS requirements even if this node's settings lack them. A node that joins or "
      "is recovered also inherits data_quota_bytes, audit_file, web_actions, web_login, web_login_idle_s and "

@@ -171,9 +171,11 @@ class Node:
     def start(self, **settings):
         expect(self.process is None, "%s is running already", self)
         os.makedirs(self.dir, exist_ok=True)
+        # A node in a private network needs no credentials. The last release ignores the variable, but would reject a flag.
+        inherited = dict(os.environ) if self.host.startswith("127.") else dict(os.environ, HOLDFAST_PROTECTED_MODE="no")
         with open(self.log, "ab") as log:
             self.process = subprocess.Popen(self.arguments(**settings), stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                                            env=dict(os.environ, **self.cluster.environment, **self.environment), preexec_fn=die_with_parent)
+                                            env=dict(inherited, **self.cluster.environment, **self.environment), preexec_fn=die_with_parent)
         return self
 
     def kill(self, how=signal.SIGKILL):

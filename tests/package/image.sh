@@ -59,7 +59,7 @@ check_contents() {
 # Runs in namespaces of its own. The node is process 1, and only the volume and /tmp are writable.
 try_image() {
     local tree=$1 user=$2 volume=$3 variables=$4 entrypoint=$5 path inside
-    read -r -a inside <<<"env -i PATH=/usr/bin TMPDIR=/tmp $variables /usr/sbin/chroot --userspec $user"
+    read -r -a inside <<<"env -i PATH=/usr/bin TMPDIR=/tmp HOLDFAST_REQUIREPASS=p HOLDFAST_PASSWORD=p $variables /usr/sbin/chroot --userspec $user"
     inside+=("$tree")
     ip link set lo up
     for path in "" "$volume" /tmp; do mount --bind "$tree$path" "$tree$path"; done

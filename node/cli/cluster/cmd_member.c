@@ -182,7 +182,7 @@ static enum ctl_exit member_token(struct ctl *ctl)
         puts(reply->bytes);
     if (isatty(STDOUT_FILENO))
         fprintf(stderr,
-                "Every member accepts this token. Start the new node with:\n"
+                "Every member accepts this token. Give the new node the cluster's secrets and TLS settings, and run:\n"
                 "  holdfastd --data-dir DIR --listen HOST:PORT --peer-listen HOST:PORT \\\n"
                 "            --join %s --join-token %s\n",
                 client_node(ctl->client), reply->bytes);
@@ -202,7 +202,7 @@ static enum ctl_exit explain_replace(struct ctl *ctl, const struct members *list
             "  holdfastd --data-dir DIR --listen HOST:PORT --peer-listen HOST:PORT --join %s --join-token %s \\\n"
             "            --replace %s\n"
             "The new node replaces node %s automatically when it has caught up. The token is valid for one hour.\n"
-            "If the cluster uses peer_tls, the new node needs a certificate for an unused node ID.\n"
+            "The new node needs the cluster's secrets and, with peer_tls, a certificate for an unused node ID.\n"
             "With systemd or 'holdfast setup', follow " RUNBOOK_ONE_LOST " instead.\n",
             members_name(list, strtoll(old, NULL, 10)).text, client_node(ctl->client), reply->bytes, old, old);
     resp_value_free(reply);

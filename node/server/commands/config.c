@@ -55,7 +55,7 @@ static const struct parameter parameters[] = {
     {"notify-keyspace-events", FROM_SETTING, "notify_keyspace_events"},
     {"port", FROM_PORT, NULL},
     {"proto-max-bulk-len", FROM_SETTING, "max_value_bytes"},
-    {"protected-mode", FROM_FIXED, "no"},
+    {"protected-mode", FROM_SETTING, "protected_mode"},
     {"replica-read-only", FROM_FIXED, "no"},
     {"save", FROM_FIXED, ""},
     {"slowlog-log-slower-than", FROM_SETTING, "slowlog_log_slower_than"},

@@ -113,9 +113,10 @@ static void run_asking(struct call *call)
 /* False: the error is written. After a login inside a transaction, the next command checks the user's share. */
 static bool log_in(struct call *call, struct bytes user, struct bytes password)
 {
-    if (login_try(call->conn, user, password))
+    const char *error = login_try(call->conn, user, password);
+    if (error == nullptr)
         return call->in_exec || shares_admit(call->conn);
-    resp_error(call->out, REPLY_WRONGPASS);
+    resp_error(call->out, error);
     return false;
 }
 

@@ -9,6 +9,7 @@
 #include "node/server/logging/log.h"
 #include "node/server/member/node.h"
 #include "raft/link/link.h"
+#include "raft/net/resolver.h"
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -222,12 +223,20 @@ void conn_finish(struct conn *c, const char *why)
     conn_close_because(c, why);
 }
 
+static void note_origin(struct conn *c, const struct sockaddr_storage *remote)
+{
+    union endpoint from;
+    memcpy(&from, remote, sizeof from);
+    link_address_name(remote, c->facts.address);
+    c->login.needs_password = server_config(c->server)->protected_mode && !endpoint_is_loopback(&from);
+}
+
 static void note_addresses(struct conn *c)
 {
     struct sockaddr_storage sa = {.ss_family = AF_INET};
     int len = sizeof sa;
     uv_tcp_getpeername(&c->tcp, (struct sockaddr *)&sa, &len);
-    link_address_name(&sa, c->facts.address);
+    note_origin(c, &sa);
     len = sizeof sa;
     uv_tcp_getsockname(&c->tcp, (struct sockaddr *)&sa, &len);
     link_address_name(&sa, c->facts.local_address);
@@ -332,7 +341,8 @@ struct conn *conn_open_owned(struct server *s, const struct sockaddr_storage *re
     if (c == NULL)
         return NULL;
     server_stats(s)->connections++;
-    link_address_name(remote, c->facts.address);
+    note_origin(c, remote);
+    c->login.needs_password &= !server_config(s)->tls_client_certs; /* The owner has verified the certificate. */
     link_address_name(local, c->facts.local_address);
     refuse_when_full(c);
     if (c->life != CONN_OPEN) {

@@ -15,6 +15,9 @@
 #include <stdio.h>
 
 #define LOGIN_WRONG_MS 100 /* What a wrong password costs. */
+#define REPLY_LOCAL_ONLY                                                                                               \
+    "WRONGPASS this user has no password, so protected_mode lets it log in only on the node's own machine or with a "  \
+    "client certificate: give the user a password"
 
 static bool find(struct conn *c, struct user *ret)
 {
@@ -38,8 +41,9 @@ static bool opens(struct server *s, const struct login *l, const struct user *u)
         return false;
     if (!u->nopass)
         return user_has_hash(u, bytes_at(l->hash, USER_HASH_CHARS));
-    return *required == '\0' || strcmp(l->user, USER_DEFAULT) != 0 ||
-           CRYPTO_memcmp(required, l->hash, USER_HASH_CHARS) == 0;
+    if (*required == '\0' || strcmp(l->user, USER_DEFAULT) != 0)
+        return !l->needs_password;
+    return CRYPTO_memcmp(required, l->hash, USER_HASH_CHARS) == 0;
 }
 
 bool login_holds(struct conn *c)
@@ -95,7 +99,8 @@ static void limit_requests(struct conn *c, bool is_known)
 
 void login_reset(struct conn *c)
 {
-    c->login = (struct login){.user = USER_DEFAULT, .next_try_ms = c->login.next_try_ms};
+    c->login = (struct login){
+        .user = USER_DEFAULT, .next_try_ms = c->login.next_try_ms, .needs_password = c->login.needs_password};
     limit_requests(c, login_holds(c));
     shares_unassign(c);
 }
@@ -117,18 +122,26 @@ static bool opens_with(struct server *s, struct login *l, const struct user *u, 
     return false;
 }
 
-bool login_try(struct conn *c, struct bytes user, struct bytes password)
+/* Is protected mode all that keeps this login out? */
+static bool is_local_only(struct server *s, struct login l, const struct user *u)
 {
-    struct login l = {0};
+    l.needs_password = false;
+    return opens(s, &l, u);
+}
+
+const char *login_try(struct conn *c, struct bytes user, struct bytes password)
+{
+    struct login l = {.needs_password = c->login.needs_password};
     struct user u;
     bool is_right = conn_now_ms(c) >= c->login.next_try_ms && /* A transaction could hold many tries. */
                     user.len <= USER_NAME_BYTES_MAX && node_user(c->node, user, &u);
     if (is_right)
         memcpy(l.user, user.base, user.len);
     if (!is_right || !opens_with(c->server, &l, &u, password)) {
+        const char *error = is_right && is_local_only(c->server, l, &u) ? REPLY_LOCAL_ONLY : REPLY_WRONGPASS;
         /* A name that is nobody's may be the password. */
         login_refuse(c, node_user(c->node, user, &u) ? user : bytes_of_text("(unknown)"), "AUTH");
-        return false;
+        return error;
     }
     if (denials_suspect(c))
         conn_delay(c, LOGIN_WRONG_MS); /* Else who guesses need not wait for the answer to know it. */
@@ -139,7 +152,7 @@ bool login_try(struct conn *c, struct bytes user, struct bytes password)
     c->login = l;
     limit_requests(c, true);
     audit_login(c);
-    return true;
+    return nullptr;
 }
 
 /* ---- Requests ---- */

@@ -24,12 +24,13 @@ struct login {
     struct own_change own;
     enum { CHANGES_NOBODY, CHANGES_OTHERS, CHANGES_ITSELF } changes; /* Its unanswered request. */
     uint64_t next_try_ms;
+    bool needs_password; /* In protected mode: it comes from another machine, and has shown no certificate. */
 };
 
 /* As a new connection is. */
 void login_reset(struct conn *c);
-/* AUTH. False: it is who it was, and the answer is late. */
-bool login_try(struct conn *c, struct bytes user, struct bytes password);
+/* AUTH. Returns NULL, or the error. After an error, the connection keeps its user, and the reply is delayed. */
+const char *login_try(struct conn *c, struct bytes user, struct bytes password);
 /* It has given a wrong secret with this command. */
 void login_refuse(struct conn *c, struct bytes user, const char *command);
 bool login_holds(struct conn *c);

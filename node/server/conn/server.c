@@ -45,7 +45,7 @@ int server_open(uv_loop_t *loop, struct node *node, const struct config *config,
         return NODE_EXIT_LISTEN;
     }
     if (server_is_unprotected(s))
-        log_warning("this node " SERVER_UNPROTECTED "; set requirepass_file");
+        log_warning("this node " SERVER_UNPROTECTED "; remove protected_mode = no, and run holdfastd --check");
     *ret = s;
     return 0;
 }

@@ -66,9 +66,9 @@ void server_set_census(struct server *s, struct job_census *census);
 struct job_census *server_census(const struct server *s);
 void server_reset_stats(struct server *s);
 unsigned server_port(const struct server *s); /* as bound */
-/* Can other machines reach it, and are let in without a password? */
+/* Can other machines connect to a client port or the peer port without a credential? */
 bool server_is_unprotected(struct server *s);
-#define SERVER_UNPROTECTED "accepts connections from other machines without a password"
+#define SERVER_UNPROTECTED "accepts connections from other machines without a password or peer secret"
 uint64_t server_started_ms(const struct server *s); /* loop clock */
 int64_t server_started_wall_s(const struct server *s);
 /* Has this node given the id to a connection? No two nodes give out the same id. */

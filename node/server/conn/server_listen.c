@@ -1,6 +1,7 @@
 /* server_listen.c - the listening sockets for clients, and the file descriptors that the clients need. */
 #include "node/server/conn/server_internal.h"
 #include "node/server/logging/log.h"
+#include "node/server/tls/exposure.h"
 #include "raft/net/resolver.h"
 #include <stdio.h>
 #include <sys/resource.h>
@@ -88,6 +89,7 @@ int server_start_listening(struct server *s, char error[256])
         s->listeners[i].data = s;
         s->n_handles++;
     }
+    s->has_open_peer_port = !s->config.protected_mode && exposure_has_open_peer_port(s->config.peer_listen);
     if (listen_at(s, LISTENER_MAIN, s->config.listen, error) != 0)
         return -1;
     union endpoint bound = {0};
@@ -107,7 +109,7 @@ void server_stop_listening(struct server *s)
 
 bool server_is_unprotected(struct server *s)
 {
-    return s->is_reachable && login_is_needless(s);
+    return s->has_open_peer_port || (s->is_reachable && login_is_needless(s));
 }
 
 unsigned server_fit_clients(unsigned wanted)

@@ -555,7 +555,7 @@ static void put_identity(struct facts *f)
     say(f, "disputed_by:%" PRIu64, n->disputed_by);
     /** A member that has committed [another history](../operating/runbook.md#disks-were-rolled-back), or 0. */
     say(f, "conflicts_with:%" PRIu64, n->conflicts_with);
-    /** 1 if other machines can connect without a password. */
+    /** 1 if other machines can connect to a client port or the peer port without a credential. */
     say(f, "unprotected:%d", server_is_unprotected(f->server));
     /** 1 if clients must log in. */
     say(f, "login_required:%d", !login_is_needless(f->server));

@@ -143,7 +143,7 @@ def test_an_address_that_comes_later():
     """As at the start of a machine, a container or a VPN."""
     with own_network(), contextlib.closing(Cluster(1)) as c:
         node = c.nodes[0]
-        node.start(listen="198.51.100.7:%d" % node.port)
+        node.start(listen="198.51.100.7:%d" % node.port, protected_mode="no")
         wait_for(lambda: "does not have that address yet" in node.log_text(), 10, "the node to wait")
         run("ip", "address", "add", "198.51.100.7/32", "dev", "lo")
         wait_for(lambda: "serves clients on 198.51.100.7" in node.log_text(), 20, "the node to serve")

@@ -98,7 +98,7 @@ def test_an_open_node_says_so():
             status = holdfast(c, "status", env={"HOLDFAST_USER": "default", "HOLDFAST_PASSWORD": PASSWORD})
             return ["without a password" in text for text in (node.log_text(), ready, status)]
         expect(warnings() == [False] * 3, "on loopback")
-        restart(node, listen="0.0.0.0:%d" % node.port, advertise=node.address())
+        restart(node, listen="0.0.0.0:%d" % node.port, advertise=node.address(), protected_mode="no")
         expect(warnings() == [True] * 3, "open: %s", warnings())
         node.call("CONFIG", "SET", "requirepass", PASSWORD)
         expect(warnings() == [True, False, False], "with a password")

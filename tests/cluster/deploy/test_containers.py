@@ -13,6 +13,7 @@ from cluster import HOLDFASTD, TOP, expect, wait_for
 from hosts.container import MANIFESTS, UID, Container, Engine, Host, Mount
 from hosts.container_compose import Compose
 from hosts.container_kubernetes import JOB, NAMESPACE, TOOLS, Kubernetes, load
+from releases import LAST, release_build
 from stock import read, small_disk, write
 
 OBJECTS = load(MANIFESTS + "/kubernetes.yaml")
@@ -265,7 +266,8 @@ def password_of(c: Compose) -> str:
 def test_two_empty_services_wait_for_the_third_and_stay_healthy_without_the_default_user() -> None:
     with Compose() as c:
         write(c.work + "/.env", b"HOLDFAST_PASSWORD=p\nHOLDFAST_JOIN_TOKEN=t\n")
-        c.shell("docker compose up --detach holdfast-0 holdfast-1")
+        c.shell("docker compose run --rm --entrypoint holdfast holdfast-0 protect /secrets peer-secret\n"
+                "docker compose up --detach holdfast-0 holdfast-1")
         for host in c.nodes[:2]:  # Each has heard from the other, or the message would name that node.
             wait_for(lambda: "holdfast-2:7501 has not confirmed" in host.log_text(), 20, "the node to wait for the third")
         expect(not c.is_healthy(c.nodes[0]), "healthy without a cluster")
@@ -274,6 +276,32 @@ def test_two_empty_services_wait_for_the_third_and_stay_healthy_without_the_defa
         check_round_trip(c)
         disable_default_user(c.nodes[0], "p")
         c.until(lambda: all(map(c.is_healthy, c.nodes)), "health without the default user")
+
+
+def test_the_bare_image_starts_only_after_the_command_that_it_names() -> None:
+    with Compose() as c:
+        bare = Container(c.nodes[0], [], {}, [c.mount("data-0:/var/lib/holdfast")], True)
+        refused = bare.execute("holdfastd")
+        expect(refused.returncode == 1 and "HOLDFAST_REQUIREPASS" in refused.stderr, "%s", refused)
+        bare.output("sh", "-ec", re.search(r"(?m)^  (.*)", refused.stderr)[1] + "; holdfastd --check")
+
+
+def test_open_services_adopt_a_peer_secret_as_the_changelog_says_slow() -> None:
+    steps, = re.findall(r"(?s)```sh\n(docker compose run [^`]*PROTECTED_MODE.*?)```", read(TOP + "/CHANGELOG.md").decode())
+    with Compose() as c:
+        write(c.work + "/.env", b"HOLDFAST_PASSWORD=p\nHOLDFAST_JOIN_TOKEN=t\n")
+        c.publish({host: host.name for host in c.nodes})
+        for host in c.nodes:  # As the last release ran them.
+            old = c.container(host)
+            del old.variables["HOLDFAST_PEER_SECRET_FILE"]
+            old.mounts.append(Mount(release_build(LAST), "/old", True))
+            old.command[0] = "/old/holdfastd"
+            host.launch(old)
+        cli(c, "set", "k", "v")
+        c.shell(steps)
+        wait_healthy(c)
+        expect(all("peer_auth:secret" in cli(c, "call", "INFO", "holdfast", at=name) for name in NODES), "a peer port is open")
+        expect(cli(c, "get", "k") == "v\n" and "PROTECTED" not in read(c.work + "/.env").decode(), "the steps did not finish")
 
 
 def recover_services_twice(c: Compose) -> None:
@@ -322,7 +350,7 @@ def test_only_export_import_and_restore_need_a_temporary_directory() -> None:
     with Compose() as c:
         host = c.nodes[0]
         volume = c.mount("data-0:/var/lib/holdfast")
-        host.launch(Container(host, ["holdfastd", "--advertise=127.0.0.1:7401"], {}, [volume], True))
+        host.launch(Container(host, ["holdfastd", "--advertise=127.0.0.1:7401", "--protected-mode=no"], {}, [volume], True))
         cli(c, "set", "k", "v")
         with host.wire(60) as w:  # A sort of these rows for FLUSHDB would spill into a temporary file.
             w.call("RPUSH", "long", *[b"x" * 1000] * 100)
@@ -349,7 +377,7 @@ def test_only_export_import_and_restore_need_a_temporary_directory() -> None:
 def check_flush(c: Compose, host: Host, backup: str, name: str, mounts: list[Mount]) -> None:
     data = "/var/lib/holdfast/" + name
     cli(c, "recover", "apply", backup, "--into", data, "--members", "1=127.0.0.1:7501")
-    host.launch(Container(host, ["holdfastd", "--data-dir=" + data, "--cache-bytes=1m"], {}, mounts, True))
+    host.launch(Container(host, ["holdfastd", "--data-dir=" + data, "--cache-bytes=1m", "--protected-mode=no"], {}, mounts, True))
     cli(c, "set", "k", "v")
     host.call("FLUSHDB", timeout=60)
     expect(host.call("DBSIZE") == 0 and host.alive(), "the flush failed")

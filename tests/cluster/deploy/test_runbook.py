@@ -135,6 +135,7 @@ class Plain(Site):
     replacement = MANUAL["Replace a node"] + MANUAL["Add a node"]
     change_of_addresses = MANUAL["Change addresses"]
     first_version = None
+    secrets = "password peer-secret"  # The arguments of `holdfast protect`.
 
     def adapt(self, recipe):
         """As in the section "Recover a cluster"."""
@@ -156,12 +157,20 @@ class Plain(Site):
         return ["node_id = %d" % i, "listen = n%d:7401" % i, "members = 1=n1:7501,2=n2:7501,3=n3:7501"]
 
     def create_cluster(self):
-        self.variables["HOLDFAST_NODES"] = self.nodes()
+        self.variables.update(HOLDFAST_NODES=self.nodes(), HOLDFAST_PASSWORD_FILE="/etc/holdfast/password")
         for i, machine in self.machines.items():
             if self.first_version:
                 shutil.copy(self.first_version, self.shared + "/first.deb")
                 machine.run("dpkg -i /srv/first.deb")
-            machine.run("printf '%%s\\n' '%s' >%s; systemctl enable --now --no-block holdfast" % ("' '".join(self.settings(i)), CONF))
+            machine.run("printf '%%s\\n' '%s' >%s" % ("' '".join(self.settings(i)), CONF))
+            if self.secrets:
+                self.copy_secrets(self.secrets, to=i)
+                machine.run("holdfast protect %s %s" % (CONF, self.secrets))
+            machine.run("systemctl enable --now --no-block holdfast")
+
+    def copy_secrets(self, names, to):
+        if to != 1:
+            self.run("for name in %s; do ssh n1 cat /etc/holdfast/$name >$name; scp $name n%d:/etc/holdfast/; done" % (names, to))
 
     def move(self):
         super().move()
@@ -171,6 +180,7 @@ class Plain(Site):
 class Secured(Plain):
     """With a password, and with TLS for peers and clients."""
     marks = ("TLS",)
+    secrets = ""
 
     def settings(self, i):
         return super().settings(i) + [
@@ -184,7 +194,7 @@ class Secured(Plain):
               scp password certs/ca.crt certs/node-$i.* n$i:/etc/holdfast/
               ssh n$i 'cd /etc/holdfast; chown holdfast password ca.crt node-*'
             done""")
-        self.variables.update(HOLDFAST_CA="/etc/holdfast/ca.crt", HOLDFAST_PASSWORD_FILE="/etc/holdfast/password")
+        self.variables["HOLDFAST_CA"] = "/etc/holdfast/ca.crt"
         super().create_cluster()
 
 
@@ -394,6 +404,28 @@ def go_back(kind, times=1):
 def test_every_heading_is_followed():
     untried = [h for h, text in PAGE.items() if BLOCK.search(text) and 'follow("%s"' % h not in read(__file__).decode()]
     expect(len(PAGE) > 7 and not untried, "no test follows %s", untried)
+
+
+def test_a_cluster_with_only_a_password_is_protected_one_node_at_a_time():
+    """Each node takes a write after each of its restarts. n2 returns to the last release once."""
+    class Old(Plain):
+        first_version, secrets = release_build(LAST) + "/holdfastd", "password"
+
+    rounds = BLOCK.findall(MANUAL["Protect a running cluster"])
+    with Old() as site:
+        shutil.copy(HOLDFASTD, site.shared + "/new.deb")
+        site.machines[1].run("printf '\\nHOLDFAST_FEATURE_LEVEL_MAX=1' >>/etc/holdfast/holdfast.env")
+        for script in rounds:
+            for i, machine in site.machines.items():
+                if script is rounds[0]:
+                    machine.run("dpkg -i /srv/new.deb; holdfastd --config %s --check" % CONF, 1, "protect-a-running-cluster")
+                    site.copy_secrets("peer-secret", to=i)
+                elif i == 2:
+                    machine.run("dpkg -i /srv/%s.deb" % ("first" if script is rounds[1] else "new"))
+                machine.run(script)
+                site.holdfast("--nodes n%d:7401 incr restarts" % i, on=i)
+        site.check()
+        expect("open to other machines" not in site.holdfast("status"), "a port is still open")
 
 
 def test_no_page_waits_in_a_shell_loop():

@@ -18,7 +18,7 @@ def test_it_says_what_it_has_checked():
         said = run(HOLDFASTD, "--check", HOLDFAST_CONFIG=str(settings), HOLDFAST_MAX_CLIENTS="9")
         expect(str(settings) in said and "1 from variables" in said and "not checked; add --data-dir" in said, "%s", said)
         run(*c.nodes[0].arguments(), "--check", says="none; add --config FILE")
-        run(*c.nodes[0].arguments(listen="192.0.2.1:1"), "--check", says="would wait for the address 192.0.2.1:1")
+        run(*c.nodes[0].arguments(listen="192.0.2.1:1", requirepass="p"), "--check", says="would wait for the address 192.0.2.1:1")
         expect(os.listdir(c.dir) == ["node.conf"], "the check has created files: %s", os.listdir(c.dir))
 
 
@@ -36,7 +36,7 @@ def test_it_rejects_what_startup_rejects():
             (dict(c.authority.settings(c.nodes[1].stem), peer_tls="require", node_id=None, members=None), "issued for node 2"),
             (dict(metrics_listen=node.address()), "overlap"),
             (dict(tls_listen="localhost:%d" % node.peer_port, peer_listen="localhost:%d" % node.peer_port), "overlap"),
-            (dict(tls_listen="192.0.2.1:1"), "tls_listen: cannot listen"),
+            (dict(tls_listen="192.0.2.1:1", requirepass="p"), "tls_listen: cannot listen"),
             (dict(listen=taken), "already in use"),
         ]
         for number, (settings, says) in enumerate(cases):

@@ -96,9 +96,9 @@ def test_no_password_on_a_public_address():
         c = Scraped(2)
         other = c.nodes[1]
         arguments = other.arguments
-        other.arguments = lambda **settings: arguments(listen="0.0.0.0:%d" % other.port, advertise=other.address(), **settings)
+        other.arguments = lambda **settings: arguments(listen="0.0.0.0:%d" % other.port, advertise=other.address(), protected_mode="no", **settings)
         with c:
-            agree(c, c.nodes[0], "good", "open to other machines without a password: node 2 (")
+            agree(c, c.nodes[0], "good", "open to other machines without a password or peer secret: node 2 (")
 
 
 def test_a_member_that_hangs_is_never_healthy():

@@ -275,6 +275,8 @@ def log_in_from_another_address():
         same([Tab(port, host="192.0.2.1", **headers).try_login("u", "pw") for headers in routes], ["NEEDTLS"] * 3)
         c.nodes[0].call("CONFIG", "SET", "web_login_without_tls", "yes")
         Tab(port, host="192.0.2.1").login("u", "pw")
+        c.nodes[0].call("CONFIG", "SET", "web_login_without_password", "yes")
+        same(Tab(port, host="192.0.2.1").try_login("default", ""), "WRONGPASS")  # Protected mode
 
 
 def test_plain_http_from_another_machine_is_refused():

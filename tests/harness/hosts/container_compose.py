@@ -102,6 +102,7 @@ class Compose(Engine):
     def do_run(self, call: Call) -> int:
         host, command = self.split_at_service(call)
         program = call.value("--entrypoint")
+        call.flag("--build")
         expect(call.flag("--rm") and not call.operands(), "the container would be left behind")
         return call.run_in(self.container(host), [program, *command], True)
 

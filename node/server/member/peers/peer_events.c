@@ -6,6 +6,7 @@
 #include "node/server/member/identity/predecessors.h"
 #include "node/server/member/node_state.h"
 #include "node/server/member/peers/peers.h"
+#include "node/server/tls/exposure.h"
 #include "node/server/tls/trust.h"
 #include <stdio.h>
 #include <string.h>
@@ -130,6 +131,14 @@ static void choose_proofs(struct links_options *o)
     o->requires_proof = tls == STEP_REQUIRE || secret == STEP_REQUIRE;
 }
 
+/* The settings were checked before, but the address may come from the data directory, and a name may have changed. */
+static int check_exposure(const struct node *n, char error[256])
+{
+    char bound[LINK_NAME_MAX];
+    snprintf(error, 256, "other machines can reach the peer port without a credential (protected_mode)");
+    return links_listener_name(n->links, bound) && exposure_check(&n->config, bound) ? 0 : NODE_EXIT_USAGE;
+}
+
 int node_open_links(struct node *n, char error[256])
 {
     struct links_options o = {.loop = n->loop,
@@ -153,5 +162,6 @@ int node_open_links(struct node *n, char error[256])
                               .logs_debug = log_is_debug};
     choose_proofs(&o);
     memcpy(o.cluster_id, n->cluster_id, sizeof o.cluster_id);
-    return links_open(&o, error, &n->links) == 0 ? predecessors_open(n, &o, error) : NODE_EXIT_LISTEN;
+    int rc = links_open(&o, error, &n->links) == 0 ? check_exposure(n, error) : NODE_EXIT_LISTEN;
+    return rc == 0 ? predecessors_open(n, &o, error) : rc;
 }
