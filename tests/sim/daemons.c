@@ -19,7 +19,7 @@
 
 #define PAUSE_STEP_US 5000
 #define FLUSH_ITERATIONS 30 /* Of the loop, for each draw of profile.flush_percent. */
-#define VARIABLES_MAX 8
+#define VARIABLES_MAX 9
 #define VARIABLE_BYTES 512
 
 WRAPPED(cluster_open);
@@ -223,6 +223,7 @@ static void add_defaults(struct environment *e, const struct sim_node *n)
     add_variable(e, "HOLDFAST_DATA_DIR=%s", n->dir);
     add_variable(e, "HOLDFAST_LISTEN=10.0.0.%d:%d", id, DAEMON_CLIENT_PORT);
     add_variable(e, "HOLDFAST_PEER_LISTEN=%s%d:%d", prefix, id, DAEMON_PEER_PORT);
+    add_variable(e, "HOLDFAST_PROTECTED_MODE=no");
     add_variable(e, "HOLDFAST_SEGMENT_BYTES=64k");
     add_variable(e, "HOLDFAST_DISK_RESERVE_BYTES=64k");
     if (id > profile.n_nodes)
