@@ -1,11 +1,12 @@
 """Each kind of standing access ends with each kind of revocation, and outlives every other change of users."""
 import itertools
 import json
+import shutil
 
 from cli import holdfast
 from cluster import expect, wait_for
 from levels import wait_level
-from logins import PASSWORD, LockedCluster
+from logins import PASSWORD, LockedCluster, new_user
 from wire import Lost, ReplyError
 
 ADMIN = {"HOLDFAST_PASSWORD": PASSWORD}
@@ -116,3 +117,32 @@ def test_the_cli_names_a_stopped_schedule_and_takes_it_over():
         run("schedule", "resume", "a:nightly")
         shown = run("schedule", "list")
         expect("removed" not in shown and "paused" not in shown, "%s", shown)
+
+
+def test_a_recovery_that_forgets_the_users_stops_no_schedule_and_starts_none():
+    with LockedCluster(1) as c:
+        node = wait_level(c)
+        for name in ("kept", "gone"):
+            with new_user(c, node, name, "~* +@all") as user:
+                user.call("SCHEDULE", "SET", name, "@yearly", "q")
+        node.call("ACL", "DELUSER", "gone")
+        holdfast(c, "backup", "b.db", env=ADMIN)
+        node.kill()
+        shutil.rmtree(node.dir)
+        holdfast(c, "recover", "apply", "b.db", "--into", node.dir, "--members", c.members(), "--forget-users")
+        node.start()
+        c.wait_ready()
+        stopped = [name for name in ("kept", "gone") if b"stopped" in node.call("SCHEDULE", "GET", name)]
+        expect(stopped == ["gone"], "%s", stopped)
+
+
+def test_a_wider_role_or_prefix_disturbs_no_waiter():
+    with LockedCluster(1) as c, wait_level(c).wire() as waiter:
+        c.nodes[0].call("ACL", "SETUSER", "team", "on", ">pw")
+        holdfast(c, "user", "change", "team", "--role", "worker", "--prefix", "a:x:", env=ADMIN)
+        waiter.call("AUTH", "team", "pw")
+        waiter.send("BLPOP", "a:x:list", 0)
+        for wider in ("--prefix b:,a:x:", "--prefix a:,b:", "--role admin", "--all-keys"):
+            holdfast(c, "user", "change", "team", *wider.split(), env=ADMIN)
+        c.nodes[0].call("RPUSH", "a:x:list", "v")
+        expect(waiter.reply() == [b"a:x:list", b"v"], "the waiter was not served")
