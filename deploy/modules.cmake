@@ -168,7 +168,7 @@ module(node/server/dispatch store/text store/codec raft/io node/resp node/settin
 module(node/server/conn store/text store/codec store/ops store raft/io raft/net raft/tls raft/link node/resp
   node/settings node/server/logging node/server/tls node/server/events node/server/requests node/server/cluster
   node/server/member node/server/member/access node/server/member/peers node/server/member/status node/server/dispatch
-  lib_uv lib_ssl lib_jansson lib_sockets)
+  lib_uv lib_ssl lib_jansson lib_sockets lib_xxhash)
 
 # `INFO`, metrics, the census of queues and schedules, the HTTP server
 module(node/server/monitor store store/codec store/queues store/workflows store/jobs raft/io raft/net raft/tls node/resp
