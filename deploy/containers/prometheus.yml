@@ -4,6 +4,8 @@
 scrape_configs:
   - job_name: holdfast
     scrape_interval: 15s
+    # For the names of users, set HOLDFAST_METRICS_TOKEN_HASH on the nodes to the SHA-256 of a token, and add:
+    # authorization: {credentials: TOKEN}
     kubernetes_sd_configs:
       - role: pod
         selectors: [{role: pod, label: app.kubernetes.io/name=holdfast}]

@@ -42,8 +42,10 @@ static const struct config_setting settings[] = {
     {"peer_listen", GROUP_NETWORK, SETTING_ADDRESS, false, FIELD(peer_listen), 0, 0, "",
      "The address on which the node accepts other nodes.", "this node's entry in 'members', or 127.0.0.1:7501"},
     {"metrics_listen", GROUP_NETWORK, SETTING_ADDRESS, false, FIELD(metrics_listen), 0, 0, "",
-     "The HTTP address for the web UI, /metrics, /livez and /readyz. The port is opened only if this is set. Only "
-     "some pages of the web UI need a login."},
+     "The HTTP address for the web UI, /metrics, /livez and /readyz. The port is opened only if this is set. Without "
+     "a login, it serves only probes and numbers."},
+    {"metrics_token_hash", GROUP_NETWORK, SETTING_SHA256, true, FIELD(metrics_token_hash), 0, 64, "",
+     "The SHA-256 of a bearer token, in hex. /metrics names users only to a request that has this token."},
     {"web_login", GROUP_NETWORK, SETTING_SWITCH, true, FIELD(web_login), 0, 1, "yes",
      "Let the cluster's users log in to the web UI, where they can read jobs, keys, locks and sessions."},
     {"web_actions", GROUP_NETWORK, SETTING_SWITCH, true, FIELD(web_actions), 0, 1, "yes",
@@ -58,14 +60,13 @@ static const struct config_setting settings[] = {
     {"web_login_max_s", GROUP_NETWORK, SETTING_SECONDS, true, FIELD(web_login_max_s), 1, 604800, "43200",
      "End a web UI login this many seconds after it began."},
     {"page_lock_names", GROUP_NETWORK, SETTING_SWITCH, true, FIELD(page_lock_names), 0, 1, "no",
-     "Show lock names in the web UI. Lock names often contain key names."},
+     "Show lock names in the web UI without a login. Lock names often contain key names."},
     {"expose_job_names", GROUP_NETWORK, SETTING_SWITCH, true, FIELD(expose_job_names), 0, 1, "no",
      "Show the names of queues, workflows, steps and schedules and the IDs of jobs in the web UI, and report queues "
-     "and schedules by "
-     "name in the metrics and INFO."},
+     "and schedules by name in the metrics and INFO. The web UI and the metrics then need no login for these names."},
     {"expose_job_errors", GROUP_NETWORK, SETTING_SWITCH, true, FIELD(expose_job_errors), 0, 1, "no",
-     "Show in the web UI why jobs and workflows have failed. Error messages often quote payloads. This has no "
-     "effect without expose_job_names."},
+     "Show in the web UI, without a login, why jobs and workflows have failed. Error messages often quote payloads. "
+     "This has no effect without expose_job_names."},
     {"tcp_backlog", GROUP_NETWORK, SETTING_COUNT, false, FIELD(tcp_backlog), 1, 65535, "511",
      "The maximum number of client connections that wait to be accepted."},
     {"tcp_keepalive_s", GROUP_NETWORK, SETTING_SECONDS, true, FIELD(tcp_keepalive_s), 0, 86400, "300s",

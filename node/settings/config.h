@@ -30,11 +30,12 @@ struct config {
     char listen[256];         /* listen = 127.0.0.1:7401, clients */
     char advertise[256];      /* advertise: what peers and clients are told; default: listen */
     char metrics_listen[256]; /* metrics_listen: HTTP for /metrics, /livez, /readyz; default: none */
-    bool metrics_listens;     /* No setting: this process does so already. */
-    bool page_lock_names;     /* page_lock_names: the page shows them; default: no */
-    bool expose_job_names;    /* expose_job_names: in the web UI, the metrics and INFO; default: no */
-    bool expose_job_errors;   /* expose_job_errors: in the web UI; default: no */
-    char peer_listen[256];    /* peer_listen = 127.0.0.1:7501; default: own entry of members */
+    char metrics_token_hash[65];
+    bool metrics_listens;   /* No setting: this process does so already. */
+    bool page_lock_names;   /* page_lock_names: the page shows them; default: no */
+    bool expose_job_names;  /* expose_job_names: in the web UI, the metrics and INFO; default: no */
+    bool expose_job_errors; /* expose_job_errors: in the web UI; default: no */
+    char peer_listen[256];  /* peer_listen = 127.0.0.1:7501; default: own entry of members */
     struct config_member members[CONFIG_MEMBERS_MAX]; /* members = 1=127.0.0.1:7501,2=...: the first, fixed set */
     size_t n_members;
     /* join = host:port,...: client addresses of a running cluster; on an empty directory, be taken in */

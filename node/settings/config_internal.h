@@ -8,6 +8,7 @@
 enum setting_type {
     SETTING_TEXT,
     SETTING_SECRET, /* A text that is not shown. */
+    SETTING_SHA256, /* 64 hex digits, or empty. */
     SETTING_PATH,
     SETTING_ADDRESS,
     SETTING_LEVEL,

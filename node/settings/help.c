@@ -26,6 +26,7 @@ static const struct {
 } types[] = {
     [SETTING_TEXT] = {"TEXT"},
     [SETTING_SECRET] = {"SECRET"},
+    [SETTING_SHA256] = {"HASH"},
     [SETTING_PATH] = {"PATH"},
     [SETTING_ADDRESS] = {"HOST:PORT"},
     [SETTING_ADDRESSES] = {"HOST:PORT,..."},

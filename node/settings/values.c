@@ -196,6 +196,9 @@ static int set_text(struct config *config, const struct config_setting *setting,
         return config_fail(error, "invalid address '%.100s': expected host:port, or [host]:port for IPv6", value);
     if (setting->type == SETTING_ADDRESSES && len > 0 && !are_addresses(value))
         return config_fail(error, "invalid address list '%.100s': expected host:port,host:port,...", value);
+    if (setting->type == SETTING_SHA256 && len > 0 && (len != 64 || strspn(value, "0123456789abcdefABCDEF") != len))
+        return config_fail(error,
+                           "invalid hash: expected the 64 hex digits that 'printf %%s TOKEN | sha256sum' prints");
     if ((setting->type == SETTING_TEXT || setting->type == SETTING_PATH) && len < setting->min)
         return config_fail(error, "the value is empty: set a value, or remove the setting");
     if (len >= setting->size)
@@ -272,6 +275,7 @@ int config_set(struct config *config, const struct config_setting *setting, cons
         return add_members(config, value, error);
     case SETTING_TEXT:
     case SETTING_SECRET:
+    case SETTING_SHA256:
     case SETTING_PATH:
     case SETTING_ADDRESS:
     case SETTING_ADDRESSES:
@@ -335,6 +339,7 @@ int config_format(const struct config *config, const struct config_setting *sett
         return format_members(config, text, cap);
     case SETTING_TEXT:
     case SETTING_SECRET:
+    case SETTING_SHA256:
     case SETTING_PATH:
     case SETTING_ADDRESS:
     case SETTING_ADDRESSES:

@@ -12,7 +12,8 @@ from layout import list_item, wrap
 ENTRY = re.compile(r"^  --([a-z0-9-]+) (\S+)\n((?: {8}.*\n)*)", re.M)
 FACTS = re.compile(r"(.+\.) \(default: (.+?)(?:; range: (.+?))?(; live)?\)")
 TYPES = {
-    "TEXT": "text", "SECRET": "secret", "PATH": "path", "HOST:PORT": "address", "HOST:PORT,...": "list of addresses",
+    "TEXT": "text", "SECRET": "secret", "HASH": "SHA-256",
+    "PATH": "path", "HOST:PORT": "address", "HOST:PORT,...": "list of addresses",
     "ID=HOST:PORT,...": "list of `id=host:port`", "LEVEL": "text", "LETTERS": "text",
     "[yes|no]": "boolean", "ID": "number",
     "NUMBER": "number", "SIZE": "size", "DURATION": "duration", "SECONDS": "seconds", "MICROSECONDS": "microseconds",

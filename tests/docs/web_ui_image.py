@@ -22,7 +22,7 @@ from browser import Browser  # noqa: E402
 from cluster import Cluster, Node, wait_for  # noqa: E402
 from replies import fields  # noqa: E402
 from sessions import open_session  # noqa: E402
-from web_pages import log_in  # noqa: E402
+from web_pages import click  # noqa: E402
 from wire import Wire  # noqa: E402
 
 WIDTH = 1200
@@ -115,8 +115,8 @@ def capture(node: Node, view: str, last_panel: str, *texts: str) -> bytes:
         browser.open(f"http://127.0.0.1:{7600 + node.id}/")
         browser.become(WIDTH, "light")
         browser.value(f"location.hash = '{view}'")
-        if view != "cluster":
-            log_in(browser, "default", "")
+        click(browser, "Log in", "#account a")
+        browser.wait_text("account", "Log out")
         browser.wait_text("verdict", "Healthy")
         browser.wait_text(last_panel, *texts)
         browser.wait("!document.querySelector('main:not([hidden])').textContent.includes('Loading')")
@@ -133,7 +133,7 @@ def save(name: str, png: bytes) -> None:
 
 def main() -> None:
     stop = threading.Event()
-    cluster = Cluster(3, page_lock_names="yes", web_login_without_password="yes")
+    cluster = Cluster(3, web_login_without_password="yes")
     try:
         leader = start_cluster(cluster)
         wires = [request_lock(leader, lock, client) for lock, clients in LOCKS.items() for client in clients]

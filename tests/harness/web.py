@@ -1,28 +1,55 @@
 """Clusters that serve metrics and the web UI, and HTTP requests to them."""
+import hashlib
 import http.client
+import json
 import re
 from typing import Any
 
 from cluster import PATIENCE, Cluster, Node, expect, free_ports
+from wire import encode
 
 MARKUP = "<img/src=x/onerror=alert(1)>"
 PASSWORD = "the-password"
+TOKEN = "the-token"
+TOKEN_HASH = hashlib.sha256(TOKEN.encode()).hexdigest()
 SAMPLE = re.compile(r'^[a-z_]+(\{[a-z]+="([^"\\]|\\["\\n])*"(,[a-z]+="([^"\\]|\\["\\n])*")*\})? [0-9.]+$')
 
 
-def get(port: int, path: str, method: str = "GET", body: str | None = None) -> tuple[int, str]:
+def get(port: int, path: str, method: str = "GET", body: str | bytes | None = None,
+        headers: dict[str, str] | None = None) -> tuple[int, str]:
     conn = http.client.HTTPConnection("127.0.0.1", port, timeout=10 * PATIENCE)
     try:
-        conn.request(method, path, body)
+        conn.request(method, path, body, headers or {})
         reply = conn.getresponse()
         return reply.status, reply.read().decode()
     finally:
         conn.close()
 
 
-def samples(port: int) -> dict[str, float]:
+def post(port: int, name: str, body: bytes = b"", token: str = "") -> tuple[int, str]:
+    """A request of the web UI, as from a browser on this machine."""
+    headers = {"Origin": "http://127.0.0.1:%d" % port, "Content-Type": "application/x-resp", "X-Holdfast-Token": token}
+    return get(port, "/page/api/" + name, "POST", body, headers)
+
+
+def now_as(port: int, password: str = "", user: str = "default") -> Any:
+    """The data of the Cluster tab after a login. None if the node accepts no login now."""
+    status, reply = post(port, "login", encode([user, password]))
+    if status != 200:
+        return None
+    token = reply.split()[1]
+    status, reply = post(port, "now", token=token)
+    post(port, "logout", token=token)
+    return json.loads(reply.split("\r\n", 1)[1]) if status == 200 else None
+
+
+def bearer(token: str | None) -> dict[str, str]:
+    return {"Authorization": "Bearer " + token} if token else {}
+
+
+def samples(port: int, token: str | None = None) -> dict[str, float]:
     """Checks the syntax of /metrics. Returns the values by name and labels."""
-    status, text = get(port, "/metrics")
+    status, text = get(port, "/metrics", headers=bearer(token))
     expect(status == 200, "/metrics: %d", status)
     typed, found = set(), {}
     for line in text.splitlines():

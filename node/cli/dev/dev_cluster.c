@@ -170,7 +170,6 @@ static enum ctl_exit start_node(const struct dev_cluster *c, struct local_node *
         sprintf(members + strlen(members), "%s%d=%s", i > 0 ? "," : "", i + 1, c->nodes[i].ports[PORT_PEER].address);
     // clang-format off
     const char *const settings[] = {"--members", members, "--metrics-listen", n->ports[PORT_WEB].address,
-        "--page-lock-names", "yes", "--expose-job-names", "yes", "--expose-job-errors", "yes",
         "--web-login-without-password", "yes", NULL};
     // clang-format on
     enum ctl_exit status = reserve_ports(n);

@@ -71,6 +71,6 @@ void instructions_print(const struct dev_cluster *c)
         printf("%s%s", c->nodes[i].ports[PORT_CLIENT].address, i + 1 < c->size ? "," : "\n");
     print_search_paths();
     printf("With a Redis client:\n  redis-cli -p %d\n", ntohs(first[PORT_CLIENT].endpoint.sin_port));
-    printf("In a browser (to see keys, log in as 'default' without a password):\n  http://%s/\n\n",
+    printf("In a browser (choose 'Log in' to see names and keys; it needs no password):\n  http://%s/\n\n",
            first[PORT_WEB].address);
 }

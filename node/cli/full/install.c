@@ -271,6 +271,15 @@ static enum ctl_exit write_priority(const struct install *in)
     return settings_apply(in->layout.settings.text, &edit, 1, layout_for_group(&in->layout));
 }
 
+/* A running node loads this setting too, so it is written even if the bundle only refreshes the node's files. */
+static enum ctl_exit write_metrics_token(const struct install *in)
+{
+    const struct settings_edit edit = {"metrics_token_hash", in->bundle->metrics_token_hash};
+    if (edit.value == NULL || strcmp(settings_value(in->layout.settings.text, edit.name).text, edit.value) == 0)
+        return CTL_OK;
+    return settings_apply(in->layout.settings.text, &edit, 1, layout_for_group(&in->layout));
+}
+
 static enum ctl_exit write_certificate(const struct install *in)
 {
     const struct layout *l = &in->layout;
@@ -295,6 +304,8 @@ static enum ctl_exit write_node(struct install *in, bool restarts)
         status = write_settings(in);
     if (status == CTL_OK && option_given(in->ctl->options, "leader-priority"))
         status = write_priority(in);
+    if (status == CTL_OK)
+        status = write_metrics_token(in);
     if (status == CTL_OK)
         status = write_certificate(in);
     if (status == CTL_OK)

@@ -97,6 +97,7 @@ enum ctl_exit bundle_write(const struct bundle *b, const char *path)
                                                      "bootstraps", b->bootstraps, "cert", b->cert, "key", b->key));
     rc |= json_object_update_new(
         json, json_pack("{s:O*, s:O*, s:O*}", "users", b->users, "login", b->login, "recovery", b->recovery));
+    rc |= json_object_update_new(json, json_pack("{s:s*}", "metrics_token_hash", b->metrics_token_hash));
     if (b->recovery != NULL)
         rc |= json_object_set_new(json, FORMAT_FIELD, json_integer(FORMAT_RECOVERY));
     if (rc != 0 || json_object_set_new(json, "checksum", json_string(checksum_of(json).hex)) != 0) {
@@ -164,6 +165,7 @@ static bool bundle_from_json(struct bundle *b)
     if (b->user != NULL)
         return id == 0 && bundle_allows_user(b->user);
     b->bootstraps = bootstraps != 0;
+    b->metrics_token_hash = json_string_value(json_object_get(b->json, "metrics_token_hash"));
     b->users = json_object_get(b->json, "users");
     b->login = json_object_get(b->json, "login");
     b->recovery = json_object_get(b->json, "recovery");

@@ -25,6 +25,7 @@ struct bundle {
     const char *password;
     const struct machine *node; /* An element of the roster, or NULL in the bundle for clients. */
     const char *cert, *key;
+    const char *metrics_token_hash; /* Only for a node. NULL in a bundle of version 0.6. */
     bool bootstraps; /* With an empty data directory, the node is an initial member. Otherwise it joins. */
     /* Only for a node, and each may be NULL: the directory's users, the login that stands in for the user default, and
      * the order of `holdfast setup recover`. */

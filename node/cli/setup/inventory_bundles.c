@@ -3,6 +3,7 @@
 #include "node/cli/setup/client_files.h"
 #include "node/cli/setup/client_profile.h"
 #include "node/cli/setup/hand_edits.h"
+#include "node/cli/setup/metrics_token.h"
 #include "node/cli/setup/user_record.h"
 #include "node/settings/settings_file.h"
 #include "store/base/text_file.h"
@@ -50,6 +51,11 @@ static enum ctl_exit write_bundle(const struct inventory *v, struct bundle b, st
     b.roster = v->roster;
     b.ca = ca;
     b.password = password;
+    struct metrics_token token;
+    if (status == CTL_OK && b.node != NULL) {
+        status = metrics_token_load(v->dir, &token);
+        b.metrics_token_hash = token.hash;
+    }
     if (status == CTL_OK)
         status = bundle_write(&b, path.text);
     free(ca);

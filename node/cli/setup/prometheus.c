@@ -1,9 +1,12 @@
 /* prometheus.c - Prometheus resolves relative paths against the directory of its configuration, so the files also work
- * as copies on another machine. A comment marks the one line that later commands rewrite. */
+ * as copies on another machine. Comments mark the two lines that later commands rewrite.
+ * The file has the token, and is still readable by all: its copy belongs to root, and Prometheus must read it. */
 #include "node/cli/setup/prometheus.h"
 #include "node/cli/setup/client_files.h"
+#include "node/cli/setup/metrics_token.h"
 #include "store/base/text_file.h"
 #include <errno.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,6 +15,8 @@
 #define ALERTS_FILE "alerts.yml"
 #define TARGETS_KEY "targets:"
 #define TARGETS_MARK "# holdfast setup updates this line."
+#define TOKEN_MARK "# From the file " METRICS_TOKEN_FILE "."
+#define TOKEN_LINE "authorization: {credentials: \"%s\"} " TOKEN_MARK "\n"
 
 static const char alert_rules[] = {
 #embed "../../../deploy/monitoring/alerts.yml" suffix(, '\0')
@@ -28,6 +33,7 @@ static const char template[] =
     "    scheme: https\n"
     "    tls_config:\n"
     "      ca_file: " CLIENT_CA_FILE "\n"
+    "    " TOKEN_LINE /* For the names of users. */
     "    static_configs:\n"
     "      - " TARGETS_KEY " [%s] " TARGETS_MARK "\n";
 
@@ -49,23 +55,27 @@ static enum ctl_exit write_config(const char *path, char *text, int len)
     return status;
 }
 
-static enum ctl_exit create_config(const char *path, const struct roster *r)
+static enum ctl_exit create_config(const char *path, const struct roster *r, const char *token)
 {
     char *text = NULL;
-    int len = asprintf(&text, template, r->cluster, format_targets(&r->machines).text);
+    int len = asprintf(&text, template, r->cluster, token, format_targets(&r->machines).text);
     enum ctl_exit status = write_config(path, text, len);
     if (status == CTL_OK)
         printf("For monitoring, use %s, with " CLIENT_CA_FILE " and " ALERTS_FILE " alongside it.\n", path);
     return status;
 }
 
+static const char *line_start(const char *config, const char *at)
+{
+    while (at > config && at[-1] != '\n')
+        at--;
+    return at;
+}
+
 /* Returns the start of the list on the marked line, or NULL. */
 static const char *find_targets(const char *config, const char *mark)
 {
-    const char *line = mark;
-    while (line > config && line[-1] != '\n')
-        line--;
-    const char *key = strstr(line, TARGETS_KEY);
+    const char *key = strstr(line_start(config, mark), TARGETS_KEY);
     return key != NULL && key < mark ? key + strlen(TARGETS_KEY) : NULL;
 }
 
@@ -91,6 +101,55 @@ static enum ctl_exit update_config(const char *path, const char *config, const s
     return status;
 }
 
+/* Returns the line before which a file of version 0.6 gets the token: the "static_configs:" above the marked targets.
+ * NULL if there is none, or if the operator has added credentials, of which Prometheus accepts only one kind. */
+static const char *find_token_place(const char *config)
+{
+    static const char *const credentials[] = {"authorization:", "basic_auth:", "bearer_token", "oauth2:"};
+    const char *mark = strstr(config, TARGETS_MARK), *targets = mark != NULL ? line_start(config, mark) : config;
+    for (size_t i = 0; i < countof(credentials); i++)
+        if (strstr(config, credentials[i]) != NULL)
+            return NULL;
+    const char *line = targets > config ? line_start(config, targets - 1) : config;
+    return strncmp(line + strspn(line, " "), "static_configs:\n", strlen("static_configs:\n")) == 0 ? line : NULL;
+}
+
+static enum ctl_exit update_token(const char *path, const char *config, const char *token)
+{
+    if (strstr(config, token) != NULL)
+        return CTL_OK;
+    const char *mark = strstr(config, TOKEN_MARK "\n");
+    const char *line = mark != NULL ? line_start(config, mark) : find_token_place(config);
+    if (line == NULL)
+        return ctl_say(CTL_OK,
+                       "warning: %s lacks the token in the file " METRICS_TOKEN_FILE ", so the metrics name no users; "
+                       "add it to the job as 'authorization: {credentials: TOKEN}', or delete %s to get a new one",
+                       path, CONFIG_FILE);
+    char *text = NULL;
+    int len = asprintf(&text, "%.*s" TOKEN_LINE "%s", (int)(line + strspn(line, " ") - config), config, token,
+                       mark != NULL ? mark + strlen(TOKEN_MARK "\n") : line);
+    enum ctl_exit status = write_config(path, text, len);
+    if (status == CTL_OK)
+        printf("Put a new token into %s. Install the nodes' bundles, and copy it to Prometheus again.\n", path);
+    return status;
+}
+
+static enum ctl_exit edit_config(const char *path, const struct roster *r, const char *token)
+{
+    char why[TEXT_FILE_WHY_MAX], *config = text_file_load(path, why);
+    if (config == NULL)
+        return errno == ENOENT ? create_config(path, r, token) : ctl_say(CTL_INPUT, "cannot read %s: %s", path, why);
+    enum ctl_exit status = update_token(path, config, token);
+    free(config);
+    if (status != CTL_OK)
+        return status;
+    if ((config = text_file_load(path, why)) == NULL)
+        return ctl_say(CTL_INPUT, "cannot read %s: %s", path, why);
+    status = update_config(path, config, r);
+    free(config);
+    return status;
+}
+
 /* Operators tune the thresholds, so existing rules stay. */
 static enum ctl_exit update_alerts(const char *path)
 {
@@ -103,12 +162,9 @@ static enum ctl_exit update_alerts(const char *path)
 
 enum ctl_exit prometheus_update(const struct inventory *v)
 {
-    struct path path = inventory_path(v, CONFIG_FILE);
-    char why[TEXT_FILE_WHY_MAX], *config = text_file_load(path.text, why);
-    if (config == NULL && errno != ENOENT)
-        return ctl_say(CTL_INPUT, "cannot read %s: %s", path.text, why);
-    enum ctl_exit status =
-        config != NULL ? update_config(path.text, config, &v->roster) : create_config(path.text, &v->roster);
-    free(config);
+    struct metrics_token token;
+    enum ctl_exit status = metrics_token_load(v->dir, &token);
+    if (status == CTL_OK)
+        status = edit_config(inventory_path(v, CONFIG_FILE).text, &v->roster, token.text);
     return status == CTL_OK ? update_alerts(inventory_path(v, ALERTS_FILE).text) : status;
 }

@@ -7,6 +7,7 @@
  * and the time for which one may be silent. Only http_post.c reads a body. */
 #include "node/server/monitor/http.h"
 #include "node/server/conn/server.h"
+#include "node/server/dispatch/rules.h"
 #include "node/server/logging/exit.h"
 #include "node/server/member/access/access.h"
 #include "node/server/member/status/status.h"
@@ -22,6 +23,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -34,9 +36,9 @@ struct http {
     struct http_site site;
     struct http_port *port;
     struct http_posts posts;
-    unsigned max_clients; /* As configured; the server has the current value. */
-    struct buf metrics;   /* Rendered at most once per loop iteration, however many ask. */
-    struct thread thread; /* Until http_serve(). */
+    unsigned max_clients;  /* As configured; the server has the current value. */
+    struct buf metrics[2]; /* Without and with names. Rendered at most once per loop iteration, however many ask. */
+    struct thread thread;  /* Until http_serve(). */
     uv_poll_t poll;
     uv_timer_t timer;
     unsigned open_handles;
@@ -52,6 +54,8 @@ static enum MHD_Result answer(struct MHD_Connection *c, unsigned status, const c
     MHD_add_response_header(r, MHD_HTTP_HEADER_CONTENT_TYPE, type);
     if (status == MHD_HTTP_METHOD_NOT_ALLOWED)
         MHD_add_response_header(r, MHD_HTTP_HEADER_ALLOW, "GET, HEAD");
+    if (status == MHD_HTTP_UNAUTHORIZED)
+        MHD_add_response_header(r, MHD_HTTP_HEADER_WWW_AUTHENTICATE, "Bearer");
     enum MHD_Result rc = MHD_queue_response(c, status, r);
     MHD_destroy_response(r);
     return rc;
@@ -64,13 +68,28 @@ static enum MHD_Result answer_line(struct MHD_Connection *c, unsigned status, co
     return answer(c, status, "text/plain; charset=utf-8", line, (size_t)len);
 }
 
+/* NULL: the request has none. Other kinds of credentials are meant for a reverse proxy. */
+static const char *bearer_token(struct MHD_Connection *c)
+{
+    const char *value = MHD_lookup_connection_value(c, MHD_HEADER_KIND, MHD_HTTP_HEADER_AUTHORIZATION);
+    if (value == NULL || strncasecmp(value, "Bearer ", strlen("Bearer ")) != 0)
+        return NULL;
+    return value + strlen("Bearer") + strspn(value + strlen("Bearer"), " ");
+}
+
+/* A node without metrics_token_hash ignores a token, so that Prometheus can get the token before the nodes do. */
 static enum MHD_Result answer_metrics(struct http *h, struct MHD_Connection *c)
 {
-    struct buf *text = &h->metrics;
     if (h->server == NULL)
         return answer_line(c, MHD_HTTP_SERVICE_UNAVAILABLE, "starting");
+    char hash[USER_HASH_CHARS + 1];
+    const char *token = bearer_token(c), *expected = server_config(h->server)->metrics_token_hash;
+    bool has_token = token != NULL && expected[0] != '\0';
+    if (has_token && !(password_hash(bytes_of_text(token), hash) && strcasecmp(hash, expected) == 0))
+        return answer_line(c, MHD_HTTP_UNAUTHORIZED, "wrong token: its SHA-256 is not this node's metrics_token_hash");
+    struct buf *text = &h->metrics[has_token];
     if (text->len == 0)
-        metrics_write(h->server, text);
+        metrics_write(h->server, has_token, text);
     return text->failed ? MHD_NO : answer(c, MHD_HTTP_OK, METRICS_TYPE, text->text, text->len);
 }
 
@@ -205,7 +224,8 @@ static int run_port(struct http *h)
     unsigned max_clients = h->server != NULL ? server_config(h->server)->max_clients : h->max_clients;
     unsigned limit = HTTP_CONNECTIONS_MIN + server_spare_descriptors(max_clients);
     int wait_ms = http_port_run(h->port, limit < HTTP_CONNECTIONS_MAX ? limit : HTTP_CONNECTIONS_MAX);
-    buf_release(&h->metrics);
+    buf_release(&h->metrics[false]);
+    buf_release(&h->metrics[true]);
     return wait_ms;
 }
 

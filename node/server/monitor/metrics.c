@@ -444,7 +444,7 @@ static void say_label_value(struct buf *text, struct bytes value)
 }
 
 /** Limits */
-static void put_limits(struct buf *text, struct server *s, const struct node_status *status)
+static void put_limits(struct buf *text, struct server *s, const struct node_status *status, bool names_users)
 {
     struct cluster_limits limits;
     cluster_limits_read(s, status, &limits);
@@ -458,18 +458,21 @@ static void put_limits(struct buf *text, struct server *s, const struct node_sta
         say(text, "holdfast_limit_max{limit=\"%s\"} %" PRIu64 "\n", limits.all[i].name, limits.all[i].max);
     cluster_limits_add_holders(s, NULL, &limits);
     /** limit: The name of the limit, or `connections` for this node's `max_clients`. */
-    /** user: The user's name. An unprintable byte appears as `\xNN`. */
+    /** user: The user's name, with `\xNN` for an unprintable byte. Without the token, `(hidden 1)` and so on. */
     head(text, "holdfast_limit_held", "gauge", "How much of a limit a user holds, for the five largest holders.");
     for (const struct cluster_limit *l = limits.all; l < limits.all + limits.n; l++) {
         for (size_t i = 0; i < l->n_holders; i++) {
             say(text, "holdfast_limit_held{limit=\"%s\",user=\"", l->name);
-            say_label_value(text, bytes_of_text(l->holders[i].user));
+            if (names_users)
+                say_label_value(text, bytes_of_text(l->holders[i].user));
+            else
+                say(text, "(hidden %zu)", i + 1); /* No user's name has a space. */
             say(text, "\"} %" PRIu64 "\n", l->holders[i].held);
         }
     }
 }
 
-void metrics_write(struct server *s, struct buf *text)
+void metrics_write(struct server *s, bool names_users, struct buf *text)
 {
     struct node *node = server_node(s);
     struct node_status status;
@@ -488,7 +491,7 @@ void metrics_write(struct server *s, struct buf *text)
     put_requests(text, s, &status);
     put_latency(text, &status);
     put_process(text, s);
-    put_limits(text, s, &status);
+    put_limits(text, s, &status, names_users);
 }
 
 /* ---- Ready? ---- */
@@ -517,14 +520,13 @@ bool metrics_ready(const struct node_status *s, char why[METRICS_WHY_MAX])
 {
     bool ready = false;
     if (s->damaged)
-        snprintf(why, METRICS_WHY_MAX, "not ready: the state is corrupt and will be replaced (%.140s)", s->damage.why);
+        snprintf(why, METRICS_WHY_MAX, "not ready: the state is corrupt and will be replaced");
     else if (s->raft.awaits_state && s->resync.total != 0)
         snprintf(why, METRICS_WHY_MAX,
                  "not ready: resyncing, received %" PRIu64 " of %" PRIu64 " bytes of a snapshot from node %" PRIu64,
                  s->resync.bytes, s->resync.total, s->resync.peer);
     else if (s->raft.awaits_state)
-        snprintf(why, METRICS_WHY_MAX, "not ready: resyncing, waiting for a snapshot from another node: %s",
-                 s->awaits_words[0] != '\0' ? s->awaits_words : "no node has replied yet");
+        snprintf(why, METRICS_WHY_MAX, "not ready: resyncing, waiting for a snapshot from another node");
     else if (s->diverged)
         snprintf(why, METRICS_WHY_MAX,
                  "not ready: the states of the nodes differ, and no majority has confirmed this node's state");

@@ -1,6 +1,7 @@
 /* access.c - with a reverse proxy, a request travels two hops, and both must be private. The socket shows the hop that
  * ends at this node. The header Origin, which a page cannot forge, shows the hop that begins at the browser. */
 #include "node/server/web/access.h"
+#include "node/server/conn/login.h"
 #include "node/server/member/access/access.h"
 #include <arpa/inet.h>
 #include <string.h>
@@ -85,14 +86,31 @@ const char *access_check_transport(struct server *s, const struct http_post *req
     return NULL;
 }
 
+static bool is_local(const struct http_post *request)
+{
+    return is_loopback(&request->remote) && origin_kind(request) == HOST_LOOPBACK;
+}
+
+bool access_is_local_and_open(struct server *s, const struct http_post *request)
+{
+    return is_local(request) && login_is_needless(s);
+}
+
+/* A program can forge Origin, and a reverse proxy on this machine then makes it look local. Keys need more. */
+const char *access_check_browsing(struct server *s, bool has_password)
+{
+    if (!has_password && !server_config(s)->web_login_without_password)
+        return "NEEDPASSWORD this user has no password: set a password, or web_login_without_password";
+    return NULL;
+}
+
 /* Any site can point its own name at this node (DNS rebinding), and would then need no secret to read the keys. */
 const char *access_check_passwordless(struct server *s, const struct http_post *request)
 {
-    if (!server_config(s)->web_login_without_password)
-        return "NEEDPASSWORD this user has no password: set a password, or web_login_without_password";
-    if (!has_https_origin(request) && origin_kind(request) == HOST_NAME)
+    const char *error = access_check_browsing(s, false);
+    if (error == NULL && !has_https_origin(request) && origin_kind(request) == HOST_NAME)
         return "NEEDADDRESS a login without a password needs HTTPS, or an IP address instead of a host name in the URL";
-    return NULL;
+    return error;
 }
 
 /* web_login_without_password opens a node to readers. It lets nobody on another machine change anything. */
@@ -100,7 +118,7 @@ const char *access_check_actions(struct server *s, const struct http_post *reque
 {
     if (!server_config(s)->web_actions)
         return "READONLY the web UI of this node is read-only (web_actions = no)";
-    if (!has_password && !(is_loopback(&request->remote) && origin_kind(request) == HOST_LOOPBACK))
+    if (!has_password && !is_local(request))
         return "READONLY a login without a password can change something only through a loopback address";
     return NULL;
 }

@@ -11,5 +11,10 @@ const char *access_check_origin(const struct http_post *request);
 const char *access_check_transport(struct server *s, const struct http_post *request);
 /* The further check for a user who has no password. */
 const char *access_check_passwordless(struct server *s, const struct http_post *request);
+/* True if the cluster has no password and the browser runs on this machine. The browser may then log in although
+ * access_check_passwordless() rejects it, but access_check_browsing() limits that login to the Cluster tab. */
+bool access_is_local_and_open(struct server *s, const struct http_post *request);
+/* The further check for a request that runs commands or asks about them. */
+const char *access_check_browsing(struct server *s, bool has_password);
 /* The further check for a request that changes something. */
 const char *access_check_actions(struct server *s, const struct http_post *request, bool has_password);

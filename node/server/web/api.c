@@ -4,6 +4,7 @@
 #include "node/server/dispatch/arg.h"
 #include "node/server/member/node.h"
 #include "node/server/web/access.h"
+#include "node/server/web/audience.h"
 #include "node/server/web/permissions.h"
 
 #define STRANGER_BODY_BYTES_MAX ((size_t)16 << 10)
@@ -19,12 +20,15 @@ size_t api_body_max(struct logins *logins, const struct http_post *request)
     return login_of(logins, request) != NULL ? BODY_BYTES_MAX : STRANGER_BODY_BYTES_MAX;
 }
 
-/* passwordless: nil if the default user needs a password, OK if it may log in without one, or else the error. */
+/* passwordless: nil if the default user needs a password, OK if it may log in without one, or else the error.
+ * local: despite that error, it may log in for the Cluster tab. */
 static void serve_access(struct server *s, struct http_post *request)
 {
     struct buf body = {0};
     const char *error = access_check_passwordless(s, request);
-    resp_map(&body, 3, 2);
+    resp_map(&body, 3, 3);
+    resp_text(&body, "local");
+    resp_bool(&body, 3, access_is_local_and_open(s, request));
     resp_text(&body, "without_tls");
     resp_bool(&body, 3, server_config(s)->web_login_without_tls);
     resp_text(&body, "passwordless");
@@ -99,12 +103,36 @@ static void serve_may(struct server *s, const struct web_login *l, struct http_p
     buf_release(&body);
 }
 
-static void serve_logged_in(struct logins *logins, struct http_post *request)
+static const char *check_browsing(struct server *s, const struct web_login *l)
+{
+    return access_check_browsing(s, login_needed_password(logins_conn(l)));
+}
+
+/* Runs no command, so it needs no leader, and does not wait for the login's other requests. */
+static void serve_now(struct server *s, const struct web_login *l, struct api_page page, struct http_post *request)
+{
+    struct buf body = {0};
+    unsigned audience = audience_of_user(server_config(s), logins_conn(l), check_browsing(s, l) == NULL);
+    struct http_file file = page.now(page.ctx, audience);
+    if (file.bytes == NULL) {
+        http_post_fail(request, MHD_HTTP_SERVICE_UNAVAILABLE, "ERR out of memory");
+        return;
+    }
+    resp_bulk(&body, file.bytes, file.len);
+    http_post_respond(request, MHD_HTTP_OK, &body);
+}
+
+static void serve_logged_in(struct logins *logins, struct api_page page, struct http_post *request)
 {
     const char *name = request->name;
     struct web_login *l = login_of(logins, request);
+    const char *error = l != NULL ? check_browsing(logins->server, l) : NULL;
     if (l == NULL)
         http_post_fail(request, MHD_HTTP_FORBIDDEN, "NOAUTH the request has no valid token: log in");
+    else if (strcmp(name, "now") == 0 && (error == NULL || access_is_local_and_open(logins->server, request)))
+        serve_now(logins->server, l, page, request);
+    else if (error != NULL)
+        http_post_fail(request, MHD_HTTP_FORBIDDEN, error);
     else if (strncmp(name, "read/", strlen("read/")) == 0)
         serve_commands(logins->server, l, request, RELAY_READS);
     else if (strcmp(name, "act") == 0 || strncmp(name, "act/", strlen("act/")) == 0)
@@ -117,7 +145,7 @@ static void serve_logged_in(struct logins *logins, struct http_post *request)
         http_post_fail(request, MHD_HTTP_NOT_FOUND, "ERR the web UI has no such request");
 }
 
-void api_serve(struct logins *logins, struct http_post *request)
+void api_serve(struct logins *logins, struct api_page page, struct http_post *request)
 {
     const char *name = request->name, *error = access_check_origin(request);
     if (error == NULL)
@@ -131,5 +159,5 @@ void api_serve(struct logins *logins, struct http_post *request)
     else if (strcmp(name, "logout") == 0)
         serve_logout(logins, request);
     else
-        serve_logged_in(logins, request);
+        serve_logged_in(logins, page, request);
 }

@@ -4,6 +4,7 @@
  *     path      body                   response
  *     access    none                   a map of what the login form needs to know
  *     login     [user, password]       a token
+ *     now       none                   /page/now.json, with the texts that the user may see (audience.h)
  *     read/DB   reads (relay.h)        their replies, from database DB
  *     act/DB    actions (relay.h)      their replies; without "/DB" for jobs and locks, which belong to no database
  *     user      none                   what the user may read (permissions.h)
@@ -15,6 +16,12 @@
 #pragma once
 #include "node/server/web/logins.h"
 
+/* Where the request "now" gets its document. */
+struct api_page {
+    struct http_file (*now)(void *ctx, unsigned audience);
+    void *ctx;
+};
+
 /* For struct http_site. */
 size_t api_body_max(struct logins *logins, const struct http_post *request);
-void api_serve(struct logins *logins, struct http_post *request);
+void api_serve(struct logins *logins, struct api_page page, struct http_post *request);

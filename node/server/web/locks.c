@@ -1,8 +1,5 @@
-/* locks.c - a walk in steps with rests between them, so that many locks make the panel older and no request slower.
- * Names are left out unless page_lock_names is set: a lock is often named after the key that it guards, and those of
- * the Lua client's cached() and once() always are. An owner can be the name of a run, so it needs expose_job_names. */
+/* locks.c - a walk in steps with rests between them, so that many locks make the panel older and no request slower. */
 #include "node/server/web/locks.h"
-#include "node/server/conn/login.h"
 #include "node/server/conn/server.h"
 
 #define LOCKS_STEP 500
@@ -39,47 +36,38 @@ static void on_lock(void *ctx, const struct lock_view *lock)
     rank(f, lock);
 }
 
-static json_t *parties_json(const struct locks *l, const struct lock_party *parties, size_t n, bool shows_tokens)
+static json_t *parties_json(const struct locks *l, const struct lock_party *parties, size_t n)
 {
     struct node *node = server_node(l->server);
     char room[STORE_SESSION_NAME_MAX];
     json_t *list = json_array();
     for (size_t i = 0; i < n && i < LOCK_VIEW_PARTIES; i++) {
         const struct lock_party *p = &parties[i];
-        struct bytes name = p->session == 0 ? bytes_at(p->owner, l->found_owners ? p->owner_len : 0)
-                                            : node_session_name(node, p->session, room);
-        json_array_append_new(list,
-                              json_pack("{sI so so sI sb}", "session", (json_int_t)p->session, "name", panel_text(name),
-                                        "token", shows_tokens ? json_integer((json_int_t)p->token) : json_null(), "ms",
-                                        panel_age(p->since_ms, node_clock_ms(node)), "shared", p->shared));
+        struct bytes name =
+            p->session == 0 ? bytes_at(p->owner, p->owner_len) : node_session_name(node, p->session, room);
+        json_array_append_new(list, json_pack("{sI so sI sI sb}", "session", (json_int_t)p->session,
+                                              p->session == 0 ? "owner" : "name", panel_text(name), "token",
+                                              (json_int_t)p->token, "ms", panel_age(p->since_ms, node_clock_ms(node)),
+                                              "shared", p->shared));
     }
     return list;
 }
 
-static json_t *entry_json(const struct locks *l, const struct locks_entry *e, bool shows_tokens)
+static json_t *entry_json(const struct locks *l, const struct locks_entry *e)
 {
     const struct lock_view *v = &e->view;
-    return json_pack("{so si si si so so}", "name",
-                     l->found_names ? panel_text(bytes_at(e->name, v->name.len)) : json_null(), "permits",
+    return json_pack("{so si si si so so}", "name", panel_text(bytes_at(e->name, v->name.len)), "permits",
                      (int)v->permits, "n_holders", (int)v->n_holders, "n_waiters", (int)v->n_waiters, "holders",
-                     parties_json(l, v->holders, v->n_holders, shows_tokens), "waiters",
-                     parties_json(l, v->waiters, v->n_waiters, shows_tokens));
+                     parties_json(l, v->holders, v->n_holders), "waiters", parties_json(l, v->waiters, v->n_waiters));
 }
 
-static json_t *found_json(const struct locks *l, const struct locks_found *f, bool shows_tokens)
+static json_t *found_json(const struct locks *l, const struct locks_found *f)
 {
     json_t *top = json_array();
     for (size_t i = 0; i < f->n_top; i++)
-        json_array_append_new(top, entry_json(l, &f->top[i], shows_tokens));
+        json_array_append_new(top, entry_json(l, &f->top[i]));
     return json_pack("{sI sI sI so}", "n", (json_int_t)f->n, "n_waiters", (json_int_t)f->n_waiters, "oldest_wait_ms",
                      panel_age(f->oldest_wait_ms, node_clock_ms(server_node(l->server))), "top", top);
-}
-
-/* This panel needs no login, so it shows fencing tokens only where a client without a login may read them too. */
-static bool is_public(struct server *s)
-{
-    struct user u;
-    return login_is_needless(s) && node_user(server_node(s), bytes_of_text(USER_DEFAULT), &u) && user_may_all(&u);
 }
 
 static void forget(struct locks *l)
@@ -99,10 +87,8 @@ static void on_step(uv_timer_t *timer)
     }
     forget(l);
     l->found_ms = uv_now(timer->loop);
-    l->found_names = server_config(l->server)->page_lock_names;
-    l->found_owners = server_config(l->server)->expose_job_names;
     if (has_state)
-        l->found = found_json(l, &l->finding, l->found_names || is_public(l->server));
+        l->found = found_json(l, &l->finding);
 }
 
 static void begin_walk(struct locks *l)
@@ -116,9 +102,6 @@ static void begin_walk(struct locks *l)
 
 json_t *locks_look(struct locks *l)
 {
-    const struct config *config = server_config(l->server);
-    if (l->found_names != config->page_lock_names || l->found_owners != config->expose_job_names)
-        forget(l);
     if (!uv_is_active((uv_handle_t *)&l->timer))
         begin_walk(l);
     return l->found != NULL ? json_incref(l->found) : json_null();

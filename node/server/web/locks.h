@@ -22,7 +22,6 @@ struct locks {
     struct locks_found finding;
     json_t *found; /* By the last whole walk; NULL: there is none. */
     uint64_t found_ms;
-    bool found_names, found_owners;
 };
 
 void locks_init(struct locks *l, struct server *server);

@@ -96,8 +96,10 @@ static bool is_valid(const struct web_login *l)
     if (!config->web_login || now - l->used_ms >= 1000ull * config->web_login_idle_s ||
         now - l->began_ms >= 1000ull * config->web_login_max_s)
         return false;
-    return l->state == AUTHENTICATING ||
-           (login_holds(l->conn) && (config->web_login_without_password || login_needed_password(l->conn)));
+    if (l->state == AUTHENTICATING)
+        return true;
+    return login_holds(l->conn) &&
+           (config->web_login_without_password || login_needed_password(l->conn) || login_is_needless(l->all->server));
 }
 
 static void on_sweep(uv_timer_t *timer)
@@ -173,7 +175,8 @@ static void on_hello(struct web_login *l, struct bytes reply)
         logins_end(l);
         return;
     }
-    const char *error = login_needed_password(l->conn) ? NULL : access_check_passwordless(l->all->server, l->request);
+    bool is_admitted = login_needed_password(l->conn) || access_is_local_and_open(l->all->server, l->request);
+    const char *error = is_admitted ? NULL : access_check_passwordless(l->all->server, l->request);
     if (error == NULL && !make_token(l->token))
         error = "ERR the random number generator failed";
     if (error != NULL) {
@@ -307,10 +310,12 @@ struct web_login *logins_find(struct logins *all, const char *token)
         struct web_login *l = all->all[i];
         if (l->state == AUTHENTICATING || CRYPTO_memcmp(l->token, token, TOKEN_CHARS) != 0)
             continue;
-        if (is_valid(l))
-            return l;
-        logins_end(l);
-        break;
+        if (!is_valid(l)) {
+            logins_end(l);
+            break;
+        }
+        l->used_ms = now_ms(all);
+        return l;
     }
     return NULL;
 }
@@ -335,7 +340,6 @@ void logins_run(struct web_login *l, struct http_post *request, enum relay_kind 
                        "OVERLOADED too many requests are in progress (limit: 8, and 1 for each login); retry later");
         return;
     }
-    l->used_ms = now_ms(l->all);
     l->request = request;
     const char *error = relay_init(&l->relay, kind, bytes_at(request->body.text, request->body.len), &l->commands);
     if (error != NULL)

@@ -35,7 +35,7 @@ void logins_init(struct logins *all, struct server *server);
 void logins_release(struct logins *all);
 /* Responds to the request, now or later, with a new token or an error. */
 void logins_open(struct logins *all, struct http_post *request, struct bytes user, struct bytes password);
-/* The login that has this token and is still valid, or NULL. Accepts NULL. */
+/* The login that has this token and is still valid, or NULL. Accepts NULL. The login counts as used. */
 struct web_login *logins_find(struct logins *all, const char *token);
 /* Runs the commands in the request's body (relay.h), and responds now or later. */
 void logins_run(struct web_login *l, struct http_post *request, enum relay_kind kind, unsigned database);

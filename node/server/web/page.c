@@ -5,6 +5,7 @@
 #include "node/server/conn/server.h"
 #include "node/server/member/status/status.h"
 #include "node/server/web/api.h"
+#include "node/server/web/audience.h"
 #include "node/server/web/hour.h"
 #include "node/server/web/locks.h"
 #include "node/server/web/panels.h"
@@ -15,6 +16,13 @@
 #define PAGE_FRESH_MS 500
 #define PAGE_RECENT_SAMPLES 3 /* Go with each answer; who has missed more asks for the hour. */
 
+struct document {
+    json_t *json; /* With all names. NULL: to be made. */
+    uint64_t made_ms;
+    char *text; /* For `audience`. NULL: to be made. */
+    unsigned audience;
+};
+
 struct page {
     struct server *server;
     uv_timer_t timer;
@@ -23,15 +31,31 @@ struct page {
     struct peers *peers;
     struct survey *survey;
     struct logins logins;
-    char *now_text, *hour_text, *jobs_text; /* NULL: to be made. */
-    uint64_t now_made_ms, jobs_made_ms;
+    struct document now, past, jobs;
 };
 
-static char *text_of(json_t *json)
+/* Takes over `json`, which may be NULL. */
+static void document_set(struct document *d, json_t *json, uint64_t now_ms)
 {
-    char *text = json_dumps(json, JSON_COMPACT | JSON_ENCODE_ANY | JSON_REAL_PRECISION(4));
-    json_decref(json);
-    return text;
+    json_decref(d->json);
+    free(d->text);
+    *d = (struct document){.json = json, .made_ms = now_ms};
+}
+
+static bool is_stale(const struct document *d, uint64_t now_ms)
+{
+    return d->json == NULL || now_ms - d->made_ms >= PAGE_FRESH_MS;
+}
+
+/* The only way from a document to a response. */
+static struct http_file document_file(struct document *d, unsigned audience)
+{
+    if (d->text == NULL || d->audience != audience) {
+        free(d->text);
+        d->text = audience_text(audience, d->json);
+        d->audience = audience;
+    }
+    return (struct http_file){"application/json", d->text, d->text != NULL ? strlen(d->text) : 0};
 }
 
 static json_t *now_json(struct page *p)
@@ -47,49 +71,40 @@ static json_t *now_json(struct page *p)
                      hour_json(&p->hour, PAGE_RECENT_SAMPLES));
 }
 
-static const char *now_text(struct page *p)
+static struct http_file now_file(void *ctx, unsigned audience)
+{
+    struct page *p = ctx;
+    uint64_t now_ms = uv_now(p->timer.loop);
+    if (is_stale(&p->now, now_ms) || peers_have_news(p->peers) || survey_has_news(p->survey))
+        document_set(&p->now, now_json(p), now_ms);
+    return document_file(&p->now, audience);
+}
+
+static struct http_file jobs_file(struct page *p, unsigned audience)
 {
     uint64_t now_ms = uv_now(p->timer.loop);
-    if (p->now_text == NULL || now_ms - p->now_made_ms >= PAGE_FRESH_MS || peers_have_news(p->peers) ||
-        survey_has_news(p->survey)) {
-        free(p->now_text);
-        p->now_text = text_of(now_json(p));
-        p->now_made_ms = now_ms;
-    }
-    return p->now_text;
+    if (is_stale(&p->jobs, now_ms) || p->jobs.audience != audience) /* It says what its audience sees. */
+        document_set(&p->jobs, panel_jobs(p->server), now_ms);
+    return document_file(&p->jobs, audience);
 }
 
-static const char *jobs_text(struct page *p)
+static struct http_file hour_file(struct page *p, unsigned audience)
 {
-    uint64_t now_ms = uv_now(p->timer.loop);
-    if (p->jobs_text == NULL || now_ms - p->jobs_made_ms >= PAGE_FRESH_MS) {
-        free(p->jobs_text);
-        p->jobs_text = text_of(panel_jobs(p->server));
-        p->jobs_made_ms = now_ms;
-    }
-    return p->jobs_text;
-}
-
-static const char *hour_text(struct page *p)
-{
-    if (p->hour_text == NULL)
-        p->hour_text = text_of(hour_json(&p->hour, HOUR_SAMPLES));
-    return p->hour_text;
-}
-
-static struct http_file json_file(const char *text)
-{
-    return (struct http_file){"application/json", text, text != NULL ? strlen(text) : 0};
+    if (p->past.json == NULL)
+        document_set(&p->past, hour_json(&p->hour, HOUR_SAMPLES), 0);
+    return document_file(&p->past, audience);
 }
 
 static struct http_file get(void *ctx, const char *path)
 {
+    struct page *p = ctx;
+    unsigned audience = audience_of_visitors(server_config(p->server));
     if (strcmp(path, "/page/now.json") == 0)
-        return json_file(now_text(ctx));
+        return now_file(p, audience);
     if (strcmp(path, "/page/hour.json") == 0)
-        return json_file(hour_text(ctx));
+        return hour_file(p, audience);
     if (strcmp(path, "/page/jobs.json") == 0)
-        return json_file(jobs_text(ctx));
+        return jobs_file(p, audience);
     const struct site_file *f = site_files;
     while (f->path != NULL && strcmp(f->path, path) != 0)
         f++;
@@ -103,7 +118,7 @@ static size_t body_max(void *ctx, const struct http_post *request)
 
 static void post(void *ctx, struct http_post *request)
 {
-    api_serve(&((struct page *)ctx)->logins, request);
+    api_serve(&((struct page *)ctx)->logins, (struct api_page){now_file, ctx}, request);
 }
 
 struct http_site page_site(struct page *p)
@@ -115,8 +130,7 @@ static void on_timer(uv_timer_t *timer)
 {
     struct page *p = timer->data;
     hour_note(&p->hour, p->server);
-    free(p->hour_text);
-    p->hour_text = NULL;
+    document_set(&p->past, NULL, 0);
 }
 
 struct page *page_open(struct server *server, bool shown)
@@ -157,8 +171,8 @@ void page_close(struct page *p)
 {
     if (p == NULL)
         return;
-    free(p->now_text);
-    free(p->hour_text);
-    free(p->jobs_text);
+    document_set(&p->now, NULL, 0);
+    document_set(&p->past, NULL, 0);
+    document_set(&p->jobs, NULL, 0);
     free(p);
 }

@@ -1,5 +1,5 @@
 /* page.h - the page for browsers: its files (site/), and what they ask for, as JSON. Nothing here needs a leader.
- * No key, value, payload or result may get into these documents, and names and errors only as the settings allow.
+ * No key, value, payload or result may get into these documents. audience.h decides who gets their names and errors.
  * Everything that needs a login goes through api.h. Loop thread. */
 #pragma once
 #include "node/server/monitor/http.h"

@@ -1,8 +1,8 @@
 /* panel_jobs.c - the census has chosen the queues and schedules. Dead jobs and workflows are read from the ends of their
- * indexes, so the cost does not grow with their number. This needs no login: payloads and results never appear, and
- * names and error messages only as the settings allow. */
+ * indexes, so the cost does not grow with their number. Payloads and results never appear. */
 #include "node/server/conn/server.h"
 #include "node/server/monitor/job_census.h"
+#include "node/server/web/audience.h"
 #include "node/server/web/panels.h"
 #include <stdcountof.h>
 
@@ -10,29 +10,15 @@
 #define WORKFLOWS_SHOWN 20
 
 struct panel {
-    struct node *node;
-    const struct config *config;
     const struct job_summary *summary;
     uint64_t clock_ms;
     int64_t time_ms;
     json_t *dead, *workflows, *schedules;
-    uint64_t sessions[WORKFLOWS_SHOWN]; /* That hold the workflows, or 0. */
 };
 
-static json_t *name_json(const struct panel *p, struct bytes name)
+static json_t *error_json(const struct job_view_error *error)
 {
-    return p->config->expose_job_names ? panel_text(name) : json_null();
-}
-
-/* Error messages quote names, even those that the server writes. */
-static bool exposes_errors(const struct panel *p)
-{
-    return p->config->expose_job_errors && p->config->expose_job_names;
-}
-
-static json_t *error_json(const struct panel *p, const struct job_view_error *error)
-{
-    return exposes_errors(p) && error->len > 0 ? panel_text(bytes_at(error->base, error->len)) : json_null();
+    return error->len > 0 ? panel_text(bytes_at(error->base, error->len)) : json_null();
 }
 
 static json_t *time_json(int64_t ms)
@@ -46,10 +32,9 @@ static void set_number(json_t *object, const char *key, uint64_t n)
 }
 
 /* An object to which the caller may add. Without its name, a queue or schedule is known by its position. */
-static json_t *entry_json(const struct panel *p, const struct census_entry *e)
+static json_t *entry_json(const struct census_entry *e)
 {
-    return json_pack("{sI so}", "position", (json_int_t)e->position, "name",
-                     name_json(p, job_view_name_bytes(&e->name)));
+    return json_pack("{sI so}", "position", (json_int_t)e->position, "name", panel_text(job_view_name_bytes(&e->name)));
 }
 
 /* ---- Queues ---- */
@@ -64,7 +49,7 @@ static json_t *queue_json(const struct panel *p, const struct census_entry *e)
 {
     static const char *const names[JOB_TOTALS] = {"put", "done", "failed", "dead"};
     const struct queue_view *v = &e->queue.view;
-    json_t *queue = entry_json(p, e), *totals = json_object(), *rates = json_object();
+    json_t *queue = entry_json(e), *totals = json_object(), *rates = json_object();
     for (size_t i = 0; i < JOB_TOTALS; i++) {
         set_number(totals, names[i], v->totals[i]);
         json_object_set_new(rates, names[i], json_real(e->queue.rates[i]));
@@ -104,9 +89,9 @@ static void load_dead(struct op_context *cx, struct dead_cursor *c)
 
 static json_t *dead_json(const struct panel *p, const struct dead_cursor *c)
 {
-    return json_pack("{so so sI sI so}", "queue", entry_json(p, c->queue), "id",
-                     name_json(p, job_name_bytes(&c->job.id)), "attempt", (json_int_t)c->job.attempt, "age_ms",
-                     panel_age(c->job.died_ms, p->clock_ms), "error", error_json(p, &c->job.error));
+    return json_pack("{so so sI sI so}", "queue", entry_json(c->queue), "id", panel_text(job_name_bytes(&c->job.id)),
+                     "attempt", (json_int_t)c->job.attempt, "age_ms", panel_age(c->job.died_ms, p->clock_ms), "error",
+                     error_json(&c->job.error));
 }
 
 /* Merges the dead-letter lists. */
@@ -139,13 +124,12 @@ static json_t *step_json(const struct panel *p, const struct workflow_step *s)
     json_t *due_in = has_deadline ? json_integer(panel_age(p->clock_ms, (uint64_t)s->due_ms)) : json_null();
     /* An undo step is recorded long before it begins. */
     int64_t started_ms = s->kind == STEP_KIND_UNDO && s->attempt_ms != 0 ? s->attempt_ms : s->started_ms;
-    bool is_hidden = (s->kind == STEP_KIND_LOCK || s->kind == STEP_KIND_UNLOCK) && !p->config->page_lock_names;
-    json_t *key = s->key.len > 0 ? name_json(p, job_name_bytes(&s->key)) : json_null();
-    return json_pack("{sI so so ss ss sI sI so so}", "position", (json_int_t)s->position, "name",
-                     is_hidden ? json_null() : name_json(p, job_name_bytes(&s->name)), "key", key, "kind",
-                     workflow_step_kind_name(s->kind), "state", workflow_step_state_name(s->state), "attempt",
-                     (json_int_t)s->attempt, "started_ms", (json_int_t)started_ms, "finished_ms",
-                     time_json(s->finished_ms), "due_in_ms", due_in);
+    bool names_lock = s->kind == STEP_KIND_LOCK || s->kind == STEP_KIND_UNLOCK;
+    json_t *key = s->key.len > 0 ? panel_text(job_name_bytes(&s->key)) : json_null();
+    return json_pack("{sI so so ss ss sI sI so so}", "position", (json_int_t)s->position, names_lock ? "lock" : "name",
+                     panel_text(job_name_bytes(&s->name)), "key", key, "kind", workflow_step_kind_name(s->kind),
+                     "state", workflow_step_state_name(s->state), "attempt", (json_int_t)s->attempt, "started_ms",
+                     (json_int_t)started_ms, "finished_ms", time_json(s->finished_ms), "due_in_ms", due_in);
 }
 
 static json_t *workflow_json(const struct panel *p, const struct workflow_view *w)
@@ -153,11 +137,11 @@ static json_t *workflow_json(const struct panel *p, const struct workflow_view *
     json_t *steps = json_array();
     for (size_t i = 0; i < w->n_steps; i++)
         json_array_append_new(steps, step_json(p, &w->steps[i]));
-    return json_pack("{so ss sb sb sI sI so so sI so}", "name", name_json(p, job_view_name_bytes(&w->name)), "state",
+    return json_pack("{so ss sb sb sI sI so so sI so}", "name", panel_text(job_view_name_bytes(&w->name)), "state",
                      workflow_state_name(w->run.state), "bug", w->run.has_bug, "ending",
                      w->run.ending != WORKFLOW_PENDING, "created_ms", (json_int_t)w->run.created_ms, "changed_ms",
                      (json_int_t)w->run.changed_ms, "finished_ms", time_json(w->run.finished_ms), "error",
-                     error_json(p, &w->error), "n_steps", (json_int_t)w->run.n_steps, "steps", steps);
+                     error_json(&w->error), "n_steps", (json_int_t)w->run.n_steps, "steps", steps);
 }
 
 /* Takes the most recently changed run of each state in turn, so that many runs in one state hide no other state.
@@ -179,7 +163,7 @@ static void read_workflows(struct op_context *cx, struct panel *p)
                 *revision = 0;
                 continue;
             }
-            p->sessions[n++] = w.run.session;
+            n++;
             json_array_append_new(p->workflows, workflow_json(p, &w));
         }
     }
@@ -187,32 +171,27 @@ static void read_workflows(struct op_context *cx, struct panel *p)
 
 static json_t *workflows_json(const struct panel *p)
 {
-    char name[STORE_SESSION_NAME_MAX];
     json_t *states = json_object();
     uint64_t n = 0;
     for (enum workflow_state state = 0; state < WORKFLOW_STATES; state++) {
         set_number(states, workflow_state_name(state), p->summary->workflows[state]);
         n += p->summary->workflows[state];
     }
-    for (size_t i = 0; i < WORKFLOWS_SHOWN; i++)
-        if (p->sessions[i] != 0)
-            json_object_set_new(json_array_get(p->workflows, i), "worker",
-                                panel_text(node_session_name(p->node, p->sessions[i], name)));
     return json_pack("{sI so sO}", "n", (json_int_t)n, "states", states, "top", p->workflows);
 }
 
 /* ---- Schedules ---- */
 
-static json_t *schedule_json(const struct panel *p, const struct census_entry *e, const struct schedule_view *s)
+static json_t *schedule_json(const struct census_entry *e, const struct schedule_view *s)
 {
     static const char *const obstacles[] = {[OBSTACLE_QUEUE_FULL] = "the queue is full",
                                             [OBSTACLE_TOO_MANY_QUEUES] = "there are too many queues"};
     const char *obstacle = s->is_stopped ? "its user has lost access" : obstacles[s->obstacle];
-    json_t *schedule = entry_json(p, e);
+    json_t *schedule = entry_json(e);
     json_object_update_new(schedule,
-                           json_pack("{so so so sb ss? so so}", "cron", name_json(p, job_view_name_bytes(&s->cron)),
-                                     "zone", name_json(p, job_view_name_bytes(&s->zone)), "queue",
-                                     name_json(p, job_view_name_bytes(&s->queue)), "paused", s->is_paused, "obstacle",
+                           json_pack("{so so so sb ss? so so}", "cron", panel_text(job_view_name_bytes(&s->cron)),
+                                     "zone", panel_text(job_view_name_bytes(&s->zone)), "queue",
+                                     panel_text(job_view_name_bytes(&s->queue)), "paused", s->is_paused, "obstacle",
                                      obstacle, "next_ms", time_json(s->next_ms), "last_ms", time_json(s->last_ms)));
     set_number(schedule, "put", s->totals[SLOT_TOTAL_PUT]);
     set_number(schedule, "missed", s->totals[SLOT_TOTAL_MISSED]);
@@ -226,7 +205,7 @@ static void read_schedules(struct op_context *cx, struct panel *p)
     const struct census_ranking *upcoming = &p->summary->upcoming;
     for (const struct census_entry *e = upcoming->top; e < upcoming->top + upcoming->n; e++)
         if (job_view_schedule(cx, job_view_name_bytes(&e->name), &s))
-            json_array_append_new(p->schedules, schedule_json(p, e, &s));
+            json_array_append_new(p->schedules, schedule_json(e, &s));
 }
 
 /* ---- The panel ---- */
@@ -242,19 +221,18 @@ static void read_all(struct op_context *cx, void *ctx)
 
 json_t *panel_jobs(struct server *s)
 {
-    struct panel p = {.node = server_node(s),
-                      .config = server_config(s),
-                      .summary = job_census_read(server_census(s)),
+    struct panel p = {.summary = job_census_read(server_census(s)),
                       .clock_ms = node_clock_ms(server_node(s)),
                       .dead = json_array(),
                       .workflows = json_array(),
                       .schedules = json_array()};
+    unsigned audience = audience_of_visitors(server_config(s));
     json_t *all = json_null();
-    if (p.summary != NULL && node_inspect(p.node, read_all, &p))
-        all = json_pack("{sb sb sI so sO so s{sI sO}}", "exposes_names", p.config->expose_job_names, "exposes_errors",
-                        exposes_errors(&p), "time_ms", (json_int_t)p.time_ms, "queues", queues_json(&p), "dead", p.dead,
-                        "workflows", workflows_json(&p), "schedules", "n", (json_int_t)p.summary->n_schedules, "top",
-                        p.schedules);
+    if (p.summary != NULL && node_inspect(server_node(s), read_all, &p))
+        all = json_pack("{sb sb sI so sO so s{sI sO}}", "exposes_names", (audience & SEES_JOBS) != 0, "exposes_errors",
+                        (audience & SEES_JOB_ERRORS) != 0, "time_ms", (json_int_t)p.time_ms, "queues", queues_json(&p),
+                        "dead", p.dead, "workflows", workflows_json(&p), "schedules", "n",
+                        (json_int_t)p.summary->n_schedules, "top", p.schedules);
     json_decref(p.dead);
     json_decref(p.workflows);
     json_decref(p.schedules);

@@ -64,10 +64,10 @@ static json_t *account_json(const struct account *a)
 {
     if (a == NULL)
         return json_null();
-    return json_pack("{so so sI so sI sI}", "holdfast_version", panel_text(a->version), "readyz", panel_text(a->readyz),
-                     "behind", (json_int_t)a->behind, "disk_free_bytes",
-                     number_unless(a->disk_free_bytes, ACCOUNT_UNKNOWN), "connected_clients", (json_int_t)a->n_clients,
-                     "blocked_clients", (json_int_t)a->n_blocked);
+    return json_pack("{so sb so sI so sI sI}", "holdfast_version", panel_text(a->version), "ready",
+                     bytes_begin(a->readyz, "ready"), "readyz", panel_text(a->readyz), "behind", (json_int_t)a->behind,
+                     "disk_free_bytes", number_unless(a->disk_free_bytes, ACCOUNT_UNKNOWN), "connected_clients",
+                     (json_int_t)a->n_clients, "blocked_clients", (json_int_t)a->n_blocked);
 }
 
 static json_t *member_json(const struct node_member *m, bool silent, const struct account *account)

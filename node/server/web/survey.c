@@ -8,13 +8,13 @@
 #include "node/server/member/peers/queries.h"
 #include "node/server/member/status/status.h"
 #include "node/server/monitor/info.h"
-#include "node/server/web/public_info.h"
 #include "store/base/clock.h"
 #include "store/base/little.h"
 #include <assert.h>
 #include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #define SURVEY_TIMEOUT_MS 2000 /* The default timeout of `holdfast status`. */
 #define SURVEY_VALID_MS 6000   /* From the start of a round. The next round may need its whole timeout. */
@@ -131,7 +131,7 @@ static void finish_round(struct survey *s)
 static void take_info(struct answer *a, struct bytes info)
 {
     a->came_us = clock_wall_us();
-    a->info = (struct resp_value){.type = RESP_BULK, .bytes = public_info(info)};
+    a->info = (struct resp_value){.type = RESP_BULK, .bytes = strndup((const char *)info.base, info.len)};
     if (a->info.bytes != NULL)
         a->state = ANSWER_RECEIVED;
 }

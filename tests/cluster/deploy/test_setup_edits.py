@@ -1,5 +1,6 @@
 """`holdfast setup` keeps or reports what an operator has changed, and fails if a node does not use its bundle."""
 import glob
+import hashlib
 import json
 import os
 import re
@@ -82,6 +83,32 @@ def test_further_names_survive_every_command():
         d.expect_names("p1", "p1", "192.0.2.1")
         browser = d.text("browser.crt")
         expect("browser" not in d.setup("renew") and d.text("browser.crt") == browser, "browser.crt has changed")
+
+
+def test_prometheus_gets_the_token_and_the_nodes_get_its_hash():
+    def token():
+        job, = yaml.safe_load(d.text("prometheus.yml"))["scrape_configs"]
+        found = job["authorization"]["credentials"]
+        bundled = json.loads(d.text("n1.bundle"))["metrics_token_hash"]
+        expect(bundled == hashlib.sha256(found.encode()).hexdigest(), "the bundle has the hash %s", bundled)
+        holders = {name for name, content in d.files().items() if found.encode() in content}
+        expect(holders == {"metrics_token", "prometheus.yml"}, "the token is in %s", holders)
+        return found
+
+    with Directory() as d:
+        d.setup("create", "n1")
+        tokens = [token()]
+        d.setup("renew")
+        expect(token() == tokens[0], "the token has changed")
+        os.remove(d.path / "metrics_token")
+        d.setup("renew", says="Put a new token")
+        tokens.append(token())
+        os.remove(d.path / "metrics_token")  # As version 0.6 has left the directory.
+        d.edit("prometheus.yml", re.search(r" *authorization:.*\n", d.text("prometheus.yml"))[0], "")
+        d.setup("renew", says="Put a new token")
+        expect(token() not in tokens and d.targets() == ["n1:7601"], "%s", d.text("prometheus.yml"))
+        d.edit("prometheus.yml", re.search(r"authorization:.*", d.text("prometheus.yml"))[0], "basic_auth: {}")
+        d.setup("renew", says="lacks the token")
 
 
 def test_edits_in_the_directory_are_kept_or_reported():

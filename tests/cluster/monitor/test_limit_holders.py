@@ -9,7 +9,7 @@ from browser import Browser
 from cluster import Cluster, Node, expect, wait_for
 from logins import PASSWORD, LockedCluster, new_user
 from web import PASSWORD as WEB_PASSWORD
-from web import Protected, get, samples
+from web import TOKEN, TOKEN_HASH, Protected, get, samples
 from web_pages import click, expect_no_harm, find, go, log_in, look_with_devices
 from wire import ReplyError, Wire
 
@@ -118,14 +118,15 @@ def test_lua_and_python_return_the_user() -> None:
 def test_metrics_escape_names_and_list_five_users() -> None:
     labels = {b'q"uote': r'q\"uote', b"back\\slash": r"back\\slash", b"\xff": r"\\xff", b"\\xff": r"\\x5cxff",
               "é".encode(): "é"}
-    with Protected() as c, c.nodes[0].wire() as w:
+    with Protected(metrics_token_hash=TOKEN_HASH) as c, c.nodes[0].wire() as w:
         for name in [*labels, b"small"]:
             w.call("AUTH", "default", WEB_PASSWORD)
             w.call("ACL", "SETUSER", name, "on", "nopass", "+@all")
             w.call("AUTH", name, "x")
             w.pipeline([OPEN] * (2 if name in labels else 1))
         series = 'holdfast_limit_held{limit="sessions",'
-        held = {key.removeprefix(series): n for key, n in samples(c.nodes[0].http).items() if key.startswith(series)}
+        held = {key.removeprefix(series): n for key, n in samples(c.nodes[0].http, TOKEN).items()
+                if key.startswith(series)}
         expect(held == {'user="%s"}' % label: 2 for label in labels.values()}, "%s", held)
         expect(b"small" not in w.call("INFO", "everything"), "INFO names a user")
 

@@ -7,7 +7,8 @@ from cluster import expect, wait_for
 from job_shell import pairs
 from job_states import EXPOSED, create_one_of_each, start_workflow
 from sessions import HOUR_MS, contend, session, waiter
-from web import MARKUP, Scraped, get
+from web import MARKUP, Scraped, get, now_as
+from web_pages import click
 
 NOTED = dict(slowlog_log_slower_than=0, request_timeout_ms=60000)  # Every request is slow, and none is given up.
 
@@ -72,14 +73,21 @@ def test_others_need_neither_a_page_nor_their_client_port():
     del other.arguments  # Scraped's, which add metrics_listen.
     with c, other.wire(90) as w:
         w.pipeline([("CLIENT", "SETNAME", "only"), ("SET", "k", "v")])
-        seen = wait_now(shown, lambda s: slow_at(s, "set") == {2} and (s["members"][1]["says"] or {}).get("connected_clients") == 1,
-                        "the other's figures, with no client but this one")
-        expect([r["name"] for r in seen["slow"] if r["command"] == "set"] == ["only"], "slow: %s", seen["slow"])
+        wait_now(shown, lambda s: slow_at(s, "set") == {2} and (s["members"][1]["says"] or {}).get("connected_clients") == 1,
+                 "the other's figures, with no client but this one")
+        slow = now_as(shown.http)["slow"]
+        expect([r["name"] for r in slow if r["command"] == "set"] == ["only"], "slow: %s", slow)
         expect(other.kill(signal.SIGTERM) == 0, "a node that is asked does not end in order")
 
 
 def look_at_panels(b):
-    b.wait_text("verdict", "Healthy")
+    b.wait_text("verdict", "Healthy: 3 of 3 nodes up, leader node")
+    b.wait_text("findings", "No problems found", "Log in")
+    b.wait_text("clients", "client ", "blocked on a lock")
+    expect(not any(word in b.value("document.body.textContent") for word in ("127.0.0.1", "null", "holder<")), "a name is shown")
+    look_with_devices(b, "public-")
+    click(b, "Log in", "#findings a")
+    b.wait_text("members", "127.0.0.1")
     b.wait_text("protection", "last backupnone known", "no certificates", "TLS for clientsoff", "passwordnot required")
     b.wait_text("members", "node 1 (this node)", "node 2", "node 3", "leader")
     b.wait_text("locks", MARKUP * 5, "holder" + MARKUP, "waiter" + MARKUP)
@@ -154,6 +162,10 @@ def look_at_losses(b, c):
     b.wait_text("verdict", "is not responding")
     c.nodes[0].start()
     b.wait_text("verdict", "no leader")
+    b.wait_text("findings", "not known to serve", "Log in")
+    b.screenshot("public-no-leader")
+    click(b, "Log in", "#findings a")
+    b.wait_text("findings", "no quorum")
 
 
 def test_in_a_browser():

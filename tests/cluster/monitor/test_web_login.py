@@ -288,18 +288,27 @@ def test_plain_http_from_another_machine_is_refused():
     expect(done.returncode == 0, "%s%s", done.stdout, done.stderr)
 
 
-def test_a_cluster_without_a_password_stays_closed():
+def test_the_keys_of_a_cluster_without_a_password_stay_closed():
     with Scraped(1) as c:
         node = c.nodes[0]
         node.call("ACL", "SETUSER", "open", "on", "nopass", "~*", "+@all")
-        same([Tab(node.http).try_login(user, "any") for user in ("default", "open")], ["NEEDPASSWORD"] * 2)
+        local, afar = Tab(node.http).login("default", ""), dict(Origin="https://db.test", Host="db.test")
+        expect(b"127.0.0.1" in local.post("now"), "a local login lacks the Cluster tab")
+        for reply in (local.read(["DBSIZE"]), local.act(["QUEUE", "PAUSE", "q"]), local.post("user")):
+            expect_error(reply, "NEEDPASSWORD")
+        same([Tab(node.http, **afar).try_login(user, "any") for user in ("default", "open")], ["NEEDPASSWORD"] * 2)
+        local.headers.update(afar)
+        expect_error(local.post("now"), "NEEDPASSWORD")
         node.call("CONFIG", "SET", "web_login_without_password", "yes", "web_login_without_tls", "yes")
         same(Tab(node.http, Origin="http://rebound.test", Host="rebound.test").try_login("default", ""), "NEEDADDRESS")
         tab = Tab(node.http).login("default", "")
         same(tab.act(["QUEUE", "PAUSE", "q"]), b":1\r\n")
         expect_error(Tab(node.http, Origin="http://192.0.2.1", Host="192.0.2.1").login("default", "").act(["QUEUE", "RESUME", "q"]), "READONLY")
         node.call("CONFIG", "SET", "web_login_without_password", "no")
-        expect(tab.has_ended(), "the login survives the setting")
+        expect_error(tab.read(["DBSIZE"]), "NEEDPASSWORD")
+        node.call("CONFIG", "SET", "requirepass", PASSWORD)
+        expect(tab.has_ended(), "the login survives a password")
+        same(Tab(node.http).try_login("open", "any"), "NEEDPASSWORD")
 
 
 def test_https_is_no_way_around_client_certificates():

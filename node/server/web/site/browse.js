@@ -1,9 +1,9 @@
 // browse.js - the views behind the login. One loop refreshes the panels of the current view, one request at a time.
-import { login, setLogin } from "./base/account.js";
+import { login, mayBrowse, setLogin } from "./base/account.js";
 import { button } from "./base/actions.js";
 import { forgetPermissions, isDenied, isTemporary, post, receivedBytes } from "./base/api.js";
 import { html, name, note, show } from "./base/draw.js";
-import { loginCard } from "./base/login.js";
+import { loginCard, loginLink } from "./base/login.js";
 import { patch } from "./base/patch.js";
 import { ReplyError } from "./base/resp.js";
 import { currentRoute, href, link } from "./base/route.js";
@@ -26,7 +26,7 @@ import { JOB_VIEWS } from "./jobs/views.js";
  */
 
 const EVERY_MS = 1000, PAUSE_MS_MAX = 30000, BYTES_PER_MS = 256, REST_FACTOR = 4, ATTENTION_EVERY_MS = 5000;
-const LOGIN_ERRORS = ["NOAUTH", "DISABLED", "NEEDTLS", "NEEDCERT"];
+const LOGIN_ERRORS = ["NOAUTH", "DISABLED", "NEEDTLS", "NEEDCERT", "NEEDPASSWORD"];
 const ITEM_FIELDS = ["db", "key", "lock", "id", "name", "queue", "step"];
 /** @type {Object<string, View>} */
 const VIEWS = { ...JOB_VIEWS, ...DATA_VIEWS };
@@ -36,7 +36,7 @@ let layout = "", shownRoute = null, notice = "", generation = 0, attentionDueMs 
 /** Without a login, #jobs is the public view. @returns {?View} The current view, if it is one of these. */
 export function browseView() {
   const { tab } = currentRoute();
-  return Object.hasOwn(VIEWS, tab) && (login || tab !== "jobs") ? VIEWS[tab] : null;
+  return Object.hasOwn(VIEWS, tab) && (mayBrowse() || tab !== "jobs") ? VIEWS[tab] : null;
 }
 
 // ---- The login ----
@@ -59,9 +59,9 @@ function onLogin() {
   attentionDueMs = 0;
   main.replaceChildren();
   for (const id of ["attention", "locks"]) document.getElementById(id).replaceChildren();
-  patch(document.getElementById("limits"), !login && note(html("a", { href: "#queues" }, "Log in"), " to see the limits."));
+  patch(document.getElementById("limits"), !mayBrowse() && note(login ? "Run ACL USAGE" : loginLink(), " to see the limits."));
   patch(document.getElementById("account"),
-    login ? [name(login.user), button("Log out", logOut, { id: "logout" })] : html("a", { href: "#queues" }, "Log in"));
+    login ? [name(login.user), button("Log out", logOut, { id: "logout" })] : loginLink());
   refreshNow();
 }
 
@@ -147,7 +147,7 @@ async function refreshAsUser(isCurrent) {
 /** @param {() => boolean} isCurrent */
 async function refresh(isCurrent) {
   try {
-    if (login) await refreshAsUser(isCurrent);
+    if (mayBrowse()) await refreshAsUser(isCurrent);
     else if (browseView()) await refreshLogin(isCurrent);
   } catch (error) {
     if (LOGIN_ERRORS.includes(error.code) && isCurrent()) endLogin("Your login has ended.");
@@ -163,7 +163,7 @@ function refreshNow() {
 function navigate() {
   forgetPermissions();
   if (Object.hasOwn(VIEWS, location.hash.slice(1))) scrollTo(0, 0); // The browser has scrolled to a public panel with this ID.
-  if (login && browseView()) drawFrame(currentRoute());
+  if (mayBrowse() && browseView()) drawFrame(currentRoute());
   refreshNow();
 }
 

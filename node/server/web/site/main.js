@@ -1,7 +1,9 @@
 // main.js - asks the node once a second while the page is in sight. The hour is fetched once and continued from the
 // samples that come with each answer; anew after a gap, or when another process answers.
-import { login } from "./base/account.js";
+import { login, mayBrowse, setLogin } from "./base/account.js";
+import { readNow } from "./base/api.js";
 import { when } from "./base/draw.js";
+import { ReplyError } from "./base/resp.js";
 import { browseView } from "./browse.js";
 import { showHealth, showVerdict } from "./cluster/health.js";
 import { showHistory, showThroughput } from "./cluster/history.js";
@@ -20,14 +22,24 @@ async function get(file) {
   return reply.json();
 }
 
+// browse.js reports the end of a login that it uses. An answer for a login that has ended meanwhile is dropped.
+async function getNowOnce() {
+  const asker = login, answer = await (asker ? readNow(PATIENCE_MS) : get("now")).catch((error) => {
+    if (!(error instanceof ReplyError)) throw error;
+    if (login === asker && asker.isLimited) setLogin(null);
+    return get("now");
+  });
+  return login === asker ? answer : getNowOnce();
+}
+
 // The node asks the others only because it was asked itself, so its first answer after a pause lacks theirs.
 async function getNow() {
   const isPartial = (answer) => !answer.health || answer.members.some(isAwaited);
-  let answer = await get("now");
+  let answer = await getNowOnce();
   for (const ms of now && isPartial(now) ? [] : BLINKS_MS) {
     if (!isPartial(answer)) break;
     await new Promise((resolve) => setTimeout(resolve, ms));
-    answer = await get("now");
+    answer = await getNowOnce();
   }
   return answer;
 }
@@ -69,10 +81,11 @@ async function refresh() {
   const answered = await ask().then(() => true, () => false);
   document.body.classList.toggle("stale", !answered);
   if (!answered) return showVerdict("bad", `This node is not responding${heardMs ? `; last response at ${when(heardMs)}` : ""}`);
-  showHealth(now.health);
+  showHealth(now);
   showMembers(now);
   showTables(now);
-  if (!login) for (const panel of [showLocks, showJobsTab]) panel(now); // After a login, browse.js fills these.
+  // After a login, browse.js fills these, but its commands need a leader.
+  if (!mayBrowse() || !now.node.leader) for (const panel of [showLocks, showJobsTab]) panel(now);
   if (jobs !== undefined) showJobs(jobs);
   redrawHistory();
 }
@@ -90,5 +103,6 @@ addEventListener("resize", redrawHistory);
 addEventListener("change", redrawHistory);
 addEventListener("hashchange", switchView);
 addEventListener("login", switchView);
+addEventListener("login", refresh);
 switchView();
 turn();

@@ -1,7 +1,7 @@
 // account.js - the login of this tab. The token stays in sessionStorage, and the password is not kept. A new tab asks the
 // browser's other tabs for their login, so that a link can be opened in it.
 
-/** @typedef {{user: string, token: string}} Login */
+/** @typedef {{user: string, token: string, isLimited?: boolean}} Login A limited login serves only the Cluster tab. */
 
 const NAME = `holdfast-login ${location.pathname}`; // A proxy may serve several nodes under one origin.
 
@@ -9,6 +9,9 @@ const NAME = `holdfast-login ${location.pathname}`; // A proxy may serve several
 export const isFramed = top !== self;
 /** Each change sends the event "login" to the window. @type {?Login} */
 export let login = isFramed ? null : withStorage((storage) => JSON.parse(storage.getItem(NAME)));
+
+/** @returns {boolean} True if there is a login that may run commands. */
+export const mayBrowse = () => Boolean(login) && !login.isLimited;
 
 /** A browser that blocks site data throws. The login then lasts until the page is reloaded. @param {(s: Storage) => any} use */
 function withStorage(use) {

@@ -35,11 +35,11 @@ addEventListener("login", () => {
 });
 
 /** @param {string} path @param {string} body @param {string} [token] @returns {Promise<{isOk: boolean, replies: Reply[]}>} */
-async function exchange(path, body, token) {
+async function exchange(path, body, token, timeoutMs = TIMEOUT_MS) {
   const headers = { "Content-Type": "application/x-resp", ...(token && { "X-Holdfast-Token": token }) };
   try {
     const response = await fetch(`page/api/${path}`,
-      { method: "POST", headers, body: toArray(body), redirect: "error", signal: AbortSignal.timeout(TIMEOUT_MS) });
+      { method: "POST", headers, body: toArray(body), redirect: "error", signal: AbortSignal.timeout(timeoutMs) });
     const bytes = fromArray(new Uint8Array(await response.arrayBuffer()));
     if (response.headers.get("Content-Type") !== headers["Content-Type"]) throw new Error(`HTTP status ${response.status}`);
     receivedBytes += bytes.length;
@@ -57,6 +57,12 @@ export async function post(path, body = "", token = undefined) {
     if (replies[0].code !== "OVERLOADED" || attempt === RETRIES_MS.length) throw replies[0];
     await new Promise((resolve) => setTimeout(resolve, RETRIES_MS[attempt]));
   }
+}
+
+/** The Cluster tab's data with the names that the user may see. It does not queue behind commands that wait for a leader. @param {number} timeoutMs */
+export async function readNow(timeoutMs) {
+  const { replies } = await exchange("now", "", login.token, timeoutMs);
+  return JSON.parse(new TextDecoder().decode(toArray(succeeded(replies[0]))));
 }
 
 /** A login serves one request at a time. @param {string} path @param {string} [body] @returns {Promise<Reply[]>} */

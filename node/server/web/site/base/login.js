@@ -9,13 +9,13 @@ const paragraph = (...text) => html("p", {}, text);
 
 /** The title and the explanation for each error code of node/server/web/access.c. */
 const REFUSALS = {
-  DISABLED: () => ["The login is turned off", paragraph("To see jobs, keys, locks and sessions on this node, set ", code("web_login = yes"), ".")],
+  DISABLED: () => ["The login is turned off", paragraph("To see names, findings, jobs, keys, locks and sessions on this node, set ", code("web_login = yes"), ".")],
   NEEDTLS: () => ["The login needs HTTPS",
     paragraph("Your password would cross the network unencrypted. Set ", code("metrics_tls = yes"), " on this node, or open the web UI through an SSH tunnel."),
     note("On a network that you trust, ", code("web_login_without_tls = yes"), " allows logins over plain HTTP.")],
   NEEDCERT: () => ["The login needs a client certificate",
     paragraph("This cluster has ", code("tls_client_certs"), ". Import a client certificate into your browser, restart the browser, and open the web UI over HTTPS.")],
-  NEEDPASSWORD: () => ["The login is closed",
+  NEEDPASSWORD: () => ["The login is closed for jobs and keys",
     paragraph("This cluster has no password, so a login would protect nothing. Set ", code("requirepass_file"), " on every node, and then log in here."),
     paragraph("To let everyone log in here, run ", code("CONFIG SET web_login_without_password yes"), " on this node.")],
   NEEDADDRESS: () => ["The login is closed",
@@ -27,6 +27,29 @@ function refusal(error) {
   const [title, ...text] = REFUSALS[error.code]?.() ?? ["The login is not available", paragraph(error.message)];
   return [html("h2", {}, title), text];
 }
+
+const FORM_HASH = "#queues";
+let hashBeforeForm = null;
+
+/** @returns {HTMLElement} Logs in at once where no password is needed, and otherwise leads to the form. */
+export const loginLink = () => html("a", { href: FORM_HASH, class: "log-in" }, "Log in");
+
+/** @returns {Promise<boolean>} */
+async function logInWithoutPassword() {
+  const [{ passwordless, local }] = await post("access"), isLimited = !passwordless || Boolean(passwordless.code);
+  if (isFramed || (isLimited && !local)) return false;
+  const [token] = await post("login", encode(["default", ""]));
+  setLogin({ user: "default", token, isLimited });
+  return true;
+}
+
+addEventListener("click", async (event) => {
+  if (!event.target.closest?.("a.log-in")) return;
+  event.preventDefault();
+  if (await logInWithoutPassword().catch(() => false)) return;
+  hashBeforeForm = location.hash || "#cluster";
+  location.hash = FORM_HASH;
+});
 
 /** @returns {any[]} */
 const framed = () => [html("h2", {}, "The login is not available in a frame"),
@@ -44,6 +67,8 @@ function form(needsPassword) {
     problem.textContent = "";
     try {
       const name = user.value, [token] = await post("login", encode([utf8(name), utf8(password.value)]));
+      if (hashBeforeForm && location.hash === FORM_HASH) location.hash = hashBeforeForm;
+      hashBeforeForm = null;
       setLogin({ user: name, token });
     } catch (error) {
       problem.textContent = error.code === "WRONGPASS" ? "The user name or password is wrong, or the user is disabled."
@@ -71,7 +96,7 @@ export async function loginCard() {
     return { state: passwordless.code, draw: () => [refusal(passwordless), other()] };
   }
   const draw = () => [html("h2", {}, "Log in"),
-    note("Log in as one of the cluster's users to manage jobs, and to see keys, locks and sessions.", passwordless && " The user default needs no password."),
+    note("Log in as one of the cluster's users to manage jobs, and to see findings, names, keys, locks and sessions.", passwordless && " The user default needs no password."),
     !isSecureContext && html("p", { class: "trouble warn" }, "This connection is not encrypted."), form(!passwordless)];
   return { state: `form ${passwordless}`, draw };
 }

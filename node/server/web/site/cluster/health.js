@@ -1,14 +1,16 @@
 // health.js - shows the node's health report. The judging happens in C (node/health), as for `holdfast status`.
+import { login } from "../base/account.js";
 import { badge, dateTime, faint, html, millis, name, note, several, show } from "../base/draw.js";
+import { loginLink } from "../base/login.js";
 
 /**
  * @typedef {{node: number, time: number, in_s: number}} Moment A Unix time, its distance from now, and its node.
  * @typedef {object} Health
  * @property {"good" | "warn" | "bad"} level
- * @property {string} summary
- * @property {string[]} problems
- * @property {string[]} notes
- * @property {string[]} next
+ * @property {?string} summary This and the entries of the next three are null for a reader who may not see names.
+ * @property {Array<?string>} problems
+ * @property {Array<?string>} notes
+ * @property {Array<?string>} next
  * @property {number} nodes_up
  * @property {number} nodes_listed
  * @property {?Moment} backup
@@ -30,10 +32,20 @@ export function showVerdict(tone, text) {
   document.title = `${text} · Holdfast`;
 }
 
+/** @param {Health} health @param {{leader: number, term: number}} node */
+function headline({ level, summary, problems, nodes_up, nodes_listed }, { leader, term }) {
+  const text = summary ?? `${nodes_up} of ${nodes_listed} nodes up, ${leader ? `leader node ${leader}, term ${term}` : "no leader"}`;
+  return `${level === "good" ? "Healthy" : several(problems.length, "problem")}: ${text}`;
+}
+
 /** @param {Health} health */
-function headline({ level, summary, problems }) {
-  if (level === "good") return `Healthy: ${summary}`;
-  return `${several(problems.length, "problem")}: ${summary}`;
+function countedFindings({ level, problems, notes }) {
+  const verdict = { good: "No problems found", warn: `The cluster serves, but has ${several(problems.length, "problem")}`, bad: "The cluster is not known to serve" }[level];
+  return [
+    html("p", {}, verdict, notes.length > 0 && ` (${several(notes.length, "note")})`, "."),
+    login ? note("The findings need the permission to run INFO.")
+      : note(loginLink(), " to see the findings, addresses and names, or run holdfast status."),
+  ];
 }
 
 /** @param {Health} health */
@@ -67,9 +79,9 @@ function facts(health) {
   ];
 }
 
-/** @param {?Health} health Null until the node has the replies of the other members. */
-export function showHealth(health) {
-  showVerdict(health?.level ?? "grey", health ? headline(health) : "Checking the nodes…");
-  show("findings", health ? findings(health) : note("Waiting for the nodes to reply."));
+/** @param {{health: ?Health, node: any}} now `health` is null until the node has the replies of the other members. */
+export function showHealth({ health, node }) {
+  showVerdict(health?.level ?? "grey", health ? headline(health, node) : "Checking the nodes…");
+  show("findings", !health ? note("Waiting for the nodes to reply.") : health.summary === null ? countedFindings(health) : findings(health));
   show("protection", health && facts(health));
 }

@@ -1,5 +1,7 @@
 // jobs.js - the panels of queues, dead jobs and schedules. A name or a reason that the node does not expose is null.
+import { login } from "../base/account.js";
 import { about, badge, code, count, faint, html, millis, name, note, reason, several, show, table, when } from "../base/draw.js";
+import { loginLink } from "../base/login.js";
 import { showWorkflows } from "./workflows.js";
 
 const byPosition = (a, b) => a.position - b.position;
@@ -10,7 +12,7 @@ const perSecond = (rate) => (rate === 0 ? faint("0") : about(Math.max(rate, 0.1)
 
 function showPrivacy({ exposes_names, exposes_errors, queues, workflows, schedules }) {
   const [what, settings] = exposes_names ? ["Error messages", "expose_job_errors"] : ["Names and error messages", "expose_job_names and expose_job_errors"];
-  show("privacy", html("p", {}, html("a", { href: "#queues" }, "Log in"), " to inspect, retry and cancel your jobs. ",
+  show("privacy", html("p", {}, login ? html("a", { href: "#queues" }, "Open the login for jobs") : loginLink(), " to inspect, retry and cancel your jobs. ",
     !exposes_errors && queues.n + workflows.n + schedules.n > 0 && faint(`${what} are hidden without a login (${settings}).`)));
 }
 

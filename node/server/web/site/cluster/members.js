@@ -3,7 +3,8 @@ import { badge, bytes, count, faint, html, micros, millis, name, nodeLabel, seve
 
 const isAway = (m) => !m.linked || m.silent;
 export const isAwaited = (m) => !m.says && !isAway(m);
-const complaint = (m) => (isAwaited(m) ? "Connected, but not reporting its status." : m.says?.readyz !== "ready" && m.says?.readyz);
+const readiness = (says) => says.readyz ?? (says.ready ? "ready" : "not ready");
+const complaint = (m) => (isAwaited(m) ? "Connected, but not reporting its status." : m.says && readiness(m.says) !== "ready" && readiness(m.says));
 const hasTrouble = (m) => isAway(m) || (!isAwaited(m) && Boolean(complaint(m)));
 
 function role(m, node) {
@@ -25,12 +26,12 @@ function card(m, node) {
   return html("article", {},
     html("div", { class: "head" }, html("h3", {}, nodeLabel(m.id), m.id === node.id && faint(" (this node)")), role(m, node)),
     faint(name([m.address, m.says?.holdfast_version].filter(Boolean).join(" · "))),
-    isAway(m) ? trouble("bad", `${heard} ${m.trouble}`) : [figures(m), trouble("warn", complaint(m))]);
+    isAway(m) ? trouble("bad", `${heard} ${m.trouble ?? ""}`) : [figures(m), trouble("warn", complaint(m))]);
 }
 
 export function showMembers(now) {
   const { node, members } = now;
-  show("where", "cluster ", name(node.cluster), ` · ${several(node.keys, "key")} · ${several(node.sessions, "session")}`,
+  show("where", node.cluster !== null && ["cluster ", name(node.cluster), " · "], `${several(node.keys, "key")} · ${several(node.sessions, "session")}`,
     ` · viewed from node\u00a0${node.id}, up\u00a0${millis(node.now_ms - node.started_ms)}`);
   show("members", [...members].sort((a, b) => hasTrouble(b) - hasTrouble(a)).map((m) => card(m, node)));
   document.getElementById("members").classList.toggle("first", members.some(isAway));

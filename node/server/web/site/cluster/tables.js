@@ -1,5 +1,7 @@
 // tables.js - waiting requests, locks, slow requests and clients.
+import { login, mayBrowse } from "../base/account.js";
 import { PHASE_TONES, badge, bar, code, count, faint, html, micros, millis, name, nodeLabel, nodeList, note, several, show, table, when } from "../base/draw.js";
+import { loginLink } from "../base/login.js";
 import { label } from "../base/text.js";
 import { clientUsers } from "./usage.js";
 
@@ -7,7 +9,8 @@ const QUEUES = {
   writes: "Writes in flight", reads: "Reads in flight", list: "Blocked on lists or jobs", key: "Waiting for keys", lock: "Waiting for locks",
 };
 
-const who = (client) => (client.name ? [name(client.name), " ", faint(client.address)] : name(client.address));
+const who = (client) => (client.address === null ? faint(client.id ? `client ${client.id}` : "hidden")
+  : client.name ? [name(client.name), " ", faint(client.address)] : name(client.address));
 const command = (text) => text && code(text.replace("|", " ").toUpperCase());
 
 function showQueues({ clients, locks }) {
@@ -18,13 +21,12 @@ function showQueues({ clients, locks }) {
 
 function parties(first, n) {
   const party = (p) => html("div", { title: `session ${p.session}${p.token === null ? "" : `, token ${p.token}`}` },
-    name(p.name || (p.session === 0 ? "(owner hidden)" : `session ${p.session}`)), faint(` for ${millis(p.ms)}`, p.shared && ", shared"));
+    name(p.name || p.owner || (p.session === 0 ? "(owner hidden)" : `session ${p.session}`)), faint(` for ${millis(p.ms)}`, p.shared && ", shared"));
   return [first.map(party), n > first.length && faint(`and ${count(n - first.length)} more`)];
 }
 
 function lockRow(lock) {
-  const token = lock.holders[0]?.token;
-  const title = lock.name !== null ? code(lock.name) : token ? `token ${token}` : "(name hidden)";
+  const title = lock.name !== null ? code(lock.name) : "(name hidden)";
   return [[title, lock.permits > 0 && faint(` ${several(lock.permits, "permit")}`)],
     parties(lock.holders, lock.n_holders), parties(lock.waiters, lock.n_waiters)];
 }
@@ -33,7 +35,7 @@ export function showLocks({ locks }) {
   if (!locks?.n) return show("locks", note(locks ? "No locks are held." : "Loading…"));
   show("locks",
     note(`${several(locks.n, "lock")} held`, locks.n > locks.top.length && `, ${locks.top.length} shown`, ".",
-      locks.top[0].name === null && [" Lock names are hidden because they can contain key names. ", html("a", { href: "#locks" }, "Log in"), " to see them, or set ", code("page_lock_names = yes"), "."]),
+      locks.top[0].name === null && !mayBrowse() && (login ? [" Their names need ", code("web_login_without_password"), "."] : [" ", loginLink(), " to see their names."])),
     table(["lock", "holders", "waiters"], locks.top.map(lockRow)));
 }
 

@@ -2,7 +2,7 @@
 import { badge, code, count, faint, html, millis, name, note, reason, several, show, when } from "../base/draw.js";
 import { RUN_TONES, STEP_TONES } from "../jobs/states.js";
 
-const stepName = (step) => (step.name === null ? `${step.kind} ${step.position}` : step.key === null ? step.name : `${step.name}[${step.key}]`);
+const stepName = ({ name, lock, key, kind, position }) => (name ?? lock ?? `${kind} ${position}`) + (key === null ? "" : `[${key}]`);
 // A patch, and an undo step that has not begun, are only records.
 const isRecord = (step) => step.kind === "patch" || step.state === "registered";
 const endOf = (step, run, nowMs) => (isRecord(step) ? step.started_ms
@@ -46,7 +46,7 @@ function runItem(run, nowMs) {
   return html("div", { class: `run ${RUN_TONES[run.state]}${isStopped ? " stopped" : ""}` },
     html("div", { class: "head" },
       html("span", {}, run.name === null ? "(name hidden)" : code(run.name), " ", badge(RUN_TONES[run.state], run.bug ? "stopped by a bug" : isStopped ? "needs a person" : run.ending ? "ending" : run.state)),
-      faint(`started ${when(run.created_ms)}, `, run.finished_ms === null ? `${age} ago` : `took ${age}`, run.worker && [", on ", name(run.worker)])),
+      faint(`started ${when(run.created_ms)}, `, run.finished_ms === null ? `${age} ago` : `took ${age}`)),
     run.steps.length > 0 && timeline(run, nowMs),
     run.error && html("p", { class: `trouble ${isStopped ? "warn" : "bad"}` }, reason(run.error)),
     isStopped && note(html("a", { href: "#runs?state=stopped" }, "Log in"), " to check what the run has done, and to let it continue."));
