@@ -226,8 +226,11 @@ int check_run(struct config *config)
         fprintf(stderr, "holdfastd: %s\n", error);
         return NODE_EXIT_USAGE;
     }
-    if (!exposure_check(config, config->peer_listen))
+    if (!exposure_check(config, config->peer_listen)) {
+        if (installed_stem(config) != 0 && getenv("CREDENTIALS_DIRECTORY") == nullptr)
+            fputs("If the secrets are systemd credentials, run this check as root while the unit runs.\n", stderr);
         return NODE_EXIT_USAGE;
+    }
     for (size_t i = 0; config_setting_at(i) != NULL; i++)
         if (config_warning(config, config_setting_at(i), error))
             fprintf(stderr, "holdfastd: warning: %s\n", error);

@@ -5,6 +5,7 @@
 #include "node/server/logging/log.h"
 #include "node/server/tls/exposure.h"
 #include "node/server/tls/trust.h"
+#include "node/settings/installed.h"
 #include "node/settings/memory.h"
 #include "node/settings/secrets.h"
 #include "store/base/terminal.h"
@@ -26,6 +27,15 @@ static void fill_standard_files(void)
     close(fd);
 }
 
+/* A check must see the secrets that systemd gives to the node. Only the settings say which unit that is. */
+static int load(int argc, char **argv, struct config *ret, enum config_action *ret_action, char error[CONFIG_ERROR_MAX])
+{
+    int rc = config_load(argc, argv, environ, ret, ret_action, error);
+    if (rc == 0 && *ret_action == CONFIG_CHECK && installed_adopt_credentials(ret))
+        rc = config_load(argc, argv, environ, ret, ret_action, error);
+    return rc;
+}
+
 int main(int argc, char **argv)
 {
     static struct config config;
@@ -39,7 +49,7 @@ int main(int argc, char **argv)
     daemon_take_early_signals();
     if (!daemon_restore_files(&status))
         return status;
-    if (config_load(argc, argv, environ, &config, &action, error) != 0 ||
+    if (load(argc, argv, &config, &action, error) != 0 ||
         (action == CONFIG_RUN && (secrets_within_reach(error) != 0 || trust_begin(&config, error) != 0))) {
         log_take_stderr();
         fprintf(stderr, "holdfastd: %s\n", error);

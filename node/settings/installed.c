@@ -1,6 +1,7 @@
 /* installed.c - the paths match those of the systemd units. */
 #include "node/settings/installed.h"
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -33,4 +34,17 @@ void installed_adopt_data_dir(struct config *c)
         return;
     snprintf(c->data_dir, sizeof c->data_dir, "%s", path);
     c->sources.has_data_dir = true;
+}
+
+bool installed_adopt_credentials(const struct config *c)
+{
+    char path[PATH_MAX];
+    if (installed_stem(c) == 0 || getenv("CREDENTIALS_DIRECTORY") != nullptr)
+        return false;
+    const char *name = strrchr(c->file, '/') + 1;
+    snprintf(path, sizeof path, "/run/credentials/%.*s.service", (int)(c->file + installed_stem(c) - name), name);
+    char *dash = strchr(path, '-'); /* holdfast@1 reads holdfast-1.conf. */
+    if (dash != nullptr)
+        *dash = '@';
+    return eaccess(path, R_OK | X_OK) == 0 && setenv("CREDENTIALS_DIRECTORY", path, 1) == 0;
 }

@@ -9,3 +9,5 @@ size_t installed_stem(const struct config *c);
 bool installed_env_path(const struct config *c, char ret[PATH_MAX]);
 /* Sets data_dir to the directory that the unit passes with --data-dir, if it is not set and that one is accessible. */
 void installed_adopt_data_dir(struct config *c);
+/* Points CREDENTIALS_DIRECTORY to the credentials of the running unit, unless it is set. Returns true if it did. */
+bool installed_adopt_credentials(const struct config *c);

@@ -11,6 +11,7 @@ from certs import Authority, run
 from cli import holdfast
 from cluster import BUILD, HOLDFAST, HOLDFASTD, Cluster, expect, wait_for
 from faults.network import own_network
+from hosts.machines import Machines
 from wire import ReplyError, Wire
 
 OTHER = "192.0.2.1"
@@ -38,7 +39,8 @@ def test_startup_and_the_check_name_the_same_open_ports() -> None:
         run(HOLDFAST, "protect", c.dir, "peer-secret")
         tls, secret = authority.settings(authority.node(1)), dict(peer_secret_file=c.dir + "/peer-secret")
         client, peer, second = (f"{OTHER}:{port}" for port in (PORT, PEER_PORT, TLS_PORT))
-        cases = [(dict(listen=f"{host}:{PORT}"), []) for host in ("localhost", "127.0.0.2", "[::1]", "[::ffff:127.0.0.1]")]
+        local_hosts = ("localhost", "127.0.0.2", "[::1]", "[::ffff:127.0.0.1]")
+        cases = [(dict(listen=f"{host}:{PORT}"), []) for host in local_hosts]
         for host in (OTHER, "0.0.0.0", "[::]", "", "0", "unknown.invalid"):
             cases.append((dict(listen=f"{host}:{PORT}", peer_listen=f"{host}:{PEER_PORT}"), ["listen", "peer_listen"]))
         for step in ("no", "accept", "send", "require"):
@@ -76,9 +78,20 @@ def test_the_command_in_the_refusal_works_as_printed() -> None:
             command, = re.findall(r"(?m)^  (.*)", run(HOLDFASTD, status=1, **variables))
             run("sh", "-ec", f"{command}; {command}; holdfastd --check", says="valid", PATH=PATH, **variables)
         expect((directory / "peer-secret").read_text().startswith("copied"), "the secret was replaced")
-        expect({(directory / name).stat().st_mode & 0o777 for name in ("password", "peer-secret")} == {0o600}, "the modes")
+        modes = {(directory / name).stat().st_mode & 0o777 for name in ("password", "peer-secret")}
+        expect(modes == {0o600}, "the modes are %s", modes)
         settings.write_text("requirepass = mine\n")
         run(HOLDFAST, "protect", settings, "password", status=8, says="already sets requirepass")
+
+
+def test_the_check_sees_the_credentials_of_the_running_unit() -> None:
+    with Machines() as m:
+        for name, unit in (("holdfast", "holdfast"), ("holdfast-2", "holdfast@2")):
+            check = f"holdfastd --config /etc/holdfast/{name}.conf --check"
+            m.run(f"printf '%s\\n' listen=:7401 peer_listen=:7501 >/etc/holdfast/{name}.conf")
+            m.run(f"chmod 644 /etc/holdfast/{name}.conf; {check}", 1, "systemd credentials")
+            m.run(f"""mkdir -p /run/credentials/{unit}.service; cd /run/credentials/{unit}.service
+                openssl rand -hex 32 | tee requirepass >peer_secret; {check}""")
 
 
 def test_a_peer_address_from_the_data_directory_is_checked() -> None:
@@ -94,8 +107,8 @@ def test_nobody_logs_in_from_another_machine_without_a_credential() -> None:
         node, authority = c.nodes[0], Authority(c.dir + "/certs")
         c.login = ("p",)
         run(HOLDFAST, "cert", "node", authority.dir, 1, OTHER)
-        settings = dict(authority.settings(authority.dir + "/node-1"), listen=f"[::]:{node.port}", advertise=node.address(),
-                        requirepass="p", tls_listen=f"{OTHER}:{TLS_PORT}")
+        settings = dict(authority.settings(authority.dir + "/node-1"), listen=f"[::]:{node.port}",
+                        advertise=node.address(), requirepass="p", tls_listen=f"{OTHER}:{TLS_PORT}")
 
         def logins() -> list[object]:
             """From this machine, from another, and from another with TLS."""
