@@ -3,13 +3,14 @@ OTHER comes from OTHER, as if from another machine."""
 import contextlib
 import os
 import re
+import shutil
 import signal
 from collections.abc import Iterator
 from pathlib import Path
 
 from certs import Authority, run
 from cli import holdfast
-from cluster import BUILD, HOLDFAST, HOLDFASTD, Cluster, expect, wait_for
+from cluster import BUILD, HOLDFAST, HOLDFASTD, TOP, Cluster, expect, wait_for
 from faults.network import own_network
 from hosts.machines import Machines
 from wire import ReplyError, Wire
@@ -92,6 +93,16 @@ def test_the_check_sees_the_credentials_of_the_running_unit() -> None:
             m.run(f"chmod 644 /etc/holdfast/{name}.conf; {check}", 1, "systemd credentials")
             m.run(f"""mkdir -p /run/credentials/{unit}.service; cd /run/credentials/{unit}.service
                 openssl rand -hex 32 | tee requirepass >peer_secret; {check}""")
+
+
+def test_a_package_upgrade_warns_of_a_node_that_would_not_start() -> None:
+    with Machines() as m:
+        shutil.copy(TOP + "/deploy/debian/holdfast.postinst", m.shared)
+        upgrade = "chmod 644 /etc/holdfast/*.conf; sh holdfast.postinst configure 0.6.0"
+        expect("NOT START" not in m.run(upgrade), "a warning for the packaged settings")
+        said = m.run(f"echo listen=:7401 >>/etc/holdfast/holdfast.conf; {upgrade}", says="NOT START")
+        m.run(re.search(r"(?m)^  (.*)", said)[1])
+        expect("NOT START" not in m.run(upgrade), "a warning after the command that it names")
 
 
 def test_a_peer_address_from_the_data_directory_is_checked() -> None:
