@@ -37,7 +37,9 @@ static void add_name(char names[NAMES_BYTES], const struct config_setting *setti
 /* A file that is half written, or a credential that is out of reach, must not open the node to everybody. */
 static bool drops_password(const struct draft *d, const struct config_setting *setting)
 {
-    return strcmp(config_setting_name(setting), "requirepass") == 0 && d->read.requirepass[0] == '\0';
+    const char *name = config_setting_name(setting);
+    return (strcmp(name, "requirepass") == 0 || strcmp(name, "requirepass_hash") == 0) &&
+           d->read.requirepass[0] == '\0' && d->read.requirepass_hash[0] == '\0';
 }
 
 static void sort_edits(struct draft *d)

@@ -102,6 +102,9 @@ static const struct config_setting settings[] = {
      "overrides it. A reload can set or change the password, but cannot remove it."},
     {"requirepass_file", GROUP_AUTHENTICATION, SETTING_PATH, false, FIELD(requirepass_file), 0, 4000, "",
      "A file that contains the value of requirepass.", "the systemd credential requirepass, if present"},
+    {"requirepass_hash", GROUP_AUTHENTICATION, SETTING_SECRET, true, FIELD(requirepass_hash), 0, 64, "",
+     "The SHA-256 hash of the password, in lowercase hexadecimal digits. Set it instead of requirepass, so that the "
+     "node's files cannot be used to log in."},
     {"protected_mode", GROUP_AUTHENTICATION, SETTING_SWITCH, false, FIELD(protected_mode), 0, 1, "yes",
      "Refuse to start if other machines can reach a port without a credential. Unless its address is a loopback "
      "address, a client port needs a password in the settings or required client certificates, and the peer port "

@@ -96,7 +96,7 @@ struct config {
     size_t slowlog_max_len;             /* 128 */
     unsigned latency_monitor_threshold; /* 100 ms; 0: none */
 
-    char requirepass[1025], requirepass_file[4096], join_token_file[4096];
+    char requirepass[1025], requirepass_hash[65], requirepass_file[4096], join_token_file[4096];
     bool protected_mode;     /* node/server/tls/exposure.h; default: yes */
     bool inherit_protection; /* node/server/joining/protection.h; default: yes */
     char audit_file[4096];   /* "-": standard error; default: none */

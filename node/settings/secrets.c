@@ -13,7 +13,7 @@ bool secrets_must_have_value(const struct config_setting *setting)
 {
     const char *name = config_setting_name(setting);
     return strcmp(name, "requirepass") == 0 || strcmp(name, "requirepass_file") == 0 ||
-           strcmp(name, "peer_secret_file") == 0;
+           strcmp(name, "requirepass_hash") == 0 || strcmp(name, "peer_secret_file") == 0;
 }
 
 static bool is_blank(const char *text)
@@ -54,6 +54,20 @@ static int load(struct secret s, char *const *environment, char error[CONFIG_ERR
     return -1;
 }
 
+static int check_hash(const struct config *config, char error[CONFIG_ERROR_MAX])
+{
+    const char *hash = config->requirepass_hash;
+    if (*hash != '\0' && config->requirepass[0] != '\0')
+        snprintf(error, CONFIG_ERROR_MAX,
+                 "requirepass_hash is set together with requirepass or requirepass_file: remove one of them");
+    else if (*hash != '\0' && strspn(hash, "0123456789abcdef") != sizeof config->requirepass_hash - 1)
+        snprintf(error, CONFIG_ERROR_MAX,
+                 "requirepass_hash: expected 64 lowercase hexadecimal digits, from: printf %%s PASSWORD | sha256sum");
+    else
+        return 0;
+    return -1;
+}
+
 int secrets_load(struct config *config, char *const *environment, char error[CONFIG_ERROR_MAX])
 {
     if (is_blank(config->join_token)) /* Otherwise a blank would be a valid token. */
@@ -64,7 +78,9 @@ int secrets_load(struct config *config, char *const *environment, char error[CON
                                     sizeof config->requirepass};
     const struct secret token = {"join_token", config->join_token_file, config->join_token, sizeof config->join_token,
                                  .may_be_empty = true};
-    return load(password, environment, error) != 0 ? -1 : load(token, environment, error);
+    if (load(password, environment, error) != 0 || check_hash(config, error) != 0)
+        return -1;
+    return load(token, environment, error);
 }
 
 int secrets_within_reach(char error[CONFIG_ERROR_MAX])

@@ -114,7 +114,7 @@ void server_apply_limits(struct server *s)
     tracking_set_limit(&node_listeners(s->node)->tracking, config->max_tracking_bytes);
     slow_set(&s->slow, config->slowlog_log_slower_than, config->slowlog_max_len, config->latency_monitor_threshold);
     snprintf(node_listeners(s->node)->pubsub.key_events, KEY_EVENTS_LETTERS_MAX, "%s", config->notify_keyspace_events);
-    s->password_hash[0] = '\0';
+    snprintf(s->password_hash, sizeof s->password_hash, "%s", config->requirepass_hash);
     if (config->requirepass[0] != '\0' && !password_hash(bytes_of_text(config->requirepass), s->password_hash))
         s->password_hash[0] = '?'; /* No password has this hash. */
     node_set_access(s->node, &s->config, s->password_hash);

@@ -24,7 +24,7 @@ static bool is_reachable(const char *address)
 
 static bool has_password(const struct config *c)
 {
-    return c->requirepass[0] != '\0';
+    return c->requirepass[0] != '\0' || c->requirepass_hash[0] != '\0';
 }
 
 bool exposure_has_open_peer_port(const char *peer_address)
