@@ -72,6 +72,15 @@ bool replica_had_member(const struct replica *r, uint64_t id)
     return id < next_id(r);
 }
 
+enum tenure replica_tenure(const struct replica *r, uint64_t id)
+{
+    const struct raft_configuration *c = &r->raft.configuration;
+    for (unsigned i = 0; i < c->n; i++)
+        if (c->servers[i].id == id)
+            return TENURE_MEMBER;
+    return c->n > 0 && replica_had_member(r, id) ? TENURE_ENDED : TENURE_FUTURE;
+}
+
 /* ---- May it be done? ---- */
 
 static int check_turn(const struct replica *r, const struct replica_change *change, char why[CHANGE_WHY_MAX])

@@ -237,6 +237,9 @@ int replica_change(struct replica *r, const struct replica_change *change, uint6
 
 /* Is it a member, or may it have been one? Not when its id was never given. The leader knows. */
 bool replica_had_member(const struct replica *r, uint64_t id);
+/* By the latest list of members in this node's log. FUTURE also while this node knows no members. */
+enum tenure { TENURE_FUTURE, TENURE_MEMBER, TENURE_ENDED };
+enum tenure replica_tenure(const struct replica *r, uint64_t id);
 
 /* Answers to snapshot_make and snapshot_check. */
 struct replica_snapshot {

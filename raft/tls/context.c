@@ -190,11 +190,23 @@ const char *tls_context_pem(struct tls_context *x, size_t *ret_len)
     return text;
 }
 
+/* OpenSSL keeps the result of the verification for tls_stream_node(). */
+static int continue_handshake(int, X509_STORE_CTX *)
+{
+    return 1;
+}
+
+void tls_context_invite_nodes(struct tls_context *x, const struct tls_context *peers)
+{
+    SSL_CTX_set1_cert_store(x->ssl, SSL_CTX_get_cert_store(peers->ssl));
+    SSL_CTX_set_verify(x->ssl, SSL_VERIFY_PEER, continue_handshake);
+}
+
 /* ---- Clients of another library ---- */
 
 bool tls_context_asks_clients(const struct tls_context *x)
 {
-    return SSL_CTX_get_verify_mode(x->ssl) != SSL_VERIFY_NONE;
+    return (SSL_CTX_get_verify_mode(x->ssl) & SSL_VERIFY_FAIL_IF_NO_PEER_CERT) != 0;
 }
 
 static bool push_der(STACK_OF(X509) * certs, struct tls_der der)

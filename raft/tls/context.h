@@ -38,6 +38,9 @@ struct tls_der {
     size_t len;
 };
 
+/* Makes a TLS_SERVER that was opened without a CA ask for certificates, and verify them with the CAs of `peers`. It
+ * still accepts every client. Call this after tls_context_find_expiry(), and before the first stream. */
+void tls_context_invite_nodes(struct tls_context *x, const struct tls_context *peers);
 /* True for a TLS_SERVER that requires certificates of its clients. */
 bool tls_context_asks_clients(const struct tls_context *x);
 /* For a handshake that another library has made: would x accept this client? Its own certificate is the first. */

@@ -281,6 +281,11 @@ bool tls_stream_is_node(struct tls_stream *s, uint64_t id)
     return false;
 }
 
+uint64_t tls_stream_node(const struct tls_stream *s)
+{
+    return s->is_up && SSL_get_verify_result(s->ssl) == X509_V_OK ? tls_node_of(SSL_get0_peer_certificate(s->ssl)) : 0;
+}
+
 const char *tls_stream_why(const struct tls_stream *s)
 {
     return s->why;

@@ -49,5 +49,7 @@ bool tls_stream_is_up(const struct tls_stream *s);
 /* Has the other end proved that it may speak as this node? Who has a shared secret may as any. If not, there is a
  * why. */
 bool tls_stream_is_node(struct tls_stream *s, uint64_t id);
+/* The node that the remote certificate names. 0: there is no such certificate, or it has failed the verification. */
+uint64_t tls_stream_node(const struct tls_stream *s);
 const char *tls_stream_why(const struct tls_stream *s);
 enum tls_fault tls_stream_fault(const struct tls_stream *s);

@@ -1,6 +1,7 @@
 /* user.c - a rule drops the words that it makes pointless, and is appended. Logs are replayed: what a rule does is for
  * ever. */
 #include "store/codec/user.h"
+#include "store/base/little.h"
 #include "store/text/number.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -419,6 +420,12 @@ static struct bytes take_stamp_field(struct bytes *rest)
 struct bytes user_stamp_name(struct bytes stamp)
 {
     return take_stamp_field(&(struct bytes){stamp.base + USER_STAMP_HEAD, stamp.len - USER_STAMP_HEAD});
+}
+
+uint64_t user_stamp_node(struct bytes stamp)
+{
+    uint64_t id = stamp.len >= USER_STAMP_HEAD ? little_u64(stamp.base) - USER_STAMP_NODE : 0;
+    return id <= UINT32_MAX ? id : 0;
 }
 
 struct author user_stamp_author(struct bytes stamp)

@@ -125,6 +125,13 @@ const char *user_change_metered(struct bytes text, struct bytes rules, const str
 #define USER_PROOF_SELF "********" /* The client has locked its own user out. From level 7, only for that version. */
 #define USER_STAMP_HEAD (8 + USER_PROOF_CHARS)
 
+/* A machine logs in with its node's certificate, under this name and the node ID. Its stamp has USER_PROOF_SELF, and the
+ * ID plus USER_STAMP_NODE in place of a version, so no change of a user affects it. The state does not know the members:
+ * the leader rejects the stamp of a former one. Below feature level 7, the stamp names the default user, whose rights
+ * apply. From level 7, it names the machine, which has all rights. What a machine creates belongs to the default user. */
+#define USER_NODE_PREFIX "node:"
+#define USER_STAMP_NODE (UINT64_C(1) << 62)
+
 #define AUTHOR_TEXT_BYTES_MAX 128 /* Each of the three. */
 
 /* The author of a change. All three are empty if the cluster has made it by itself, as in an expiry. */
@@ -136,5 +143,7 @@ struct author {
 
 /* The stamp must not be shorter than USER_STAMP_HEAD. */
 struct bytes user_stamp_name(struct bytes stamp);
+/* The node ID in the stamp of a machine. 0 for any other stamp, also an empty one. */
+uint64_t user_stamp_node(struct bytes stamp);
 /* The author in a stamp. An empty stamp is that of the default user. */
 struct author user_stamp_author(struct bytes stamp);

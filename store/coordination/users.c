@@ -83,6 +83,11 @@ static struct bytes stamp_or_default(struct bytes stamp)
     return stamp.len >= USER_STAMP_HEAD ? stamp : bytes_at(unstamped, sizeof unstamped - 1);
 }
 
+static bool is_of_machine(const struct op_context *cx, struct bytes stamp)
+{
+    return cx->level >= LEVEL_SEVENTH && user_stamp_node(stamp) != 0;
+}
+
 static bool stamp_holds(struct op_context *cx, struct bytes stamp, struct user *ret, enum refusal *ret_why)
 {
     *ret_why = REFUSAL_LOGGED_OUT;
@@ -95,7 +100,7 @@ static bool stamp_holds(struct op_context *cx, struct bytes stamp, struct user *
 bool users_stamp_holds(struct op_context *cx, struct bytes stamp, enum refusal *ret_why)
 {
     struct user u;
-    return stamp_holds(cx, stamp_or_default(stamp), &u, ret_why);
+    return is_of_machine(cx, stamp) || stamp_holds(cx, stamp_or_default(stamp), &u, ret_why);
 }
 
 bool users_admit(struct op_context *cx, const struct command *c)
@@ -105,6 +110,10 @@ bool users_admit(struct op_context *cx, const struct command *c)
     cx->caller = (struct caller){.is_client = !op_row_is(&cx->hooks->ops[c->op], TRAIT_NO_USER)};
     if (!cx->caller.is_client || (c->stamp.len == 0 && rows_total(cx->rows, SPACE_USERS).count == 0))
         return true;
+    if (is_of_machine(cx, c->stamp)) {
+        cx->caller.stamp = c->stamp;
+        return true;
+    }
     struct bytes stamp = stamp_or_default(c->stamp), name = user_stamp_name(stamp);
     if (!stamp_holds(cx, stamp, &u, &why)) {
         op_refuse(cx, why);

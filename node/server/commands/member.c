@@ -285,10 +285,19 @@ static void join_by_address(struct call *call, struct change_request *q)
         ask(call, q, put_join);
 }
 
+/* A node's certificate stands in for a token, but only for that node's ID. */
+static bool is_certified(struct call *call)
+{
+    int64_t id;
+    bool has_only_id = call->n == 6 || (call->n == 8 && arg_is(&call->args[6], "replaces"));
+    return has_only_id && arg_is(&call->args[4], "id") && arg_int(&call->args[5], &id) && id > 0 &&
+           (uint64_t)id == login_node(call->conn);
+}
+
 static void run_member_join(struct call *call)
 {
     struct change_request q = {.kind = REQUEST_JOIN};
-    if (!token_is_good(call, &call->args[2])) {
+    if (!is_certified(call) && !token_is_good(call, &call->args[2])) {
         login_refuse(call->conn, bytes_of_text(login_user(call->conn)), "MEMBER JOIN");
         resp_error(call->out, REPLY_JOIN_TOKEN);
     } else if (!read_address(call, &call->args[3], q.address)) {

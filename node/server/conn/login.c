@@ -10,7 +10,9 @@
 #include "node/server/member/access/access.h"
 #include "node/server/member/node.h"
 #include "node/settings/secret_forms.h"
+#include "node/server/tls/trust.h"
 #include "store/base/little.h"
+#include <inttypes.h>
 #include <openssl/crypto.h>
 #include <stdio.h>
 
@@ -22,6 +24,10 @@
 static bool find(struct conn *c, struct user *ret)
 {
     struct own_change *own = &c->login.own;
+    if (c->login.node != 0) {
+        *ret = node_machine_user(c->node, c->login.node);
+        return true;
+    }
     if (!node_user(c->node, bytes_of_text(c->login.user), ret))
         return false;
     if (own->awaits_version && ret->version >= own->spared_below) {
@@ -35,6 +41,8 @@ static bool find(struct conn *c, struct user *ret)
 static bool opens(struct server *s, const struct login *l, const struct user *u)
 {
     const char *required = server_password_hash(s);
+    if (l->node != 0)
+        return u->on;
     if (u->version < l->own.spared_below)
         return true;
     if (!u->on)
@@ -68,6 +76,11 @@ bool login_is_needless(struct server *s)
            opens(s, &stranger, &u);
 }
 
+uint64_t login_node(struct conn *c)
+{
+    return login_holds(c) ? c->login.node : 0;
+}
+
 bool login_is_administrator(struct conn *c)
 {
     return rights_allow_any(login_rights(c), "client|kill");
@@ -97,10 +110,22 @@ static void limit_requests(struct conn *c, bool is_known)
     c->parser.limits = is_known ? &c->server->limits : &stranger;
 }
 
+/* Without peer_tls, the ID in a certificate means nothing: several nodes may share one. */
+static uint64_t certified_node(struct conn *c)
+{
+    bool counts = c->tls != nullptr && trust_peer_tls() == STEP_REQUIRE && !login_is_needless(c->server);
+    return counts ? tls_stream_node(c->tls) : 0;
+}
+
 void login_reset(struct conn *c)
 {
     c->login = (struct login){
         .user = USER_DEFAULT, .next_try_ms = c->login.next_try_ms, .needs_password = c->login.needs_password};
+    if ((c->login.node = certified_node(c)) != 0) {
+        snprintf(c->login.user, sizeof c->login.user, USER_NODE_PREFIX "%" PRIu64, c->login.node);
+        if (login_holds(c))
+            audit_login(c);
+    }
     limit_requests(c, login_holds(c));
     shares_unassign(c);
 }
@@ -206,7 +231,7 @@ bool login_admits(struct conn *c, const struct command_row *row, const struct by
     if ((row->flags & ROW_NO_AUTH) != 0)
         return true;
     if (!find(c, &u) || !opens(c->server, l, &u)) {
-        snprintf(error, ENCODING_ERROR_MAX, REPLY_LOGGED_OUT);
+        snprintf(error, ENCODING_ERROR_MAX, l->node != 0 ? REPLY_FORMER_MEMBER : REPLY_LOGGED_OUT);
         if (c->pipeline.n == 0)
             audit_denial(c, bytes_of_text(l->user), "noauth", bytes_of_text(row->name));
         return false;
@@ -233,12 +258,12 @@ bool login_stamp(struct conn *c, struct buf *buf, size_t at, bool names_client)
 {
     const struct login *l = &c->login;
     uint8_t stamp[USER_STAMP_HEAD + USER_NAME_BYTES_MAX + 2 * (1 + AUTHOR_TEXT_BYTES_MAX)];
-    bool is_spared = l->own.is_locked_out && l->version < l->own.spared_below;
+    bool is_spared = l->node != 0 || (l->own.is_locked_out && l->version < l->own.spared_below);
     if (l->version == 0 && l->hash[0] == '\0' && !is_spared && !names_client)
         return true;
-    struct bytes name = bytes_of_text(l->user);
+    struct bytes name = bytes_of_text(l->node != 0 && node_level(c->node) < LEVEL_SEVENTH ? USER_DEFAULT : l->user);
     size_t len = USER_STAMP_HEAD + name.len;
-    little_put_u64(stamp, l->version);
+    little_put_u64(stamp, l->node != 0 ? USER_STAMP_NODE + l->node : l->version);
     memcpy(stamp + 8, is_spared ? USER_PROOF_SELF : l->hash, USER_PROOF_CHARS);
     memcpy(stamp + USER_STAMP_HEAD, name.base, name.len);
     if (names_client) {
@@ -375,16 +400,18 @@ void login_enforce(struct conn *c)
 
 bool login_withholds_reply(struct conn *c, const struct request *r)
 {
-    return r->may_block && r->path != PATH_LOG && c->life != CONN_CLOSED && has_lapsed(c, true);
+    return (r->may_block || c->login.node != 0) && r->path != PATH_LOG && c->life != CONN_CLOSED && has_lapsed(c, true);
 }
 
 void login_watch(struct server *s, struct login_watch *w)
 {
     struct user u; /* Every change of any user raises the version of the default user. */
     if (!node_user(server_node(s), bytes_of_text(USER_DEFAULT), &u) ||
-        (u.version == w->users_version && strcmp(server_password_hash(s), w->password_hash) == 0))
+        (u.version == w->users_version && node_members_index(server_node(s)) == w->members_index &&
+         strcmp(server_password_hash(s), w->password_hash) == 0))
         return;
     w->users_version = u.version;
+    w->members_index = node_members_index(server_node(s));
     snprintf(w->password_hash, sizeof w->password_hash, "%s", server_password_hash(s));
     for (struct conn *c = server_first_conn(s), *next; c != NULL; c = next) {
         next = server_next_conn(c);

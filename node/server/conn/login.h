@@ -1,5 +1,6 @@
 /* login.h - who is at the other end of a connection, and whether they may. A connection keeps a name and the hash of a
- * password, at first "default" and none; it is logged in while those would log it in. Loop thread. */
+ * password, at first "default" and none; it is logged in while those would log it in. With a node's
+ * certificate, it begins as that node's machine instead (store/codec/user.h). Loop thread. */
 #pragma once
 #include "node/server/conn/conn.h"
 #include "node/server/dispatch/rights.h"
@@ -19,6 +20,7 @@ struct own_change {
 
 struct login {
     char user[USER_NAME_BYTES_MAX + 1];
+    uint64_t node;                  /* The ID in the certificate that it is logged in with, or 0. */
     char hash[USER_HASH_CHARS + 1]; /* "": none was given. */
     uint64_t version;               /* Of the user, when its last request was admitted. */
     struct own_change own;
@@ -36,6 +38,8 @@ void login_refuse(struct conn *c, struct bytes user, const char *command);
 bool login_holds(struct conn *c);
 /* False if any password would log its user in. */
 bool login_needed_password(struct conn *c);
+/* The node whose certificate it is logged in with, or 0. */
+uint64_t login_node(struct conn *c);
 /* May its user close the connections of others? */
 bool login_is_administrator(struct conn *c);
 const char *login_user(const struct conn *c);
@@ -71,12 +75,14 @@ struct bytes login_rights(struct conn *c);
 /* Close the connection if its user is deleted, or if it waits and its user has lost a permission or its login. Replies
  * that are under way are still sent, so a popped list element is not lost. */
 void login_enforce(struct conn *c);
-/* Call before a reply is written. True: it ends a blocking read that the user may no longer make. */
+/* Call before a reply is written. True: it ends a read that the user may no longer make, and that the state has
+ * not checked again: a blocking read, or any read of a machine. */
 bool login_withholds_reply(struct conn *c, const struct request *r);
 
-/* Call in each loop iteration, before waiters are served: login_enforce() for all, if a user or password changed. */
+/* Call in each loop iteration, before waiters are served: login_enforce() for all, if a user, password or member
+ * changed. */
 struct login_watch {
-    uint64_t users_version;
+    uint64_t users_version, members_index;
     char password_hash[USER_HASH_CHARS + 1];
 };
 void login_watch(struct server *s, struct login_watch *w);

@@ -158,19 +158,30 @@ static bool begin_tls(struct conn *c)
 
 /* ---- Bytes in ---- */
 
+/* Requests can arrive together with the end of the handshake. */
+static long read_record(struct conn *c, char record[TLS_RECORD_BYTES])
+{
+    long n = tls_stream_read(c->tls, record, TLS_RECORD_BYTES);
+    if (c->wire == WIRE_HANDSHAKE && tls_stream_is_up(c->tls)) {
+        set_wire(c, WIRE_TLS);
+        login_reset(c);
+    }
+    return n;
+}
+
 static void decipher(struct conn *c, const char *bytes, size_t len)
 {
     char record[TLS_RECORD_BYTES];
     long n = 0;
     c->server->handshake_reads += c->wire == WIRE_HANDSHAKE;
     tls_stream_feed(c->tls, bytes, len);
-    while (c->life != CONN_CLOSED && (n = tls_stream_read(c->tls, record, sizeof record)) > 0)
+    while (c->life != CONN_CLOSED && (n = read_record(c, record)) > 0)
         conn_take_input(c, record, (size_t)n);
     tls_stream_feed(c->tls, NULL, 0);
     if (c->life == CONN_CLOSED)
         return;
     if (c->wire == WIRE_HANDSHAKE)
-        set_wire(c, tls_stream_is_up(c->tls) ? WIRE_TLS : WIRE_HANDSHAKE);
+        set_wire(c, WIRE_HANDSHAKE);
     if (n == TLS_EFAILED)
         give_up(c, tls_stream_why(c->tls));
     else if (n == TLS_EENDED)

@@ -2,6 +2,7 @@
 #include "node/server/conn/voucher.h"
 #include "node/server/conn/conn_internal.h"
 #include "node/server/member/node.h"
+#include "node/server/member/status/status.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <xxhash.h>
@@ -36,10 +37,25 @@ static void check_user(void *ctx, struct bytes name, const struct user *u)
                 rights_allow_any(u->rights, "member|token");
 }
 
+static bool is_of_member(struct node *n, struct bytes voucher)
+{
+    struct node_status s;
+    char name[32], tag[VOUCHER_TAG_CHARS + 1];
+    node_status(n, &s);
+    for (const struct node_member *m = s.members; m < s.members + s.n_members; m++) {
+        snprintf(name, sizeof name, USER_NODE_PREFIX "%" PRIu64, m->id);
+        write_tag(bytes_of_text(name), &(struct user){0}, tag);
+        if (memcmp(tag, voucher.base + USER_PROOF_CHARS, VOUCHER_TAG_CHARS) == 0)
+            return true;
+    }
+    return false;
+}
+
 bool voucher_holds(struct node *n, struct bytes voucher)
 {
     struct search s = {voucher};
-    if (voucher.len == VOUCHER_CHARS)
-        node_each_user(n, check_user, &s);
-    return s.holds;
+    if (voucher.len != VOUCHER_CHARS)
+        return false;
+    node_each_user(n, check_user, &s);
+    return s.holds || is_of_member(n, voucher);
 }

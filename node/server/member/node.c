@@ -1,5 +1,6 @@
 /* node.c - gives the other modules access to the parts of a node. */
 #include "node/server/member/node_state.h"
+#include "store/text/number.h"
 #include <stdio.h>
 
 struct cluster *node_cluster(struct node *n)
@@ -47,9 +48,34 @@ uint64_t node_newest_peer(const struct node *n)
     return n->newest_peer;
 }
 
+/* A node that has just joined does not know yet that it is a member, and one that was removed exits. */
+struct user node_machine_user(const struct node *n, uint64_t id)
+{
+    static const char *const texts[] = {[TENURE_FUTURE] =
+                                            "on\n-@all +@connection -@admin +info +member|list " USER_HIDE_NAMES,
+                                        [TENURE_MEMBER] = "on\n" USER_ALL_RIGHTS,
+                                        [TENURE_ENDED] = USER_TEXT_NEW " " USER_HIDE_NAMES};
+    enum tenure tenure = id == n->cluster.id ? TENURE_MEMBER : replica_tenure(n->cluster.replica, id);
+    return user_parse(bytes_of_text(texts[tenure]));
+}
+
+uint64_t node_members_index(const struct node *n)
+{
+    uint64_t index = 0;
+    store_configuration(n->cluster.store, &(size_t){0}, &index);
+    return index;
+}
+
 bool node_user(const struct node *n, struct bytes name, struct user *ret)
 {
-    return store_user(n->cluster.store, name, ret);
+    int64_t id;
+    size_t at = strlen(USER_NODE_PREFIX);
+    if (store_user(n->cluster.store, name, ret))
+        return true;
+    if (!bytes_begin(name, USER_NODE_PREFIX) || !number_read_int(name.base + at, name.len - at, &id))
+        return false;
+    *ret = node_machine_user(n, (uint64_t)id);
+    return user_may_all(ret);
 }
 
 void node_each_user(const struct node *n, void (*each)(void *ctx, struct bytes name, const struct user *u), void *ctx)

@@ -50,6 +50,11 @@ bool node_keeps_versions(const struct node *n, unsigned database, const struct b
 void node_take_settings(struct node *n, const struct config *changed);
 /* The users as far as this node has applied the log: store_user(), store_each_user(). */
 bool node_user(const struct node *n, struct bytes name, struct user *ret);
+/* The user of the machine that has this node's certificate. It is an administrator while that node is a member, may
+ * only look at the cluster before it joins, and is disabled afterward. node_user() finds a member's by its name. */
+struct user node_machine_user(const struct node *n, uint64_t id);
+/* Changes whenever the members do. */
+uint64_t node_members_index(const struct node *n);
 void node_each_user(const struct node *n, void (*each)(void *ctx, struct bytes name, const struct user *u), void *ctx);
 bool node_has_several_users(const struct node *n);
 /* isolation.h */

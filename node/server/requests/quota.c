@@ -202,6 +202,13 @@ static struct bytes judge(struct standing *s, uint8_t *command, size_t len, char
     return bytes_of_text(text);
 }
 
+/* The node that has admitted the command may not know of the removal yet. */
+static bool is_of_former_member(const struct requests *q, struct bytes stamp)
+{
+    uint64_t id = user_stamp_node(stamp);
+    return id != 0 && replica_tenure(q->replica, id) != TENURE_MEMBER;
+}
+
 struct blob *quota_enforce(struct requests *q, struct blob *batch)
 {
     struct standing s = {0};
@@ -209,16 +216,17 @@ struct blob *quota_enforce(struct requests *q, struct blob *batch)
     struct buf copy = {0};
     size_t copied = 0;
     char text[ERROR_BYTES];
-    if (!store_has_user_quota(q->store) && !is_nearly_full(q))
-        return blob_ref(batch);
+    bool has_limits = store_has_user_quota(q->store) || is_nearly_full(q);
     for (size_t at = BATCH_HEADER_BYTES, len; at < batch->len; at += len) {
         uint8_t *command = batch->bytes + at;
         const struct bytes previous = stamp;
         len = command_span(command, batch->len - at);
         stamp = command_stamp_at(command);
-        if (s.requests == NULL || !bytes_equal(stamp, previous))
+        if (has_limits && (s.requests == NULL || !bytes_equal(stamp, previous)))
             read_standing(q, user_of(command), &s);
-        const struct bytes error = judge(&s, command, len, text);
+        const struct bytes error = is_of_former_member(q, stamp) ? bytes_of_text(REPLY_FORMER_MEMBER)
+                                   : has_limits                  ? judge(&s, command, len, text)
+                                                                 : (struct bytes){0};
         if (error.len == 0)
             continue;
         buf_append(&copy, batch->bytes + copied, at - copied);

@@ -1,7 +1,8 @@
 /* quota.h - rejects the writes of a user who has reached its quota, or its share of data_quota_bytes (share.h).
  *
  * The leader decides, because a follower may reply to writes before it has applied and counted them. It puts an error in
- * the place of each rejected command, so the other commands of the batch are not affected.
+ * the place of each rejected command, so the other commands of the batch are not affected. It rejects the commands of a
+ * removed machine in the same way.
  *
  * Only applied writes count. To keep the excess small, the client's node shortens a user's pipelines as the user
  * approaches its limit, down to one write per connection. Loop thread. */

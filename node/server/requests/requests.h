@@ -134,6 +134,8 @@ struct exceeded_quota {
     uint64_t data_bytes, quota_bytes;
 };
 struct exceeded_quota requests_exceeded_quota(const struct requests *q);
+#define REPLY_FORMER_MEMBER                                                                                            \
+    "NOAUTH this certificate belongs to a node that was removed or replaced; use another machine, or log in as a user"
 #define REPLY_OVER_QUOTA                                                                                               \
     "MISCONF quota exceeded: the data takes %llu bytes, and data_quota_bytes is %llu; delete data or raise the quota"
 #define REPLY_OVER_SHARE                                                                                               \

@@ -143,6 +143,8 @@ static int read_all(char why[TLS_WHY_MAX])
         tls_context_find_expiry(fresh.clients, path_of(FILE_CA));
     if (rc == 0 && (trust.peer_tls != STEP_NO || trust.peer_secret != STEP_NO))
         rc = open_for_peers(why, &fresh.peers);
+    if (rc == 0 && trust.peer_tls == STEP_REQUIRE && fresh.clients != nullptr && !trust.asks_clients)
+        tls_context_invite_nodes(fresh.clients, fresh.peers);
     struct contexts unused = rc == 0 ? trust.now : fresh;
     if (rc == 0)
         trust.now = fresh;
