@@ -19,7 +19,8 @@ static bool take_path(const char *path, const char *option, const char *variable
     else if (strstr(path, "-----BEGIN") != NULL)
         snprintf(why, TLS_WHY_MAX, "%s: expected the path of a PEM file, not its contents", name);
     else if (eaccess(path, R_OK) != 0)
-        snprintf(why, TLS_WHY_MAX, "%s: cannot read '%.150s': %s", name, path, strerror(errno));
+        snprintf(why, TLS_WHY_MAX, "%s: cannot read '%.150s': %s%s", name, path, strerror(errno),
+                 errno == EACCES ? "; use sudo, join the file's group, or set HOLDFAST_PASSWORD" : "");
     else
         return tls_check_pem_file(path, why) == 0;
     return false;

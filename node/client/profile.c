@@ -187,6 +187,18 @@ static void apply_login(const struct profile *p, struct client_options *options)
         options->password_file = p->values[PROFILE_PASSWORD_FILE];
 }
 
+/* Without a password, the profile's certificate may be the login, as on a node. It must not stand in for another user
+ * whose password is missing, and its key may be closed to those who have a password. */
+static bool uses_certificate(const struct profile *p, const struct client_options *options)
+{
+    const char *key = p->values[PROFILE_KEY];
+    if (p->values[PROFILE_PASSWORD_FILE] != nullptr || key == nullptr)
+        return true;
+    if (options->password != nullptr || options->password_file != nullptr)
+        return eaccess(key, R_OK) == 0;
+    return options->user == nullptr || strcmp(options->user, "default") == 0;
+}
+
 void profile_apply(const struct profile *p, struct client_options *options)
 {
     if (p->path[0] == '\0' || p->is_ignored)
@@ -195,7 +207,7 @@ void profile_apply(const struct profile *p, struct client_options *options)
         options->nodes = p->values[PROFILE_NODES];
     if (options->ca == NULL)
         options->ca = p->values[PROFILE_CA];
-    if (options->cert == NULL) {
+    if (options->cert == NULL && uses_certificate(p, options)) {
         options->cert = p->values[PROFILE_CERT];
         if (options->key == NULL)
             options->key = p->values[PROFILE_KEY] != NULL ? p->values[PROFILE_KEY] : options->cert;

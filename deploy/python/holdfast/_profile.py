@@ -172,8 +172,18 @@ class Settings:
         self.ignored_profile = path
         return None
 
+    def _uses_certificate(self, profile: dict[str, str]) -> bool:
+        """On a node, the profile's certificate is the login, and must not stand in for another user."""
+        if "password_file" in profile or "key" not in profile:
+            return True
+        if "password" in self._given or "password_file" in self._given:
+            return os.access(profile["key"], os.R_OK)
+        return self._given.get("user", "default") == "default"
+
     def _load(self) -> Access:
         profile = _read_profile(self._profile) if self._profile else {}
+        if not self._uses_certificate(profile):
+            profile = {name: value for name, value in profile.items() if name not in ("cert", "key")}
         if "user" in self._given and self._given["user"] != profile.get("user", "default"):
             profile.pop("password_file", None)
         if "cert" in self._given:
