@@ -1,11 +1,11 @@
-/* admission.c - `setup install` joins the cluster on the node's behalf. It logs in, creates a join token and uses it at
- * once. No token can therefore expire in a bundle, and the node's settings never contain anything temporary. */
+/* admission.c - `setup install` joins the cluster on the node's behalf. The node's certificate admits its own ID, so no
+ * token can expire in a bundle, and the node's settings never contain anything temporary. */
 #include "node/cli/full/admission.h"
 #include "node/client/leader_conn.h"
 #include "node/cli/cluster/ask.h"
 #include "node/cli/cluster/members.h"
 #include "node/cli/base/operator.h"
-#include "node/cli/full/login_advice.h"
+#include "node/client/fields.h"
 #include "store/base/clock.h"
 #include <inttypes.h>
 #include <poll.h>
@@ -14,7 +14,6 @@
 
 #define PROBE_MS 1000
 #define RETRY_MS 200
-#define TOKEN_TTL_S "60"
 
 void admission_advise_replacing(const struct machine *m)
 {
@@ -33,15 +32,49 @@ enum ctl_exit admission_reject_used_id(const struct machine *m)
     return CTL_REFUSED;
 }
 
+/* Sends a command of two words to every machine of the bundle, and returns their number. */
+static size_t ask_machines(const struct ctl *ctl, const struct bundle *b, const char *const argv[2],
+                           struct machine_text addresses[MACHINES_MAX], struct ask ret[MACHINES_MAX])
+{
+    const struct machines *list = &b->roster.machines;
+    struct ctl briefly = *ctl;
+    briefly.timeout_ms = PROBE_MS;
+    for (size_t i = 0; i < list->n; i++) {
+        addresses[i] = machine_address(&list->all[i], PORT_CLIENT);
+        ret[i] = (struct ask){.address = addresses[i].text};
+    }
+    ask_all(&briefly, ret, list->n, 2, argv);
+    return list->n;
+}
+
+enum ctl_exit admission_check_versions(const struct ctl *ctl, const struct bundle *b)
+{
+    char version[32];
+    struct machine_text addresses[MACHINES_MAX];
+    struct ask asks[MACHINES_MAX];
+    enum ctl_exit status = CTL_OK;
+    size_t n = ask_machines(ctl, b, (const char *const[]){"INFO", "server"}, addresses, asks);
+    for (const struct ask *a = asks; status == CTL_OK && a < asks + n; a++)
+        if (a->reply != nullptr && a->reply->bytes != nullptr &&
+            fields_copy(a->reply->bytes, "holdfast_version", version, sizeof version) && strverscmp(version, "0.7") < 0)
+            status =
+                ctl_say(CTL_REFUSED,
+                        "the node at %s runs version %s, which does not accept a machine's certificate as a login, "
+                        "and nothing was changed; upgrade and restart all nodes first",
+                        a->address, version);
+    ask_release(asks, n);
+    return status;
+}
+
 enum id_state { ID_UNUSED, ID_RESERVED, ID_USED };
 
 /* A member learns another's client address from their first connection. Initial members are voters from the start, so
  * only a recovery lists one as a learner that has never connected. */
-static enum id_state reported_state(const struct resp_value *reply, int64_t id)
+static enum id_state reported_state(const struct ask *ask, int64_t id)
 {
     struct members list;
-    if (reply == NULL || !members_from_reply(reply, &list))
-        return ID_UNUSED;
+    if (ask->reply == NULL || !members_from_reply(ask->reply, &list))
+        return cause_is_denial(ask->cause) ? ID_USED : ID_UNUSED;
     const struct member *m = members_find(&list, id);
     if (m == NULL || m->client_address[0] != '\0')
         return ID_USED;
@@ -52,18 +85,10 @@ enum ctl_exit admission_check_unused(const struct ctl *ctl, const struct bundle 
 {
     struct machine_text addresses[MACHINES_MAX];
     struct ask asks[MACHINES_MAX];
-    struct ctl briefly = *ctl;
-    size_t n = 0;
     bool is_used = false, is_reserved = false;
-    briefly.timeout_ms = PROBE_MS;
-    for (const struct machine *m = b->roster.machines.all; m < b->roster.machines.all + b->roster.machines.n; m++) {
-        addresses[n] = machine_address(m, PORT_CLIENT);
-        asks[n] = (struct ask){.address = addresses[n].text};
-        n += m != b->node;
-    }
-    ask_all(&briefly, asks, n, 2, (const char *const[]){"MEMBER", "LIST"});
+    size_t n = ask_machines(ctl, b, (const char *const[]){"MEMBER", "LIST"}, addresses, asks);
     for (size_t i = 0; i < n; i++) {
-        enum id_state state = reported_state(asks[i].reply, b->node->id);
+        enum id_state state = &b->roster.machines.all[i] == b->node ? ID_UNUSED : reported_state(&asks[i], b->node->id);
         is_used |= state == ID_USED;
         is_reserved |= state == ID_RESERVED;
     }
@@ -74,11 +99,14 @@ enum ctl_exit admission_check_unused(const struct ctl *ctl, const struct bundle 
 
 /* ---- Joining ---- */
 
-static enum ctl_exit advise_on_login(const struct ctl *ctl, const struct bundle *b, enum ctl_exit status)
+static enum ctl_exit reject_certificate(const struct machine *m)
 {
-    if (status == CTL_REFUSED)
-        login_advise_join(ctl, b);
-    return status;
+    ctl_say(CTL_REFUSED,
+            "node %" PRId64 " cannot join, because the cluster rejects its certificate; this bundle is outdated, or a "
+            "later bundle was installed first, or a node still runs version 0.6 and must be upgraded",
+            m->id);
+    admission_advise_replacing(m);
+    return CTL_REFUSED;
 }
 
 /* Returns the ID of the member that the node replaces, or 0. */
@@ -93,57 +121,36 @@ static int64_t find_replaced(const struct members *list, const struct machine *m
     return 0;
 }
 
-static int64_t highest_id(const struct members *list)
-{
-    int64_t id = 0;
-    for (size_t i = 0; i < list->n; i++)
-        id = list->all[i].id > id ? list->all[i].id : id;
-    return id;
-}
-
 /* A learner with this ID may be left from an earlier attempt. The cluster decides about that case. */
 static enum ctl_exit check_id(const struct members *list, const struct machine *m)
 {
     const struct member *own = members_find(list, m->id);
-    if (own != NULL ? strcmp(own->role, "voter") != 0 : highest_id(list) < m->id)
+    if (own == NULL || strcmp(own->role, "voter") != 0)
         return CTL_OK;
-    if (own != NULL && strcmp(own->peer_address, machine_address(m, PORT_PEER).text) == 0)
+    if (strcmp(own->peer_address, machine_address(m, PORT_PEER).text) == 0)
         return admission_reject_used_id(m);
-    if (own != NULL)
-        ctl_say(CTL_REFUSED,
-                "node %" PRId64
-                " is a member at %s, and this machine does not have its data; either 'setup move' named "
-                "another machine, or this bundle comes from an old copy of the cluster's directory",
-                m->id, own->peer_address);
-    else
-        ctl_say(CTL_REFUSED,
-                "node %" PRId64 " cannot join, because the cluster already has the higher ID %" PRId64 "; this bundle "
-                "is outdated, or a later bundle was installed first",
-                m->id, highest_id(list));
+    ctl_say(CTL_REFUSED,
+            "node %" PRId64 " is a member at %s, and this machine does not have its data; either 'setup move' named "
+            "another machine, or this bundle comes from an old copy of the cluster's directory",
+            m->id, own->peer_address);
     admission_advise_replacing(m);
     return CTL_REFUSED;
 }
 
-/* Sets *ret_retry if the cluster may accept the same request soon. A token is valid at the node that created it at
- * once, and at the other nodes a moment later. */
+/* Sets *ret_retry if the cluster may accept the same request soon. */
 static enum ctl_exit try_join(const struct ctl *ctl, const struct bundle *b, int64_t replaced, bool *ret_retry,
                               struct join *ret)
 {
     const struct machine *m = b->node;
     char id[MEMBERS_ID_MAX], old[MEMBERS_ID_MAX];
-    struct resp_value *token = NULL, *reply = NULL;
+    struct resp_value *reply = NULL;
     struct machine_text address = machine_address(m, PORT_PEER);
     bool may_retry = *ret_retry;
     *ret_retry = false;
     snprintf(id, sizeof id, "%" PRId64, m->id);
     snprintf(old, sizeof old, "%" PRId64, replaced);
-    enum ctl_exit status = ctl_ask(ctl, false, 3, (const char *const[]){"MEMBER", "TOKEN", TOKEN_TTL_S}, NULL, &token);
-    if (status != CTL_OK)
-        return advise_on_login(ctl, b, status);
-    const char *const argv[] = {"MEMBER", "JOIN", token->bytes, address.text, "ID", id, "REPLACES", old};
-    status =
-        token->type == RESP_BULK ? ctl_call(ctl, false, replaced != 0 ? 8 : 6, argv, NULL, &reply) : ctl_surprised();
-    resp_value_free(token);
+    const char *const argv[] = {"MEMBER", "JOIN", "", address.text, "ID", id, "REPLACES", old};
+    enum ctl_exit status = ctl_call(ctl, false, replaced != 0 ? 8 : 6, argv, NULL, &reply);
     if (status != CTL_OK)
         return status;
     if (may_retry && (leader_conn_reply_is(reply, "INPROGRESS") || leader_conn_reply_is(reply, "UNKNOWN")))
@@ -162,7 +169,7 @@ static enum ctl_exit join(const struct ctl *ctl, const struct bundle *b, struct 
     uint64_t deadline_ms = clock_monotonic_ms() + ctl->timeout_ms;
     enum ctl_exit status = members_get_from_leader(ctl, -1, &list);
     if (status != CTL_OK)
-        return advise_on_login(ctl, b, status);
+        return status == CTL_REFUSED ? reject_certificate(m) : status;
     if (check_id(&list, m) != CTL_OK)
         return CTL_REFUSED;
     int64_t replaced = find_replaced(&list, m);
@@ -189,7 +196,6 @@ enum ctl_exit admission_join(const struct ctl *ctl, const struct bundle *b, stru
     client_close(asking.client);
     if (status == CTL_UNAVAILABLE)
         fputs("The node was not started: this bundle joins a running cluster, which needs a quorum.\n"
-              "If it requires client certificates, set HOLDFAST_CERT and HOLDFAST_KEY; see 'holdfast help cert user'.\n"
               "Run 'holdfast status', fix the cause, and install the bundle again. If the cluster has never run, use "
               "'holdfast setup create' with a new directory.\n",
               stderr);

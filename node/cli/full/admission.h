@@ -1,9 +1,11 @@
-/* admission.h - asks the cluster whether a node with an empty data directory may start. Both functions use the
- * installed client profile, and have reported a failure on standard error. */
+/* admission.h - asks the cluster whether a node with an empty data directory may start. The functions log in as this
+ * process's environment says, and have reported a failure on standard error. */
 #pragma once
 #include "node/cli/setup/bundle.h"
 #include "node/server/joining/join.h"
 
+/* Fails if a running node is too old to accept the certificate that replaces the machine's password. */
+enum ctl_exit admission_check_versions(const struct ctl *ctl, const struct bundle *b);
 /* For an initial member. Fails if another node reports that this ID has run before. Needs no running node. Sets
  * *ret_must_join if a recovered cluster has reserved the ID. */
 enum ctl_exit admission_check_unused(const struct ctl *ctl, const struct bundle *b, bool *ret_must_join);

@@ -3,6 +3,7 @@
 #include "node/cli/full/admission.h"
 #include "node/cli/full/data_dir.h"
 #include "node/cli/full/startup.h"
+#include "node/cli/setup/client_profile.h"
 #include "node/cli/setup/env_lines.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -98,7 +99,7 @@ enum ctl_exit control_start(struct ctl *ctl)
     if (status == CTL_OK)
         status = service_start(&s);
     if (status == CTL_OK) {
-        startup_use_profile(&l);
+        client_profile_use(l.dir.text);
         status = startup_await(ctl, &s, &b, (struct startup_wish){STARTUP_READY});
     }
     bundle_release(&b);

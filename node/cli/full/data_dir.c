@@ -181,9 +181,9 @@ enum ctl_exit data_dir_adopt(const struct layout *l, const char *draft)
     return ok ? CTL_OK : ctl_say(CTL_OUTPUT, "cannot move the recovered data out of %s: %s", draft, strerror(error));
 }
 
-enum ctl_exit data_dir_apply_users(const struct layout *l, const struct bundle *b, bool *ret_default_is_disabled)
+enum ctl_exit data_dir_apply_users(const struct layout *l, const struct bundle *b)
 {
-    enum ctl_exit status = act_as_user(l) ? recovered_users_apply(l->data_dir.text, b, ret_default_is_disabled)
+    enum ctl_exit status = act_as_user(l) ? recovered_users_apply(l->data_dir.text, b)
                                           : ctl_say(CTL_OUTPUT, "cannot act as the user " LAYOUT_USER);
     act_as_self(l);
     return status;

@@ -23,7 +23,7 @@ enum ctl_exit data_dir_set_aside(const struct layout *l);
 /* Moves the files of a subdirectory up. An interruption leaves the subdirectory complete, or the move done. */
 enum ctl_exit data_dir_adopt(const struct layout *l, const char *draft);
 /* recovered_users_apply(), as the node's user. */
-enum ctl_exit data_dir_apply_users(const struct layout *l, const struct bundle *b, bool *ret_default_is_disabled);
+enum ctl_exit data_dir_apply_users(const struct layout *l, const struct bundle *b);
 /* Lets the node bootstrap once. */
 enum ctl_exit data_dir_permit_bootstrap(const struct layout *l);
 /* Records that the cluster has admitted the node. */

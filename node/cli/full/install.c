@@ -1,9 +1,9 @@
 /* install.c - installs a bundle in four steps:
  *
  *   check   compares the bundle with what the machine has, and changes nothing
- *   admit   installs the client files, and asks the cluster about a node that has no data yet
- *   write   stops a node that must restart, moves old data aside, and writes the node's files
- *   start   starts or reloads the node, waits for it, and verifies that it uses the certificate and the password
+ *   admit   logs in with the bundle's certificate, and asks the cluster about a node that has no data yet
+ *   write   stops a node that must restart, moves old data aside, and writes the node's files and the profile
+ *   start   starts or reloads the node, waits for it, and verifies that it uses the certificate
  *
  * Between the second and the third step, a bundle with an order of `setup recover` recovers the data, and recovered
  * data gets the users of the bundle.
@@ -11,22 +11,16 @@
  * The cluster admits a new node before the old one is stopped, so its quorum checks protect a running cluster. The
  * receipt, a copy of the installed bundle, shows which node the machine has. It is written after the old data has been
  * moved and before any new data exists, so an interrupted installation can be repeated. A receipt with neither data nor
- * a bootstrap permit means that the data is lost or not mounted (node/server/joining/bootstrap.h).
- *
- * Only the node can judge its settings and the password. If it rejects either, the previous files are restored.
- * They are also restored if the cluster does not admit the successor of the machine's node. */
+ * a bootstrap permit means that the data is lost or not mounted (node/server/joining/bootstrap.h). */
 #include "node/cli/full/install.h"
 #include "node/cli/full/admission.h"
 #include "node/cli/setup/client_files.h"
-#include "node/cli/setup/client_login.h"
 #include "node/cli/full/data_dir.h"
 #include "node/cli/full/install_recovery.h"
-#include "node/cli/full/loaded.h"
 #include "node/cli/full/network.h"
 #include "node/cli/full/node_settings.h"
 #include "node/cli/full/overrides.h"
 #include "node/cli/full/startup.h"
-#include "node/cli/full/rollback.h"
 #include "node/cli/setup/credentials.h"
 #include "node/cli/setup/settings_edit.h"
 #include "node/cli/setup/setup_recover.h"
@@ -55,8 +49,6 @@ struct install {
     bool must_join;    /* The bundle is of an initial member, but the cluster was recovered since. */
     int64_t committed; /* The highest commit index of the nodes that ran before the recovery. */
     struct join join;
-    struct rollback rollback;
-    bool reloads; /* The node keeps running, and gets a signal. */
 };
 
 /* ---- Check ---- */
@@ -202,11 +194,11 @@ static bool joins(const struct install *in)
 static enum ctl_exit admit(struct install *in)
 {
     enum ctl_exit status = in->previous == NULL && in->is_running ? service_stop(&in->service) : CTL_OK;
+    client_profile_use(in->layout.dir.text);
+    if (status == CTL_OK && in->previous != NULL && bundle_has_password(in->previous))
+        status = admission_check_versions(in->ctl, in->bundle);
     if (status == CTL_OK)
-        status = client_files_install(&in->layout, in->bundle);
-    startup_use_profile(&in->layout);
-    if (status == CTL_OK && in->bundle->login != NULL && loaded_cluster_has_disabled_default(in->bundle))
-        status = client_files_install_login(&in->layout, in->bundle);
+        status = credentials_use(&in->layout, in->bundle, in->previous);
     if (status == CTL_OK && has_open_order(in))
         return setup_recover_check(in->ctl, &in->bundle->roster, in->bundle->node, in->bundle->recovery, true,
                                    &in->committed);
@@ -230,12 +222,9 @@ static enum ctl_exit recover(struct install *in)
 
 static enum ctl_exit complete_recovery(const struct install *in, bool waits)
 {
-    bool default_is_disabled = false;
     enum ctl_exit status = data_dir_prepare(&in->layout);
     if (status == CTL_OK)
-        status = data_dir_apply_users(&in->layout, in->bundle, &default_is_disabled);
-    if (status == CTL_OK && default_is_disabled)
-        status = client_files_install_login(&in->layout, in->bundle);
+        status = data_dir_apply_users(&in->layout, in->bundle);
     return status == CTL_OK && waits ? install_recovery_await_locks(in->ctl, &in->layout) : status;
 }
 
@@ -284,11 +273,34 @@ static enum ctl_exit write_certificate(const struct install *in)
 {
     const struct layout *l = &in->layout;
     const struct bundle *b = in->bundle, *previous = in->previous;
-    enum ctl_exit status =
-        file_update(l->key.text, b->key, previous != NULL ? previous->key : NULL, layout_for_user(l, 0600));
+    bool is_private = previous != NULL && bundle_has_password(previous) && !file_differs(l->key.text, b->key);
+    const char *old_key = previous != NULL && !is_private ? previous->key : NULL; /* Version 0.6 kept the group out. */
+    enum ctl_exit status = file_update(l->key.text, b->key, old_key, layout_for_group(l));
     if (status != CTL_OK)
         return status;
     return file_update(l->cert.text, b->cert, previous != NULL ? previous->cert : NULL, FILE_PUBLIC);
+}
+
+/* The password file goes last, when neither the node nor the profile needs it. */
+static enum ctl_exit write_login(const struct install *in)
+{
+    const struct layout *l = &in->layout;
+    const struct bundle *b = in->bundle;
+    struct client_plan p;
+    bool is_new = in->previous == NULL || strcmp(in->previous->password_hash.hex, b->password_hash.hex) != 0;
+    enum ctl_exit status = client_plan_init(&p, l, b, false);
+    if (status == CTL_OK)
+        status = node_settings_write_password(l, b, is_new && !p.is_outdated);
+    if (status == CTL_OK)
+        status = client_files_write(l, &p);
+    if (status == CTL_OK)
+        status = write_certificate(in);
+    if (status == CTL_OK)
+        status = bundle_write_receipt(b, l->receipt.text);
+    if (status == CTL_OK)
+        client_files_remove_password(l, &p, b);
+    client_plan_release(&p);
+    return status;
 }
 
 static enum ctl_exit write_node(struct install *in, bool restarts)
@@ -307,9 +319,7 @@ static enum ctl_exit write_node(struct install *in, bool restarts)
     if (status == CTL_OK)
         status = write_metrics_token(in);
     if (status == CTL_OK)
-        status = write_certificate(in);
-    if (status == CTL_OK)
-        status = bundle_write(in->bundle, in->layout.receipt.text);
+        status = write_login(in);
     if (status == CTL_OK && joins(in))
         status = data_dir_store_join(&in->layout, &in->join);
     if (status == CTL_OK)
@@ -320,48 +330,11 @@ static enum ctl_exit write_node(struct install *in, bool restarts)
 
 /* ---- Start ---- */
 
-/* A node that was started with the new files may depend on them, so it gets only its password back. With --force, all
- * files stay, for a node that can load them only by restarting. */
-static void roll_back(const struct install *in)
-{
-    pid_t pid = service_pid(&in->service);
-    if (pid > 0 && !in->is_forced && rollback_apply(&in->rollback, in->reloads ? ROLLBACK_ALL : ROLLBACK_PASSWORD))
-        kill(pid, SIGHUP);
-}
-
-static enum ctl_exit verify_password(const struct install *in, bool is_logged_in)
-{
-    const struct layout *l = &in->layout;
-    struct path path = path_format("%s/" CLIENT_PASSWORD_FILE, l->dir.text);
-    bool is_new = rollback_has_changed(&in->rollback, path.text);
-    if (!loaded_rejects_password(l, in->bundle->node))
-        return CTL_OK;
-    if (loaded_default_is_disabled(in->bundle->node))
-        return ctl_say(CTL_OK, "the user default is disabled, so the password in %s was not verified", path.text);
-    if (!is_new && is_logged_in && loaded_has_other_login(in->ctl, l))
-        return ctl_say(
-            CTL_OK, "warning: the node rejects the password in %s; ignore this if you have disabled the user default",
-            path.text);
-    enum ctl_exit status = loaded_report_password(&in->service, in->bundle->node);
-    if (is_new)
-        roll_back(in);
-    return status;
-}
-
-static enum ctl_exit verify(void *arg, bool is_logged_in)
-{
-    const struct install *in = arg;
-    enum ctl_exit status = loaded_check_certificate(&in->service, in->bundle->node);
-    return status == CTL_OK ? verify_password(in, is_logged_in) : status;
-}
-
-/* A node with invalid settings would not load the password. */
+/* A node with invalid settings would not load the password's hash. */
 static enum ctl_exit reload(const struct install *in, pid_t pid)
 {
     enum ctl_exit status = service_check(&in->service);
-    if (status != CTL_OK)
-        roll_back(in);
-    else
+    if (status == CTL_OK)
         kill(pid, SIGHUP);
     return status;
 }
@@ -369,16 +342,15 @@ static enum ctl_exit reload(const struct install *in, pid_t pid)
 static enum ctl_exit start(struct install *in)
 {
     const struct layout *l = &in->layout;
-    struct startup_wish wish = {STARTUP_READY, (int64_t)in->join.replaces, .verify = verify, .arg = in};
+    struct startup_wish wish = {STARTUP_READY, (int64_t)in->join.replaces, .is_installing = true};
     pid_t pid = service_pid(&in->service);
-    in->reloads = pid > 0;
-    wish.is_recovered = in->data.is_recovered && in->keeps_data;
     wish.is_foreign = pid == 0 && in->data.is_locked && !in->is_running;
     if (wish.is_foreign) {
-        puts("The node was started by other means, and loads a new certificate by itself.");
+        puts("The node was started by other means, and loads a new certificate by itself. For a new password, send it "
+             "SIGHUP.");
         return startup_await(in->ctl, &in->service, in->bundle, wish);
     }
-    enum ctl_exit status = in->reloads ? reload(in, pid) : CTL_OK;
+    enum ctl_exit status = pid > 0 ? reload(in, pid) : CTL_OK;
     if (status == CTL_OK)
         status = service_enable(&in->service);
     if (status == CTL_OK)
@@ -397,10 +369,7 @@ static enum ctl_exit start(struct install *in)
 static enum ctl_exit apply(struct install *in)
 {
     credentials_warn(&in->layout, in->bundle, in->previous);
-    rollback_init(&in->rollback, &in->layout);
     enum ctl_exit status = admit(in);
-    if (status != CTL_OK && in->previous != NULL)
-        rollback_apply(&in->rollback, ROLLBACK_ALL);
     /* The first attempt may need --force for another reason, so only a repeated one can skip the wait. */
     bool waits = has_open_order(in) && !(in->is_forced && in->keeps_data);
     if (status == CTL_OK && has_open_order(in) && !in->keeps_data)
@@ -410,10 +379,7 @@ static enum ctl_exit apply(struct install *in)
     if (status == CTL_OK)
         status = write_node(in, !only_refreshes(in));
     fflush(stdout);
-    if (status == CTL_OK)
-        status = start(in);
-    rollback_release(&in->rollback);
-    return status;
+    return status == CTL_OK ? start(in) : status;
 }
 
 enum ctl_exit install_node(const struct ctl *ctl, const struct bundle *b)
@@ -428,8 +394,6 @@ enum ctl_exit install_node(const struct ctl *ctl, const struct bundle *b)
     status = check(&in);
     if (status == CTL_OK)
         status = apply(&in);
-    if (status == CTL_OK && (in.previous != NULL || joins(&in)))
-        client_login_report(ctl, &in.layout, in.bundle);
     bundle_release(&in.receipt);
     return status;
 }

@@ -10,7 +10,7 @@
 #include <string.h>
 
 struct wanted {
-    struct path id, ca, password;
+    struct path id, ca;
     struct machines_text members;
     struct machine_text listen, advertise, peer_listen, metrics_listen;
     struct settings_edit edits[SETTINGS_EDITS_MAX];
@@ -49,7 +49,6 @@ static void want_addresses(struct wanted *w, const struct machine *m, const char
 static void want_rest(struct wanted *w, const struct layout *l, const struct bundle *b)
 {
     w->ca = path_format("%s/" CLIENT_CA_FILE, l->dir.text);
-    w->password = path_format("%s/" CLIENT_PASSWORD_FILE, l->dir.text);
     want(w, "cluster_name", b->roster.cluster);
     want(w, "data_dir", l->data_dir.text);
     want(w, "tls_ca_file", w->ca.text);
@@ -58,7 +57,8 @@ static void want_rest(struct wanted *w, const struct layout *l, const struct bun
     want(w, "tls_only", "yes");
     want(w, "peer_tls", "require");
     want(w, "metrics_tls", "yes");
-    want(w, "requirepass_file", w->password.text);
+    want(w, "requirepass_hash", b->password_hash.hex);
+    want(w, "requirepass_file", NULL);
     want(w, "requirepass", NULL);
 }
 
@@ -124,4 +124,14 @@ enum ctl_exit node_settings_write(const struct layout *l, const struct bundle *b
     if (status == CTL_OK && (extent == NODE_SETTINGS_ALL ? find_conflict(&w, l) != NULL : print_changes(&w, l)))
         status = file_save_copy(l->settings.text);
     return status == CTL_OK ? settings_apply(l->settings.text, w.edits, w.n, layout_for_group(l)) : status;
+}
+
+enum ctl_exit node_settings_write_password(const struct layout *l, const struct bundle *b, bool is_new)
+{
+    struct path hash = settings_value(l->settings.text, "requirepass_hash");
+    if (hash.text[0] == '\0')
+        hash = path_format("%s", client_files_password_hash(l).hex);
+    const struct settings_edit edits[] = {
+        {"requirepass_hash", is_new || hash.text[0] == '\0' ? b->password_hash.hex : hash.text}, {"requirepass_file"}};
+    return settings_apply(l->settings.text, edits, countof(edits), layout_for_group(l));
 }

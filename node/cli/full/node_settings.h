@@ -15,3 +15,6 @@ enum ctl_exit node_settings_check(const struct layout *l, const struct bundle *b
  * operator. */
 enum ctl_exit node_settings_write(const struct layout *l, const struct bundle *b, const char *listen_host,
                                   enum node_settings_extent extent);
+/* Sets the password's hash, in place of any password file. Unless the bundle's password is new, the node keeps the one
+ * that it has, which the operator may have changed. */
+enum ctl_exit node_settings_write_password(const struct layout *l, const struct bundle *b, bool is_new);

@@ -88,12 +88,21 @@ static enum ctl_exit check_credential(const struct review *r, const struct crede
                                        : path_format("%s sets %s to %s", source, c->setting, used.text).text);
 }
 
-static enum ctl_exit check_password(const struct review *r, const struct credential *c)
+/* The installation replaces the line for the password file that an earlier version installed. */
+static enum ctl_exit check_password(const struct review *r)
 {
-    bool applies = r->keeps_settings || variable(&r->env, "requirepass") != NULL;
-    if (applies && overrides_effective(r->layout, "requirepass").text[0] != '\0')
-        return report(r, c, path_format("%s sets requirepass", source_of(r, "requirepass")).text);
-    return check_credential(r, c);
+    static const char *const names[] = {"requirepass", "requirepass_file"};
+    struct path installed = path_format("%s/" CLIENT_PASSWORD_FILE, r->layout->dir.text);
+    for (size_t i = 0; i < countof(names); i++) {
+        struct path value = settings_value(r->layout->settings.text, names[i]);
+        if (variable(&r->env, names[i]) != nullptr ||
+            (r->keeps_settings && value.text[0] != '\0' && !is_same_file(value.text, installed.text)))
+            return ctl_say(CTL_INPUT,
+                           "%s sets %s, but a node gets only the hash of the password, and nothing was changed; remove "
+                           "that line, and keep the password in the cluster's directory",
+                           source_of(r, names[i]), names[i]);
+    }
+    return CTL_OK;
 }
 
 static enum ctl_exit check_credentials(const struct review *r, const struct bundle *b, const struct bundle *old)
@@ -103,10 +112,7 @@ static enum ctl_exit check_credentials(const struct review *r, const struct bund
         {"certificate", "tls_cert_file", l->cert, b->cert, old->cert},
         {"key", "tls_key_file", l->key, b->key, old->key},
         {"CA", "tls_ca_file", path_format("%s/" CLIENT_CA_FILE, l->dir.text), b->ca, old->ca}};
-    const struct credential password = {"password", "requirepass_file",
-                                        path_format("%s/" CLIENT_PASSWORD_FILE, l->dir.text), b->password,
-                                        old->password};
-    enum ctl_exit status = check_password(r, &password);
+    enum ctl_exit status = check_password(r);
     for (size_t i = 0; i < countof(files); i++)
         if (check_credential(r, &files[i]) != CTL_OK)
             status = CTL_INPUT;
@@ -117,8 +123,9 @@ static enum ctl_exit check_credentials(const struct review *r, const struct bund
 
 static void warn_about_variables(const struct review *r)
 {
-    static const char *const managed[] = {"node_id",  "members",     "cluster_name", "listen",      "advertise",
-                                          "tls_only", "peer_listen", "peer_tls",     "metrics_tls", "metrics_listen"};
+    static const char *const managed[] = {"node_id",     "members",        "cluster_name",    "listen",
+                                          "advertise",   "tls_only",       "peer_listen",     "peer_tls",
+                                          "metrics_tls", "metrics_listen", "requirepass_hash"};
     const struct layout *l = r->layout;
     for (size_t i = 0; i < countof(managed); i++)
         if (variable(&r->env, managed[i]) != NULL)

@@ -169,11 +169,10 @@ static enum ctl_exit merge_all(const struct merge *m)
                                                               : status;
 }
 
-enum ctl_exit recovered_users_apply(const char *dir, const struct bundle *b, bool *ret_default_is_disabled)
+enum ctl_exit recovered_users_apply(const char *dir, const struct bundle *b)
 {
     char error[256];
     struct copy_info info;
-    struct user anyone;
     struct path path = path_format("%s/" STORE_FILE, dir);
     struct merge m = {.bundle = b, .is_old = handoff_read(dir).has_old_users};
     const struct store_options o = {
@@ -185,7 +184,6 @@ enum ctl_exit recovered_users_apply(const char *dir, const struct bundle *b, boo
         return ctl_say(CTL_INPUT, "cannot open %s: %s", path.text, error);
     m.version = store_users_version(m.store);
     enum ctl_exit status = store_level(m.store) >= LEVEL_DATABASES ? merge_all(&m) : CTL_OK;
-    *ret_default_is_disabled = store_user(m.store, bytes_of_text(USER_DEFAULT), &anyone) && !anyone.on;
     store_abandon(m.store);
     return status == CTL_OK && copy_checkpoint(path.text, error) != 0 ? ctl_say(CTL_OUTPUT, "%s", error) : status;
 }

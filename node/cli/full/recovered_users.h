@@ -4,4 +4,4 @@
 
 /* Changes the state file in `dir` atomically, and prints what has happened to each user. Can be repeated. A failure has
  * been reported on standard error. */
-enum ctl_exit recovered_users_apply(const char *dir, const struct bundle *b, bool *ret_default_is_disabled);
+enum ctl_exit recovered_users_apply(const char *dir, const struct bundle *b);

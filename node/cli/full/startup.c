@@ -1,13 +1,10 @@
-/* startup.c - polls the node through its client port, so success also proves that the certificate and the password
- * work. */
+/* startup.c - polls the node through its client port, so success also proves that the certificate works. */
 #include "node/cli/full/startup.h"
 #include "node/client/fields.h"
 #include "node/cli/cluster/ask.h"
 #include "node/cli/cluster/members.h"
 #include "node/cli/full/admission.h"
 #include "node/cli/full/loaded.h"
-#include "node/cli/full/login_advice.h"
-#include "node/cli/setup/client_files.h"
 #include "node/health/policies.h"
 #include "store/base/clock.h"
 #include <inttypes.h>
@@ -18,7 +15,7 @@
 
 #define PROBE_MS 2000
 #define POLL_MS 100
-#define DENIALS_MAX 5       /* A node that is reloading its password may deny the first logins. */
+#define DENIALS_MAX 5       /* A node that is reloading its CA may deny the first logins. */
 #define TLS_FAILURES_MAX 25 /* A node that is reloading its files may present its old certificate. */
 #define REASON_BYTES 256
 
@@ -37,11 +34,6 @@ struct startup {
     struct machines silent;    /* The other machines that did not reply. */
     struct machines untrusted; /* Those of them whose certificates come from another CA. */
 };
-
-void startup_use_profile(const struct layout *l)
-{
-    client_profile_use(l->dir.text);
-}
 
 /* ---- Probes ---- */
 
@@ -177,7 +169,7 @@ static enum ctl_exit report_done(struct startup *s)
     probe_other_machines(s);
     if (s->silent.n > 0)
         print_silent(s);
-    if (!login_advise_profile(s->service->layout, s->bundle->node) && s->silent.n == 0)
+    else
         printf("Next: %sholdfast status\n", prefix.text);
     return CTL_OK;
 }
@@ -195,15 +187,12 @@ static enum ctl_exit report_tls_failure(const struct startup *s)
                    s->bundle->node->id, s->reason, obstacle_from_cause(s->cause, true)->advice);
 }
 
-/* Renewing a node needs no login, so it succeeds without the user default. A recovery must show that the node serves. */
 static enum ctl_exit report_denial(const struct startup *s)
 {
-    print_node(s, "is running, but its state is unknown, because it rejected the profile's login");
-    printf("The reply was: %s\n", s->reason);
-    login_advise_node(&s->ctl, s->service->layout, s->bundle->node);
-    bool is_expected = !s->wish.is_recovered && !loaded_has_other_login(&s->ctl, s->service->layout) &&
-                       loaded_default_is_disabled(s->bundle->node);
-    return s->wish.verify != NULL && !is_expected ? CTL_REFUSED : CTL_OK;
+    print_node(s, "is running, but its state is unknown, because it rejected the login");
+    printf("The reply was: %s\nNext: check that the node has peer_tls = require, and install its current bundle.\n",
+           s->reason);
+    return s->wish.is_installing ? CTL_REFUSED : CTL_OK;
 }
 
 static enum ctl_exit report_exit(const struct startup *s)
@@ -230,7 +219,7 @@ static enum ctl_exit report_timeout(const struct startup *s, unsigned timeout_ms
 
 static enum ctl_exit verify(const struct startup *s)
 {
-    return s->wish.verify != NULL ? s->wish.verify(s->wish.arg, s->has_replied) : CTL_OK;
+    return s->wish.is_installing ? loaded_check_certificate(s->service, s->bundle->node) : CTL_OK;
 }
 
 enum ctl_exit startup_await(const struct ctl *ctl, const struct service *service, const struct bundle *b,

@@ -3,9 +3,6 @@
 #include "node/cli/setup/bundle.h"
 #include "node/cli/full/service.h"
 
-/* Makes this process's clients use the layout's profile, whatever cluster the environment names. */
-void startup_use_profile(const struct layout *l);
-
 enum startup_goal {
     STARTUP_READY,     /* The node serves clients. Not awaited while too few nodes run for a quorum. */
     STARTUP_VOTER,     /* The node also votes, and the node that it replaces has left. */
@@ -14,13 +11,9 @@ enum startup_goal {
 
 struct startup_wish {
     enum startup_goal goal;
-    int64_t replaced;  /* The ID of the node that must leave, or 0. */
-    bool is_foreign;   /* The node was started by other means than the service. */
-    bool is_recovered; /* The node starts for the first time, on recovered data. */
-    /* May be NULL. Is called once the node has responded, before its state is printed. A failure ends the wait. With
-     * this function, a rejected login is a failure too. */
-    enum ctl_exit (*verify)(void *arg, bool is_logged_in);
-    void *arg;
+    int64_t replaced;   /* The ID of the node that must leave, or 0. */
+    bool is_foreign;    /* The node was started by other means than the service. */
+    bool is_installing; /* The node must present the installed certificate, and accept the login. */
 };
 
 /* Waits at most ctl->timeout_ms. Fails if the node exits or the time is over, and has then reported why on standard

@@ -15,12 +15,29 @@
 #define FORMAT 1
 #define FORMAT_USER 2     /* A reader of format 1 would ignore the user, and install its password as that of default. */
 #define FORMAT_RECOVERY 3 /* An older reader would ignore the order, and try to join the lost cluster. */
+#define FORMAT_HASH 4     /* An older reader would miss the password, and call the bundle corrupt. */
 #define CLUSTER_CHARACTERS "abcdefghijklmnopqrstuvwxyz0123456789-"
 #define CHECKSUM_BYTES 16
 
 const char *bundle_user(const struct bundle *b)
 {
     return b->user != NULL ? b->user : BUNDLE_USER_DEFAULT;
+}
+
+bool bundle_has_password(const struct bundle *b)
+{
+    return b->password != nullptr && b->password[0] != '\0';
+}
+
+/* After a failure, the result is empty, which a node and the cluster reject. */
+struct bundle_hash bundle_hash_of(const char *password)
+{
+    struct bundle_hash hash = {""};
+    uint8_t digest[EVP_MAX_MD_SIZE];
+    unsigned len = 0;
+    if (EVP_Digest(password, strlen(password), digest, &len, EVP_sha256(), nullptr) == 1)
+        hex_encode(digest, len, hash.hex);
+    return hash;
 }
 
 bool bundle_allows_user(const char *name)
@@ -87,24 +104,36 @@ enum ctl_exit roster_write(const struct roster *r, const char *path)
 enum ctl_exit bundle_write(const struct bundle *b, const char *path)
 {
     json_t *json = roster_to_json(&b->roster);
-    int rc = json_object_update_new(json, json_pack("{s:s}", "password", b->password));
+    int rc = json_object_update_new(json, json_pack("{s:s*}", "password", b->password));
     if (b->ca != NULL)
         rc |= json_object_set_new(json, "ca", json_string(b->ca));
     if (b->user != NULL)
         rc |= json_object_update_new(json, json_pack("{s:i, s:s}", FORMAT_FIELD, FORMAT_USER, "user", b->user));
     if (b->node != NULL)
-        rc |= json_object_update_new(json, json_pack("{s:I, s:b, s:s, s:s}", "node", (json_int_t)b->node->id,
-                                                     "bootstraps", b->bootstraps, "cert", b->cert, "key", b->key));
+        rc |= json_object_update_new(json, json_pack("{s:I, s:b, s:s, s:s, s:s}", "node", (json_int_t)b->node->id,
+                                                     "bootstraps", b->bootstraps, "cert", b->cert, "key", b->key,
+                                                     "password_hash", b->password_hash.hex));
     rc |= json_object_update_new(
         json, json_pack("{s:O*, s:O*, s:O*}", "users", b->users, "login", b->login, "recovery", b->recovery));
     rc |= json_object_update_new(json, json_pack("{s:s*}", "metrics_token_hash", b->metrics_token_hash));
-    if (b->recovery != NULL)
-        rc |= json_object_set_new(json, FORMAT_FIELD, json_integer(FORMAT_RECOVERY));
+    int format = b->password == NULL ? FORMAT_HASH : FORMAT_RECOVERY;
+    if (b->password == NULL || b->recovery != NULL)
+        rc |= json_object_set_new(json, FORMAT_FIELD, json_integer(format));
     if (rc != 0 || json_object_set_new(json, "checksum", json_string(checksum_of(json).hex)) != 0) {
         json_decref(json);
         json = NULL;
     }
     return bundle_write_json(json, path);
+}
+
+enum ctl_exit bundle_write_receipt(const struct bundle *b, const char *path)
+{
+    struct bundle receipt = *b;
+    receipt.password = "";
+    receipt.login = json_pack("{s:O}", "user", json_object_get(b->login, "user"));
+    enum ctl_exit status = bundle_write(&receipt, path);
+    json_decref(receipt.login);
+    return status;
 }
 
 /* ---- Reading ---- */
@@ -154,16 +183,27 @@ static bool has_valid_checksum(json_t *json)
     return is_valid;
 }
 
+/* Until version 0.6, the bundle of a node had the password itself. */
+static bool read_hash(struct bundle *b)
+{
+    const char *hash = json_string_value(json_object_get(b->json, "password_hash"));
+    if (hash != nullptr)
+        snprintf(b->password_hash.hex, sizeof b->password_hash.hex, "%s", hash);
+    else if (bundle_has_password(b))
+        b->password_hash = bundle_hash_of(b->password);
+    return b->password_hash.hex[0] != '\0';
+}
+
 static bool bundle_from_json(struct bundle *b)
 {
     json_int_t id = 0;
     int bootstraps = 0;
     if (!has_valid_checksum(b->json) || !roster_from_json(b->json, &b->roster) ||
-        json_unpack(b->json, "{s?s, s?s, s:s, s?I, s?b, s?s, s?s}", "ca", &b->ca, "user", &b->user, "password",
+        json_unpack(b->json, "{s?s, s?s, s?s, s?I, s?b, s?s, s?s}", "ca", &b->ca, "user", &b->user, "password",
                     &b->password, "node", &id, "bootstraps", &bootstraps, "cert", &b->cert, "key", &b->key) != 0)
         return false;
     if (b->user != NULL)
-        return id == 0 && bundle_allows_user(b->user);
+        return id == 0 && b->password != NULL && bundle_allows_user(b->user);
     b->bootstraps = bootstraps != 0;
     b->metrics_token_hash = json_string_value(json_object_get(b->json, "metrics_token_hash"));
     b->users = json_object_get(b->json, "users");
@@ -172,7 +212,8 @@ static bool bundle_from_json(struct bundle *b)
     for (size_t i = 0; i < b->roster.machines.n; i++)
         if (b->roster.machines.all[i].id == id)
             b->node = &b->roster.machines.all[i];
-    return b->ca != NULL && (id == 0 || (b->node != NULL && b->cert != NULL && b->key != NULL));
+    return b->ca != NULL &&
+           (id == 0 ? b->password != NULL : b->node != NULL && b->cert != NULL && b->key != NULL && read_hash(b));
 }
 
 json_t *bundle_read_json(const char *path, char why[TEXT_FILE_WHY_MAX])
@@ -191,9 +232,9 @@ static enum ctl_exit read_json(const char *path, const char *name, json_t **ret)
     if ((*ret = bundle_read_json(path, why)) == NULL && why[0] != '\0')
         return ctl_say(CTL_INPUT, "cannot read %s: %s", name, why);
     json_int_t format = json_integer_value(json_object_get(*ret, FORMAT_FIELD));
-    if (format > FORMAT_RECOVERY)
+    if (format > FORMAT_HASH)
         return ctl_say(CTL_INPUT, "%s has format %lld, but this version of holdfast reads format %d; upgrade it", name,
-                       format, FORMAT_RECOVERY);
+                       format, FORMAT_HASH);
     return CTL_OK;
 }
 

@@ -11,6 +11,11 @@
 #define BUNDLE_USER_BYTES_MAX 128
 #define BUNDLE_PASSWORD_BYTES_MAX 1024
 
+/* The SHA-256 of a password, in hexadecimal digits. */
+struct bundle_hash {
+    char hex[65];
+};
+
 /* The part of a bundle that is the same for all machines, and holds no secret. */
 struct roster {
     char cluster[BUNDLE_CLUSTER_NAME_BYTES]; /* Random, so it also identifies the cluster. */
@@ -22,18 +27,22 @@ struct bundle {
     struct roster roster;
     const char *ca;   /* NULL: the cluster has no TLS. Only in the bundle of a user. */
     const char *user; /* NULL: client.bundle or the bundle of a node, whose password is that of the user default. */
+    /* A node has only the hash. Its password is NULL in its bundle and "" in its receipts, except in those of 0.6. */
     const char *password;
     const struct machine *node; /* An element of the roster, or NULL in the bundle for clients. */
     const char *cert, *key;
     const char *metrics_token_hash; /* Only for a node. NULL in a bundle of version 0.6. */
     bool bootstraps; /* With an empty data directory, the node is an initial member. Otherwise it joins. */
-    /* Only for a node, and each may be NULL: the directory's users, the login that stands in for the user default, and
+    /* Only for a node, and each may be NULL: the directory's users, the user that stands in for the user default, and
      * the order of `holdfast setup recover`. */
     json_t *users, *login, *recovery;
-    json_t *json; /* Owns the strings of a bundle that was read. NULL: nothing was read. */
+    struct bundle_hash password_hash; /* Only for a node. */
+    json_t *json;                     /* Owns the strings of a bundle that was read. NULL: nothing was read. */
 };
 
 const char *bundle_user(const struct bundle *b);
+bool bundle_has_password(const struct bundle *b);
+struct bundle_hash bundle_hash_of(const char *password);
 /* Users with bundles have names that can be part of a file name. */
 bool bundle_allows_user(const char *name);
 #define BUNDLE_USER_RULE "1 to 128 letters, digits and the characters . _ - @, starting with a letter or digit"
@@ -46,6 +55,8 @@ enum ctl_exit bundle_read_node(struct bundle *b, const char *path);
 bool bundle_peek(struct bundle *b, const char *path);
 /* Only the file's owner can read it. */
 enum ctl_exit bundle_write(const struct bundle *b, const char *path);
+/* Writes a node's bundle without any password. After a rollback, the previous version can still read it. */
+enum ctl_exit bundle_write_receipt(const struct bundle *b, const char *path);
 void bundle_release(struct bundle *b);
 
 /* Returns NULL on failure. `why` is then the cause if the file cannot be read as text, and otherwise empty: the parser's

@@ -1,7 +1,9 @@
 /* client_files.c - a receipt is a copy of an installed bundle. It shows which cluster and user the files belong to, and
  * which of them the operator has changed since. Each user's password has its own file, so no bundle can overwrite the
- * password of another user, or that of a node. */
+ * password of another user. */
 #include "node/cli/setup/client_files.h"
+#include "node/settings/settings_file.h"
+#include "store/codec/user.h"
 #include <dirent.h>
 #include <fnmatch.h>
 #include <inttypes.h>
@@ -34,35 +36,55 @@ static struct path receipt_path(const struct layout *l, const struct bundle *b)
     return path_in(l, is_for(b, BUNDLE_USER_DEFAULT) ? DEFAULT_RECEIPT : USER_RECEIPT);
 }
 
-static const char *login_user(const struct bundle *b)
-{
-    const char *user = json_string_value(json_object_get(b->login, "user"));
-    return user != NULL && bundle_allows_user(user) ? user : BUNDLE_USER_DEFAULT;
-}
-
 static bool has_profile(const struct layout *l)
 {
     return file_exists(client_profile_path(l->dir.text).text);
 }
 
-size_t client_files_nodes(const struct layout *l, int64_t ret[MACHINES_MAX])
+/* The nodes that are installed in a layout's directory. */
+struct local_nodes {
+    bool exist, read_password;
+    bool has_login;    /* One of them belongs to the bundle's cluster, and has no password. */
+    unsigned instance; /* Of such a node, and preferably of one that the bundle lists. */
+};
+
+static void note_node(struct local_nodes *nodes, const struct bundle *receipt, const struct roster *r)
 {
-    size_t n = 0;
+    nodes->exist = true;
+    nodes->read_password |= bundle_has_password(receipt);
+    if (bundle_has_password(receipt) || strcmp(receipt->roster.cluster, r->cluster) != 0)
+        return;
+    if (!nodes->has_login || machines_find(&r->machines, receipt->node) != nullptr)
+        nodes->instance = receipt->node->instance;
+    nodes->has_login = true;
+}
+
+static struct local_nodes find_nodes(const struct layout *l, const struct bundle *b)
+{
+    struct local_nodes nodes = {0};
     DIR *dir = opendir(l->dir.text);
-    for (const struct dirent *e; dir != NULL && n < MACHINES_MAX && (e = readdir(dir)) != NULL;) {
-        struct bundle b = {0};
-        if (fnmatch(NODE_RECEIPTS, e->d_name, 0) == 0 && bundle_read_node(&b, path_in(l, e->d_name).text) == CTL_OK)
-            ret[n++] = b.node->id;
-        bundle_release(&b);
+    for (const struct dirent *e; dir != NULL && (e = readdir(dir)) != NULL;) {
+        struct bundle receipt = {0};
+        if (fnmatch(NODE_RECEIPTS, e->d_name, 0) == 0 &&
+            bundle_read_node(&receipt, path_in(l, e->d_name).text) == CTL_OK)
+            note_node(&nodes, &receipt, &b->roster);
+        bundle_release(&receipt);
     }
     if (dir != NULL)
         closedir(dir);
-    return n;
+    return nodes;
 }
 
-static bool has_node(const struct layout *l)
+bool client_files_has_node_login(const struct layout *l, const struct bundle *b)
 {
-    return client_files_nodes(l, (int64_t[MACHINES_MAX]){0}) > 0;
+    return find_nodes(l, b).has_login;
+}
+
+struct bundle_hash client_files_password_hash(const struct layout *l)
+{
+    char password[BUNDLE_PASSWORD_BYTES_MAX + 1], why[SETTINGS_WHY_MAX];
+    bool is_read = settings_read_secret(path_in(l, CLIENT_PASSWORD_FILE).text, password, sizeof password, why);
+    return is_read ? bundle_hash_of(password) : (struct bundle_hash){""};
 }
 
 /* ---- Planning ---- */
@@ -105,16 +127,25 @@ static void keep_newer_parts(struct client_plan *p, const struct bundle *b)
     p->bundle.user = p->own->user;
 }
 
+/* Only the bundle of a node knows this. */
+static bool is_administrator(const struct bundle *b, const char *user)
+{
+    const char *rules = json_string_value(json_object_get(json_object_get(b->users, user), "rules"));
+    const char *stand_in = json_string_value(json_object_get(b->login, "user"));
+    return (stand_in != nullptr && strcmp(stand_in, user) == 0) ||
+           (rules != nullptr && strstr(rules, USER_ALL_RIGHTS) != nullptr && strstr(rules, "-@admin") == nullptr);
+}
+
 /* A profile that logs in as a user keeps that login through a bundle of default, if the operator has typed it, or if
- * the machine's node needs the bundle. */
+ * it is a worker's on a node's machine. */
 static bool may_keep_user(const struct client_plan *p, const struct layout *l, const struct bundle *b)
 {
     struct path user = client_profile_user(l->dir.text);
-    if (!is_for(b, BUNDLE_USER_DEFAULT) || is_for(b, user.text) || p->previous == NULL)
+    if (!is_for(b, BUNDLE_USER_DEFAULT) || is_for(b, user.text) || p->previous == NULL ||
+        is_administrator(b, user.text))
         return false;
-    if (has_node(l) || (b->login != NULL && p->receipts.of_user.json != NULL && strcmp(user.text, login_user(b)) == 0))
-        return true;
-    return b->node == NULL && (p->receipts.of_user.json == NULL || !is_for(&p->receipts.of_user, user.text));
+    return find_nodes(l, b).exist ||
+           (b->node == NULL && (p->receipts.of_user.json == NULL || !is_for(&p->receipts.of_user, user.text)));
 }
 
 enum ctl_exit client_plan_init(struct client_plan *p, const struct layout *l, const struct bundle *b, bool is_forced)
@@ -137,8 +168,12 @@ enum ctl_exit client_plan_init(struct client_plan *p, const struct layout *l, co
     if (p->previous != NULL && !(is_forced && b->user != NULL))
         keep_newer_parts(p, b);
     p->keeps_user = !is_forced && may_keep_user(p, l, b);
-    bool is_in_use = strcmp(client_profile_file(l->dir.text, "password_file").text, password_path(l, b).text) == 0;
-    p->writes_password = !p->keeps_user || ((b->node != NULL || has_node(l)) && !is_in_use);
+    const struct local_nodes nodes = find_nodes(l, b);
+    p->is_for_node = b->node != NULL || (nodes.has_login && is_for(b, BUNDLE_USER_DEFAULT));
+    p->instance = b->node != NULL ? b->node->instance : nodes.instance;
+    p->writes_password = !p->keeps_user && !p->is_for_node;
+    if (p->is_for_node)
+        p->bundle = (struct bundle){.roster = p->bundle.roster, .ca = p->bundle.ca, .password = ""};
     return CTL_OK;
 }
 
@@ -154,7 +189,7 @@ static struct path foreign_file(const struct layout *l, const struct bundle *b)
 {
     if (b->ca != NULL && file_differs(path_in(l, CLIENT_CA_FILE).text, b->ca))
         return path_in(l, CLIENT_CA_FILE);
-    if (file_differs(password_path(l, b).text, b->password))
+    if (b->node == NULL && file_differs(password_path(l, b).text, b->password))
         return password_path(l, b);
     return has_profile(l) && !client_profile_lists_nodes(l->dir.text, b) ? client_profile_path(l->dir.text)
                                                                          : (struct path){""};
@@ -167,7 +202,7 @@ static enum ctl_exit reject_other_user(const struct layout *l, const struct bund
             client_profile_path(l->dir.text).text, user.text, bundle_user(b));
     if (b->node != NULL)
         fprintf(stderr,
-                "A node needs this profile and the file " CLIENT_PASSWORD_FILE ". Install the bundle of %s as "
+                "A node needs this profile. Install the bundle of %s as "
                 "its workers' Unix account, or with --into DIR. Then repeat this command with --force.\n",
                 user.text);
     else if (is_for(b, BUNDLE_USER_DEFAULT))
@@ -179,7 +214,7 @@ static enum ctl_exit reject_other_user(const struct layout *l, const struct bund
         fprintf(stderr,
                 "To keep both, install this bundle as its workers' Unix account, without sudo. Or install it "
                 "with --into DIR, and set HOLDFAST_PROFILE=DIR/" CLIENT_PROFILE_FILE " for those workers.\n%s.\n",
-                strcmp(user.text, BUNDLE_USER_DEFAULT) == 0 || has_node(l)
+                strcmp(user.text, BUNDLE_USER_DEFAULT) == 0 || find_nodes(l, b).exist
                     ? "To replace the profile's user, add --force"
                     : path_format("To update the addresses and the CA, install users/%s.bundle", user.text).text);
     return CTL_INPUT;
@@ -196,7 +231,8 @@ static enum ctl_exit check(const struct layout *l, const struct client_plan *p, 
             "%s belongs to another cluster or was not made by 'holdfast setup', and nothing was changed; use "
             "--into DIR to install elsewhere, or --force to move it aside",
             foreign.text);
-    if (has_profile(l) && !p->keeps_user && !is_for(b, client_profile_user(l->dir.text).text))
+    struct path user = client_profile_user(l->dir.text);
+    if (has_profile(l) && !p->keeps_user && !is_for(b, user.text) && !is_administrator(b, user.text))
         return reject_other_user(l, b);
     return CTL_OK;
 }
@@ -213,15 +249,35 @@ enum ctl_exit client_files_check(const struct layout *l, const struct bundle *b)
 
 /* ---- Writing ---- */
 
+static void remove_with_copies(const struct layout *l, struct path password)
+{
+    const char *name = strrchr(password.text, '/') + 1;
+    DIR *dir = opendir(l->dir.text);
+    for (const struct dirent *e; dir != nullptr && (e = readdir(dir)) != nullptr;)
+        if ((strcmp(e->d_name, name) == 0 || fnmatch(path_format("%s.old*", name).text, e->d_name, 0) == 0) &&
+            unlink(path_in(l, e->d_name).text) == 0)
+            printf("Removed %s.\n", path_in(l, e->d_name).text);
+    if (dir != nullptr)
+        closedir(dir);
+}
+
+/* The password file of another cluster stays, and so does the original in the cluster's directory. */
+void client_files_remove_password(const struct layout *l, const struct client_plan *p, const struct bundle *b)
+{
+    bool is_ours = p->previous != nullptr || strcmp(client_files_password_hash(l).hex, b->password_hash.hex) == 0;
+    if (is_ours && !find_nodes(l, b).read_password && !file_exists(path_in(l, "cluster.json").text))
+        remove_with_copies(l, path_in(l, CLIENT_PASSWORD_FILE));
+}
+
 /* A password that a bundle installed does not stay behind when another user takes the profile over. */
 static void remove_other_login(const struct layout *l, const struct bundle *receipt, const struct bundle *b)
 {
     if (receipt->json == NULL || is_for(receipt, bundle_user(b)) ||
-        (is_for(receipt, BUNDLE_USER_DEFAULT) && has_node(l)))
+        (is_for(receipt, BUNDLE_USER_DEFAULT) && find_nodes(l, b).exist))
         return;
     struct path password = password_path(l, receipt);
-    if (!file_differs(password.text, receipt->password) && unlink(password.text) == 0)
-        printf("Removed %s.\n", password.text);
+    if (!file_differs(password.text, receipt->password))
+        remove_with_copies(l, password);
     unlink(receipt_path(l, receipt).text);
 }
 
@@ -235,12 +291,13 @@ static enum ctl_exit write_profile(const struct layout *l, const struct client_p
     enum ctl_exit status = !has_profile(l) || p->previous == NULL || sets_login
                                ? client_profile_create(dir, b)
                                : client_profile_update_nodes(dir, b, p->previous);
+    if (status == CTL_OK && p->is_for_node && !p->keeps_user)
+        status = client_profile_set_node(dir, p->instance);
     if (status != CTL_OK || !changes_user)
         return status;
-    printf("The profile now logs in as %s instead of %s. Restart the programs that use it.\n", bundle_user(b),
-           user.text);
-    if (!p->is_for_node)
-        remove_other_login(l, &p->receipts.of_default, b);
+    printf("The profile now logs in as %s instead of %s. Restart the programs that use it.\n",
+           p->is_for_node ? "the node" : bundle_user(b), user.text);
+    remove_other_login(l, &p->receipts.of_default, b);
     remove_other_login(l, &p->receipts.of_user, b);
     return CTL_OK;
 }
@@ -258,7 +315,7 @@ static void describe(const struct layout *l, const struct client_plan *p)
     if (own_lines.text[0] != '\0')
         printf("Kept your settings in %s, which override the bundle: %s.\n", client_profile_path(l->dir.text).text,
                own_lines.text);
-    if (!p->writes_password)
+    if (p->keeps_user && !p->is_for_node)
         printf("The profile logs in as %s, so the password of default was not installed.\n",
                client_profile_user(l->dir.text).text);
 }
@@ -276,37 +333,11 @@ enum ctl_exit client_files_write(const struct layout *l, const struct client_pla
                              p->own != NULL ? path_format("%s\n", p->own->password).text : NULL, layout_for_group(l));
     if (status == CTL_OK)
         status = write_profile(l, p);
-    if (!p->writes_password)
+    if (!p->writes_password && !p->is_for_node)
         receipt.password = p->own != NULL ? p->own->password : "";
     if (status == CTL_OK)
         status = bundle_write(&receipt, receipt_path(l, b).text);
     if (status == CTL_OK)
         describe(l, p);
-    return status;
-}
-
-enum ctl_exit client_files_install(const struct layout *l, const struct bundle *b)
-{
-    struct client_plan p;
-    enum ctl_exit status = client_plan_init(&p, l, b, false);
-    if (status == CTL_OK)
-        status = client_files_write(l, &p);
-    client_plan_release(&p);
-    return status;
-}
-
-enum ctl_exit client_files_install_login(const struct layout *l, const struct bundle *b)
-{
-    struct client_plan p;
-    struct path user = client_profile_user(l->dir.text);
-    const struct bundle login = {b->roster, b->ca, login_user(b),
-                                 json_string_value(json_object_get(b->login, "password"))};
-    if (login.password == NULL || (!is_for(&login, user.text) && !is_for(b, user.text)))
-        return CTL_OK;
-    enum ctl_exit status = client_plan_init(&p, l, &login, false);
-    p.is_for_node = true;
-    if (status == CTL_OK)
-        status = client_files_write(l, &p);
-    client_plan_release(&p);
     return status;
 }

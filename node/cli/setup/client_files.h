@@ -1,5 +1,5 @@
-/* client_files.h - the client profile of a host, with its CA certificate and password. The nodes of a machine use the
- * same CA and the password of the user default. A function that fails has reported why on standard error. */
+/* client_files.h - the client profile of a host, with its CA certificate and password. On a node's machine, the
+ * node's certificate takes the place of the password. A function that fails has reported why on standard error. */
 #pragma once
 #include "node/cli/setup/client_profile.h"
 #include "node/cli/setup/layout.h"
@@ -19,7 +19,8 @@ struct client_plan {
     int64_t replaced_node; /* A node that the given bundle lists although it has been replaced, or 0. */
     bool keeps_user;       /* The profile logs in as another user than the bundle's, and continues to. */
     bool writes_password;
-    bool is_for_node; /* The password of default stays, even if no node is installed yet. */
+    bool is_for_node; /* The machine gets no password, but logs in as its node with this instance: */
+    unsigned instance;
 };
 
 /* Fails if the layout holds the client files of another cluster or another user. */
@@ -30,9 +31,10 @@ enum ctl_exit client_plan_init(struct client_plan *p, const struct layout *l, co
 void client_plan_release(struct client_plan *p);
 /* Files of another cluster are saved. */
 enum ctl_exit client_files_write(const struct layout *l, const struct client_plan *p);
-/* The three functions above in one, for the bundle of a node. */
-enum ctl_exit client_files_install(const struct layout *l, const struct bundle *b);
-/* Gives the profile the login in a node's bundle, if there is one, unless the profile has a third user. */
-enum ctl_exit client_files_install_login(const struct layout *l, const struct bundle *b);
-/* Finds the IDs of the nodes that are installed in the layout's directory, and returns their number. */
-size_t client_files_nodes(const struct layout *l, int64_t ret[MACHINES_MAX]);
+/* Does the layout have a node of the bundle's cluster that logs in with its certificate? */
+bool client_files_has_node_login(const struct layout *l, const struct bundle *b);
+/* The hash of the installed password of default, or "". */
+struct bundle_hash client_files_password_hash(const struct layout *l);
+/* Deletes the password of default that version 0.6 or a client.bundle left on a node's machine, unless another node
+ * there still reads it. Call this when the node's settings and receipt are written. */
+void client_files_remove_password(const struct layout *l, const struct client_plan *p, const struct bundle *b);

@@ -18,7 +18,7 @@ static enum ctl_exit try_bundle(const struct ctl *ctl, const struct layout *l, c
     struct path ca = path_format("%s/" DRAFT_CA_FILE, l->dir.text);
     enum ctl_exit status = b->ca != NULL ? file_write(ca.text, b->ca, FILE_PRIVATE) : CTL_OK;
     if (status == CTL_OK)
-        *ret = client_login_try_bundle(ctl, l, b, b->ca != NULL ? ca.text : NULL, !p->keeps_user);
+        *ret = client_login_try_bundle(ctl, l, b, b->ca != NULL ? ca.text : NULL, p->writes_password);
     unlink(ca.text);
     return status;
 }
@@ -79,6 +79,8 @@ static enum ctl_exit verify(const struct ctl *ctl, const struct layout *l, const
         v = client_login_try_profile(ctl, l);
     switch (v.result) {
     case LOGIN_ACCEPTED:
+        if (!bundle_has_password(b))
+            return ctl_say(CTL_OK, "this machine runs a node, so only the addresses and the CA were installed");
         printf("The cluster accepts the login of the user %s.\n", client_profile_user(l->dir.text).text);
         client_login_report(ctl, l, b);
         return CTL_OK;
@@ -120,6 +122,12 @@ enum ctl_exit client_install(const struct ctl *ctl, const struct bundle *b)
     enum ctl_exit status = layout_for_client(&l, option_text(ctl->options, "into"));
     if (status == CTL_OK)
         status = layout_open(&l);
+    if (status == CTL_OK && b->user != nullptr && strcmp(b->user, BUNDLE_USER_DEFAULT) != 0 &&
+        client_files_has_node_login(&l, b) && client_login_is_administrator(ctl, &l, b))
+        return ctl_say(CTL_OK,
+                       "the password of the administrator %s was not installed, because it would outlive this "
+                       "machine's node; the node's certificate is an administrator's login already",
+                       b->user);
     if (status == CTL_OK && !option_given(ctl->options, "force"))
         status = client_files_check(&l, b);
     if (status == CTL_OK)

@@ -101,6 +101,22 @@ struct login_verdict client_login_try_bundle(const struct ctl *ctl, const struct
     return try_nodes(&a.options, with_password);
 }
 
+bool client_login_is_administrator(const struct ctl *ctl, const struct layout *l, const struct bundle *b)
+{
+    struct access a;
+    struct client *c = nullptr;
+    struct resp_value *reply = nullptr;
+    access_init(&a, ctl, l, PROBE_MS);
+    a.options.user = bundle_user(b);
+    a.options.password = b->password;
+    bool may = client_open(&a.options, &c) == 0 &&
+               client_call(c, false, 2, (const char *const[]){"ACL", "USERS"}, nullptr, &reply) == 0 &&
+               reply->type != RESP_ERROR;
+    resp_value_free(reply);
+    client_close(c);
+    return may;
+}
+
 struct login_verdict client_login_try_profile(const struct ctl *ctl, const struct layout *l)
 {
     struct access a;
@@ -256,7 +272,7 @@ void client_login_report(const struct ctl *ctl, const struct layout *l, const st
     struct access a;
     struct client *c = NULL;
     int64_t nodes[MACHINES_MAX];
-    size_t n_nodes = strcmp(bundle_user(b), BUNDLE_USER_DEFAULT) == 0 ? client_files_nodes(l, nodes) : 0;
+    size_t n_nodes = 0;
     access_init(&a, ctl, l, REPORT_MS);
     if (n_nodes > 0 && strcmp(a.user.text, BUNDLE_USER_DEFAULT) != 0) {
         a.user = path_format(BUNDLE_USER_DEFAULT);

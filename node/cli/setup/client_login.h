@@ -15,6 +15,8 @@ struct login_verdict {
  * If `with_password` is false, only a failure of TLS is a rejection. */
 struct login_verdict client_login_try_bundle(const struct ctl *ctl, const struct layout *l, const struct bundle *b,
                                              const char *ca, bool with_password);
+/* Does the cluster say that the user of this bundle may manage users? */
+bool client_login_is_administrator(const struct ctl *ctl, const struct layout *l, const struct bundle *b);
 /* Tries the installed profile. Both functions ignore the logins in the environment. */
 struct login_verdict client_login_try_profile(const struct ctl *ctl, const struct layout *l);
 /* Reports which password of the bundle's user this host has now. That may complete a rotation, so call it after the

@@ -29,6 +29,11 @@ static bool is_default(const char *user)
     return strcmp(user, BUNDLE_USER_DEFAULT) == 0;
 }
 
+static bool is_of_node(const struct bundle *b)
+{
+    return b->password != nullptr && !bundle_has_password(b);
+}
+
 struct path client_profile_password_name(const char *user)
 {
     return is_default(user) ? path_format(CLIENT_PASSWORD_FILE) : path_format("%s.password", user);
@@ -63,9 +68,11 @@ struct path client_profile_own_lines(const char *dir, const struct bundle *b, co
     bool is_known = known_login != NULL && strncmp(password_file.text, known_login, strlen(known_login)) == 0;
     add_name(&names, !client_profile_lists_nodes(dir, b), "nodes");
     add_name(&names, strcmp(value_of(dir, "ca").text, b->ca != NULL ? CLIENT_CA_FILE : "") != 0, "ca");
+    add_name(&names, !is_known && strcmp(client_profile_user(dir).text, bundle_user(b)) != 0, "user");
+    if (is_of_node(b))
+        return names;
     add_name(&names, value_of(dir, "cert").text[0] != '\0', "cert");
     add_name(&names, value_of(dir, "key").text[0] != '\0', "key");
-    add_name(&names, !is_known && strcmp(client_profile_user(dir).text, bundle_user(b)) != 0, "user");
     add_name(&names, !is_known && strcmp(password_file.text, client_profile_password_name(bundle_user(b)).text) != 0,
              "password_file");
     return names;
@@ -78,7 +85,7 @@ enum ctl_exit client_profile_create(const char *dir, const struct bundle *b)
     const struct settings_edit edits[] = {{"nodes", nodes.text},
                                           {"ca", b->ca != NULL ? CLIENT_CA_FILE : NULL},
                                           {"user", is_default(bundle_user(b)) ? NULL : b->user},
-                                          {"password_file", password_file.text}};
+                                          {"password_file", is_of_node(b) ? NULL : password_file.text}};
     struct path path = client_profile_path(dir);
     size_t n = countof(edits);
     bool has_conflict = false;
@@ -111,5 +118,13 @@ enum ctl_exit client_profile_update_nodes(const char *dir, const struct bundle *
 enum ctl_exit client_profile_set_login(const char *dir, const char *user, const char *password_file)
 {
     const struct settings_edit edits[] = {{"user", is_default(user) ? NULL : user}, {"password_file", password_file}};
+    return settings_apply(client_profile_path(dir).text, edits, countof(edits), FILE_PUBLIC);
+}
+
+enum ctl_exit client_profile_set_node(const char *dir, unsigned instance)
+{
+    struct path stem = instance != 0 ? path_format("node-%u", instance) : path_format("node");
+    struct path cert = path_format("%s.crt", stem.text), key = path_format("%s.key", stem.text);
+    const struct settings_edit edits[] = {{"cert", cert.text}, {"key", key.text}, {"user"}, {"password_file"}};
     return settings_apply(client_profile_path(dir).text, edits, countof(edits), FILE_PUBLIC);
 }

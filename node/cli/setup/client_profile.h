@@ -6,7 +6,7 @@
 
 #define CLIENT_PROFILE_FILE "client.conf"
 #define CLIENT_CA_FILE "ca.crt"
-#define CLIENT_PASSWORD_FILE "password" /* Of the user default. The nodes of a machine use it too. */
+#define CLIENT_PASSWORD_FILE "password" /* Of the user default. */
 
 struct path client_profile_path(const char *dir);
 /* Makes the clients that this process opens later use the profile, and no other cluster from the environment. */
@@ -28,3 +28,5 @@ enum ctl_exit client_profile_create(const char *dir, const struct bundle *b);
  * cluster's machines change, and is then saved. */
 enum ctl_exit client_profile_update_nodes(const char *dir, const struct bundle *b, const struct bundle *previous);
 enum ctl_exit client_profile_set_login(const char *dir, const char *user, const char *password_file);
+/* Makes the certificate of the machine's node with this instance the profile's login. */
+enum ctl_exit client_profile_set_node(const char *dir, unsigned instance);

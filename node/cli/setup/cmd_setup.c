@@ -91,6 +91,8 @@ static enum ctl_exit conclude(const struct ctl *ctl, const struct inventory *v, 
 {
     enum ctl_exit status = journal_append(ctl, v, c);
     forecast_run(ctl, v, c->before.id != 0 ? &c->before : NULL, c->after.id != c->before.id ? &c->after : NULL);
+    if (c->before.id != 0 && c->after.id != c->before.id)
+        inventory_warn_about_exposed(v);
     print_tolerance(v);
     return status;
 }
@@ -396,8 +398,8 @@ static const struct ctl_verb install_verb = {
         .details = "If BUNDLE is '-', it is read from standard input. A node's bundle needs root. Without root, "
                    "client.bundle installs the profile for the current user.\n"
                    "The command waits until the node serves clients, unless too few nodes are running for a quorum. "
-                   "If the user default is disabled, the machine's profile gets the login of the directory's profile. "
-                   "HOLDFAST_USER and HOLDFAST_PASSWORD_FILE override the login. Data from 'holdfast recover apply' "
+                   "The profile on a node logs in with the node's certificate. There, client.bundle only updates the "
+                   "addresses and the CA. Data from 'holdfast recover apply' "
                    "gets the directory's users before its node starts. Installing a bundle again is harmless.",
         .timeout = WAIT_NOTE,
         .omits_output = true,

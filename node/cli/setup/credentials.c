@@ -8,6 +8,7 @@
 #include <inttypes.h>
 #include <openssl/x509v3.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
@@ -81,18 +82,41 @@ static enum ctl_exit reject(const struct part parts[PARTS_N], const struct machi
     return CTL_INPUT;
 }
 
+static enum ctl_exit open_parts(const struct layout *l, const struct bundle *b, const struct bundle *previous,
+                                struct part ret[PARTS_N])
+{
+    const struct bundle *old = previous != NULL ? previous : &(struct bundle){0};
+    struct path ca = path_format("%s/" CLIENT_CA_FILE, l->dir.text);
+    ret[PART_CA] = (struct part){"the bundle's CA", ca, b->ca, old->ca, .fd = -1};
+    ret[PART_CERT] = (struct part){"the bundle's certificate", l->cert, b->cert, old->cert, .fd = -1};
+    ret[PART_KEY] = (struct part){"the bundle's key", l->key, b->key, old->key, .fd = -1};
+    for (size_t i = 0; i < PARTS_N; i++)
+        if (!part_open(&ret[i]))
+            return ctl_say(CTL_OUTPUT, "cannot check %s: %s", ret[i].label, strerror(errno));
+    return CTL_OK;
+}
+
+/* The files in memory stay open until the process exits. */
+enum ctl_exit credentials_use(const struct layout *l, const struct bundle *b, const struct bundle *previous)
+{
+    struct part parts[PARTS_N];
+    enum ctl_exit status = open_parts(l, b, previous, parts);
+    setenv("HOLDFAST_PROFILE", "none", 1);
+    setenv("HOLDFAST_NODES", machines_client_addresses(&b->roster.machines).text, 1);
+    setenv("HOLDFAST_CA", parts[PART_CA].path.text, 1);
+    setenv("HOLDFAST_CERT", parts[PART_CERT].path.text, 1);
+    setenv("HOLDFAST_KEY", parts[PART_KEY].path.text, 1);
+    unsetenv("HOLDFAST_PASSWORD");
+    unsetenv("HOLDFAST_PASSWORD_FILE");
+    unsetenv("HOLDFAST_DATABASE");
+    return status;
+}
+
 enum ctl_exit credentials_check(const struct layout *l, const struct bundle *b, const struct bundle *previous)
 {
     char why[TLS_WHY_MAX];
-    const struct bundle *old = previous != NULL ? previous : &(struct bundle){0};
-    struct part parts[PARTS_N] = {
-        [PART_CA] = {"the bundle's CA", path_format("%s/" CLIENT_CA_FILE, l->dir.text), b->ca, old->ca, .fd = -1},
-        [PART_CERT] = {"the bundle's certificate", l->cert, b->cert, old->cert, .fd = -1},
-        [PART_KEY] = {"the bundle's key", l->key, b->key, old->key, .fd = -1}};
-    enum ctl_exit status = CTL_OK;
-    for (size_t i = 0; status == CTL_OK && i < PARTS_N; i++)
-        if (!part_open(&parts[i]))
-            status = ctl_say(CTL_OUTPUT, "cannot check %s: %s", parts[i].label, strerror(errno));
+    struct part parts[PARTS_N];
+    enum ctl_exit status = open_parts(l, b, previous, parts);
     if (status == CTL_OK && !load(parts, b->node, why))
         status = reject(parts, b->node, why);
     for (size_t i = 0; i < PARTS_N; i++)

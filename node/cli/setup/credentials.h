@@ -6,5 +6,8 @@
 /* Fails if the node would reject the files that it has after the installation, and has then reported why on standard
  * error. `previous` is the installed bundle of the same cluster, or NULL. Changes no file. */
 enum ctl_exit credentials_check(const struct layout *l, const struct bundle *b, const struct bundle *previous);
+/* Makes the clients that this process opens later log in with the same files, which need not be installed yet, whatever
+ * cluster and login the environment names. */
+enum ctl_exit credentials_use(const struct layout *l, const struct bundle *b, const struct bundle *previous);
 /* Warns about what the node loses with the bundle's certificate. Call this before the installation. */
 void credentials_warn(const struct layout *l, const struct bundle *b, const struct bundle *previous);

@@ -33,7 +33,7 @@ enum ctl_exit hand_edits_save_user_bundle(const struct inventory *v, const char 
     struct path file = inventory_password_path(v, user), bundle = inventory_bundle_path(v, user);
     struct bundle b;
     bool has_changed = bundle_peek(&b, bundle.text) && !file_exists(path_format("%s.new", file.text).text) &&
-                       settings_read_secret(file.text, password, sizeof password, why) &&
+                       settings_read_secret(file.text, password, sizeof password, why) && b.password != NULL &&
                        strcmp(password, b.password) != 0;
     bundle_release(&b);
     if (!has_changed)
@@ -45,9 +45,21 @@ enum ctl_exit hand_edits_save_user_bundle(const struct inventory *v, const char 
     return file_save_copy(bundle.text);
 }
 
-static void warn_if_changed(const struct inventory *v, const char *name, const char *bundled, struct names *reported)
+static bool differs(const struct inventory *v, const char *name, const char *bundled)
 {
-    if (bundled == NULL || names_have(reported, name) || !file_differs(inventory_path(v, name).text, bundled))
+    return bundled != NULL && file_differs(inventory_path(v, name).text, bundled);
+}
+
+static bool has_other_password(const struct inventory *v, const struct bundle *b)
+{
+    char password[BUNDLE_PASSWORD_BYTES_MAX + 1], why[SETTINGS_WHY_MAX];
+    return settings_read_secret(inventory_path(v, CLIENT_PASSWORD_FILE).text, password, sizeof password, why) &&
+           strcmp(bundle_hash_of(password).hex, b->password_hash.hex) != 0;
+}
+
+static void warn_if(bool has_changed, const struct inventory *v, const char *name, struct names *reported)
+{
+    if (!has_changed || names_have(reported, name))
         return;
     names_add(reported, name);
     ctl_say(CTL_OK,
@@ -63,9 +75,10 @@ void hand_edits_warn_about_bundles(const struct inventory *v)
         const struct machine *m = &v->roster.machines.all[i];
         struct bundle b;
         if (bundle_peek(&b, inventory_path(v, machine_bundle_name(m).text).text)) {
-            warn_if_changed(v, CLIENT_CA_FILE, b.ca, &reported);
-            warn_if_changed(v, CLIENT_PASSWORD_FILE, b.password, &reported);
-            warn_if_changed(v, path_format("node-%" PRId64 ".crt", m->id).text, b.cert, &reported);
+            struct path cert = path_format("node-%" PRId64 ".crt", m->id);
+            warn_if(differs(v, CLIENT_CA_FILE, b.ca), v, CLIENT_CA_FILE, &reported);
+            warn_if(has_other_password(v, &b), v, CLIENT_PASSWORD_FILE, &reported);
+            warn_if(differs(v, cert.text, b.cert), v, cert.text, &reported);
         }
         bundle_release(&b);
     }

@@ -1,6 +1,7 @@
 /* inventory.c - the list of machines is written last, so an interrupted command can be repeated. The certificates of
  * former nodes stay in the directory: their names record which IDs have been used. */
 #include "node/cli/setup/inventory.h"
+#include "node/cli/setup/exposure.h"
 #include "node/cli/setup/client_files.h"
 #include "node/cli/setup/hand_edits.h"
 #include "node/cli/setup/inventory_bundles.h"
@@ -104,6 +105,8 @@ enum ctl_exit inventory_open(struct inventory *v, const char *dir)
     status = file_lock_directory(dir);
     if (status == CTL_OK)
         status = roster_read(&v->roster, inventory_path(v, ROSTER_FILE).text);
+    if (status == CTL_OK)
+        status = exposure_record(dir, &v->roster.machines);
     advance_serial(&v->roster);
     return status == CTL_OK ? check_distinct(v) : status;
 }

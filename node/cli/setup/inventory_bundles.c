@@ -2,6 +2,7 @@
 #include "node/cli/setup/inventory_bundles.h"
 #include "node/cli/setup/client_files.h"
 #include "node/cli/setup/client_profile.h"
+#include "node/cli/setup/exposure.h"
 #include "node/cli/setup/hand_edits.h"
 #include "node/cli/setup/metrics_token.h"
 #include "node/cli/setup/user_record.h"
@@ -50,7 +51,8 @@ static enum ctl_exit write_bundle(const struct inventory *v, struct bundle b, st
                          inventory_path(v, CLIENT_CA_FILE).text);
     b.roster = v->roster;
     b.ca = ca;
-    b.password = password;
+    b.password = b.node == NULL ? password : NULL;
+    b.password_hash = bundle_hash_of(password);
     struct metrics_token token;
     if (status == CTL_OK && b.node != NULL) {
         status = metrics_token_load(v->dir, &token);
@@ -120,6 +122,23 @@ enum ctl_exit inventory_each_user(const struct inventory *v,
     }
     closedir(dir);
     return status;
+}
+
+static enum ctl_exit warn_if_exposed(const struct inventory *v, const char *user)
+{
+    if (!exposure_has(v->dir, user_record_file_hash(v, user).text))
+        return CTL_OK;
+    return ctl_say(CTL_OK,
+                   "warning: the old machine can still log in as %s, because version 0.6 or earlier put that password "
+                   "on the nodes; to lock it out, run 'holdfast setup renew %s', install the nodes' bundles, and run "
+                   "(with --now if the machine is in other hands): holdfast user rotate %s --dir %s",
+                   user, path_quote(v->dir).text, user, path_quote(v->dir).text);
+}
+
+void inventory_warn_about_exposed(const struct inventory *v)
+{
+    warn_if_exposed(v, BUNDLE_USER_DEFAULT);
+    inventory_each_user(v, warn_if_exposed);
 }
 
 static enum ctl_exit write_user_bundle(const struct inventory *v, const char *user)

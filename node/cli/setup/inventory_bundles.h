@@ -20,3 +20,5 @@ enum ctl_exit inventory_write_bundle(const struct inventory *v, const struct mac
 enum ctl_exit inventory_refresh_node_bundles(const struct inventory *v);
 /* Writes the profile, client.bundle and the bundles of all users. */
 enum ctl_exit inventory_write_client_bundles(const struct inventory *v);
+/* For a machine that leaves: warns about each current password that has been in a node's bundle. */
+void inventory_warn_about_exposed(const struct inventory *v);

@@ -7,9 +7,9 @@
 
 struct layout {
     bool is_system;  /* The directories of the package, as opposed to those of a user or of --into. */
-    struct path dir; /* Holds the profile, the password and the certificates. */
+    struct path dir; /* Holds the profile, a password and the certificates. */
     uid_t user;      /* Of the node. FILE_OWN: the current user. */
-    gid_t group;     /* May read the password. FILE_OWN: no group may. */
+    gid_t group;     /* May read the password or the key. FILE_OWN: no group may. */
 
     /* Only for a node: */
     char unit[32]; /* holdfast or holdfast@INSTANCE */

@@ -218,8 +218,10 @@ static enum ctl_exit run_recover(struct ctl *ctl)
     }
     if (status == CTL_OK && (status = replace_all(ctl, &v)) == CTL_OK)
         status = write_order(&v, source, order);
-    if (status == CTL_OK)
+    if (status == CTL_OK) {
+        inventory_warn_about_exposed(&v);
         print_steps(&v, source);
+    }
     json_decref(order);
     return status;
 }

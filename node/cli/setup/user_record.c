@@ -4,9 +4,7 @@
 #include "node/cli/setup/client_profile.h"
 #include "node/cli/setup/inventory_bundles.h"
 #include "node/settings/settings_file.h"
-#include "store/base/hex.h"
 #include <dirent.h>
-#include <openssl/evp.h>
 #include <string.h>
 
 #define RECORD_FILE "users.json"
@@ -15,12 +13,7 @@
 
 struct path user_record_hash(const char *password)
 {
-    struct path hash = {"#"};
-    uint8_t digest[EVP_MAX_MD_SIZE];
-    unsigned len = 0;
-    if (EVP_Digest(password, strlen(password), digest, &len, EVP_sha256(), NULL) == 1)
-        hex_encode(digest, len, hash.text + 1); /* Otherwise the cluster rejects the empty hash. */
-    return hash;
+    return path_format("#%s", bundle_hash_of(password).hex);
 }
 
 static bool read_password(const struct inventory *v, const char *user, char ret[BUNDLE_PASSWORD_BYTES_MAX + 1])
@@ -116,5 +109,5 @@ json_t *user_record_login(const struct inventory *v, const json_t *users)
     if ((rules != NULL && strncmp(rules, "on ", strlen("on ")) == 0) || strcmp(user.text, BUNDLE_USER_DEFAULT) == 0 ||
         !read_password(v, user.text, password))
         return NULL;
-    return json_pack("{s:s, s:s}", "user", user.text, "password", password);
+    return json_pack("{s:s}", "user", user.text);
 }

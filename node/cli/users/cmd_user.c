@@ -308,10 +308,7 @@ static enum ctl_exit disable(struct user_call *call)
     if (n > 0)
         printf("It has %" PRId64 " session%s. To end its sessions before they expire, run: holdfast session kill %s\n",
                n, n == 1 ? "" : "s", path_quote(call->name).text);
-    if (strcmp(call->name, BUNDLE_USER_DEFAULT) == 0)
-        puts("The backups and the CLI on the nodes need another login; see "
-             "docs/operating/users.md#disable-the-user-default.");
-    else
+    if (strcmp(call->name, BUNDLE_USER_DEFAULT) != 0)
         usage_note_schedules(call->ctl, call->name, true);
     return user_files_hand_over(&call->files, call->name, caller.text);
 }

@@ -126,12 +126,7 @@ void user_print_install(const char *host, const char *bundle)
 
 static void print_installs(const struct user_call *call)
 {
-    const struct inventory *v = &call->files.inventory;
     puts("Next: install the new bundle on each host, in the same way as the last one. Nothing needs a restart.");
-    for (size_t i = 0; is_default(call) && call->files.has_inventory && i < v->roster.machines.n; i++) {
-        const struct machine *m = &v->roster.machines.all[i];
-        user_print_install(m->host, inventory_path(v, machine_bundle_name(m).text).text);
-    }
     user_print_install("HOST", user_files_bundle(&call->files, call->name).text);
 }
 

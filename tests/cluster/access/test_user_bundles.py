@@ -152,11 +152,9 @@ def test_no_bundle_replaces_another_login() -> None:
 
         install(m, "n1", "users/a", "--force", says="now logs in as a")
         install(m, "n1", "n1", says="Kept your settings")
-        m.on("n1", "cmp /etc/holdfast/password cluster/password; holdfast set b:k 1", REFUSED, "NOPERM")
+        m.on("n1", "holdfast set b:k 1", REFUSED, "NOPERM")
 
-        m.on("n1", "cd /etc/holdfast; cp a.password password; sed -i s/a.password/password/ client.conf")
-        m.on("n1", "holdfast setup install cluster/client.bundle; holdfast set a:k 1", says="was not installed")
-        m.on("n1", "cp cluster/password /etc/holdfast/")
+        m.on("n1", "holdfast setup install cluster/client.bundle; ! grep -rf cluster/password /etc/holdfast")
 
         # The only way to give a host its own user in release 0.3.
         install(m, "w2", "client")
@@ -238,15 +236,14 @@ def test_advice_without_the_user_default_slow() -> None:
         install(m, "n1", "n1", into)
         wait_for(lambda: "Created" in m.run("holdfast user add shop --prefix shop: || true"), 20, "feature level 4")
         m.run("holdfast user add ops --role admin --all-keys; holdfast user disable default --user ops")
-        install(m, "n1", "users/ops", into + " --force")
+        install(m, "n1", "users/ops", "--into /root/ops")
 
         expect("warning" not in m.run("holdfast user rotate ops --now"), "a rotation counts as an edit")
-        for command, status in ((f"holdfast setup restart {into}", 0), (f"{cli} get k", REFUSED),
-                                (f"{cli} status", REFUSED), (f"{cli} ping", REFUSED)):
-            said = m.on("n1", command, status, "install the current bundle of the user ops")
+        as_ops = "HOLDFAST_PROFILE=/root/ops/client.conf holdfast"
+        for command in "get k", "status", "ping":
+            said = m.on("n1", f"{as_ops} {command}", REFUSED, "install the current bundle of the user ops")
             expect("recovered" not in said and "HOLDFAST_PASSWORD_FILE" not in said, "%s: %s", command, said)
-        expect("bundle" not in m.on("n1", f"HOLDFAST_PASSWORD=wrong {cli} status", REFUSED), "advice on a bundle")
-        install(m, "n1", "n1", into, says="is serving clients")
+        expect("bundle" not in m.on("n1", f"HOLDFAST_PASSWORD=wrong {as_ops} status", REFUSED), "advice on a bundle")
 
         m.on("n1", f"{cli} backup b.db; holdfast setup stop {into}")
         m.reinstall("n1")

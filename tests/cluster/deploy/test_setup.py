@@ -53,11 +53,11 @@ def served_certificate(m: Machines, host: str) -> str:
 
 
 def check_protection(m: Machines) -> None:
-    modes = m.on("n1", "cd /etc/holdfast; stat -c '%U:%G %a' holdfast.conf node.key password ca.crt client.conf /var/lib/holdfast/state.db")
-    expect(modes.splitlines() == ["root:holdfast 640", "holdfast:holdfast 600", "root:holdfast 640", "root:root 644", "root:root 644",
+    modes = m.on("n1", "cd /etc/holdfast; stat -c '%U:%G %a' holdfast.conf node.key ca.crt client.conf /var/lib/holdfast/state.db")
+    expect(modes.splitlines() == ["root:holdfast 640", "root:holdfast 640", "root:root 644", "root:root 644",
                                   "holdfast:holdfast 600"], "the files have %s", modes)
     m.on("n1", AS_USER % "--groups holdfast" + "holdfast get greeting", says="hello")
-    m.on("n1", AS_USER % "--clear-groups" + "holdfast get greeting", USAGE, "password")
+    m.on("n1", AS_USER % "--clear-groups" + "holdfast get greeting", USAGE, "use sudo")
     m.run("redis-cli --tls --cacert cluster/ca.crt -h n2 -p 7401 get greeting", NO, "NOAUTH")
     m.on("w1", "HOLDFAST_PROFILE=none holdfast --nodes n2:7401 get greeting", REFUSED, "TLS")
     m.on("w1", "printf 'GET /readyz HTTP/1.0\\r\\n\\r\\n' | openssl s_client -quiet -verify_return_error -verify_hostname n3 "
@@ -151,13 +151,13 @@ def test_install_destroys_nothing() -> None:
         m.on("n1", "holdfast setup stop")
         expect_refusal(m, "n1", "other", "not known to belong to this cluster")
         m.on("n1", "holdfast setup install other/client.bundle", INPUT, "another cluster")
-        m.on("n1", "rm -r /etc/holdfast/{*.conf,*.crt,*.key,password,.[a-z]*}")
+        m.on("n1", "rm -r /etc/holdfast/{*.conf,*.crt,*.key,.[a-z]*}")
         expect_refusal(m, "n1", "other", "not known to belong to this cluster")
         install(m, "n1")
         m.on("n1", "holdfast get owner", says="first")
         install(m, "n1", "other", "--force", says="Moved the old data")
         m.on("n1", "holdfast get owner", NO)
-        m.on("n1", "holdfast recover plan /var/lib/holdfast/replaced-*; cmp cluster/password /etc/holdfast/password.old")
+        m.on("n1", "holdfast recover plan /var/lib/holdfast/replaced-*; cmp cluster/node-1.key /etc/holdfast/node.key.old*")
 
         m.on("n2", AS_USER % "--clear-groups" + "holdfast setup install - <other/client.bundle", says="/tmp/user/.config/holdfast/client.conf")
         m.on("n2", AS_USER % "--clear-groups" + "holdfast set k v")
@@ -328,13 +328,8 @@ def test_outdated_bundles_and_lost_quorum_slow() -> None:
         m.on("n3", "holdfast setup start")
         m.run("REDISCLI_AUTH=$(cat cluster/password) redis-cli --tls --cacert cluster/ca.crt -h n1 -p 7401 <<<$'%s'"
               % "acl setuser ops on >secret ~* &* +@all\\nacl setuser default off")
-        install(m, "n4", status=REFUSED, says="HOLDFAST_USER")
-        login = "HOLDFAST_USER=ops HOLDFAST_PASSWORD=secret"
-        m.on("n4", login + " holdfast setup install cluster/n4.bundle", says="as a voter")
-        m.on("n4", "holdfast setup restart", says="rejected the profile's login")
-        m.run("holdfast setup renew cluster")
-        install(m, "n4", says="default is disabled")
-        expect_healthy(m, "n4", [1, 6, 8, 9], login)
+        install(m, "n4", says="as a voter")
+        expect_healthy(m, "n4", [1, 6, 8, 9])
 
 
 def test_recovery_slow() -> None:
@@ -521,7 +516,7 @@ def test_new_password_and_new_ca_slow() -> None:
         renew_all()
         m.run("cp next/ca.crt cluster/")
         renew_all()
-        m.on("n2", "holdfast setup restart; cmp next/ca.crt /etc/holdfast/ca.crt; cat /etc/holdfast/password", says="new secret")
+        m.on("n2", "holdfast setup restart; cmp next/ca.crt /etc/holdfast/ca.crt")
         expect_healthy(m, "n2", [1, 2, 3])
 
 
@@ -533,7 +528,7 @@ def test_old_copy_of_the_directory_slow() -> None:
         install(m, "n1", "client")
         m.run("holdfast setup renew old; holdfast setup renew old; holdfast setup renew old")  # Its serial is now the higher one.
         m.on("n1", "holdfast setup install old/n1.bundle", says="it lists node 3, which has been replaced")
-        m.on("n1", "cmp cluster/password /etc/holdfast/password; grep n4:7401 /etc/holdfast/client.conf")
+        m.on("n1", "HOLDFAST_PASSWORD_FILE=cluster/password holdfast get greeting; grep n4:7401 /etc/holdfast/client.conf")
         m.run("cp cluster/password old/; holdfast setup replace old n2")
         m.on("n2", "holdfast setup install old/n2.bundle", REFUSED, "node 4 is a member at n4:7501")
         expect_healthy(m, "n1", [1, 2, 4])

@@ -118,7 +118,7 @@ def test_edits_in_the_directory_are_kept_or_reported():
         d.edit("cluster.json", '"id": 2,', '"id": 2, "rack": "b",')
         d.edit("prometheus.yml", "15s", "5s")
         d.edit("alerts.yml", "for: 30s", "for: 31s")
-        d.edit("n1.bundle", '"password": "', '"password": "mine')
+        d.edit("n1.bundle", '"password_hash": "', '"password_hash": "mine')
         other = Ca(d.name + "/other")
         d.edit("ca.crt", "END CERTIFICATE-----\n", "END CERTIFICATE-----\n" + Path(other.ca).read_text())
         said = d.setup("replace", "n2", "n4")
@@ -199,22 +199,14 @@ def check_rejected_renewals(site):
     n1.run("holdfast setup restart; " + INSTALL, says="is serving clients")
 
     renew("echo second >cluster/password; echo max_clints = 5 >>" + SETTINGS)
-    expect_unchanged(n1, INPUT, "max_clints")
-    n1.run("sed -i /max_clints/d %s; %s" % (SETTINGS, INSTALL))
-    n1.run("REDISCLI_AUTH=second redis-cli --tls --cacert cluster/ca.crt -h n1 -p 7401 config set requirepass second")
-    renew("echo third >cluster/password")
-    expect_unchanged(n1, REFUSED, "rejects the password")
-    expect_unchanged(n1, REFUSED, "rejects the password", "HOLDFAST_PASSWORD=second " + INSTALL)
-    n1.run("holdfast setup stop; " + INSTALL, REFUSED, "the previous password was restored")
-    n1.run("holdfast set k v")
-    return n1
+    n1.run(INSTALL, INPUT, "max_clints")
+    n1.run("holdfast set k v; sed -i /max_clints/d %s; %s" % (SETTINGS, INSTALL))
+    n1.run("HOLDFAST_PASSWORD=second holdfast get k")
 
 
 def test_install_fails_if_the_node_does_not_use_the_bundle():
     with Machines("n1") as m:
-        n1 = check_rejected_renewals(m)
-        n1.run("holdfast setup replace cluster n1")
-        expect_unchanged(n1, REFUSED, "If the password has changed")
+        check_rejected_renewals(m)
 
 
 def test_install_fails_under_systemd_slow():
@@ -234,7 +226,7 @@ def test_edits_on_a_machine_are_kept_or_reported():
         expect_unchanged(n1, INPUT, "Delete it to use the bundle's certificate")
         n1.run("cat own/node-1.key >/etc/holdfast/node.key; " + INSTALL, says="Kept your version")
         n1.run("holdfast setup renew cluster; " + INSTALL, says="--names public")
-        n1.run("chmod 640 /etc/holdfast/node.key; holdfast setup renew cluster; " + INSTALL, says="and 640")
+        n1.run("chmod 600 /etc/holdfast/node.key; holdfast setup renew cluster; " + INSTALL, says="and 600")
 
         n1.run("holdfast cert authority next; cp next/ca.* cluster/; holdfast setup renew cluster")
         n1.run(INSTALL, says="did not trust before")

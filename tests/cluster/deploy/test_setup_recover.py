@@ -222,9 +222,7 @@ def test_neither_advice_nor_a_recovery_brings_a_credential_back() -> None:
         lose(m, "n1")
         m.run("holdfast setup recover cluster n1 $PWD/backup.db")
         install(m, "n1", "--timeout 1s", TIMED_OUT, "default: kept, but REJECTS")
-        install(m, "n1", "--force", REFUSED, "write the new one to DIR/password")
-        m.run("cp hand cluster/password; holdfast setup renew cluster")
-        install(m, "n1", says="is serving clients")
+        install(m, "n1", "--force", says="is serving clients")
         expect_logins(m, "default:hand", "default:leaked/default")
 
 
@@ -316,8 +314,6 @@ def test_new_machines_enforce_the_policy() -> None:
         m.on("n2", "mkdir /root/audit")
         m.on("n3", "mkdir /root/audit")
         m.run("holdfast setup replace cluster n1 n3")
-        m.on("n3", f"unset HOLDFAST_CERT HOLDFAST_KEY; holdfast setup install cluster/n3.bundle {INTO} --timeout 2s",
-             UNAVAILABLE, "HOLDFAST_CERT")
         install(m, "n3", says="as a voter")
         expect_policy("n3")
         m.run(ADMIN + "status --wait 1m", says=": healthy")
@@ -327,7 +323,6 @@ def test_new_machines_enforce_the_policy() -> None:
         m.variables.clear()
         m.run("holdfast setup recover cluster n2 $PWD/backup.db")
         install(m, "n2", "--force --timeout 1s", TIMED_OUT, "tls_client_certs = yes")
-        install(m, "n2", "--force", REFUSED, "HOLDFAST_CERT")
+        install(m, "n2", "--force", says="is serving clients")
         m.variables.update(certificate)
-        install(m, "n2", says="is serving clients")
         expect_policy("n2")
