@@ -2,6 +2,7 @@
 #include "node/server/logging/log.h"
 #include "node/server/member/identity/identity.h"
 #include "node/server/member/node_state.h"
+#include "node/server/tls/trust.h"
 #include "store/base/file.h"
 #include "store/base/generation.h"
 #include <errno.h>
@@ -37,6 +38,8 @@ void node_meet_other_cluster(void *ctx, const struct frame_greeting *g)
     struct generation own = generation_of(n->cluster_id, replica_identity(n->cluster.replica));
     if (!generation_must_stop(own, generation_of(g->cluster_id, g->identity), g->kind == FRAME_REFUSED))
         return;
+    if (trust_peer_tls() == STEP_REQUIRE && replica_tenure(n->cluster.replica, g->from) == TENURE_ENDED)
+        return; /* A removed machine could recover its old data, and stop the cluster with it. */
     node_exit_if_bootstrapping(n);
     log_error("node %llu at %s belongs to a later recovery of this cluster", (unsigned long long)g->from, g->peer);
     node_path_in(n, SUPERSEDED_FILE, path);
