@@ -272,6 +272,49 @@ static void shrink(struct btree *t)
 
 /* ---- Removing ---- */
 
+static bool renews_separators(const struct btree *t)
+{
+    return t->height > 0 && t->cx->level >= LEVEL_SEVENTH;
+}
+
+/* Replaces the separator on the path at that height, unless it begins `first`, the first key below it. The new one is
+ * not longer, but may need a larger cell if the old one was long. A full node then keeps the old one. */
+static void renew_separator(struct btree *t, unsigned height, struct bytes first)
+{
+    struct btree_level *level = &t->levels[height];
+    struct btree_cell cell = btree_node_cell(&level->node, level->at);
+    struct bytes old = btree_whole_key(t, &cell);
+    size_t common = 0;
+    while (common < old.len && common < first.len && old.base[common] == first.base[common])
+        common++;
+    size_t len = level->at == 0 ? 0 : common + 1; /* A node's first separator is never compared. */
+    bool is_current = level->at == 0 ? old.len == 0 : common == old.len;
+    bool fits = cell.overflow == 0 || btree_is_long(len, 0) || level->node.len + len <= BTREE_INNER_BYTES_MAX;
+    if (is_current || !fits || !make_cell(t, bytes_at(first.base, len), bytes_at(NULL, 0), &cell))
+        return;
+    struct btree_link link = btree_node_link(&level->node, level->at);
+    free_overflow(t, &level->node, level->at);
+    btree_node_remove(&level->node, level->at, 1);
+    btree_node_insert(&level->node, level->at, &link, &cell);
+    level->changed = true;
+}
+
+/* A separator is the beginning of a key, so it must not outlive that key. From feature level 7, every removal ends by
+ * taking the separators before the next entry, which now has this rank, from that entry. */
+static void renew_separators(struct btree *t, uint64_t rank)
+{
+    struct btree_entry next;
+    if (!renews_separators(t) || !btree_at(t, rank, &next) || rank != t->leaf_rank)
+        return;
+    uint8_t *copy = op_allocate(t->cx, next.key.len);
+    if (copy == NULL)
+        return;
+    memcpy(copy, next.key.base, next.key.len);
+    for (unsigned h = 1; h <= t->height && (h == 1 || t->levels[h - 1].at == 0); h++)
+        renew_separator(t, h, bytes_at(copy, next.key.len));
+    free(copy);
+}
+
 /* Removes n cells of the node at `height` with everything below them. Returns the bytes of their entries. */
 static uint64_t remove_cells(struct btree *t, unsigned height, unsigned at, unsigned n)
 {
@@ -329,6 +372,7 @@ void btree_delete_range(struct btree *t, uint64_t rank, uint64_t n)
     begin_change(t);
     t->head->bytes -= remove_below(t, t->height, rank, n);
     shrink(t);
+    renew_separators(t, rank);
 }
 
 /* If the leaf does not become small, no node is merged or dropped, and only the path changes. */
@@ -338,7 +382,8 @@ bool btree_delete(struct btree *t, struct bytes key)
     bool found;
     if (!btree_seek(t, key, &found) || !found)
         return false;
-    if (leaf->node.len < BTREE_LEAF_BYTES_MAX / 4 + BTREE_CELL_BYTES_MAX) {
+    bool has_separator = leaf->at == 0 && renews_separators(t);
+    if (has_separator || leaf->node.len < BTREE_LEAF_BYTES_MAX / 4 + BTREE_CELL_BYTES_MAX) {
         btree_delete_range(t, btree_rank(t, key, NULL), 1);
         return true;
     }

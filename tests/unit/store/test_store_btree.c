@@ -167,12 +167,12 @@ static void delete_value(struct model *m, const char *key)
 }
 
 /* A long shared prefix makes separators long: first nearly as long as a cell can be, and then longer. */
-TEST(a_tree_is_a_sorted_array_and_frees_its_parts)
+static void check_random_trees(struct coord *f)
 {
     static const size_t shared_lens[] = {0, 240, 300};
     const struct coord_command copy = {OP_COPY, .args = {text("a"), text("b")}, .n_args = 2};
     for (size_t i = 0; i < countof(shared_lens); i++) {
-        struct model *m = model_new(*state, shared_lens[i]);
+        struct model *m = model_new(f, shared_lens[i]);
         run_random_steps(m, true);
         assert_true(m->open.trees[1].height >= 2);
         run_random_steps(m, false);
@@ -190,6 +190,18 @@ TEST(a_tree_is_a_sorted_array_and_frees_its_parts)
         assert_int_equal(rows_in(m, SPACE_PARTS), 0);
         free(m);
     }
+}
+
+TEST(a_tree_is_a_sorted_array_and_frees_its_parts)
+{
+    check_random_trees(*state);
+}
+
+TEST(and_stays_so_when_removals_renew_its_separators)
+{
+    for (unsigned level = LEVEL_THIRD; level <= LEVEL_SEVENTH; level++)
+        coord_raise_level(*state, level);
+    check_random_trees(*state);
 }
 
 static void put_short_keys(struct model *m, struct btree *t, unsigned n)
