@@ -154,6 +154,14 @@ void notify_erased(struct op_context *cx)
         feed_put(cx->listeners.feed, &(struct feed_item){.kind = FEED_ERASED, .revision = *cx->revision});
 }
 
+void notify_access(struct op_context *cx, struct bytes user, struct bytes old_rights)
+{
+    const struct feed_item item = {
+        .kind = FEED_ACCESS, .revision = *cx->revision + 1, .key = user, .message = old_rights};
+    if (cx->listeners.feed != NULL)
+        feed_put(cx->listeners.feed, &item);
+}
+
 void notify_store_event(const struct op_context *cx, const struct store_event *event)
 {
     if (cx->listeners.changed != NULL)

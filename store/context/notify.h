@@ -18,6 +18,8 @@ const char *notify_event(const struct op_context *cx, struct bytes key, bool del
 void notify_cleared(struct op_context *cx, bool all);
 /* The versions of a key were erased. */
 void notify_erased(struct op_context *cx);
+/* Call it just before the user's row changes. See FEED_ACCESS. */
+void notify_access(struct op_context *cx, struct bytes user, struct bytes old_rights);
 /* A change of a lock, a session or a waiter. */
 void notify_store_event(const struct op_context *cx, const struct store_event *event);
 /* Nothing is reported between these two calls. */

@@ -2,6 +2,7 @@
  * user writes the default user's row, too: so that is there if any is, and its version is that of them all. */
 #include "store/coordination/users.h"
 #include "store/base/little.h"
+#include "store/context/notify.h"
 #include "store/context/op_hooks.h"
 #include "store/coordination/rotation.h"
 #include "store/coordination/session_kill.h"
@@ -215,6 +216,11 @@ static bool narrows(struct op_context *cx, const struct user *before, const stru
                               !user_rights_cover(rights, before->rights, &(struct glob_meter){charge_rules, cx}));
 }
 
+static struct bytes usable_rights(struct user u)
+{
+    return u.on ? u.rights : bytes_of_text("");
+}
+
 static void users_set(struct op_context *cx, const struct command *c)
 {
     struct user u = {0};
@@ -240,6 +246,8 @@ static void users_set(struct op_context *cx, const struct command *c)
         u.created = cx->level >= LEVEL_THIRD ? version : 0;
     if (is_new || narrows(cx, &before, &draft))
         u.narrowed = version;
+    if (!bytes_equal(usable_rights(before), usable_rights(user_parse(u.text))))
+        notify_access(cx, c->args[0], usable_rights(before));
     rotation_put_user(cx, c->args[0], &before, &u);
     outcome_ok(cx->out);
 }

@@ -18,8 +18,10 @@ static void erase(struct op_context *cx, const struct command *c)
     bool has_versions = key_history_open(cx, c->args[0], &h);
     struct version mark = version_of_row(cx, key_find(cx, h.key));
     outcome_int(cx->out, (int64_t)key_history_count(&h));
-    if (!has_versions && mark.type == VALUE_NIL)
+    if (!has_versions && mark.type == VALUE_NIL) {
+        notify_erased(cx); /* The key may have been deleted before its rule began. */
         return;
+    }
     mark.at.revision = ++*cx->revision;
     mark.author = users_author(cx);
     mark.event = bytes_of_text("erase");

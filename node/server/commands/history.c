@@ -7,12 +7,16 @@
 #include "node/server/commands/history.h"
 #include "node/server/requests/barriers.h"
 #include "node/server/commands/commands_internal.h"
+#include "node/server/conn/login.h"
 #include "node/server/events/listeners.h"
 #include "node/server/member/node.h"
 #include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
 
+#define REPLY_BEFORE_ACCESS                                                                                            \
+    "COMPACTED %llu is the revision at which this user got access to these changes; read the keys again, and watch "   \
+    "from the present"
 #define COUNT_DEFAULT 1000
 #define BLOCK_MS_MAX ((int64_t)1 << 40)
 
@@ -210,6 +214,30 @@ static void reject(const struct call *call, const char *error)
     conn_note_failure(call->conn);
 }
 
+static bool allows_call(const void *ctx, struct bytes rights)
+{
+    const struct call *call = ctx;
+    return rights_judge(rights, call->row, call->args, call->n).reason == DENIED_NOTHING &&
+           (call->facts->database == 0 || rights_allow_any(rights, "select"));
+}
+
+/* The history has the names and values of deleted keys, so it begins when the user could first send this command. A
+ * waiting query needs no further check, because a user that loses a permission is disconnected. */
+static bool rejects_later_user(const struct call *call, const struct history *h)
+{
+    struct user u;
+    int64_t from;
+    const struct bytes name = bytes_of_text(login_user(call->conn));
+    if (!arg_int(&call->args[3], &from) || from <= 0 || (uint64_t)from <= h->floor || !node_user(call->node, name, &u))
+        return false;
+    const struct history_wish wish = {.database = call->facts->database, .prefix = call->args[1]};
+    uint64_t since =
+        history_access_since(h, &wish, (uint64_t)from, &(struct history_reader){name, u.version, allows_call, call});
+    if (since != 0)
+        resp_errorf(call->out, REPLY_BEFORE_ACCESS, (unsigned long long)since);
+    return since != 0;
+}
+
 /* A watcher first advances to this node's revision, because the other nodes may have crashed and lost their history. */
 static void run_isolated(const struct call *call, const struct history *h)
 {
@@ -230,6 +258,8 @@ static void run_history(struct call *call)
         reject(call, REPLY_DIVERGED);
         return;
     }
+    if (rejects_later_user(call, h))
+        return;
     if (server_isolation(call->server)->is_isolated && !call->facts->readonly) {
         run_isolated(call, h);
         return;

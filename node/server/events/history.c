@@ -4,8 +4,12 @@
  * and found from the newest on: nearly all who read follow what happens.
  *
  * A record has a byte for the event, a byte for the database, the revision minus that of the chunk's previous record,
- * the length of the key, and the key. The two numbers take seven bits to a byte. */
+ * the length of the key, and the key. The two numbers take seven bits to a byte.
+ *
+ * A change of a user's access is a record of a database that does not exist, so it is dropped and saved along with the
+ * changes that it guards. Its key is the user's name, a zero byte, and the rights that the user had before. */
 #include "node/server/events/history.h"
+#include "store/base/buf.h"
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,6 +17,8 @@
 #define CHUNK_BYTES (16u << 10)
 #define HEAD_BYTES_MAX 22 /* Of a record, without its key. Most have 4. */
 #define CHANGE_COST 24    /* What a change counts toward bytes_max, beside its key. */
+
+constexpr uint8_t ACCESS_DATABASE = FEED_ALL_DATABASES + 1;
 
 struct history_chunk {
     struct history_chunk *prev, *next;
@@ -138,6 +144,25 @@ void history_add(struct history *h, const struct feed_item *item)
         drop_first(h);
 }
 
+void history_add_access(struct history *h, const struct feed_item *item)
+{
+    assert(item->kind == FEED_ACCESS);
+    if (!history_on(h))
+        return;
+    struct buf key = {};
+    buf_append(&key, item->key.base, item->key.len);
+    buf_append(&key, "", 1);
+    if (buf_append(&key, item->message.base, item->message.len))
+        history_add(h, &(struct feed_item){.kind = FEED_CHANGE,
+                                           .database = ACCESS_DATABASE,
+                                           .revision = item->revision,
+                                           .event = "access",
+                                           .key = buf_bytes(&key)});
+    else
+        history_reset(h, item->revision);
+    buf_release(&key);
+}
+
 void history_told(struct history *h, uint64_t revision)
 {
     h->revision = revision;
@@ -220,4 +245,30 @@ int history_read(const struct history *h, const struct history_wish *w, uint64_t
     }
     *ret = page;
     return 0;
+}
+
+static bool ends_lack_of_access(const struct feed_item *item, const struct history_reader *reader)
+{
+    const struct bytes key = item->key;
+    size_t len = reader->user.len;
+    if (item->database != ACCESS_DATABASE || key.len <= len || key.base[len] != 0 ||
+        !bytes_have_prefix(key, reader->user))
+        return false;
+    return key.len == len + 1 || !reader->allows(reader->ctx, bytes_at(key.base + len + 1, key.len - len - 1));
+}
+
+uint64_t history_access_since(const struct history *h, const struct history_wish *w, uint64_t from,
+                              const struct history_reader *reader)
+{
+    if (from > reader->changed)
+        return 0;
+    struct history_cursor c = seek(h, from);
+    struct feed_item item;
+    uint64_t since = 0;
+    for (bool has_changes = false; next_of_any(&c, &item) && item.revision <= reader->changed;) {
+        if (has_changes && ends_lack_of_access(&item, reader))
+            since = item.revision;
+        has_changes |= item.kind == FEED_CHANGE && belongs(&item, w);
+    }
+    return since;
 }

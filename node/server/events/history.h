@@ -45,6 +45,8 @@ void history_release(struct history *h);
 bool history_on(const struct history *h);
 /* FEED_CHANGE or FEED_CLEARED, in the order of the log; without memory the history begins anew behind it. */
 void history_add(struct history *h, const struct feed_item *item);
+/* The same for FEED_ACCESS. Does nothing if the history is off. */
+void history_add_access(struct history *h, const struct feed_item *item);
 /* All up to this revision has been added. */
 void history_told(struct history *h, uint64_t revision);
 /* The state has jumped to this revision, or changes were missed: begin anew. */
@@ -64,3 +66,14 @@ int history_read(const struct history *h, const struct history_wish *w, uint64_t
                  struct history_page *ret);
 /* The next change that belongs to the page; a cleared database belongs to every page of its changes. */
 bool history_next(struct history_cursor *c, const struct history_wish *w, struct feed_item *ret);
+
+struct history_reader {
+    struct bytes user;
+    uint64_t changed; /* The user's access has not changed after this revision. */
+    bool (*allows)(const void *ctx, struct bytes rights);
+    const void *ctx;
+};
+/* A user may read only the changes since it has had access without a break. Returns 0 if that covers all wanted changes
+ * from `from` on, and otherwise the revision at which the user got its access. */
+uint64_t history_access_since(const struct history *h, const struct history_wish *w, uint64_t from,
+                              const struct history_reader *reader);

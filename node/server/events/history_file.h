@@ -3,7 +3,7 @@
  *
  * Little-endian: magic "HFLTHIST", u64 version (1), u64 floor, u64 revision, u64 hash of the state there; then for each
  * change u64 revision, u32 length of the event's name (0: all keys are gone) and in its upper byte the database
- * (16: all of them), u32 length of the key, name, key; last
+ * (16: all of them; 17: a user's access, see history.c), u32 length of the key, name, key; last
  * u32 CRC-32C of all before. */
 #pragma once
 #include "node/server/events/history.h"

@@ -75,6 +75,10 @@ static void hand_out(struct listeners *l, const struct feed_item *item, uint64_t
         history_values_reset(&l->history.values, item->revision);
         return;
     }
+    if (item->kind == FEED_ACCESS) {
+        history_add_access(&l->history, item);
+        return;
+    }
     if (item->kind == FEED_MESSAGE)
         pubsub_message(&l->pubsub, item->is_shard ? TOPIC_SHARD : TOPIC_CHANNEL, item->key, item->message);
     else if (item->kind == FEED_TOLD || (item->kind == FEED_CHANGE && !item->quiet))
