@@ -3,7 +3,7 @@
 #include "node/server/conn/audit.h"
 #include "node/server/conn/audit_file.h"
 #include "node/server/conn/conn_internal.h"
-#include "node/server/dispatch/table.h"
+#include "node/server/dispatch/logged_args.h"
 #include "node/server/logging/log.h"
 #include "node/server/member/status/status.h"
 #include <inttypes.h>
@@ -46,6 +46,8 @@ static bool is_unknown_setting(const struct bytes *name)
 static struct bytes shown_word(const struct conn *c, size_t i, bool is_doubtful)
 {
     const struct bytes *word = &c->parser.args[i];
+    if (c->audit.has_data && logged_arg_is_hidden(c->parser.args, c->parser.n_args, i))
+        return bytes_of_text("(data)");
     bool is_rule = c->audit.is_secret && word->len > 0 && (i > 2 || word->base[0] == '>');
     bool is_value = i > 2 && i % 2 == 1 && arg_is(c->parser.args, "config");
     if ((is_rule && is_doubtful) || (is_value && is_unknown_setting(word - 1)) || (i > 0 && precedes_secret(word - 1)))
@@ -90,6 +92,7 @@ void audit_request(struct conn *c, const struct command_row *row, bool is_doubtf
     row = command_row_innermost(row, c->parser.args, c->parser.n_args, &(size_t){0});
     c->audit = (struct audit){.awaits_answer = strcmp(row->name, "audit") != 0,
                               .is_secret = (row->flags & ROW_SECRET) != 0,
+                              .has_data = (row->flags & ROW_AUDITED) == 0,
                               .in_transaction = c->tx.queueing};
     for (size_t i = 0, len = 0; i < c->parser.n_args && len < sizeof words; i++) {
         struct bytes word = shown_word(c, i, is_doubtful);

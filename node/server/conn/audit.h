@@ -9,6 +9,7 @@
 struct audit {
     bool awaits_answer;  /* The connection's next reply is to an audited request. */
     bool is_secret;      /* An error would quote its words. */
+    bool has_data;       /* It is an ordinary write, from the web UI. */
     bool in_transaction; /* One was queued since MULTI. */
 };
 

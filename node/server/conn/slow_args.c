@@ -1,6 +1,7 @@
 /* slow_args.c - a note has the number of arguments, and then the length and first bytes of each that is kept. The
  * numbers are u32. Every request pays for its note, so the text for the slow log is made only when it is read. */
 #include "node/server/conn/slow_args.h"
+#include "node/server/dispatch/logged_args.h"
 #include "store/base/little.h"
 #include <stdio.h>
 
@@ -48,7 +49,10 @@ void slow_args_write(struct buf *out, struct bytes note)
     for (size_t i = 0; i < kept; i++) {
         size_t len = args[i].len, more = little_u32(args[i].base - 4) - len;
         memcpy(text, args[i].base, len);
-        len += more > 0 ? (size_t)snprintf(text + len, sizeof text - len, "... (%zu more bytes)", more) : 0;
+        if (logged_arg_is_hidden(args, kept, i))
+            len = (size_t)snprintf(text, sizeof text, "(%zu bytes)", len + more);
+        else if (more > 0)
+            len += (size_t)snprintf(text + len, sizeof text - len, "... (%zu more bytes)", more);
         resp_bulk(out, text, len);
     }
     if (kept < n) {

@@ -8,5 +8,5 @@
 void slow_args_append(struct buf *out, const struct bytes *args, size_t n);
 /* Points ret at the first arguments of a note, which may be empty. Returns their number. */
 size_t slow_args_read(struct bytes note, struct bytes ret[SLOW_ARGS_MAX]);
-/* Writes the arguments as a RESP array of strings, as SLOWLOG GET returns them. */
+/* Writes the arguments as a RESP array of strings, as SLOWLOG GET returns them. Of data it writes only the length. */
 void slow_args_write(struct buf *out, struct bytes note);

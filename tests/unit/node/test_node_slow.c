@@ -33,10 +33,11 @@ TEST(long_words_are_shortened)
     char many[SLOW_ARG_BYTES_MAX + 10], want[512];
     struct bytes args[SLOW_ARGS_MAX + 5];
     memset(many, 'x', sizeof many);
-    const struct bytes longer[] = {bytes_at(many, SLOW_ARG_BYTES_MAX), bytes_at(many, sizeof many)};
-    snprintf(want, sizeof want, "*2\r\n$%d\r\n%.*s\r\n$%d\r\n%.*s... (10 more bytes)\r\n", SLOW_ARG_BYTES_MAX,
-             SLOW_ARG_BYTES_MAX, many, SLOW_ARG_BYTES_MAX + 19, SLOW_ARG_BYTES_MAX, many);
-    expect_words(longer, 2, want);
+    const struct bytes longer[] = {bytes_of_text("del"), bytes_at(many, SLOW_ARG_BYTES_MAX),
+                                   bytes_at(many, sizeof many)};
+    snprintf(want, sizeof want, "*3\r\n$3\r\ndel\r\n$%d\r\n%.*s\r\n$%d\r\n%.*s... (10 more bytes)\r\n",
+             SLOW_ARG_BYTES_MAX, SLOW_ARG_BYTES_MAX, many, SLOW_ARG_BYTES_MAX + 19, SLOW_ARG_BYTES_MAX, many);
+    expect_words(longer, 3, want);
     for (size_t i = 0; i < SLOW_ARGS_MAX + 5; i++)
         args[i] = bytes_at("k", 1);
     size_t len = (size_t)snprintf(want, sizeof want, "*%d\r\n", SLOW_ARGS_MAX);
