@@ -131,12 +131,37 @@ static struct walk walk_of_trash(struct op_context *cx, struct bytes value)
     return w;
 }
 
-void btree_parts_read_trash(struct op_context *cx, struct bytes value)
+static void visit(struct walk w, const struct parts_visitor *v)
 {
-    struct walk w = walk_of_trash(cx, value);
     for (uint64_t number; walk_next(&w, &number) != NULL;)
-        continue;
+        v->each(v->ctx, w.id, number, PARTS_FORM_TREE);
     free(w.base);
+}
+
+void btree_parts_visit(struct op_context *cx, uint64_t id, const struct parts_visitor *v)
+{
+    struct walk w = walk_of(cx, id);
+    push_roots(&w);
+    visit(w, v);
+}
+
+void btree_parts_visit_trash(struct op_context *cx, struct bytes value, const struct parts_visitor *v)
+{
+    visit(walk_of_trash(cx, value), v);
+}
+
+void btree_parts_blank(uint8_t *part, size_t len)
+{
+    struct btree_node node;
+    if (part[0] == BTREE_OVERFLOW) {
+        memset(part + BTREE_OVERFLOW_HEAD_BYTES, 0, len - BTREE_OVERFLOW_HEAD_BYTES);
+        return;
+    }
+    btree_node_load(&node, bytes_at(part, len));
+    for (unsigned i = 0; i < btree_node_n(&node); i++) {
+        struct btree_cell cell = btree_node_cell(&node, i);
+        memset(part + (cell.key.base - node.data), 0, cell.key.len + cell.value.len); /* The value follows the key. */
+    }
 }
 
 void btree_parts_collect(struct op_context *cx, struct bytes key, struct bytes value)

@@ -8,7 +8,6 @@
 #include "store/context/invariants.h"
 #include "store/context/footprint.h"
 
-#define KEY_BYTES 16
 #define TRASH_BYTES 24
 #define PARTS_ROW_BYTES 176          /* A part in memory beside its value. */
 #define LISTPACK_LIST_BYTES_MAX 8192 /* As Redis has it by default. */
@@ -59,11 +58,11 @@ struct parts parts_of(const struct row *row)
 
 /* ---- Rows ---- */
 
-static struct bytes key_of(uint64_t id, uint64_t number, uint8_t key[KEY_BYTES])
+static struct bytes key_of(uint64_t id, uint64_t number, uint8_t key[PARTS_KEY_BYTES])
 {
     little_put_u64(key, id);
     little_put_u64(key + 8, number);
-    return (struct bytes){.base = key, .len = KEY_BYTES};
+    return (struct bytes){.base = key, .len = PARTS_KEY_BYTES};
 }
 
 uint64_t parts_new_id(struct op_context *cx)
@@ -73,7 +72,7 @@ uint64_t parts_new_id(struct op_context *cx)
 
 const struct row *parts_get(struct op_context *cx, uint64_t id, uint64_t number)
 {
-    uint8_t key[KEY_BYTES];
+    uint8_t key[PARTS_KEY_BYTES];
     struct bytes k = key_of(id, number, key);
     const struct row *row = rows_get_in(cx->rows, parts_space(id, SPACE_PARTS), k.base, k.len);
     work_add(&cx->work, WORK_PART_READ + (row == NULL ? 0 : row->value_len) / WORK_PART_BYTES_A_UNIT);
@@ -82,13 +81,13 @@ const struct row *parts_get(struct op_context *cx, uint64_t id, uint64_t number)
 
 void parts_put(struct op_context *cx, uint64_t id, uint64_t number, struct bytes value)
 {
-    uint8_t key[KEY_BYTES];
+    uint8_t key[PARTS_KEY_BYTES];
     space_put(cx, parts_space(id, SPACE_PARTS), key_of(id, number, key), NULL, VALUE_RAW, value, EXPIRY_NEVER);
 }
 
 void parts_delete(struct op_context *cx, uint64_t id, uint64_t number)
 {
-    uint8_t key[KEY_BYTES];
+    uint8_t key[PARTS_KEY_BYTES];
     space_delete(cx, parts_space(id, SPACE_PARTS), key_of(id, number, key), NULL);
 }
 
@@ -116,6 +115,23 @@ uint64_t parts_copy(struct op_context *cx, const struct parts *p)
     for (const struct row *row; footprint_may_continue(cx) && (row = parts_next(cx, &walk, &number)) != NULL;)
         parts_put(cx, id, number, row_bytes(row));
     return id;
+}
+
+void parts_visit(struct op_context *cx, struct parts p, const struct parts_visitor *v)
+{
+    if (p.id != 0 && p.is_trees)
+        btree_parts_visit(cx, p.id, v);
+    for (uint64_t number; p.id != 0 && parts_next(cx, &p, &number) != NULL;)
+        v->each(v->ctx, p.id, number, p.chained ? PARTS_FORM_LIST : PARTS_FORM_HASH);
+}
+
+void parts_blank(enum parts_form form, uint8_t *part, size_t len)
+{
+    size_t kept = form == PARTS_FORM_LIST ? PARTS_CHAIN_BYTES : 0;
+    if (form == PARTS_FORM_TREE)
+        btree_parts_blank(part, len);
+    else
+        memset(part + kept, 0, len - kept);
 }
 
 /* ---- Trash ---- */
@@ -167,16 +183,22 @@ static struct parts parts_of_trash(const struct row *row)
                           .chained = row->value[16] != 0};
 }
 
+void parts_visit_trash(struct op_context *cx, const struct row *row, const struct parts_visitor *v)
+{
+    if (btree_parts_is_trash(row_bytes(row)))
+        btree_parts_visit_trash(cx, row_bytes(row), v);
+    else
+        parts_visit(cx, parts_of_trash(row), v);
+}
+
+static void ignore_part(void *, uint64_t, uint64_t, enum parts_form)
+{
+}
+
 void parts_check_trash(struct invariants *c, const struct row *row)
 {
     invariant(c, row->expire_ms != ROW_NO_EXPIRY, "trash: a timer is set to free it");
-    if (btree_parts_is_trash(row_bytes(row))) {
-        btree_parts_read_trash(c->cx, row_bytes(row));
-        return;
-    }
-    struct parts p = parts_of_trash(row);
-    for (uint64_t number; parts_next(c->cx, &p, &number) != NULL;)
-        continue;
+    parts_visit_trash(c->cx, row, &(struct parts_visitor){ignore_part});
 }
 
 static bool trash_one(struct op_context *cx, struct bytes key)

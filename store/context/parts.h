@@ -7,6 +7,7 @@
 #pragma once
 #include "store/context/op.h"
 
+#define PARTS_KEY_BYTES 16 /* Of a part's row: the u64 id and the u64 number. */
 #define PARTS_HEAD_BYTES 56
 #define PARTS_CHAIN_BYTES 20  /* A list's part begins with: u64 next, u64 previous (0: none), u32 elements. */
 #define PARTS_AT_ONCE 64      /* So many go with a deleted key ... */
@@ -60,6 +61,17 @@ const struct row *parts_next(struct op_context *cx, struct parts *p, uint64_t *r
 void parts_discard(struct op_context *cx, const struct parts *p);
 /* Copy them all under a new id, which is returned. */
 uint64_t parts_copy(struct op_context *cx, const struct parts *p);
+
+enum parts_form { PARTS_FORM_LIST, PARTS_FORM_HASH, PARTS_FORM_TREE };
+struct parts_visitor {
+    void (*each)(void *ctx, uint64_t id, uint64_t number, enum parts_form form); /* May evict rows. */
+    void *ctx;
+};
+/* Visits all parts of a value, or those that a row of the trash has yet to free. */
+void parts_visit(struct op_context *cx, struct parts p, const struct parts_visitor *v);
+void parts_visit_trash(struct op_context *cx, const struct row *row, const struct parts_visitor *v);
+/* Overwrites the contents in a copy of a part with zeros. The part can then only be freed. */
+void parts_blank(enum parts_form form, uint8_t *part, size_t len);
 
 uint64_t parts_new_id(struct op_context *cx);
 const struct row *parts_get(struct op_context *cx, uint64_t id, uint64_t number);

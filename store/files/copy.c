@@ -92,6 +92,15 @@ static int count_jobs(sqlite3 *db, struct copy_jobs *ret)
     return rc != 0 ? rc : count_records(db, 's', &ret->schedules);
 }
 
+static int read_source_hash(sqlite3 *db, uint64_t own_hash, struct copy_info *ret)
+{
+    int64_t hash = 0;
+    int rc = schema_number(db, "SELECT value FROM meta WHERE name = 'backup_source_hash'", &hash);
+    ret->is_clean = hash != -1;
+    ret->source_hash = ret->is_clean ? (uint64_t)hash : own_hash;
+    return rc;
+}
+
 static int read_info(sqlite3 *db, struct copy_info *ret)
 {
     struct meta m;
@@ -108,6 +117,8 @@ static int read_info(sqlite3 *db, struct copy_info *ret)
     for (size_t i = 0; i < SPACE_N; i++)
         ret->keys += space_has_keys((enum space)i) ? m.totals[i].count : 0;
     rc = schema_number(db, "SELECT ifnull(max(value), 0) FROM meta WHERE name = 'backup_time'", &ret->made_s);
+    if (rc == 0)
+        rc = read_source_hash(db, m.hash, ret);
     return rc != 0 ? rc : read_cluster_id(db, ret->cluster_id);
 }
 
@@ -234,7 +245,7 @@ int copy_hand_over(const char *path, const uint8_t *cluster_id, char error[256])
 {
     char sql[256], hex[STORE_CLUSTER_HEX_BYTES];
     snprintf(sql, sizeof sql,
-             "DELETE FROM origins; DELETE FROM meta WHERE name IN ('backup_time', 'backup_policy');"
+             "DELETE FROM origins; DELETE FROM meta WHERE name GLOB 'backup_*';"
              "UPDATE meta SET value = '%s' WHERE name = 'cluster_id'",
              store_cluster_hex(cluster_id, hex));
     return change(path, sql, error);

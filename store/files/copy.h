@@ -14,6 +14,8 @@ struct copy_info {
     uint64_t keys, level, clock_ms;
     struct copy_jobs jobs; /* Counted only when the file is verified. */
     int64_t made_s;        /* Unix time of a backup; 0: it is none. */
+    bool is_clean;         /* store/dump/clean_copy.h has made it, */
+    uint64_t source_hash;  /* from a state with this hash. Otherwise this is the file's own hash. */
 };
 
 /* Any file, byte for byte, to a new one for the owner alone; synced. */

@@ -3,7 +3,7 @@
  * written under another name, synced, judged and renamed, so that what is called dest is whole. What was copied is sent
  * to the disk at once, piece by piece: gigabytes left to one sync at the end would hold up that of the log, and every
  * write with it. Judging is check.c's. */
-#include "store/files/snapshot.h"
+#include "store/files/snapshot_internal.h"
 #include "store/base/clock.h"
 #include "store/base/disk.h"
 #include "store/base/file.h"
@@ -22,9 +22,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#define COPY_PAGES 256                  /* Copied between two looks at the clock; */
-#define COPY_BYTES (COPY_PAGES * 4096u) /* so much is left to the system's memory at a time. */
-#define COPY_NAP_NS 20000000L           /* Between two looks at whether to stop. */
+#define COPY_NAP_NS 20000000L /* Between two looks at whether to stop. */
 
 static int explain_errno(const char *what, const char *path, char error[SCHEMA_ERROR_BYTES])
 {
@@ -170,30 +168,27 @@ static bool write_out_copied(int fd, uint64_t at)
     return disk_write_out(fd, (off_t)from, 2 * COPY_BYTES, "a copy of the state file");
 }
 
-/* fd: of the copy, for which the system need not hold more back than the last piece. */
-static int copy_pages(sqlite3_backup *b, int fd, const struct snapshot_pace *pace)
+int snapshot_end_piece(struct snapshot_copy *c)
 {
-    uint64_t bytes = 0, began_us = clock_monotonic_us();
-    int rc;
-    while ((rc = sqlite3_backup_step(b, COPY_PAGES)) == SQLITE_OK && !is_stopped(pace)) {
-        if (!write_out_copied(fd, bytes))
-            return SQLITE_IOERR_WRITE;
-        bytes += COPY_BYTES;
-        keep_pace(pace, bytes, began_us);
-    }
-    return rc == SQLITE_OK ? SQLITE_INTERRUPT : rc;
+    if (!write_out_copied(c->fd, c->bytes))
+        return SQLITE_IOERR_WRITE;
+    c->bytes += COPY_BYTES;
+    keep_pace(c->pace, c->bytes, c->began_us);
+    return is_stopped(c->pace) ? SQLITE_INTERRUPT : SQLITE_OK;
 }
 
-static int copy_all(sqlite3 *from, sqlite3 *to, int fd, const struct snapshot_pace *pace,
-                    char error[SCHEMA_ERROR_BYTES])
+static int copy_pages(struct snapshot_copy *c)
 {
-    sqlite3_backup *b = sqlite3_backup_init(to, "main", from, "main");
+    sqlite3_backup *b = sqlite3_backup_init(c->to, "main", c->from, "main");
     if (b == NULL)
-        return schema_explain(to, schema_err(sqlite3_errcode(to)), "creating a snapshot", error);
-    int rc = copy_pages(b, fd, pace), end = sqlite3_backup_finish(b);
+        return schema_explain(c->to, schema_err(sqlite3_errcode(c->to)), "creating a snapshot", c->error);
+    int rc = SQLITE_OK;
+    while (rc == SQLITE_OK && (rc = sqlite3_backup_step(b, COPY_PAGES)) == SQLITE_OK)
+        rc = snapshot_end_piece(c);
+    int end = sqlite3_backup_finish(b);
     if (rc == SQLITE_DONE)
         rc = end;
-    return rc == SQLITE_OK ? 0 : schema_explain(to, schema_err(rc), "creating a snapshot", error);
+    return rc == SQLITE_OK ? 0 : schema_explain(c->to, schema_err(rc), "creating a snapshot", c->error);
 }
 
 /* What becomes of a copy when its writer crashes is nobody's concern: no journal, no syncs but our own. */
@@ -206,19 +201,22 @@ static int open_copy(const char *dest, char error[SCHEMA_ERROR_BYTES], sqlite3 *
     return rc == 0 ? 0 : schema_explain(*ret, rc, "creating a snapshot", error);
 }
 
-static int copy_to(sqlite3 *from, const char *dest, const struct snapshot_pace *pace, char error[SCHEMA_ERROR_BYTES])
+static int copy_to(struct snapshot_copy *c, const char *dest)
 {
-    sqlite3 *to = NULL;
-    int fd = -1, rc = open_copy(dest, error, &to);
-    if (rc == 0 && (fd = open(dest, O_RDWR | O_CLOEXEC)) == -1) {
-        explain_errno("cannot open", dest, error);
+    c->fd = -1;
+    c->began_us = clock_monotonic_us();
+    int rc = open_copy(dest, c->error, &c->to);
+    if (rc == 0 && (c->fd = open(dest, O_RDWR | O_CLOEXEC)) == -1) {
+        explain_errno("cannot open", dest, c->error);
         rc = STORE_EIO;
     }
+    if (rc == 0 && c->pace != NULL)
+        heed_stop(c->to, c->pace->stop);
     if (rc == 0)
-        rc = copy_all(from, to, fd, pace, error);
-    sqlite3_close(to);
-    if (fd != -1)
-        close(fd); /* Not before: it would take SQLite's locks with it. */
+        rc = c->fill(c);
+    sqlite3_close(c->to);
+    if (c->fd != -1)
+        close(c->fd); /* Not before: it would take SQLite's locks with it. */
     return rc;
 }
 
@@ -247,28 +245,40 @@ static int check_space_for_copy(sqlite3 *db, const char *dest, const struct snap
     return STORE_EIO;
 }
 
-/* One view from the first page to the last. */
-static int copy_view(sqlite3 *db, const char *dest, const struct snapshot_pace *pace, char error[SCHEMA_ERROR_BYTES])
+/* A statement that has not ended keeps one view from the first page to the last, whatever transactions the copy begins. */
+static int copy_view(struct snapshot_copy *c, const char *dest)
 {
-    int64_t pages = 0;
-    int rc = schema_run(db, "BEGIN");
-    if (rc == 0)
-        rc = schema_number(db, "PRAGMA schema_version", &pages); /* The view is of the first thing read. */
+    sqlite3_stmt *view = nullptr;
+    int rc = schema_prepare(c->from, "SELECT 1 FROM sqlite_master", &view);
+    int step = rc == 0 ? sqlite3_step(view) : SQLITE_ROW;
+    if (step != SQLITE_ROW)
+        rc = schema_err(step);
     if (rc != 0)
-        return schema_explain(db, rc, "creating a snapshot", error);
-    rc = check_space_for_copy(db, dest, pace, error);
-    return rc == 0 ? copy_to(db, dest, pace, error) : rc;
+        schema_explain(c->from, rc, "creating a snapshot", c->error);
+    if (rc == 0)
+        rc = check_space_for_copy(c->from, dest, c->pace, c->error);
+    if (rc == 0)
+        rc = copy_to(c, dest);
+    sqlite3_finalize(view);
+    return rc;
+}
+
+int snapshot_write(struct snapshot_copy *c, const char *dest, struct snapshot_info *ret)
+{
+    int rc = copy_view(c, dest);
+    if (rc == 0)
+        rc = sync_path(dest, c->error);
+    return rc != 0 ? rc : snapshot_check(dest, NULL, c->pace, c->error, ret);
 }
 
 static int copy_state(const char *state, const char *dest, const struct snapshot_pace *pace,
-                      char error[SCHEMA_ERROR_BYTES])
+                      char error[SCHEMA_ERROR_BYTES], struct snapshot_info *ret)
 {
-    sqlite3 *db;
-    int rc = schema_open(state, SCHEMA_READ, NULL, error, &db);
-    if (rc != 0)
-        return rc;
-    rc = copy_view(db, dest, pace, error);
-    sqlite3_close(db);
+    struct snapshot_copy c = {.pace = pace, .error = error, .fill = copy_pages};
+    int rc = schema_open(state, SCHEMA_READ, NULL, error, &c.from);
+    if (rc == 0)
+        rc = snapshot_write(&c, dest, ret);
+    sqlite3_close(c.from);
     return rc;
 }
 
@@ -280,11 +290,7 @@ static int make(const char *state, const char *part, const char *dest, const str
     struct snapshot_info info;
     if (unlink(part) == -1 && errno != ENOENT)
         return explain_errno("cannot remove", part, error);
-    int rc = copy_state(state, part, pace, error);
-    if (rc == 0)
-        rc = sync_path(part, error);
-    if (rc == 0)
-        rc = snapshot_check(part, NULL, pace, error, &info);
+    int rc = copy_state(state, part, pace, error, &info);
     if (rc == 0 && !file_rename(part, dest))
         rc = explain_errno("cannot rename", part, error);
     if (rc != 0) {

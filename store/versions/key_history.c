@@ -194,6 +194,30 @@ void key_history_store(struct key_history *h)
         update_index(h);
 }
 
+/* ---- Clean copies ---- */
+
+bool key_history_owns(const struct row *row)
+{
+    return row->space == SPACE_JOBS && row->key_len > VERSION_ROW_KIND_AT && little_u64(row->key) == 0 &&
+           (row->key[VERSION_ROW_KIND_AT] == VERSION_ROW_HEAD || row->key[VERSION_ROW_KIND_AT] == VERSION_ROW_PAGE);
+}
+
+void key_history_blank(struct op_context *cx, const struct row *row, uint8_t *copy)
+{
+    struct key_history h;
+    const uint8_t *database = row->key + VERSION_ROW_KIND_AT + 1;
+    bool has_number = row->key[VERSION_ROW_KIND_AT] == VERSION_ROW_PAGE;
+    uint64_t page = has_number ? little_u64(database + 1) : 0;
+    bool is_head = !has_number || page == OLDER_HEAD_PAGE;
+    const uint8_t *name = database + 1 + (has_number ? sizeof page : 0);
+    struct bytes key = bytes_at(name, (size_t)(row->key + row->key_len - name));
+    op_enter_database(cx, *database);
+    if (version_rule_of(cx, key) == NULL)
+        version_log_blank(row, is_head, UINT64_MAX, copy);
+    else if (!is_head && key_history_open(cx, key, &h))
+        version_log_blank(row, false, (page < OLDER_HEAD_PAGE ? &h.recent : &h.older)->fields[LOG_FIRST], copy);
+}
+
 /* ---- The keys that have versions ---- */
 
 void history_walk_begin(struct op_context *cx, struct bytes prefix, struct bytes from, struct history_walk *ret)

@@ -46,6 +46,12 @@ void key_history_limit(struct key_history *h, uint64_t last);
 /* Writes the changes. A history without versions is deleted. */
 void key_history_store(struct key_history *h);
 
+/* Is this row a head or a page of a history? */
+bool key_history_owns(const struct row *row);
+/* A page never changes, so it may still have removed versions. After a change of the rules, so may any row. Overwrites
+ * their values with zeros in `copy`, a copy of the row's value. The row must not be borrowed from the row cache. */
+void key_history_blank(struct op_context *cx, const struct row *row, uint8_t *copy);
+
 /* ---- The keys that have versions ---- */
 
 struct history_walk {

@@ -216,3 +216,14 @@ void version_log_trim(struct version_log *log, uint64_t n)
     memmove(log->row + HEAD_BYTES, log->row + HEAD_BYTES + dropped, log->tail_len);
     fields[LOG_TAIL_FIRST] = fields[LOG_FIRST];
 }
+
+void version_log_blank(const struct row *row, bool is_head, uint64_t end, uint8_t *copy)
+{
+    struct version v;
+    size_t at = is_head ? 8 * count_stored_fields(row->type) : PAGE_HEAD_BYTES;
+    uint64_t number = little_u64(row->value + (is_head ? 8 * LOG_TAIL_FIRST : 0));
+    for (; at < row->value_len && number < end; at += encoded_len(&v), number++) {
+        decode(row->value + at, &v);
+        memset(copy + (v.value.base - row->value), 0, v.value.len);
+    }
+}

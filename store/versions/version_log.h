@@ -47,3 +47,6 @@ bool version_log_at(struct version_log *log, uint64_t i, struct buf *copy, struc
 void version_log_append(struct version_log *log, const struct version *version);
 /* Removes the n oldest versions. */
 void version_log_trim(struct version_log *log, uint64_t n);
+/* In `copy`, a copy of the value of a head or a page, overwrites the values of the versions before the number `end` with
+ * zeros. */
+void version_log_blank(const struct row *row, bool is_head, uint64_t end, uint8_t *copy);

@@ -7,6 +7,7 @@
 #include "node/cli/import/sources.h"
 #include "node/cli/transfer/replace.h"
 #include "node/cli/transfer/cleanup.h"
+#include "store/dump/clean_copy.h"
 #include <dirent.h>
 #include <errno.h>
 #include <fnmatch.h>
@@ -124,6 +125,22 @@ static void note_if_verb(struct errand *e, const char *target)
     }
 }
 
+/* A node of version 0.6 sends a copy of its pages, which includes deleted data. */
+static bool publish(struct errand *e, struct draft *fetched, const char *path)
+{
+    struct draft clean;
+    char error[256];
+    if (e->info.is_clean)
+        return draft_publish(&e->job, fetched, path);
+    bool ok = draft_open(&e->job, &clean, fetched->path);
+    if (ok && (clean_copy_of_file(fetched->path, clean.path, error) != 0 ||
+               copy_look(clean.path, true, error, &e->info) != 0))
+        ok = job_fail(&e->job, JOB_OUTPUT, "cannot remove deleted data from the backup %s: %s", path, error);
+    ok = ok && draft_publish(&e->job, &clean, path);
+    draft_close(&clean);
+    return ok;
+}
+
 static void back_up(struct errand *e, const char *target, bool is_folder)
 {
     char path[PATH_BYTES];
@@ -136,7 +153,7 @@ static void back_up(struct errand *e, const char *target, bool is_folder)
     bool ok = draft_open(&e->job, &draft, path) && errand_fetch(e, &draft);
     if (is_folder)
         name_in(target, path);
-    ok = ok && may_write(e, path) && draft_publish(&e->job, &draft, path);
+    ok = ok && may_write(e, path) && publish(e, &draft, path);
     draft_close(&draft);
     if (!ok)
         return;

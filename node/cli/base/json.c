@@ -26,7 +26,7 @@ json_t *ctl_json_copy(const struct copy_info *c)
                      ctl_json_identity(store_identity_hex(c->identity.value, identity)), "index",
                      (json_int_t)c->state.applied, "term", (json_int_t)c->state.applied_term, "keys",
                      (json_int_t)c->keys, "bytes", (json_int_t)c->state.bytes, "state_hash",
-                     json_sprintf("%016" PRIx64, c->state.hash), "feature_level", (json_int_t)c->level, "made",
+                     json_sprintf("%016" PRIx64, c->source_hash), "feature_level", (json_int_t)c->level, "made",
                      (json_int_t)c->made_s, "queues", (json_int_t)c->jobs.queues, "workflows",
                      (json_int_t)c->jobs.workflows, "schedules", (json_int_t)c->jobs.schedules);
 }

@@ -52,7 +52,7 @@ static void print_state(const struct remains *r)
     }
     printf(
         "  state    intact: index %" PRIu64 ", term %" PRIu64 ", %s, hash %016" PRIx64 ", feature level %" PRIu64 "\n",
-        c->state.applied, c->state.applied_term, show_contents(c->keys, &c->jobs, contents), c->state.hash, c->level);
+        c->state.applied, c->state.applied_term, show_contents(c->keys, &c->jobs, contents), c->source_hash, c->level);
     if (r->is_directory && strcmp(basename(r->state_path), STORE_FILE) != 0)
         printf("  file     %s\n", basename(r->state_path));
     if (c->made_s != 0 && r->log == NULL)
@@ -293,7 +293,7 @@ static enum ctl_exit print_json(const struct recovery *v)
 static void warn_if_diverged(const struct remains *a, const struct remains *b)
 {
     if (a->has_state && b->has_state && memcmp(a->cluster_id, b->cluster_id, sizeof a->cluster_id) == 0 &&
-        a->copy.state.applied == b->copy.state.applied && a->copy.state.hash != b->copy.state.hash)
+        a->copy.state.applied == b->copy.state.applied && a->copy.source_hash != b->copy.source_hash)
         ctl_say(CTL_OK,
                 "warning: the states of %s and %s differ at index %" PRIu64
                 ", and the plan may use the wrong one; see docs/operating/runbook.md#states-have-diverged",

@@ -11,6 +11,7 @@
 #include "store/base/file.h"
 #include "store/base/text_file.h"
 #include "store/codec/revision.h"
+#include "store/dump/clean_copy.h"
 #include "store/store_refound.h"
 #include <dirent.h>
 #include <errno.h>
@@ -24,6 +25,7 @@
 #define REBUILD_CACHE_BYTES (256u << 20)
 #define REBUILD_PROGRESS_ENTRIES 1000
 #define LOCK_TTL_MS_MIN 10000 /* The default of the clients. The copies may lack the last holders. */
+#define CLEAN_FILE "clean.db"
 #define SERVICE_USER "holdfast"
 #define PATH_BYTES (PATH_MAX + 300)
 
@@ -270,12 +272,13 @@ static bool put_in_place(struct rebuild *b)
     if (!successor_prepare(b->successor, plan_source(b->plan), b->into, cluster_id))
         return failed(b, "cannot write", path_in(b->into, PREDECESSORS_FILE, path));
     store_cluster_hex(cluster_id, b->join.cluster_id);
-    if (copy_hand_over(work_path(b, STORE_FILE, made), cluster_id, b->error) != 0 ||
-        copy_look(made, true, b->error, &info) != 0)
+    if (copy_checkpoint(work_path(b, STORE_FILE, path), b->error) != 0 ||
+        clean_copy_of_file(path, work_path(b, CLEAN_FILE, made), b->error) != 0 ||
+        copy_hand_over(made, cluster_id, b->error) != 0 || copy_look(made, true, b->error, &info) != 0)
         return false;
     b->keys = info.keys;
     b->jobs = info.jobs;
-    if (rename(made, path_in(b->into, STORE_FILE, path)) != 0)
+    if (chmod(made, 0600) != 0 || rename(made, path_in(b->into, STORE_FILE, path)) != 0)
         return failed(b, "cannot write", path);
     if (!handoff_write(b->into, b->handoff))
         return failed(b, "cannot write", path_in(b->into, HANDOFF_FILE, path));

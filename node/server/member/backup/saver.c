@@ -1,8 +1,9 @@
-/* saver.c - a backup is a snapshot with its time in it. When the last ones were made outlives a restart as the times of
- * two files. */
+/* saver.c - a backup is a clean copy of the state with its time in it. When the last ones were made outlives a restart
+ * as the times of two files. */
 #include "node/server/member/backup/saver.h"
 #include "node/server/logging/log.h"
 #include "store/base/file.h"
+#include "store/dump/clean_copy.h"
 #include "store/dump/extract.h"
 #include "store/files/copy.h"
 #include "store/store.h"
@@ -136,11 +137,10 @@ static void *copy(void *ctx)
 {
     struct saver *s = ctx;
     struct snapshot_pace pace = {s->config->snapshot_bytes_per_s, s->config->disk_reserve_bytes, &s->stop};
-    struct snapshot_info info;
-    char work[PATH_BYTES];
+    char state[PATH_BYTES], work[PATH_BYTES];
     if (s->kind == SAVER_EXPORT)
         pace.reserve_bytes *= 2; /* A reader must not bring the node close to rejecting writes. */
-    int rc = snapshot_make(s->config->data_dir, path_of(s, WORK_FILE, work), &pace, s->error, &info);
+    int rc = clean_copy_of_node(path_of(s, STORE_FILE, state), path_of(s, WORK_FILE, work), &pace, s->error);
     if (rc == 0)
         rc = copy_stamp(work, s->began_s, s->policy, s->error);
     if (rc == 0 && !deliver(s, work, &pace))
