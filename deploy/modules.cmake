@@ -165,10 +165,10 @@ module(node/server/member/lifecycle store/text store/files store/script store ra
 module(node/server/dispatch store/text store/codec raft/io node/resp node/settings node/server/requests lib_ssl)
 
 # client connections: I/O, request order, transactions, slow log, logins, audit log
-module(node/server/conn store/text store/codec store/ops store raft/io raft/net raft/tls raft/link node/resp
-  node/settings node/server/logging node/server/tls node/server/events node/server/requests node/server/cluster
-  node/server/member node/server/member/access node/server/member/peers node/server/member/status node/server/dispatch
-  lib_uv lib_ssl lib_jansson lib_sockets lib_xxhash)
+module(node/server/conn store/text store/codec store/coordination store/ops store raft/io raft/net raft/tls raft/link
+  node/resp node/settings node/server/logging node/server/tls node/server/events node/server/requests
+  node/server/cluster node/server/member node/server/member/access node/server/member/peers node/server/member/status
+  node/server/dispatch lib_uv lib_ssl lib_jansson lib_sockets lib_xxhash)
 
 # `INFO`, metrics, the census of queues and schedules, the HTTP server
 module(node/server/monitor store store/codec store/queues store/workflows store/jobs raft/io raft/net raft/tls node/resp
@@ -215,8 +215,8 @@ module(node/cli/import store/text store/codec store/dump node/resp node/values n
   node/cli/spawn node/cli/transfer node/cli/fences lib_sqlite lib_xxhash lib_ssl lib_jansson lib_sockets)
 
 # what all CLI commands share: options, errors, tables, JSON output and prompts
-module(node/cli/base store/rows store/files node/resp node/client node/cli/fences node/cli/import lib_jansson
-  lib_sockets)
+module(node/cli/base store/rows store/files node/resp node/settings node/client node/cli/fences node/cli/import
+  lib_jansson lib_sockets)
 
 # running a child process, and stopping it and its descendants
 module(node/cli/process node/client node/cli/spawn node/cli/bridge node/cli/base lib_sockets)

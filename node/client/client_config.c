@@ -102,11 +102,20 @@ static bool set_database(struct client_config *c, const char *text, char why[CLI
     return true;
 }
 
+/* A pipe or a terminal can be read only once, and a second read could block. */
+static bool is_regular_file(const char *path)
+{
+    struct stat status;
+    return stat(path, &status) == 0 && S_ISREG(status.st_mode);
+}
+
 static bool read_password(struct client_config *c, const char *path, char why[CLIENT_CONFIG_WHY_MAX])
 {
     char fault[SETTINGS_WHY_MAX];
-    if (settings_read_secret(path, c->login.password, sizeof c->login.password, fault))
+    if (settings_read_secret(path, c->login.password, sizeof c->login.password, fault)) {
+        c->login.is_from_file = is_regular_file(path);
         return true;
+    }
     if (path != c->profile.values[PROFILE_PASSWORD_FILE])
         snprintf(why, CLIENT_CONFIG_WHY_MAX, "HOLDFAST_PASSWORD_FILE: %.140s: %s", path, fault);
     else if (errno == EACCES)
@@ -147,13 +156,6 @@ int client_config_load(struct client_config *c, const struct client_options *giv
 }
 
 /* ---- Reloading ---- */
-
-/* A pipe or a terminal can be read only once, and a second read could block. */
-static bool is_regular_file(const char *path)
-{
-    struct stat status;
-    return stat(path, &status) == 0 && S_ISREG(status.st_mode);
-}
 
 /* A truncated profile can be valid. It must never turn TLS off, so a profile that has lost a setting is not used. */
 static bool keeps_settings(const struct client_config *c, const struct client_options *merged)

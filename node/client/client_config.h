@@ -11,6 +11,7 @@
 /* The parts of the login that come from files. "": none, or the options have that part. */
 struct client_login {
     char user[CLIENT_LOGIN_BYTES_MAX + 1], password[CLIENT_LOGIN_BYTES_MAX + 1];
+    bool is_from_file; /* The password is from a file that can be read again. */
 };
 
 /* Copied by assignment. */

@@ -84,6 +84,11 @@ const char *leader_conn_password(const struct leader_conn *s)
     return given->is_anonymous ? NULL : given_or_loaded(given->password, s->login.password);
 }
 
+bool leader_conn_has_password_file(const struct leader_conn *s)
+{
+    return leader_conn_password(s) == s->login.password && s->login.is_from_file;
+}
+
 const char *leader_conn_bundle_user(const struct leader_conn *s)
 {
     const struct client_options *given = client_group_options(s->group);

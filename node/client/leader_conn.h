@@ -55,6 +55,8 @@ void leader_conn_follow(struct leader_conn *s, const struct node_conn *c);
 /* NULL: none. */
 const char *leader_conn_user(const struct leader_conn *s);
 const char *leader_conn_password(const struct leader_conn *s);
+/* Is the password from a file that is read again after a denial? */
+bool leader_conn_has_password_file(const struct leader_conn *s);
 /* See client_bundle_user(). */
 const char *leader_conn_bundle_user(const struct leader_conn *s);
 /* After a denial: reads the files again, and returns true if a new connection would have other credentials than `c`. */

@@ -80,6 +80,8 @@ static void put_login(struct node_conn *c, const struct leader_conn *s, struct b
         put(c, out, REPLY_LOGIN, (const char *const[]){"AUTH", user, password, NULL});
     else if (password != NULL)
         put(c, out, REPLY_LOGIN, (const char *const[]){"AUTH", password, NULL});
+    if (leader_conn_has_password_file(s))
+        put(c, out, REPLY_IGNORED, (const char *const[]){"CLIENT", "CAPA", "password-file", nullptr});
     if (s->database != 0)
         put(c, out, REPLY_LOGIN, (const char *const[]){"SELECT", database, NULL});
     if (s->name[0] != '\0')

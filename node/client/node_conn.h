@@ -6,7 +6,7 @@
 #include "node/client/cluster_pin.h"
 #include "node/client/discovery.h"
 
-#define NODE_CONN_EXPECTED_MAX 10
+#define NODE_CONN_EXPECTED_MAX 11
 
 enum node_conn_state {
     NODE_CONN_CLOSED,

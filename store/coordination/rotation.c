@@ -95,6 +95,31 @@ static uint32_t count_hosts(const struct rotation *r, enum host_state state)
     return n;
 }
 
+struct bytes rotation_new_hash(const struct user *u)
+{
+    if (u->rotation.len == 0)
+        return bytes_of_text("");
+    const struct rotation r = rotation_of(u);
+    return r.old_hashes.len > 0 ? r.hash : bytes_of_text("");
+}
+
+bool rotation_replaces(const struct user *u, struct bytes hex)
+{
+    const struct rotation r = rotation_of(u);
+    return is_old(&r, hex);
+}
+
+static bool is_installed(const struct rotation *r)
+{
+    return count_hosts(r, HOST_AWAITED) == 0 && count_hosts(r, HOST_CURRENT) > 0;
+}
+
+bool rotation_is_installed(const struct user *u)
+{
+    const struct rotation r = rotation_of(u);
+    return is_installed(&r);
+}
+
 /* ---- Writing ---- */
 
 static void put_word(struct buf *b, struct bytes word)
@@ -290,13 +315,22 @@ static void rotation_begin(struct op_context *cx, const struct command *c)
     buf_release(&hosts);
 }
 
+/* With a second argument, the leader has found the old passwords unused in the rotation to that hash. Its proposal may be
+ * applied after a change of the rotation. */
+static bool may_retire(const struct op_context *cx, const struct command *c, const struct rotation *r)
+{
+    if (c->n_args > 1)
+        return cx->level >= LEVEL_SEVENTH && bytes_equal(c->args[1], r->hash) && is_installed(r);
+    return c->nums[0] == 0 || (uint64_t)r->deadline_ms <= cx->clock_ms;
+}
+
 static void rotation_retire(struct op_context *cx, const struct command *c)
 {
     struct rotation r;
     struct user_draft draft;
     if (!demand(cx, c->args[0], &r))
         return;
-    if (r.old_hashes.len == 0 || (c->nums[0] != 0 && (uint64_t)r.deadline_ms > cx->clock_ms)) {
+    if (r.old_hashes.len == 0 || !may_retire(cx, c, &r)) {
         outcome_int(cx->out, 0);
         return;
     }
@@ -369,7 +403,7 @@ static void rotation_installed(struct op_context *cx, const struct command *c)
     r.hosts = hosts.failed ? r.hosts : buf_bytes(&hosts);
     uint32_t n_awaited = count_hosts(&r, HOST_AWAITED);
     int64_t left_ms = is_old(&r, h.proof) ? time_left_ms(&r, cx->clock_ms) : -1;
-    if (n_awaited == 0 && !is_old(&r, h.proof))
+    if (cx->level < LEVEL_SEVENTH && n_awaited == 0 && !is_old(&r, h.proof))
         retire(&r, &draft);
     if (save(cx, name, &r))
         reply_installed(cx, n_awaited, left_ms);
@@ -421,7 +455,7 @@ static void rotation_hosts(struct op_context *cx, const struct command *c)
 #define CHANGES (TRAIT_FREES_SPACE | TRAIT_ALONE | TRAIT_USERS)
 const struct op_row rotation_ops[] = {
     {OP_USER_ROTATE, rotation_begin, 3, 3, 1, ANY_KIND, CHANGES},
-    {OP_USER_RETIRE, rotation_retire, 1, 1, 1, ANY_KIND, CHANGES},
+    {OP_USER_RETIRE, rotation_retire, 1, 2, 1, ANY_KIND, CHANGES},
     {OP_USER_INSTALLED, rotation_installed, 1, 2, 0, ANY_KIND, CHANGES},
     {OP_USER_HOSTS, rotation_hosts, 1, 1, 0, ANY_KIND, TRAIT_READS | TRAIT_NO_SCRIPT},
     {0},

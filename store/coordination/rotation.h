@@ -1,7 +1,8 @@
 /* rotation.h - changing a user's password without locking out its hosts. Feature level 4.
  *
- * The state records which password each host has installed. A rotation adds a password. It removes the older ones when
- * the last awaited host has installed the new one, or at a deadline on the replicated clock. */
+ * The state records which password each host has installed. A rotation adds a password. It removes the older ones at a
+ * deadline on the replicated clock, or earlier if all hosts have installed the new one. Up to level 6 the last
+ * installation does so. From level 7 the leader does, when no client uses them (node/server/conn/old_logins.h). */
 #pragma once
 #include "store/codec/user.h"
 #include "store/context/op.h"
@@ -15,6 +16,13 @@ struct rotation_summary {
 
 /* Also appends the names of the awaited hosts to ret_awaited, each followed by a blank. */
 struct rotation_summary rotation_summarize(const struct user *u, struct buf *ret_awaited);
+
+/* The new password as the word "#HASH". Empty: no rotation is in progress. */
+struct bytes rotation_new_hash(const struct user *u);
+/* Will a rotation remove the password with this hash? */
+bool rotation_replaces(const struct user *u, struct bytes hex);
+/* Is no host awaited, and has some host installed a current password? */
+bool rotation_is_installed(const struct user *u);
 
 /* Stores a user whose text ACL SETUSER has changed. A rotation in progress still removes the same passwords. */
 void rotation_put_user(struct op_context *cx, struct bytes name, const struct user *before, const struct user *changed);

@@ -154,6 +154,8 @@ class Nodes:
         commands: list[Command] = []
         if access.password is not None:
             commands.append([as_bytes(word) for word in ("AUTH", access.user, access.password) if word is not None])
+        if access.has_password_file:
+            commands.append([b"CLIENT", b"CAPA", b"password-file"])
         if database:
             commands.append([b"SELECT", b"%d" % database])
         return commands

@@ -34,6 +34,8 @@ def parse_address(text: str) -> Address | None:
 
 
 def _parse_nodes(text: str, source: str = "nodes") -> list[Address]:
+    if "@" in text:
+        raise ValueError(f"{source}: expected host:port without a login; use HOLDFAST_USER and HOLDFAST_PASSWORD")
     nodes = []
     for entry in text.replace(",", " ").split():
         address = parse_address(entry)
@@ -126,6 +128,7 @@ class Access:
     key: str | None
     user: str | None
     password: str | None = field(repr=False)
+    has_password_file: bool  # The password is from a file that can be read again.
 
 
 class Settings:
@@ -197,12 +200,13 @@ class Settings:
         if ("cert" in merged or "key" in merged) and not ("ca" in merged and "cert" in merged):
             raise ValueError("a client certificate requires both ca (HOLDFAST_CA) and cert (HOLDFAST_CERT)")
         password = merged.get("password")
+        has_file = password is None and os.path.isfile(merged.get("password_file", ""))
         if password is None and "password_file" in merged:
             path = merged["password_file"]
             is_used_up = path == self._password_file and not os.path.isfile(path)  # A pipe can be read only once.
             password, self._password_file = self.access.password if is_used_up else _read_password(path), path
         return Access(_parse_nodes(merged.get("nodes", _NODES_DEFAULT)), merged.get("ca"), merged.get("cert"),
-                      merged.get("key"), merged.get("user"), password)
+                      merged.get("key"), merged.get("user"), password, has_file)
 
     def reload(self) -> bool:
         """Read the files again, and return whether they have changed. A half-written file changes nothing."""

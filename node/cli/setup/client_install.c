@@ -82,7 +82,7 @@ static enum ctl_exit verify(const struct ctl *ctl, const struct layout *l, const
         if (!bundle_has_password(b))
             return ctl_say(CTL_OK, "this machine runs a node, so only the addresses and the CA were installed");
         printf("The cluster accepts the login of the user %s.\n", client_profile_user(l->dir.text).text);
-        client_login_report(ctl, l, b);
+        client_login_report(ctl, l);
         return CTL_OK;
     case LOGIN_UNREACHABLE:
         return ctl_say(CTL_OK,

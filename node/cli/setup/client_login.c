@@ -5,7 +5,6 @@
 #include "node/cli/setup/client_files.h"
 #include "node/cli/setup/settings_edit.h"
 #include "node/client/leader_conn.h"
-#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -147,15 +146,6 @@ static struct path client_address(const char *line)
     return is_loopback ? (struct path){""} : address;
 }
 
-struct path client_login_origin(const char *line)
-{
-    struct path address = client_address(line);
-    const char *node = strstr(line, " node=");
-    if (address.text[0] != '\0' || node == NULL)
-        return address;
-    return path_format("host-of-node-%lld", strtoll(node + strlen(" node="), NULL, 10));
-}
-
 /* Returns "" on failure. The node -1 is the leader. */
 static struct path own_line(struct client *c, int node)
 {
@@ -166,30 +156,6 @@ static struct path own_line(struct client *c, int node)
         path_format("%s", rc == 0 && (reply->type == RESP_BULK || reply->type == RESP_VERBATIM) ? reply->bytes : "");
     resp_value_free(reply);
     return line;
-}
-
-bool client_login_has_origin(const struct origins *list, const char *origin)
-{
-    for (size_t i = 0; i < list->n; i++)
-        if (strcmp(list->all[i], origin) == 0)
-            return true;
-    return false;
-}
-
-struct origins client_login_own_origins(struct client *c)
-{
-    struct origins list = {0};
-    for (int node = -1; node < client_node_count(c) && node < CLIENT_NODES_MAX; node++) {
-        struct path origin = client_login_origin(own_line(c, node).text);
-        if (origin.text[0] != '\0' && !client_login_has_origin(&list, origin.text))
-            snprintf(list.all[list.n++], ORIGIN_BYTES, "%.*s", ORIGIN_BYTES - 1, origin.text);
-    }
-    return list;
-}
-
-struct path client_login_node_name(int64_t id)
-{
-    return path_format("node-%" PRId64, id);
 }
 
 static struct path own_name(const struct layout *l)
@@ -205,11 +171,15 @@ static struct path own_name(const struct layout *l)
     return name;
 }
 
+/* Logs in at every node, which thereby learns that this host's password file is current (old_logins.c). */
 static struct path own_address(struct client *c)
 {
     struct path line = own_line(c, -1), address = client_address(line.text);
-    for (int node = 0; line.text[0] != '\0' && node < client_node_count(c) && address.text[0] == '\0'; node++)
-        address = client_address(own_line(c, node).text);
+    for (int node = 0; line.text[0] != '\0' && node < client_node_count(c); node++) {
+        struct path seen = client_address(own_line(c, node).text);
+        if (address.text[0] == '\0')
+            address = seen;
+    }
     return address.text[0] != '\0' ? address : path_format("local");
 }
 
@@ -224,8 +194,7 @@ static struct progress report(struct client *c, const char *host, const char *ad
 {
     struct resp_value *reply = NULL;
     struct progress p = {-1, -1};
-    int rc = client_call(c, false, address != NULL ? 4 : 3, (const char *const[]){"ACL", "INSTALLED", host, address},
-                         NULL, &reply);
+    int rc = client_call(c, false, 4, (const char *const[]){"ACL", "INSTALLED", host, address}, NULL, &reply);
     if (rc == 0 && reply->type != RESP_ERROR) {
         p.n_awaited = view_int(reply, "awaited");
         if (view_field(reply, "password-left-ms") != NULL)
@@ -240,45 +209,25 @@ static struct progress report(struct client *c, const char *host, const char *ad
     return p;
 }
 
-/* The machines of nodes are not recorded: the members at the time of a rotation say which of them still exist. */
-static struct progress report_all(struct client *c, const struct layout *l, const int64_t *nodes, size_t n_nodes)
+static void print_progress(struct progress p, const char *user)
 {
-    struct progress p = n_nodes > 0 ? (struct progress){1, -1} : report(c, own_name(l).text, own_address(c).text);
-    for (size_t i = 0; p.n_awaited > 0 && i < n_nodes; i++)
-        p = report(c, client_login_node_name(nodes[i]).text, NULL);
-    const struct origins origins =
-        p.n_awaited > 0 && p.password_left_ms < 0 ? client_login_own_origins(c) : (struct origins){0};
-    for (size_t i = 0; p.n_awaited > 0 && i < origins.n; i++)
-        p = report(c, origins.all[i], NULL);
-    return p;
-}
-
-static void print_progress(struct progress p, const char *user, const struct bundle *b)
-{
-    struct path bundle = b->node != NULL                          ? path_format("%s", machine_bundle_name(b->node).text)
-                         : strcmp(user, BUNDLE_USER_DEFAULT) == 0 ? path_format(MACHINE_CLIENT_BUNDLE)
-                                                                  : path_format("%s.bundle", user);
+    struct path bundle =
+        strcmp(user, BUNDLE_USER_DEFAULT) == 0 ? path_format(MACHINE_CLIENT_BUNDLE) : path_format("%s.bundle", user);
     if (p.password_left_ms >= 0)
         ctl_say(CTL_OK,
                 "warning: this host has the old password of the user %s, which the cluster rejects when the rotation "
                 "ends, in %s at the latest; install the new %s, which 'holdfast user rotate' has written",
                 user, duration_text((p.password_left_ms + 999) / 1000 * 1000, false).text, bundle.text);
     else if (p.n_awaited > 0)
-        printf("This host has the new password. Hosts that still have the old one: %" PRId64 ".\n", p.n_awaited);
+        puts("This host has the new password. 'holdfast user show' lists the hosts that still have the old one.");
 }
 
-void client_login_report(const struct ctl *ctl, const struct layout *l, const struct bundle *b)
+void client_login_report(const struct ctl *ctl, const struct layout *l)
 {
     struct access a;
     struct client *c = NULL;
-    int64_t nodes[MACHINES_MAX];
-    size_t n_nodes = 0;
     access_init(&a, ctl, l, REPORT_MS);
-    if (n_nodes > 0 && strcmp(a.user.text, BUNDLE_USER_DEFAULT) != 0) {
-        a.user = path_format(BUNDLE_USER_DEFAULT);
-        a.password_file = path_format("%s/" CLIENT_PASSWORD_FILE, l->dir.text);
-    }
     if (client_open(&a.options, &c) == 0)
-        print_progress(report_all(c, l, nodes, n_nodes), a.user.text, b);
+        print_progress(report(c, own_name(l).text, own_address(c).text), a.user.text);
     client_close(c);
 }

@@ -19,21 +19,6 @@ struct login_verdict client_login_try_bundle(const struct ctl *ctl, const struct
 bool client_login_is_administrator(const struct ctl *ctl, const struct layout *l, const struct bundle *b);
 /* Tries the installed profile. Both functions ignore the logins in the environment. */
 struct login_verdict client_login_try_profile(const struct ctl *ctl, const struct layout *l);
-/* Reports which password of the bundle's user this host has now. That may complete a rotation, so call it after the
- * files are written. A failure is only a warning, and so is a password that a rotation is replacing. */
-void client_login_report(const struct ctl *ctl, const struct layout *l, const struct bundle *b);
-
-/* The origin of a line of CLIENT LIST identifies the client's host. It is the IP address, or "host-of-node-ID" if the
- * client has reached that node over loopback. */
-struct path client_login_origin(const char *line);
-
-#define ORIGIN_BYTES 80
-struct origins {
-    char all[CLIENT_NODES_MAX + 1][ORIGIN_BYTES];
-    size_t n;
-};
-/* Asks every node, because a host can have another origin at each of them. */
-struct origins client_login_own_origins(struct client *c);
-bool client_login_has_origin(const struct origins *list, const char *origin);
-/* The name under which a rotation of the user default awaits a node. */
-struct path client_login_node_name(int64_t id);
+/* Reports which password the installed profile has. A failure is only a warning, and so is a password that a rotation
+ * is replacing. */
+void client_login_report(const struct ctl *ctl, const struct layout *l);

@@ -435,12 +435,14 @@ static const struct ctl_verb rotate_verb = {
         {"grace", "TIME", OPTION_DURATION, .only_one = ONE_END,
          .help = "Accept the old password for at most TIME (default: 24 h)."},
         {"now", .only_one = ONE_END, .help = "Reject the old password at once, for example because it has leaked."},
-        {"finish", .only_one = ONE_END, .help = "Make no new password, but stop waiting for the remaining hosts."},
+        {"finish", .only_one = ONE_END, .help = "Make no new password, but end the current rotation."},
+        {"force", .help = "End the current rotation even if clients still use the old password."},
         OPTIONS_PASSWORD, OPTION_DIR),
     .help = {
         .summary = "Give a user a new password and bundle",
-        .details = "Install the new bundle on each of the user's hosts. The cluster accepts the old password until the "
-                   "last host has the new one. Running workers keep their sessions and locks.",
+        .details = "Install the new bundle on each of the user's hosts, give other Redis clients the new password, "
+                   "and then use --finish. Running workers keep their sessions and locks. Without --finish, the old "
+                   "password ends when all hosts have the new one and no client has used it for 65 minutes.",
         .omits_output = true,
         .examples = "holdfast user rotate billing --into users\n"
                     "holdfast user rotate billing --now --into users"}};

@@ -3,6 +3,9 @@
 #include "node/cli/users/account.h"
 #include "node/cli/users/user_files.h"
 
+/* An awaited host that never installs a bundle. It stands for the clients that feature level 6 cannot list. */
+#define USER_HOST_UNSEEN "other-redis-clients"
+
 /* What every verb works with. */
 struct user_call {
     struct ctl *ctl; /* With a client. */

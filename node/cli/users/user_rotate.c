@@ -1,22 +1,13 @@
-/* user_rotate.c - `holdfast user rotate`. The cluster awaits the hosts that have reported an installation
- * (store/coordination/rotation.h). This file adds those that it cannot know: the nodes, and the addresses of running
- * clients that got the password in another way, such as from an image. */
+/* user_rotate.c - `holdfast user rotate`. store/coordination/rotation.h says when the cluster ends a rotation. */
 #include "node/cli/base/text.h"
 #include "node/cli/base/view.h"
-#include "node/cli/cluster/members.h"
-#include "node/cli/setup/client_login.h"
-#include "node/cli/users/role.h"
 #include "node/cli/users/user.h"
+#include "node/cli/users/user_clients.h"
 #include "node/settings/settings_file.h"
 #include <inttypes.h>
 #include <stdlib.h>
 
 #define GRACE_MS (24 * 3600 * INT64_C(1000))
-
-static bool is_default(const struct user_call *call)
-{
-    return strcmp(call->name, BUNDLE_USER_DEFAULT) == 0;
-}
 
 /* ---- Interrupted rotations ---- */
 
@@ -54,69 +45,6 @@ void user_rotate_warn_interrupted(struct user_call *call, const char *except)
     }
 }
 
-/* ---- Hosts to await ---- */
-
-static void add_host(struct buf *hosts, const char *name)
-{
-    struct path word = path_format(" %s ", name);
-    if (hosts->len == 0 || memmem(hosts->base, hosts->len, word.text, strlen(word.text)) == NULL)
-        buf_append(hosts, word.text, strlen(word.text));
-}
-
-static bool is_recorded(const struct resp_value *recorded, const char *address)
-{
-    const struct resp_value *list = view_field(recorded, "hosts");
-    for (int64_t i = 0; list != NULL && i < list->n; i++)
-        if (strcmp(view_text(&list->parts[i], "address"), address) == 0 &&
-            strcmp(view_text(&list->parts[i], "state"), "rejected") != 0)
-            return true;
-    return false;
-}
-
-static bool has_field(const char *line, const char *name, const char *value)
-{
-    return strstr(line, path_format(" %s=%s ", name, value).text) != NULL;
-}
-
-/* The clients on this machine may read the password from the cluster's directory. No installation would then end the
- * wait for them. */
-static enum ctl_exit add_connected(const struct user_call *call, const struct resp_value *recorded, struct buf *hosts)
-{
-    struct resp_value *all = NULL;
-    bool is_used_here = false;
-    enum ctl_exit status = ctl_ask(call->ctl, false, 2, (const char *const[]){"CLIENT", "LIST"}, NULL, &all);
-    if (status != CTL_OK)
-        return status;
-    const struct origins own = client_login_own_origins(call->ctl->client);
-    struct bytes rest = all->bytes != NULL ? bytes_at(all->bytes, all->len) : bytes_of_text("");
-    for (struct bytes part; role_next(&rest, '\n', &part);) {
-        struct path line = path_format("%.*s ", (int)part.len, part.base), origin = client_login_origin(line.text);
-        if (!has_field(line.text, "user", call->name) || has_field(line.text, "logged-in", "0") ||
-            has_field(line.text, "name", "web-ui") || origin.text[0] == '\0' || is_recorded(recorded, origin.text))
-            continue;
-        if (client_login_has_origin(&own, origin.text))
-            is_used_here = true;
-        else
-            add_host(hosts, origin.text);
-    }
-    resp_value_free(all);
-    if (is_used_here && strcmp(call->files.login.text, call->name) != 0)
-        ctl_say(CTL_OK,
-                "note: a client on this machine is logged in as %s; if its password was copied by hand, the rotation "
-                "does not wait for it, so update it before the other hosts",
-                call->name);
-    return CTL_OK;
-}
-
-static enum ctl_exit add_nodes(const struct user_call *call, struct buf *hosts)
-{
-    struct members members;
-    enum ctl_exit status = members_get(call->ctl, &members);
-    for (size_t i = 0; status == CTL_OK && i < members.n; i++)
-        add_host(hosts, client_login_node_name(members.all[i].id).text);
-    return status;
-}
-
 /* ---- Rotating ---- */
 
 void user_print_install(const char *host, const char *bundle)
@@ -126,35 +54,31 @@ void user_print_install(const char *host, const char *bundle)
 
 static void print_installs(const struct user_call *call)
 {
-    puts("Next: install the new bundle on each host, in the same way as the last one. Nothing needs a restart.");
+    puts("Next: install the new bundle on each host, in the same way as the last one. Holdfast's clients need no "
+         "restart.\nGive the new password to all other Redis clients.");
     user_print_install("HOST", user_files_bundle(&call->files, call->name).text);
 }
 
-static void print_result(const struct user_call *call, int64_t grace_ms, int64_t n_awaited)
+static void print_result(const struct user_call *call, int64_t grace_ms)
 {
-    struct resp_value *hosts = NULL;
     printf("The user %s has a new password.\n", call->name);
     user_files_print(&call->files, call->name);
     if (grace_ms == 0)
         puts("The cluster now rejects the old password.");
-    else if (n_awaited == 0)
-        printf("No host is known to have the old password. It stays valid until the first installation of the new one, "
-               "for at most %s. To reject it now, run: holdfast user rotate %s --finish\n",
-               duration_text(grace_ms, false).text, call->name);
     else
-        printf("The old password stays valid until these hosts have the new one, for at most %s:\n",
-               duration_text(grace_ms, false).text);
-    if (grace_ms > 0 && n_awaited > 0 && account_hosts(call->ctl, call->name, &hosts) == CTL_OK)
-        user_print_hosts(hosts);
-    resp_value_free(hosts);
+        printf("The old password stays valid for at most %s. 'holdfast user show %s' lists who still has it.\n",
+               duration_text(grace_ms, false).text, call->name);
     print_installs(call);
+    if (grace_ms > 0)
+        printf("Then end the rotation: holdfast user rotate %s --finish\n", call->name);
 }
 
 static bool awaits_hosts(const struct resp_value *recorded)
 {
     const struct resp_value *list = view_field(recorded, "hosts");
     for (int64_t i = 0; list != NULL && i < list->n; i++)
-        if (strcmp(view_text(&list->parts[i], "state"), "awaited") == 0)
+        if (strcmp(view_text(&list->parts[i], "state"), "awaited") == 0 &&
+            strcmp(view_text(&list->parts[i], "host"), USER_HOST_UNSEEN) != 0)
             return true;
     return false;
 }
@@ -166,6 +90,32 @@ static enum ctl_exit reject_second(const struct user_call *call, const struct re
                    "the previous rotation of %s is still waiting for hosts, and nothing was changed; install "
                    "its bundle on them, or end it with --finish, or reject all current passwords with --now",
                    call->name);
+}
+
+static enum ctl_exit retire_if_unused(const struct user_call *call)
+{
+    struct resp_value *reply = nullptr;
+    enum ctl_exit status = old_clients_demand_none(call->ctl, call->name);
+    if (status == CTL_OK)
+        status = ctl_ask(call->ctl, true, 3, (const char *const[]){"ACL", "RETIRE", call->name}, nullptr, &reply);
+    resp_value_free(reply);
+    return status;
+}
+
+static bool is_rotating(const struct resp_value *recorded)
+{
+    return view_int(recorded, "old-passwords") > 0;
+}
+
+/* Below feature level 7, the last installation would end the rotation. */
+static enum ctl_exit add_unseen_host(const struct user_call *call, struct buf *hosts)
+{
+    struct old_clients clients;
+    enum ctl_exit status = old_clients_get(call->ctl, call->name, &clients);
+    if (!clients.is_known)
+        buf_append(hosts, USER_HOST_UNSEEN, strlen(USER_HOST_UNSEEN));
+    json_decref(clients.list);
+    return status;
 }
 
 /* The cluster keeps the password that a rotation names, so a valid one would not be replaced. The staged password of an
@@ -210,9 +160,10 @@ static enum ctl_exit rotate(struct user_call *call, const struct account *a, con
     char hash[ACCOUNT_HASH_BYTES];
     struct buf hosts = {0};
     struct resp_value *reply = NULL;
-    status = grace_ms > 0 ? add_connected(call, recorded, &hosts) : CTL_OK;
-    if (status == CTL_OK && grace_ms > 0 && is_default(call) && call->files.is_from_setup)
-        status = add_nodes(call, &hosts);
+    if (grace_ms > 0 && !is_resumed && is_rotating(recorded))
+        status = retire_if_unused(call);
+    if (status == CTL_OK && grace_ms > 0)
+        status = add_unseen_host(call, &hosts);
     if (status == CTL_OK)
         status = user_files_stage(&call->files, a->name);
     account_hash(call->files.password, hash);
@@ -226,25 +177,22 @@ static enum ctl_exit rotate(struct user_call *call, const struct account *a, con
     if (status == CTL_OK)
         status = user_files_publish(&call->files, call->ctl, a->name);
     if (status == CTL_OK)
-        print_result(call, a->n_passwords > (is_resumed ? 1 : 0) ? grace_ms : 0, reply->n);
+        print_result(call, a->n_passwords > (is_resumed ? 1 : 0) ? grace_ms : 0);
     resp_value_free(reply);
     buf_release(&hosts);
     return status;
 }
 
-static enum ctl_exit finish(const struct user_call *call, const struct account *a)
+static enum ctl_exit finish(const struct user_call *call, const struct account *a, const struct resp_value *recorded)
 {
-    struct resp_value *reply = NULL;
     if (option_given(call->ctl->options, "password-file"))
         return ctl_say(CTL_USAGE, "--finish sets no password, so it does not accept --password-file");
-    enum ctl_exit status = ctl_ask(call->ctl, true, 3, (const char *const[]){"ACL", "RETIRE", a->name}, NULL, &reply);
-    bool has_ended = status == CTL_OK && reply->n > 0;
-    resp_value_free(reply);
-    if (status == CTL_OK && !has_ended && a->n_passwords > 1)
+    if (!is_rotating(recorded) && a->n_passwords > 1)
         return ctl_say(CTL_NO, "%s has %zu passwords that were added by hand; a rotation replaces them all", a->name,
                        a->n_passwords);
+    enum ctl_exit status = is_rotating(recorded) ? retire_if_unused(call) : CTL_OK;
     if (status == CTL_OK)
-        puts(has_ended ? "The cluster now rejects the old password." : "No rotation is in progress.");
+        puts(is_rotating(recorded) ? "The cluster now rejects the old password." : "No rotation is in progress.");
     return status;
 }
 
@@ -253,14 +201,13 @@ enum ctl_exit user_rotate(struct user_call *call)
     struct account a;
     struct resp_value *recorded = NULL;
     enum ctl_exit status = account_demand(call->users, call->name, &a);
-    if (status == CTL_OK && option_given(call->ctl->options, "finish"))
-        return finish(call, &a);
-    if (status == CTL_OK)
+    bool finishes = option_given(call->ctl->options, "finish");
+    if (status == CTL_OK && !finishes)
         status = user_files_open(&call->files, call->ctl, a.name, false);
     if (status == CTL_OK)
         status = account_hosts(call->ctl, a.name, &recorded);
     if (status == CTL_OK)
-        status = rotate(call, &a, recorded);
+        status = finishes ? finish(call, &a, recorded) : rotate(call, &a, recorded);
     resp_value_free(recorded);
     return status;
 }

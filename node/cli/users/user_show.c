@@ -6,6 +6,7 @@
 #include "node/cli/cluster/usage.h"
 #include "node/cli/users/role.h"
 #include "node/cli/users/user.h"
+#include "node/cli/users/user_clients.h"
 #include "node/settings/settings_file.h"
 #include <inttypes.h>
 
@@ -106,7 +107,7 @@ static json_t *path_json(bool exists, struct path path)
 }
 
 static enum ctl_exit print_json(const struct user_files *u, const struct account *a, const struct resp_value *hosts,
-                                json_t *holdings, const struct resp_value *data)
+                                json_t *holdings, const struct resp_value *data, const struct old_clients *clients)
 {
     struct buf prefixes = {0};
     enum role role = role_of(a->rules, &prefixes);
@@ -130,6 +131,8 @@ static enum ctl_exit print_json(const struct user_files *u, const struct account
         path_json(bundle != FILE_MISSING, user_files_bundle(u, a->name)), "bundle_state", file_state_names[bundle],
         "rotation_left_ms", left_ms >= 0 ? json_integer(left_ms) : json_null(), "hosts", list);
     buf_release(&prefixes);
+    if (clients != nullptr && clients->is_known)
+        json_object_set(json, "old_password_clients", clients->list);
     if (holdings != NULL)
         json_object_set(json, "holds", holdings);
     if (a->quota != 0)
@@ -191,7 +194,9 @@ enum ctl_exit user_print_hosts(const struct resp_value *hosts)
         const char *state = view_text(h, "state");
         view_print(table_cell(&t), h, "host");
         view_print(table_cell(&t), h, "address");
-        fputs(strcmp(state, "awaited") == 0    ? "old: install the bundle"
+        bool is_unseen = strcmp(view_text(h, "host"), USER_HOST_UNSEEN) == 0;
+        fputs(is_unseen                        ? "unknown: update them, and use --finish"
+              : strcmp(state, "awaited") == 0  ? "old: install the bundle"
               : strcmp(state, "rejected") == 0 ? "rejected: install the bundle"
                                                : state,
               table_cell(&t));
@@ -228,8 +233,17 @@ static void print_data(const struct resp_value *data)
     printf("; %" PRId64 "%% in use%s\n", 100 * used / quota, used >= quota ? ", so writes are rejected" : "");
 }
 
+static void print_end(const struct resp_value *hosts, const struct old_clients *clients)
+{
+    printf(": the old password ends in %s at the latest",
+           duration_text((rotation_left_ms(hosts) + 999) / 1000 * 1000, false).text);
+    if (clients->is_known && clients->wait_left_ms < rotation_left_ms(hosts) && host_list(hosts)->n > 0)
+        printf(",\n          or in %s if all hosts have the new one and no client uses the old one until then",
+               duration_text((clients->wait_left_ms + 59999) / 60000 * 60000, false).text);
+}
+
 static enum ctl_exit print_text(const struct user_files *u, const struct account *a, const struct resp_value *hosts,
-                                json_t *holdings, const struct resp_value *data)
+                                json_t *holdings, const struct resp_value *data, const struct old_clients *clients)
 {
     fputs("name      ", stdout);
     print_bytes(stdout, bytes_of_text(a->name));
@@ -240,8 +254,7 @@ static enum ctl_exit print_text(const struct user_files *u, const struct account
     fputs("\nlogin     ", stdout);
     print_login(stdout, a, hosts);
     if (rotation_left_ms(hosts) >= 0)
-        printf(": the old password is valid until all hosts have the new one, for at most %s",
-               duration_text((rotation_left_ms(hosts) + 999) / 1000 * 1000, false).text);
+        print_end(hosts, clients);
     putchar('\n');
     if (holdings != NULL)
         print_holdings(holdings);
@@ -250,7 +263,10 @@ static enum ctl_exit print_text(const struct user_files *u, const struct account
     print_files(u, a, hosts);
     if (host_list(hosts)->n > 0)
         putchar('\n');
-    return user_print_hosts(hosts);
+    enum ctl_exit status = user_print_hosts(hosts);
+    if (json_array_size(clients->list) + clients->n_silent > 0)
+        putchar('\n');
+    return status == CTL_OK ? old_clients_print(clients) : status;
 }
 
 /* ---- Verbs ---- */
@@ -262,11 +278,15 @@ enum ctl_exit user_show(struct user_call *call)
     enum ctl_exit status = account_demand(call->users, call->name, &a);
     if (status == CTL_OK)
         status = account_hosts(call->ctl, a.name, &hosts);
+    struct old_clients clients = {0};
+    if (status == CTL_OK && rotation_left_ms(hosts) >= 0)
+        status = old_clients_get(call->ctl, a.name, &clients);
     json_t *holdings = status == CTL_OK ? usage_of_user(call->ctl, a.name) : NULL;
     struct resp_value *data = status == CTL_OK ? data_kinds_of_user(call->ctl, a.name) : NULL;
     if (status == CTL_OK)
         status = (wants_json(call->ctl) ? print_json : print_text)(&call->files, &a, hosts, holdings,
-                                                                   data != NULL ? data->parts : NULL);
+                                                                   data != NULL ? data->parts : NULL, &clients);
+    json_decref(clients.list);
     resp_value_free(data);
     json_decref(holdings);
     resp_value_free(hosts);
@@ -296,7 +316,7 @@ enum ctl_exit user_list(struct user_call *call)
         if (is_json || a.n_passwords > 1)
             status = account_hosts(call->ctl, a.name, &hosts);
         if (status == CTL_OK && is_json)
-            status = print_json(&call->files, &a, hosts, NULL, NULL);
+            status = print_json(&call->files, &a, hosts, NULL, NULL, nullptr);
         else if (status == CTL_OK)
             add_row(&t, &a, hosts);
         resp_value_free(hosts);

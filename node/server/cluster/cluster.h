@@ -142,6 +142,8 @@ void cluster_poll_store(struct cluster *c);
 void cluster_expire(struct cluster *c);
 /* When cluster_expire() next has something to do, as time from now; UINT64_MAX: not before housekeeping comes by. */
 uint64_t cluster_next_expiry_in_ms(const struct cluster *c);
+/* A leader proposes to end the user's rotation to this hash. The proposal may be lost. */
+void cluster_retire_unused(struct cluster *c, struct bytes user, struct bytes hash);
 /* Tell the other members of the join tokens that are still good. */
 void cluster_tell_tokens(struct cluster *c);
 /* Best guess of the replicated clock now. */

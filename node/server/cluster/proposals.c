@@ -86,6 +86,15 @@ uint64_t cluster_next_expiry_in_ms(const struct cluster *c)
     return c->manual.wants_turn ? 0 : due_ms < wait_ms ? due_ms : wait_ms;
 }
 
+void cluster_retire_unused(struct cluster *c, struct bytes user, struct bytes hash)
+{
+    struct buf buf = {0};
+    batch_begin(&buf, 0, 0, 0);
+    command_add(&buf, OP_USER_RETIRE, 0, (const int64_t[]){1}, 1, (const struct bytes[]){user, hash}, 2);
+    proposals_add(c, &buf, 1);
+    buf_release(&buf);
+}
+
 /* ---- The Unix time ---- */
 
 /* It does not wait for other entries of the leader, because a stream of expiries could delay it for long. */

@@ -1,4 +1,5 @@
 /* acl.c - ACL: changes of users go through the log; questions are answered from this node's own state. */
+#include "node/server/commands/clients.h"
 #include "node/server/commands/commands_internal.h"
 #include "node/server/conn/denials.h"
 #include "node/server/conn/login.h"
@@ -510,6 +511,9 @@ const struct command_row acl_commands[] = {
      "List all users with their rules", .level = LEVEL_DATABASES, .view = VIEW_USERS},
     {"acl|log", -2, ADMIN | ANYTIME, NO_KEYS, LOCAL(run_acl_log), "server", "6.0.0", "O(1)",
      "List or clear the requests that this node recently denied", "[count:int | RESET]", .level = LEVEL_DATABASES},
+    {"acl|oldlogins", 3, ADMIN | ANYTIME | ROW_NO_MULTI, NO_KEYS, LOCAL(run_acl_oldlogins), "server", "7.2.0",
+     "O(N) in the number of connections", "List the clients that use the old password of a rotation", "username",
+     .level = LEVEL_SEVENTH, .view = VIEW_USERS, .permitted_as = "acl|hosts"},
     {"acl|quota", -2, ANYBODY, NO_KEYS, LOCAL(run_acl_quota), "server", "7.2.0", "O(N) in the number of users",
      "Show the bytes under each user's prefixes, by kind, and its quota", "[username]", .level = LEVEL_SIXTH,
      .view = VIEW_USERS, .permitted_as = "info"},
@@ -517,7 +521,7 @@ const struct command_row acl_commands[] = {
      "O(N) in the number of hosts", "End a password rotation, and remove the old passwords", "username",
      .level = LEVEL_FOURTH},
     {"acl|rotate", -5, CHANGE, NO_KEYS, DATA(encode_acl_rotate), "server", "7.2.0", "O(N) in the number of hosts",
-     "Add a password, and remove the others when all hosts have it", "username password grace-ms:int [host...]",
+     "Add a password, and remove the others after a grace period", "username password grace-ms:int [host...]",
      .level = LEVEL_FOURTH},
     {"acl|save", 2, ADMIN | ANYTIME, NO_KEYS, LOCAL(run_acl_save), "server", "6.0.0", "O(1)",
      "Do nothing, because changes to users are always durable", .level = LEVEL_DATABASES},

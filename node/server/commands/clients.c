@@ -1,4 +1,4 @@
-/* clients.c - CLIENT INFO, LIST, KILL and UNBLOCK.
+/* clients.c - CLIENT INFO, LIST, KILL and UNBLOCK, and ACL OLDLOGINS.
  * A listing covers all nodes, so an id or address from it must work at any node. KILL and UNBLOCK therefore go on to the
  * other nodes if they name one connection and this node does not have it. */
 #include "node/server/commands/clients.h"
@@ -39,7 +39,8 @@ static bool may_match_elsewhere(const struct call *call, const struct client_que
     for (size_t i = 0; i < q->n_ids; i++)
         if (q->ids[i] > 0 && !server_gave_id(call->server, (uint64_t)q->ids[i]))
             return true;
-    return q->ids == NULL && (q->action == CLIENT_LIST || q->texts[CLIENT_ADDRESS] != NULL);
+    return q->ids == NULL &&
+           (q->action == CLIENT_LIST || q->action == CLIENT_OLD_LOGINS || q->texts[CLIENT_ADDRESS] != NULL);
 }
 
 /* A part of EXEC's reply cannot wait for other nodes. */
@@ -116,6 +117,12 @@ void run_client_list(struct call *call)
     }
     run_query(call, &q, is_local, reply_lines);
     free(ids);
+}
+
+void run_acl_oldlogins(struct call *call)
+{
+    struct client_query q = {.action = CLIENT_OLD_LOGINS, .texts[CLIENT_USER] = &call->args[2]};
+    run_query(call, &q, false, reply_lines);
 }
 
 /* ---- CLIENT KILL and UNBLOCK ---- */

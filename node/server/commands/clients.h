@@ -4,5 +4,6 @@
 
 void run_client_info(struct call *call);
 void run_client_list(struct call *call);
+void run_acl_oldlogins(struct call *call);
 void run_client_kill(struct call *call);
 void run_client_unblock(struct call *call);

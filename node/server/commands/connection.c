@@ -340,6 +340,7 @@ static void run_client_capa(struct call *call)
     for (size_t i = 2; i < call->n; i++) { /* Unknown ones are ignored: they are about what the client can do. */
         call->facts->capa_redirect |= arg_is(&call->args[i], "redirect");
         call->facts->capa_script_errors |= arg_is(&call->args[i], "script-errors");
+        call->facts->capa_password_file |= arg_is(&call->args[i], "password-file");
     }
     resp_ok(call->out);
 }

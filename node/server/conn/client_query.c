@@ -1,6 +1,7 @@
 /* client_query.c - one pass over the connections, or over the lines that describe those of another node. */
 #include "node/server/conn/client_query.h"
 #include "node/server/conn/login.h"
+#include "node/server/conn/old_logins.h"
 #include "node/server/dispatch/arg.h"
 #include "node/server/events/pubsub.h"
 #include <stdlib.h>
@@ -46,12 +47,18 @@ static void act(const struct client_query *q, struct conn *c, struct client_resu
     case CLIENT_UNBLOCK_ERROR:
         result->count += conn_unblock(c, q->action == CLIENT_UNBLOCK_ERROR);
         return;
+    case CLIENT_OLD_LOGINS:
+        return;
     }
 }
 
 void client_query_run(const struct client_query *q, struct server *s, struct client_result *result)
 {
     uint64_t now_ms = uv_now(server_loop(s));
+    if (q->action == CLIENT_OLD_LOGINS && q->texts[CLIENT_USER] != nullptr) {
+        old_logins_describe(s, *q->texts[CLIENT_USER], &result->lines);
+        return;
+    }
     for (struct conn *c = server_first_conn(s), *next; c != NULL; c = next) {
         next = server_next_conn(c);
         if (matches(q, c, now_ms))
@@ -74,7 +81,8 @@ void client_query_add_lines(const struct client_query *q, struct bytes lines, st
         struct bytes line = bytes_at(lines.base, (size_t)(end + 1 - lines.base));
         struct bytes id_text = field_of(line, "id="), flags = field_of(line, " flags=");
         int64_t id;
-        if (arg_int(&id_text, &id) && matches_id_and_type(q, id, memchr(flags.base, 'P', flags.len) != NULL))
+        if (q->action == CLIENT_OLD_LOGINS ||
+            (arg_int(&id_text, &id) && matches_id_and_type(q, id, memchr(flags.base, 'P', flags.len) != NULL)))
             buf_append(&result->lines, line.base, line.len);
         lines = bytes_at(end + 1, lines.len - line.len);
     }

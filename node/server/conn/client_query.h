@@ -3,7 +3,14 @@
 #include "node/server/conn/conn.h"
 
 /* The numbers of both enums are sent to peers. */
-enum client_action { CLIENT_LIST = 1, CLIENT_KILL, CLIENT_UNBLOCK, CLIENT_UNBLOCK_ERROR };
+enum client_action {
+    CLIENT_LIST = 1,
+    CLIENT_KILL,
+    CLIENT_UNBLOCK,
+    CLIENT_UNBLOCK_ERROR,
+    CLIENT_OLD_LOGINS, /* ACL OLDLOGINS. Its only filter is the user, which is required. */
+};
+constexpr uint64_t CLIENT_CONFIRM_UNUSED = 6; /* An action with a frame of its own (old_logins.h). */
 enum client_type { CLIENT_ANY, CLIENT_NORMAL, CLIENT_PUBSUB, CLIENT_REPLICATION /* Matches no connection. */ };
 enum client_text { CLIENT_ADDRESS, CLIENT_LOCAL_ADDRESS, CLIENT_USER, CLIENT_TEXTS };
 

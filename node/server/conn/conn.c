@@ -163,6 +163,7 @@ void conn_close_because(struct conn *c, const char *why)
     pubsub_drop(&node_listeners(c->node)->pubsub, &c->subscriptions);
     lock_watches_drop(&node_listeners(c->node)->lock_watches, &c->lock_watcher, c->facts.lock_grace_ms);
     monitors_remove(c);
+    old_logins_note(c);
     server_remove_conn(c->server, c);
     uv_close((uv_handle_t *)&c->tcp, on_closed);
     struct conn_owner *owner = c->owner;

@@ -39,7 +39,7 @@ struct conn_facts {
     int proto;     /* 2 or 3 */
     bool readonly; /* READONLY: reads from this node's own state. */
     unsigned database;
-    bool no_evict, no_touch, capa_redirect, capa_script_errors;
+    bool no_evict, no_touch, capa_redirect, capa_script_errors, capa_password_file;
     bool is_monitor; /* Set by monitors.h. */
     enum conn_reply_mode reply_mode;
     enum sentinel_mode sentinel_mode;

@@ -36,7 +36,7 @@ static bool decode_query(struct bytes frame, int64_t *id, struct bytes texts[CLI
         return false;
     uint64_t action = little_u64(frame.base + 8), type = little_u64(frame.base + 16);
     *id = (int64_t)little_u64(frame.base + 24);
-    if (action < CLIENT_LIST || action > CLIENT_UNBLOCK_ERROR || type > CLIENT_REPLICATION)
+    if (action < CLIENT_LIST || action > CLIENT_OLD_LOGINS || type > CLIENT_REPLICATION)
         return false;
     *ret = (struct client_query){.action = (enum client_action)action,
                                  .type = (enum client_type)type,
@@ -65,6 +65,10 @@ static void on_query(void *ctx, uint64_t peer, struct bytes frame)
     struct client_result result = {0};
     struct bytes texts[CLIENT_TEXTS];
     int64_t id;
+    if (frame.len >= QUERY_HEAD_BYTES && little_u64(frame.base + 8) == CLIENT_CONFIRM_UNUSED) {
+        old_logins_confirm(p->server, frame);
+        return;
+    }
     if (!decode_query(frame, &id, texts, &q))
         return;
     buf_append(&result.lines, frame.base, ANSWER_HEAD_BYTES); /* The ticket, the action, and space for the count. */

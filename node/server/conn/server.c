@@ -64,6 +64,7 @@ void server_close(struct server *s, void (*on_closed)(void *ctx), void *ctx)
     barrier_cancel(&s->isolation.probe);
     barrier_cancel(&s->tracking_probe);
     peer_clients_release(&s->peer_clients);
+    old_logins_release(&s->old_logins);
     node_follow_settings(s->node, NULL);
     server_stop_loop(s);
 }

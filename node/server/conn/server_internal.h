@@ -3,6 +3,7 @@
 #include "node/server/conn/denials.h"
 #include "node/server/conn/login.h"
 #include "node/server/conn/monitors.h"
+#include "node/server/conn/old_logins.h"
 #include "node/server/conn/peer_clients.h"
 #include "node/server/conn/server.h"
 #include "node/server/conn/shares.h"
@@ -85,6 +86,7 @@ struct server {
     struct isolation isolation;
     struct barrier tracking_probe; /* See trackers_tick(). */
     struct peer_clients peer_clients;
+    struct old_logins old_logins;
     struct login_watch logins;
     char read_space[64 << 10]; /* Shared by all connections. Each must consume it before its read callback returns. */
 };

@@ -74,6 +74,7 @@ static void on_cron(uv_timer_t *timer)
     trust_tick();
     trackers_tick(s);
     isolation_tick(s);
+    old_logins_tick(s);
     for (struct conn *c = server_first_conn(s), *next; c != NULL; c = next) {
         next = server_next_conn(c);
         conn_cron(c, uv_now(s->loop));

@@ -68,9 +68,9 @@ def start_cluster(m: Machines, *hosts: str) -> None:
     wait_for(lambda: "Created" in m.run("holdfast user add probe --prefix probe: || true"), 20, "feature level 4")
 
 
-def awaited(m: Machines, user: str) -> list[str]:
-    hosts = json.loads(m.run(f"holdfast user show {user} --json"))["hosts"]
-    return sorted(h["address"] or h["host"] for h in hosts if h["state"] == "awaited")
+def old_clients(m: Machines, user: str) -> set[str]:
+    clients = json.loads(m.run(f"holdfast user show {user} --json"))["old_password_clients"]
+    return {client["address"] for client in clients if client["connections"] > 0}
 
 
 def expect_login(m: Machines, user: str, password_file: str, hosts: str, is_accepted: bool) -> None:
@@ -99,13 +99,14 @@ def test_page_slow() -> None:
         m.on("w3", WORKERS)
         wait_for_workers(m, "began")
 
-        rotate, leaked = page["Rotate a password"]
+        rotate, finish, leaked = page["Rotate a password"]
         m.run(rotate)
-        expect(awaited(m, "billing") == ["10.79.0.7"], "the rotation awaits %s", awaited(m, "billing"))
-        m.run("holdfast user rotate billing", REFUSED, "still waiting")
+        expect(old_clients(m, "billing") == {"10.79.0.7"}, "the rotation awaits %s", old_clients(m, "billing"))
+        m.run("holdfast user rotate billing", REFUSED, "may cut off")
         m.on("n1", "holdfast setup restart")
         expect_login(m, "billing", "old", "n1 n2 n3", True)
         install(m, "w3", "users/billing")
+        m.run(finish)
         expect_login(m, "billing", "old", "n1 n2 n3", False)
         m.on("n2", "holdfast setup restart")
         m.run("touch stop")
@@ -120,6 +121,7 @@ def test_page_slow() -> None:
         m.run("holdfast setup add cluster n4")
         install(m, "n4", "n4")
         m.on("n3", "holdfast setup restart")
+        m.run("holdfast user rotate default --finish")
         expect_login(m, "default", "old-default", "n1 n2 n3 n4", False)
         m.run("grep -q n4:7401 cluster/users/billing.bundle; cp cluster/users/billing.bundle cluster/stale.bundle")
         m.run(leaked)
@@ -185,21 +187,22 @@ def test_no_rotation_locks_out_silently_slow() -> None:
         m.on("n1", "HOLDFAST_USER=t HOLDFAST_PASSWORD_FILE=old holdfast lock t:l -- sh -c 'touch began; sleep 600' "
                    ">/dev/null 2>&1 &")
         wait_for(Path(m.shared, "began").exists, 20, "the worker that connects over loopback")
-        m.run("holdfast user rotate t", says="host-of-node-1")
+        m.run("holdfast user rotate t; holdfast user show t", says="in use by")
         for valid in "old", "cluster/users/t.password":
             m.run(f"holdfast user rotate t --now --password-file {valid}", REFUSED, "already has the password")
         install(m, "w1", "stale", says="at the latest; install the new t.bundle")
-        install(m, "w1", "users/t", says="This host has the new password")
-        expect_login(m, "t", "old", "n1", True)
+        install(m, "w1", "users/t")
+        m.run("holdfast user rotate t --finish", REFUSED, "may cut off")
         install(m, "n1", "users/t", "--into /etc/holdfast/t")
+        m.run("holdfast user rotate t --finish")
         expect_login(m, "t", "old", "n1", False)
 
         m.on("n1", "cd /root; holdfast user rotate default", REFUSED, "its directory was not found")
         m.run("cp -r cluster copy; holdfast user rotate default")
         m.run("holdfast user show default --dir copy", says="copy/client.bundle (outdated: this password ends")
         expect("outdated" not in m.run("holdfast user show default"), "the current files are marked")
-        m.on("n1", "holdfast setup install copy/n1.bundle", says="install the new n1.bundle")
         install(m, "n1", "n1")
+        m.run("holdfast user rotate default --finish")
         m.run("holdfast user list --dir copy", REFUSED, "into copy/password, and run: holdfast setup renew copy")
         m.run("cp cluster/password copy/; holdfast setup renew copy")
         expect("outdated" not in m.run("holdfast user show default --dir copy"), "the advice does not work")
@@ -224,8 +227,7 @@ def test_a_rotation_does_not_await_a_connection_that_has_not_logged_in() -> None
         start_cluster(m, "n1")
         m.on("w1", "bash -c 'exec 3<>/dev/tcp/n1/7401; touch connected; sleep 600' >/dev/null 2>&1 &")
         wait_for(Path(m.shared, "connected").exists, 20, "the silent connection")
-        m.run("cp cluster/password old; holdfast user rotate default")
-        install(m, "n1", "n1")
+        m.run("cp cluster/password old; holdfast user rotate default; holdfast user rotate default --finish")
         expect_login(m, "default", "old", "n1", False)
 
 

@@ -6,9 +6,10 @@ import sys
 from pathlib import Path
 
 import python_programs
-from cli import holdfast
+import redis
+from cli import begin, holdfast
 from cluster import HOLDFAST, expect, wait_for
-from levels import wait_level
+from levels import NEWEST_LEVEL, wait_level
 from logins import PASSWORD, LockedCluster, says, stranger
 from recovery import restart
 from wire import ReplyError, Wire
@@ -224,6 +225,61 @@ def test_a_rotation_ends_at_its_deadline_after_a_restart() -> None:
         holdfast(c, "user", "rotate", "default", "--into", "users", "--now", env=ADMIN)
         expect(not any(accepts(c, "default", PASSWORD)), "the nodes' requirepass is still accepted")
         holdfast(c, "user", "list", env={"HOLDFAST_PASSWORD_FILE": c.dir + "/users/default.password"})
+
+
+def rotate_under_redis_clients(c: LockedCluster) -> list[redis.Redis]:
+    """Follows the manual while each node has a Redis client with the old password. Returns these clients."""
+    add(c, "team", "--prefix", "a:")
+    old = Path(c.dir, "users/team.password").read_text(encoding="utf-8").strip()
+    holdfast(c, "setup", "install", "users/team.bundle", "--into", "host")
+    clients = [redis.Redis.from_url(f"redis://team:{old}@{node.address()}") for node in c.nodes]
+    wait_for(lambda: all(accepts(c, "team", old)), 30, "the user on all nodes")
+    expect(all(client.set("a:k", 1) for client in clients), "a client cannot write")
+    holdfast(c, "user", "rotate", "team", "--into", "users", env=ADMIN, says="--finish")
+    holdfast(c, "setup", "install", "users/team.bundle", "--into", "host")
+    expect(all(client.set("a:k", 2) for client in clients), "the last installation has cut off a client")
+    return clients
+
+
+def test_a_rotation_waits_for_redis_clients() -> None:
+    with LockedCluster(3) as c:
+        wait_level(c, NEWEST_LEVEL)
+        clients = rotate_under_redis_clients(c)
+        for client in clients[:2]:
+            client.connection_pool.disconnect()
+        holdfast(c, "user", "show", "team", env=ADMIN, says="last used")
+        for words in ("--finish",), ("--into", "users"):
+            holdfast(c, "user", "rotate", "team", *words, env=ADMIN, status=REFUSED, says="in use by 1 connection")
+        clients[2].connection_pool.disconnect()
+        holdfast(c, "user", "rotate", "team", "--finish", env=ADMIN, says="now rejects")
+
+
+def test_a_rotation_does_not_wait_for_workers_that_have_the_new_file() -> None:
+    with LockedCluster(1) as c:
+        wait_level(c, NEWEST_LEVEL)
+        add(c, "team", "--prefix", "a:")
+        holdfast(c, "setup", "install", "users/team.bundle", "--into", "host")
+        profile = {"HOLDFAST_PROFILE": c.dir + "/host/client.conf"}
+        worker = begin(c, "queue", "work", "a:q", "--", "touch", "done", env=profile)
+        try:
+            wait_for(lambda: "user=team" in str(c.nodes[0].call("CLIENT", "LIST")), 30, "the worker")
+            holdfast(c, "user", "rotate", "team", "--into", "users", env=ADMIN)
+            holdfast(c, "user", "show", "team", env=ADMIN, says="in use by")
+            holdfast(c, "setup", "install", "users/team.bundle", "--into", "host")
+            holdfast(c, "user", "rotate", "team", "--finish", env=ADMIN, says="now rejects")
+            holdfast(c, "queue", "put", "a:q", "x", env=profile)
+            wait_for(Path(c.dir, "done").exists, 30, "the job")
+        finally:
+            worker.terminate()
+            worker.communicate()
+
+
+def test_no_installation_ends_a_rotation_at_level_6() -> None:
+    with LockedCluster(1, feature_level_max=6) as c:
+        wait_level(c, 6)
+        rotate_under_redis_clients(c)
+        holdfast(c, "user", "rotate", "team", "--into", "users", env=ADMIN)
+        holdfast(c, "user", "rotate", "team", "--finish", env=ADMIN, says="now rejects")
 
 
 def test_a_change_keeps_what_is_not_given() -> None:
