@@ -1,6 +1,7 @@
 /* dispatch.c - dispatches a command line, and turns errors into exit statuses. */
 #include "node/cli/dispatch.h"
 #include "node/cli/base/namespace.h"
+#include "node/cli/base/process_title.h"
 #include "node/cli/base/variables.h"
 #include "node/cli/cluster/cmd_status.h"
 #include "node/cli/help.h"
@@ -165,13 +166,25 @@ static enum ctl_exit parse(struct command_line *line, char **argv)
                                                                                      : reject_option(line, words);
 }
 
+/* The command, its verb, and the name of the key, lock, queue or file. The bridge also shows whom it serves. */
+static size_t count_public_words(const struct command_line *line)
+{
+    const struct ctl_command *command = line->argc > 0 ? find_command(line->argv[0]) : nullptr;
+    if (command == nullptr)
+        return 0;
+    return find_verb(command, line->argv[1]) != nullptr || strcmp(command->name, "bridge") == 0 ? 3 : 2;
+}
+
 int dispatch_command_line(int argc, char **argv, const struct server_code *server)
 {
     struct command_line line = {0};
     terminal_guard();
+    char **copy = process_title_copy(argc, argv);
+    enum ctl_exit status =
+        copy != nullptr ? parse(&line, copy + (argc > 0)) : ctl_say(CTL_UNAVAILABLE, "out of memory");
+    process_title_set(argc, argv, line.argv, status == CTL_OK ? count_public_words(&line) : 0);
     if (getpid() == 1) /* The first process of a container is immune to signals that it does not handle. */
         pool_begin(1);
-    enum ctl_exit status = parse(&line, argv + (argc > 0));
     if (status == CTL_OK)
         status = run(&line, server);
     options_release(&line);
