@@ -30,6 +30,10 @@ int addresses_parse(const char *text, struct address ret[CLIENT_NODES_MAX], char
             snprintf(error, error_size, "more than %d nodes are listed", CLIENT_NODES_MAX);
             return -1;
         }
+        if (strchr(text, '@') != nullptr) {
+            snprintf(error, error_size, "expected host:port without a login; use HOLDFAST_USER and HOLDFAST_PASSWORD");
+            return -1;
+        }
         if (!address_parse(text, len, &ret[n])) {
             snprintf(error, error_size, "'%.*s' is not host:port", len > 80 ? 80 : (int)len, text);
             return -1;

@@ -1,6 +1,7 @@
 /* config.c - the table of settings. A row says what a setting accepts, its default, and its description.
  * --help prints the rows (help.c), and docs/reference/settings.md is generated from --help. */
 #include "node/settings/config_internal.h"
+#include "node/settings/secret_text.h"
 #include <ctype.h>
 #include <stdarg.h>
 #include <stdcountof.h>
@@ -286,6 +287,7 @@ int config_fail(char error[CONFIG_ERROR_MAX], const char *format, ...)
     va_start(args, format);
     vsnprintf(error, CONFIG_ERROR_MAX, format, args);
     va_end(args);
+    secret_hide_logins(error);
     return -1;
 }
 

@@ -31,3 +31,14 @@ static inline const char *secret_oddity(const char *secret)
         return "includes the quotes around it";
     return utf8_is_valid(s) ? NULL : "is not UTF-8";
 }
+
+/* Overwrites the login of each URL in an error message. A "[" begins a description of the syntax, which stays. */
+static inline void secret_hide_logins(char *message)
+{
+    for (char *login = message; (login = strstr(login, "://")) != nullptr;) {
+        login += strlen("://");
+        const char *end = memrchr(login, '@', strcspn(login, " \n"));
+        if (end != nullptr && *login != '[')
+            memset(login, '*', (size_t)(end - login));
+    }
+}

@@ -411,8 +411,8 @@ const struct ctl_command import_command = {
                    "state.db\tThe SQLite file of Sloth Runner, usually ~/.sloth-runner/state.db. A copy must have "
                    "state.db-wal in the same directory.\n"
                    "redis://HOST[:PORT][/DATABASE]\tA running Redis or Valkey server, or any node of a Redis "
-                   "Cluster, which is imported as a whole. Put its password in REDISCLI_AUTH, or write "
-                   "'USER:PASSWORD@' before HOST.\n"
+                   "Cluster, which is imported as a whole. Put its password in REDISCLI_AUTH, and write "
+                   "'USER:@' before HOST for a user. 'USER:PASSWORD@' works too, but stays in the shell's history.\n"
                    "rediss://HOST[:PORT][/DATABASE]\tThe same over TLS. REDIS_CA names the CA file (default: the "
                    "system's CAs). REDIS_CERT and REDIS_KEY name a client certificate and its key.",
         .timeout = BULK_TIMEOUT_NOTE,

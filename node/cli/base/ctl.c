@@ -4,6 +4,7 @@
 #include "node/cli/fences/fenced_call.h"
 #include "node/client/codes.h"
 #include "node/client/leader_conn.h"
+#include "node/settings/secret_text.h"
 #include "store/base/escape.h"
 #include <limits.h>
 #include <stdarg.h>
@@ -67,6 +68,8 @@ enum ctl_exit ctl_say(enum ctl_exit status, const char *format, ...)
     va_start(args, format);
     int len = vasprintf(&message, format, args);
     va_end(args);
+    if (len >= 0)
+        secret_hide_logins(message);
     fflush(stdout);
     /* Only the format can make several lines. A line break in a name must not pass for another message. */
     enum escape_style style = strchr(format, '\n') != NULL ? ESCAPE_LINES : ESCAPE_LINE;

@@ -224,7 +224,7 @@ static enum ctl_exit node_at(const struct ctl *ctl, const char *address, char re
     if (m != NULL)
         snprintf(ret, MEMBERS_ID_MAX, "%" PRId64, m->id);
     else if (status == CTL_OK)
-        fprintf(stderr, "holdfast: no member has the address %s; see 'holdfast member list'\n", address);
+        ctl_say(CTL_REFUSED, "no member has the address %s; see 'holdfast member list'", address);
     return m != NULL || status != CTL_OK ? status : CTL_REFUSED;
 }
 

@@ -35,6 +35,7 @@ static void set_environment(const struct layout *l)
         if (strncmp(*v, VARIABLE_PREFIX, strlen(VARIABLE_PREFIX)) != 0)
             *kept++ = *v;
     *kept = NULL;
+    unsetenv("REDISCLI_AUTH");
     unsetenv("NOTIFY_SOCKET");
     unsetenv("CREDENTIALS_DIRECTORY");
     if (!env_file_read(&file, l->environment.text) && errno != ENOENT)

@@ -81,8 +81,9 @@ static pid_t start_server(const struct launcher *l, struct attempt *a)
                     "--aof-load-truncated", "no", "--auto-aof-rewrite-percentage", "0", "--databases", "1024",
                     "--loglevel", "warning", NULL};
     // clang-format on
+    char *const secrets[] = {"HOLDFAST_PASSWORD", "REDISCLI_AUTH", nullptr};
     return spawn_start(
-        &(struct spawn){argv, a->real_path, .dies_with_parent = true, prepare, on_exec_error, l->directory});
+        &(struct spawn){argv, a->real_path, secrets, .dies_with_parent = true, prepare, on_exec_error, l->directory});
 }
 
 void redis_process_stop(pid_t pid)

@@ -42,6 +42,12 @@ static bool is_unknown_setting(const struct bytes *name)
     return config_setting_find((const char *)name->base, name->len) == NULL && !arg_int(name + 1, &number);
 }
 
+static bool is_url_with_login(const struct bytes *word)
+{
+    const uint8_t *login = memmem(word->base, word->len, "://", strlen("://"));
+    return login != nullptr && memchr(login, '@', word->len - (size_t)(login - word->base)) != nullptr;
+}
+
 /* A rule that is refused may be a password that lacks its sign. */
 static struct bytes shown_word(const struct conn *c, size_t i, bool is_doubtful)
 {
@@ -50,7 +56,8 @@ static struct bytes shown_word(const struct conn *c, size_t i, bool is_doubtful)
         return bytes_of_text("(data)");
     bool is_rule = c->audit.is_secret && word->len > 0 && (i > 2 || word->base[0] == '>');
     bool is_value = i > 2 && i % 2 == 1 && arg_is(c->parser.args, "config");
-    if ((is_rule && is_doubtful) || (is_value && is_unknown_setting(word - 1)) || (i > 0 && precedes_secret(word - 1)))
+    if ((is_rule && is_doubtful) || (is_value && is_unknown_setting(word - 1)) ||
+        (i > 0 && precedes_secret(word - 1)) || is_url_with_login(word))
         return bytes_of_text("(secret)");
     if (is_rule && strchr("><#!", word->base[0]) != NULL)
         return bytes_of_text(word->base[0] == '>' || word->base[0] == '#' ? ">(secret)" : "<(secret)");

@@ -1,12 +1,13 @@
 """Nobody gets in without the password, and nobody gets to see it."""
 import json
 import os
+import socket
 import subprocess
 import tempfile
 import time
 
 from cli import holdfast
-from cluster import HOLDFASTD, expect, wait_for
+from cluster import HOLDFAST, HOLDFASTD, expect, wait_for
 from logins import PASSWORD, LockedCluster, new_user, says, stranger
 from faults.network import own_network
 from recovery import restart
@@ -65,6 +66,33 @@ def test_secrets_are_shown_nowhere():
             expect("hush" not in str(text), "a secret in %s", text)
         node.kill()  # Else files come and go under grep.
         expect(subprocess.run(["grep", "-r", "hush", node.dir]).returncode == 1, "a secret on the disk")
+
+
+def test_no_secret_stays_in_the_process_list():
+    """Each command waits for a server that never replies, so it has started when it connects."""
+    for words, shown in (("import redis://u:hush@{0}", "import"), ("call ACL SETUSER u >hush", "call ACL"),
+                         ("call -- CONFIG SET requirepass hush", "call CONFIG"), ("set db/password hush", "set db/password"),
+                         ("queue put q hush", "queue put q"), ("lock l -- mysql -phush", "lock l")):
+        with socket.create_server(("127.0.0.1", 0)) as server:
+            address = "127.0.0.1:%d" % server.getsockname()[1]
+            server.settimeout(30)
+            with subprocess.Popen([HOLDFAST, "--nodes", address, *words.format(address).split()],
+                                  stderr=subprocess.DEVNULL) as process, server.accept()[0]:
+                listed = read("/proc/%d/cmdline" % process.pid).rstrip(b"\0").split(b"\0")[1:]
+                process.kill()
+        expect(listed == shown.encode().split(), "%s is listed as %s", words, listed)
+
+
+def test_no_error_shows_the_password_in_a_url():
+    url = "redis://u:hush,hush@127.0.0.1:1"
+    with LockedCluster(1) as c:
+        for words in (("--nodes", url, "get", "k"), ("import", url), ("import", url + "/x"), ("export", url), ("restore", url),
+                      ("backup", url), (url,), ("-u", url, "ping"), ("member", "add", url), ("member", "remove", url)):
+            said = holdfast(c, *words, status=None, env={"HOLDFAST_PASSWORD": PASSWORD})
+            expect("hush" not in said + c.nodes[0].log_text(), "%s shows the password: %s", words, said)
+    for flag in "--join", "--members":
+        said = subprocess.run([HOLDFASTD, "--check", flag, url.replace(",", "")], capture_output=True, text=True).stderr
+        expect(flag in said and "hush" not in said, "%s shows the password: %s", flag, said)
 
 
 def test_passwords_from_files():
