@@ -194,7 +194,8 @@ static uint64_t run_command(struct store *s, struct op_context *cx, uint32_t pos
         op_run(cx, &s->command);
     set_feed_position(cx, 0);
     const struct caller caller = cx->caller;
-    if (op_is(s->command.op, TRAIT_USERS))
+    const struct command *c = &s->command;
+    if (op_is(c->op == OP_ONCE && c->n_args > 0 ? op_inside(c->args[0].base, c->args[0].len) : c->op, TRAIT_USERS))
         store_checkpoint_calmly(s); /* A node that starts goes by its file until it has heard from a leader. */
     *bytes += rows_footprint(cx->rows) + cx->out->len - at;
     if (wait_has_ready(&s->ready)) {

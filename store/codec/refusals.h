@@ -3,6 +3,8 @@
  * REFUSAL(NAME, code, text) defines the enum value REFUSAL_NAME (outcome.h) and the string REPLY_NAME
  * (node/server/dispatch/reply.h). The only conversion that a text may have is one %.*s, for the outcome's detail.
  *
+ * The first word of a text decides whether ONCE repeats the error or runs the command anew (session.c).
+ *
  * Codes are stored and sent to peers, so never change one. Scripts can store the texts: before you change one, read
  * "Rewording an error" in docs/internals/contributing.md. */
 REFUSAL(WRONGTYPE, 1, "WRONGTYPE Operation against a key holding the wrong kind of value")

@@ -50,13 +50,19 @@ void op_run(struct op_context *cx, const struct command *c)
     op_enter_database(cx, database);
 }
 
+static bool may_nest(const struct op_context *cx, const struct op_row *op)
+{
+    if (op_row_is(op, TRAIT_USERS) && cx->level >= LEVEL_SEVENTH)
+        return cx->nesting.command != nullptr && cx->nesting.command->op == OP_ONCE;
+    return !op_row_is(op, TRAIT_ALONE);
+}
+
 bool op_run_nested(struct op_context *cx, struct bytes nested)
 {
     size_t used = 0;
     struct command c = {0};
     int rc = command_decode(nested.base, nested.len, &c, &used);
-    bool sound = rc == 0 && used == nested.len && !op_row_is(&cx->hooks->ops[c.op], TRAIT_ALONE) &&
-                 cx->nesting.depth < DEPTH_MAX;
+    bool sound = rc == 0 && used == nested.len && may_nest(cx, &cx->hooks->ops[c.op]) && cx->nesting.depth < DEPTH_MAX;
     cx->out->failed = cx->out->failed || rc == COMMAND_ENOMEM;
     if (sound) {
         cx->nesting.depth++;

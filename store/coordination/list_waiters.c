@@ -9,6 +9,7 @@
  * Invariants: a token is in the queue of each of its keys until it has an offer, and in none afterwards. After each
  * command, a list is empty or has no queue. */
 #include "store/coordination/list_waiters.h"
+#include "store/coordination/session.h"
 #include "store/base/little.h"
 #include "store/context/notify.h"
 #include "store/context/footprint.h"
@@ -230,6 +231,8 @@ static bool end_if_unservable(struct op_context *cx, const struct waiter *w, str
         if (!bytes_equal(waiter_nth(w, i), key))
             queue_leave(cx, waiter_nth(w, i), w->token);
     waiter_delete(cx, w->token);
+    if (cx->level >= LEVEL_SEVENTH && w->session != 0)
+        session_forget_wait(cx, w->session, w->token); /* A retry must wait again, and not seem to have timed out. */
     waiter_report(cx, STORE_WAIT_ENDED, w->token);
     return true;
 }

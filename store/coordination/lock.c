@@ -112,6 +112,15 @@ static void pass_to_owner(struct op_context *cx, struct lock *l, const struct lo
         take_out(cx, l, &r, STORE_LOCK_WITHDRAWN);
 }
 
+/* LOCK REQUEST gets LOCKCANCELED, and its client sends a new request. LOCK ACQUIRE has no such reply, and would seem to
+ * have timed out. Inside ONCE it gets UNBLOCKED, and a retry joins the queue again if the user may still do so. */
+static void withdraw_revoked(struct op_context *cx, struct lock *l, const struct lock_record *r)
+{
+    bool may_retry =
+        cx->level >= LEVEL_SEVENTH && !lock_record_has_entries(r) && session_forget_wait(cx, r->session, r->token);
+    take_out(cx, l, r, may_retry ? STORE_WAIT_ENDED : STORE_LOCK_WITHDRAWN);
+}
+
 static void grant(struct op_context *cx, struct lock *l)
 {
     struct lock_record r;
@@ -119,7 +128,7 @@ static void grant(struct op_context *cx, struct lock *l)
         if (expire(cx, l, &r))
             continue;
         if (session_owner_is_revoked(cx, r.session, r.token)) {
-            take_out(cx, l, &r, STORE_LOCK_WITHDRAWN);
+            withdraw_revoked(cx, l, &r);
             continue;
         }
         if (!fits(cx, l, &r))

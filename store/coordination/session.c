@@ -30,6 +30,7 @@
 #include "store/coordination/users.h"
 #include "store/coordination/wait.h"
 #include <assert.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -626,13 +627,12 @@ static bool forget_wait(struct op_context *cx, const struct session_key *key, co
     return true;
 }
 
-void session_forget_wait(struct op_context *cx, uint64_t id, uint64_t token)
+bool session_forget_wait(struct op_context *cx, uint64_t id, uint64_t token)
 {
     struct session_key key;
     key_of(id, &key);
     const struct row *row = session_row(cx, &key);
-    if (row != NULL)
-        forget_wait(cx, &key, row, token);
+    return row != NULL && forget_wait(cx, &key, row, token);
 }
 
 /* Forgotten, it may be asked again, and runs anew: it has left nothing behind. */
@@ -680,16 +680,71 @@ static bool run_as_session(struct op_context *cx, struct bytes command, struct b
     return ran;
 }
 
+/* The text of a refusal, or "" for any other outcome. A script may return any text after it has written. */
+static struct bytes refusal_text(struct bytes outcome)
+{
+    static const char *const texts[] = {
+#define REFUSAL(name, code, text) [code] = text,
+#include "store/codec/refusals.h"
+#undef REFUSAL
+    };
+    struct outcome o;
+    if (outcome_next(outcome.base, outcome.len, &o) == 0 || o.tag != OUTCOME_REFUSAL || o.n == REFUSAL_SCRIPT)
+        return bytes_of_text("");
+    if (o.n == REFUSAL_TEXT)
+        return bytes_at(o.bytes, o.len);
+    return bytes_of_text((size_t)o.n < countof(texts) && texts[o.n] != nullptr ? texts[o.n] : "");
+}
+
+/* Nodes send these codes without asking the session. So every client already takes them as the fate of one copy of its
+ * request: it retries under the same serial, and reports an unknown outcome if another copy is unaccounted for. Any
+ * other refusal settles the serial for all copies, because a client passes it on to its caller at once. */
+static bool is_temporary(struct bytes outcome)
+{
+    static const char *const codes[] = {"CLUSTERDOWN ", "TRYAGAIN ",   "LOADING ",
+                                        "UNBLOCKED ",   "OVERLOADED ", "MISCONF "};
+    struct bytes text = refusal_text(outcome);
+    for (size_t i = 0; i < countof(codes); i++)
+        if (bytes_begin(text, codes[i]))
+            return true;
+    return false;
+}
+
+/* A retry runs the command anew if it was refused for the moment, whether at once or at the end of a wait. Returns the
+ * session's row, or nullptr if the store stops. */
+static const struct row *forget_temporary(struct op_context *cx, const struct session_key *key, const struct row *row,
+                                          uint64_t serial)
+{
+    struct answer a;
+    struct session s = session_parse(row);
+    if (cx->level < LEVEL_SEVENTH || !find_answer(&s, serial, &a) || !is_temporary(a.outcome))
+        return row;
+    size_t at = (size_t)(a.outcome.base - s.answers.base);
+    s.n_answers--;
+    rewrite(cx, key, row, &s, at - ANSWER_HEAD_BYTES, at + a.outcome.len);
+    return cx->out->failed ? nullptr : session_row(cx, key);
+}
+
+/* An administrator may use the sessions of others, but an answer may hold a value that was deleted before the
+ * administrator existed. */
+static bool predates_caller(const struct op_context *cx, uint64_t id, const struct row *row)
+{
+    return cx->level >= LEVEL_SEVENTH && !is_callers(cx, row) && !session_is_newer(cx, id, cx->caller.created);
+}
+
 static void session_once(struct op_context *cx, const struct command *c)
 {
     struct session_key key;
     struct answer a;
     uint64_t serial = (uint64_t)c->nums[1], ack = (uint64_t)c->nums[2];
     const struct row *row = session_demand(cx, (uint64_t)c->nums[0], &key);
-    if (row == NULL)
+    if (row == NULL || (row = forget_temporary(cx, &key, row, serial)) == nullptr)
         return;
     struct session s = session_parse(row);
-    if (find_answer(&s, serial, &a)) {
+    bool is_answered = find_answer(&s, serial, &a);
+    if (is_answered && predates_caller(cx, (uint64_t)c->nums[0], row)) {
+        op_refuse(cx, REFUSAL_FOREIGN_SESSION);
+    } else if (is_answered) {
         size_t mark = cx->out->len;
         outcome_append(cx->out, a.outcome.base, a.outcome.len);
         outcome_later_again(cx->out, mark);

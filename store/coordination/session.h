@@ -29,8 +29,8 @@ void session_disown(struct op_context *cx, uint64_t id, struct bytes lock);
 void session_settle(struct op_context *cx, uint64_t id, uint64_t serial, struct bytes outcome);
 /* Does it remember that this token's answer comes later, and nothing else in its place? */
 bool session_still_waits(struct rows *rows, uint64_t id, uint64_t token);
-/* A retry of the request that waits with this token then runs as a new request. */
-void session_forget_wait(struct op_context *cx, uint64_t id, uint64_t token);
+/* A retry of the request that waits with this token then runs as a new request. False: there is no such request. */
+bool session_forget_wait(struct op_context *cx, uint64_t id, uint64_t token);
 /* Another one after each renewal; 0: there is no such session. */
 uint64_t session_version(struct rows *rows, uint64_t id, int64_t *ret_ttl_ms);
 /* How many locks the session in this row holds or waits for. */

@@ -101,6 +101,15 @@ static void take_from_list(struct op_context *cx, const struct waiter *w)
     list_waiters_take(cx, w);
 }
 
+/* The wait began with a login that has ended, but its client may have repeated the request with a new one. */
+static void ask_for_retry(struct op_context *cx, size_t mark)
+{
+    if (cx->level < LEVEL_SEVENTH || !outcome_is_refusal(cx->out->base + mark, cx->out->len - mark, REFUSAL_LOGGED_OUT))
+        return;
+    cx->out->len = mark;
+    op_refuse(cx, REFUSAL_RIGHTS_CHANGED);
+}
+
 static void wait_take(struct op_context *cx, const struct command *c)
 {
     struct waiter w;
@@ -116,9 +125,10 @@ static void wait_take(struct op_context *cx, const struct command *c)
     } else if (!wakeup_take(cx, &w)) {
         return;
     }
-    if (w.session != 0 && !cx->out->failed)
-        session_settle(cx, w.session, w.serial,
-                       (struct bytes){.base = cx->out->base + mark, .len = cx->out->len - mark});
+    if (w.session == 0 || cx->out->failed)
+        return;
+    ask_for_retry(cx, mark);
+    session_settle(cx, w.session, w.serial, bytes_at(cx->out->base + mark, cx->out->len - mark));
 }
 
 /* ---- Leaving ---- */

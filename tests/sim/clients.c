@@ -52,11 +52,11 @@ static struct {
 } calm_writes[NODES_MAX];
 
 const struct workload *const workloads[] = {
-    &work_counter, &work_register, &work_set,    &work_pair,     &work_ttl,       &work_pipeline, &work_once,
-    &work_lock,    &work_bank,     &work_list,   &work_limit,    &work_breaker,   &work_watch,    &work_await,
-    &work_any,     &work_move,     &work_revoke, &work_rotate,   &work_ephemeral, &work_members,  &work_zset,
-    &work_stream,  &work_queue,    &work_flow,   &work_workflow, &work_schedule,  &work_pubsub,   &work_deploy,
-    &work_script,  &work_versions, NULL};
+    &work_counter, &work_register, &work_set,      &work_pair,   &work_ttl,      &work_pipeline,  &work_once,
+    &work_lock,    &work_bank,     &work_list,     &work_limit,  &work_breaker,  &work_watch,     &work_await,
+    &work_any,     &work_move,     &work_revoke,   &work_rotate, &work_retry,    &work_ephemeral, &work_members,
+    &work_zset,    &work_stream,   &work_queue,    &work_flow,   &work_workflow, &work_schedule,  &work_pubsub,
+    &work_deploy,  &work_script,   &work_versions, NULL};
 
 static void conn_ref(struct pipeline *p)
 {
@@ -399,7 +399,8 @@ static void draw_workloads(void)
     } else if (profile.revoke) { /* Its users would change the revisions that others count. */
         list[0] = list[1] = &work_revoke;
         list[2] = &work_rotate;
-        n = 3;
+        list[3] = &work_retry;
+        n = 4;
     } else if (profile.types) { /* They share their records, and need many clients on few keys. */
         list[0] = (const struct workload *[]){&work_members, &work_zset, &work_stream}[world.seed % 3];
         n = 1;

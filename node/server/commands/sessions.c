@@ -96,7 +96,7 @@ static int encode_once(struct encoding *e)
     encode_num(e, ack);
     if (encode_nested(e, first, &buf, &op) != 0)
         return -1;
-    if (op_is(op, TRAIT_READS | TRAIT_ALONE))
+    if (op_is(op, TRAIT_READS | TRAIT_ALONE) && !(op_is(op, TRAIT_USERS) && e->level >= LEVEL_SEVENTH))
         return encode_refuse(e, REPLY_ONCE_NEEDS_WRITE);
     encode_arg(e, (struct bytes){.base = buf.base, .len = buf.len});
     return encode_op(e, OP_ONCE);

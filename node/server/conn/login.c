@@ -277,7 +277,8 @@ void login_describe_password(struct conn *c, struct encoding *e)
 {
     struct user u;
     const char *hash = server_password_hash(c->server);
-    bool is_needed = *hash != '\0' && arg_is(&c->parser.args[0], "acl") && strlen(hash) == USER_HASH_CHARS;
+    bool may_be_acl = arg_is(&c->parser.args[0], "acl") || arg_is(&c->parser.args[0], "once");
+    bool is_needed = *hash != '\0' && may_be_acl && strlen(hash) == USER_HASH_CHARS;
     e->node_password = is_needed ? hash : NULL;
     e->uses_node_password = is_needed && node_user(c->node, bytes_of_text(USER_DEFAULT), &u) && u.nopass;
 }

@@ -48,9 +48,8 @@ static enum request_path path_of(const struct conn *c, const struct encoding *e,
 }
 
 /* May the state record who has sent this command? Other writes need not carry the client into the log. */
-static bool records_author(const struct conn *c, const struct encoding *e, const struct buf *encoded)
+static bool records_author(const struct conn *c, const struct encoding *e, enum command_op op)
 {
-    enum command_op op = op_is(e->op, TRAIT_FRAME) ? op_inside(encoded->base, encoded->len) : e->op;
     if (op_is(op, TRAIT_AUTHOR))
         return true;
     if (!op_is_write(op) || op == OP_SESSION_KEEPALIVE)
@@ -64,9 +63,11 @@ static bool records_author(const struct conn *c, const struct encoding *e, const
 
 static void fill(struct conn *c, const struct encoding *e, struct request *r)
 {
-    bool changes_users = op_is(e->op, TRAIT_USERS);
-    if (encoding_add(e, &r->bytes) == 0)
-        login_stamp(c, &r->bytes, 0, records_author(c, e, &r->bytes));
+    bool is_encoded = encoding_add(e, &r->bytes) == 0;
+    enum command_op op = is_encoded && op_is(e->op, TRAIT_FRAME) ? op_inside(r->bytes.base, r->bytes.len) : e->op;
+    bool changes_users = op_is(op, TRAIT_USERS);
+    if (is_encoded)
+        login_stamp(c, &r->bytes, 0, records_author(c, e, op));
     r->command_len = r->bytes.len;
     r->row = e->row;
     r->may_block = e->blocks;

@@ -303,7 +303,10 @@ int encode_nested(struct encoding *e, size_t first, struct buf *buf, enum comman
     nested.proto = e->proto;
     nested.database = e->database;
     nested.level = e->level;
-    nested.node_password = NULL;
+    bool takes_secrets =
+        (e->row->flags & ROW_IN_SESSION) != 0 && e->level >= LEVEL_SEVENTH && arg_is(&e->argv[first], "acl");
+    nested.node_password = takes_secrets ? e->node_password : nullptr;
+    nested.uses_node_password = nested.node_password != nullptr && e->uses_node_password;
     nested.session = (e->row->flags & ROW_IN_SESSION) != 0 ? e->nums[0] : e->session;
     const struct command_row *row = commands_find(e->argv[first].base, e->argv[first].len);
     if (row != NULL && (row->flags & ROW_FRAMED) != 0 && (row == e->row || (e->row->flags & ROW_IN_SESSION) == 0))
@@ -318,7 +321,7 @@ int encode_nested(struct encoding *e, size_t first, struct buf *buf, enum comman
     case PREPARED_DATA:
         break;
     }
-    if ((row->flags & ROW_SECRET) != 0)
+    if ((row->flags & ROW_SECRET) != 0 && !takes_secrets)
         return encode_refuse(e, REPLY_NOT_NESTED, row->name, e->row->name);
     assert(first == command_row_frame_words(e->row, e->argv, e->argc)); /* Rights are judged by that. */
     buf->len = 0;
