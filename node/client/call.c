@@ -11,6 +11,7 @@
 #define OUT_BYTES_KEPT (256 << 10)
 #define COMMAND_NAME_AT_MAX 8   /* After ONCE and GUARD. */
 #define HARMLESS_BYTES_MAX 1024 /* A node limits what it reads before the login. */
+#define NARROWED_MAX 10         /* One change of a user causes two such replies at most. */
 
 /* ---- What kind of request is it? ---- */
 
@@ -36,7 +37,8 @@ static bool is_about_node(const struct client *c, const struct call *call)
     return is_command(c, call, commands);
 }
 
-/* Some idempotent writes are sent like reads, so only the reads that programs often begin with are trusted. */
+/* Some writes that a token fences are sent like reads, so only the reads that programs often begin with are
+ * trusted. */
 static bool is_harmless(const struct client *c, const struct call *call)
 {
     static const char *const reads[] = {"COMMAND", "EXISTS", "GET", "MGET", "PTTL", "VGET", "VMGET", NULL};
@@ -104,6 +106,13 @@ static bool reply_is_one_of(const struct resp_value *reply, const char *const *w
     return *words != NULL;
 }
 
+/* Below feature level 7, a session remembers this error if it ends a wait. The text of those levels is fixed. */
+static bool is_stuck(const struct resp_value *reply, struct call *call)
+{
+    call->n_narrowed += bytes_begin(bytes_at(reply->bytes, reply->len), "TRYAGAIN this user's ");
+    return call->is_once && call->wait_ms > 0 && call->n_narrowed == NARROWED_MAX;
+}
+
 /* An UNKNOWN write with a serial is asked about again, to learn what became of it. */
 enum attempt call_judge(const struct resp_value *reply, struct call *call)
 {
@@ -113,8 +122,9 @@ enum attempt call_judge(const struct resp_value *reply, struct call *call)
         return ATTEMPT_DONE;
     call->is_logged_out = leader_conn_reply_is(reply, "NOAUTH");
     call->lacks_permission = leader_conn_reply_is(reply, "NOPERM");
+    call->is_stuck = is_stuck(reply, call);
     if (reply_is_one_of(reply, not_now))
-        return ATTEMPT_LATER;
+        return call->is_stuck ? failed(call, CLIENT_EUNAVAILABLE) : ATTEMPT_LATER;
     if (call->is_write && call->maybe && leader_conn_reply_is(reply, "MISCONF"))
         return ATTEMPT_LATER; /* A full disk rejects the retry even if an earlier attempt was applied. */
     if (reply_is_one_of(reply, denied))

@@ -353,6 +353,12 @@ int client_call_many(struct client *c, bool is_write, size_t n, const struct cli
     return rc;
 }
 
+int client_call_unwrapped(struct client *c, int argc, const char *const *argv, const size_t *lens,
+                          struct resp_value **ret)
+{
+    return client_call_many(c, true, 1, &(struct client_request){argc, argv, lens}, ret);
+}
+
 int client_read_many(struct client *c, size_t n, const struct client_request *requests, struct resp_value **ret)
 {
     return client_call_many(c, false, n, requests, ret);

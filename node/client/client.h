@@ -7,7 +7,8 @@
  * it is a read, or when the client has a session: then each write carries a serial number, under which the cluster does
  * it once, and gives each repeat the first answer. A write without one gives CLIENT_EUNKNOWN.
  *
- * A request that may be sent again also goes to the next node if the first one is slow (exchange.h).
+ * A request that may be sent again also goes to the next node if the first one is slow (exchange.h). A copy can thus
+ * run after later writes, so an idempotent write must not be sent like a read, unless a token or an ID fences it.
  *
  * The client also fails over to members that it has learned from the cluster (discovery.h). The functions that take or
  * count nodes see only the listed ones.
@@ -126,7 +127,8 @@ int client_call_wait(struct client *c, bool is_write, unsigned wait_ms, int argc
  * then, and not from before the connection was made. */
 int64_t client_sent_ms(const struct client *c);
 /* Call this after a write that got no reply, and then send that write again: the retry has the same serial number, so
- * the cluster runs it at most once in this session. */
+ * the cluster runs it at most once in this session. If the cluster would reject that number for ever, the function
+ * closes the session instead, which frees whatever the write may have acquired. */
 void client_repeat_write(struct client *c);
 /* If the cluster rejects a session, or the user may not use one, a write is sent without one, and may end as
  * CLIENT_EUNKNOWN. */
@@ -171,6 +173,9 @@ int client_read_many(struct client *c, size_t n, const struct client_request *re
 /* The same, also for writes. These use no session, and must be one transaction, because a retry repeats them all. */
 int client_call_many(struct client *c, bool is_write, size_t n, const struct client_request *requests,
                      struct resp_value **ret);
+/* A write that ONCE cannot wrap. It is not retried once it may have been executed, and so may end as CLIENT_EUNKNOWN. */
+int client_call_unwrapped(struct client *c, int argc, const char *const *argv, const size_t *lens,
+                          struct resp_value **ret);
 /* What earlier attempts at a write have done. All zero for a new request. */
 struct client_progress {
     uint64_t session, serial;

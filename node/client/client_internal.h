@@ -8,6 +8,7 @@
 struct session {
     unsigned ttl_ms;       /* 0: there are no sessions. */
     bool is_optional;      /* See client_make_session_optional(). */
+    bool is_stuck;         /* The latest write has ended as call->is_stuck says. */
     char *name;            /* NULL: the host and the process. */
     uint64_t serial;       /* Of the last write. */
     uint64_t outer_serial; /* Of the write in progress, which a nested write must not acknowledge; 0: none. */
@@ -56,6 +57,8 @@ struct call {
     bool maybe;                  /* It may have been done. */
     bool is_logged_out;          /* The last error reply was NOAUTH. */
     bool lacks_permission;       /* The last error reply was NOPERM. */
+    bool is_stuck;               /* The session seems to remember a TRYAGAIN, so retries of this serial are futile. */
+    unsigned n_narrowed;         /* The replies that said that the user's permissions have just changed. */
     size_t n;                    /* Requests in c->out. */
     struct resp_value **replies; /* n of them; NULL where none has come. */
     int rc;

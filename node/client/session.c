@@ -121,6 +121,7 @@ uint64_t session_drop(struct client *c)
     s->id = 0;
     pthread_mutex_unlock(&s->mutex);
     s->outer_serial = 0;
+    s->is_stuck = false;
     keepalive_stop(keepalive);
     return id;
 }
@@ -176,7 +177,9 @@ void client_send_later(struct client *c, const struct client_request *request)
 
 void client_repeat_write(struct client *c)
 {
-    if (c->session->id != 0 && c->session->serial > 0)
+    if (c->session->is_stuck)
+        client_end_session(c);
+    else if (c->session->id != 0 && c->session->serial > 0)
         c->session->serial--;
 }
 
@@ -223,6 +226,7 @@ static int run_once(struct client *c, struct call *call, const struct client_req
     if (is_outermost)
         s->outer_serial = 0;
     call->serial = 0;
+    s->is_stuck = call->is_stuck;
     if (rc == 0 && call->session == s->id && call->replies[0]->type != RESP_ERROR)
         keepalive_renewed(s->keepalive, call->sent_ms); /* A refusal may be the node's own, which renews nothing. */
     return rc;
@@ -258,8 +262,8 @@ static bool own_session_lives(struct client *c, int64_t deadline_ms)
     return lives;
 }
 
-/* When a waiter's password is removed, the session records NOAUTH as the outcome of its request, and returns that to
- * every retry. If the same login can renew the session, the NOAUTH was such a record, and nothing was executed. */
+/* Below feature level 7, the session records NOAUTH as the outcome of a wait whose password was removed, and returns
+ * that to every retry. If the same login can renew the session, the NOAUTH was such a record, and nothing was executed. */
 static bool wait_was_revoked(struct client *c, const struct call *call)
 {
     if (!call->is_logged_out || call->wait_ms == 0 || call->session != c->session->id)

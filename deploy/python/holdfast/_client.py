@@ -15,6 +15,7 @@ from ._locks import Lock
 from ._profile import Settings
 from ._queues import Handler, Queue, rate_options
 from ._replay import WorkflowFunction
+from ._routes import Routes
 from ._sessions import Session
 from ._values import (Backoff, Key, Word, as_text, check_flags, check_seconds, check_wait, decode, duration, flags,
                       is_spelling_of, milliseconds, options, retry_options)
@@ -42,6 +43,7 @@ class Client(VersionCalls):
                  "cert": cert, "key": key, "profile": profile, "namespace": namespace, "name": name,
                  "database": None if database is None else str(database)}
         self._backend = Backend(Settings(texts, timeout, session_ttl))
+        self._routes = Routes(self._backend)
 
     def close(self) -> None:
         """Close all sessions, which frees their locks and ephemeral keys. Later calls raise `Unavailable`."""
@@ -107,17 +109,17 @@ class Client(VersionCalls):
         None stands for a missing key. The key keeps its TTL unless you give a new one."""
         name, expected = self._backend.name(key), _commands.encode_or_absent(old)
         if old is None and new is None:
-            return not self.read("EXISTS", name)
+            return not self._backend.link.call("EXISTS", name)
         if self._backend.write(*_commands.compare_swap(name, expected, new, ttl), lock=lock):
             return True
-        found = None if old is None else self.read("VGET", name)
+        found = None if old is None else self._backend.link.call("VGET", name)
         if not found or not is_spelling_of(found[0], found[1], expected):
             return False
         return bool(self.write(*_commands.compare_swap(name, (found[0], found[1]), new, ttl), lock=lock))
 
     def get_ttl(self, key: Key) -> float:
         """Return the seconds until a key expires, -1 if it has no TTL, or -2 if it does not exist."""
-        left: int = self.read("PTTL", self._backend.name(key))
+        left: int = self._backend.link.call("PTTL", self._backend.name(key))
         return left if left < 0 else left / 1000
 
     def set_ttl(self, key: Key, ttl: float, *, lock: Fence = None) -> bool:
@@ -128,7 +130,7 @@ class Client(VersionCalls):
                              "delete(key) removes the key")
         if check_seconds("ttl", ttl) > 0:
             return bool(self.write("PEXPIRE", name, milliseconds(ttl), lock=lock))
-        return bool(self.write("PERSIST", name, lock=lock) or self.read("EXISTS", name))
+        return bool(self.write("PERSIST", name, lock=lock) or self._backend.link.call("EXISTS", name))
 
     def rate_limit(self, key: Key, limit: int, window: float, *, cost: int = 1, algo: _limits.Algorithm = "window",
                    burst: int | None = None, wait: float | None = None, lock: Fence = None) -> _limits.RateLimit:
@@ -155,9 +157,11 @@ class Client(VersionCalls):
         return as_text(self._backend.name(name))
 
     def read(self, *command: Word, wait: float = 0) -> Any:
-        """Send a command that is safe to repeat. `wait` is the time for which the command may block."""
-        is_write = _commands.check_repeatable(command)
-        return self._backend.sessions.read(self._backend.checked(command), check_wait(wait), is_write)
+        """Send a read or an administrative command. `wait` is the time for which the command may block.
+
+        A read is retried. A change of another user is applied exactly once, from feature level 7. Any other
+        administrative command is never retried once it was sent, and raises `Unknown` if its reply is lost."""
+        return self._routes.send(command, check_wait(wait))
 
     def write(self, *command: Word, wait: float = 0, lock: Fence = None) -> Any:
         """Apply a write or a script exactly once. `wait` is the time for which the command may block."""

@@ -22,9 +22,9 @@ _WRITES = re.compile(
     rb"(LOCK|QUEUE|WORKFLOW|SCHEDULE) (?!GET|INFO|LIST|HELP|WAIT|BATCH|JOBS|ERRORS|WORKERS|RESULTS|COUNTS|NOW|"
     rb"WATCH)\w+)(?= |$)")
 
-# The writes that ONCE cannot wrap, so `read` sends them.
-_OTHER_WRITES = re.compile(rb"(ONCE|SESSION (OPEN|KEEPALIVE|CLOSE)|ACL (SET|DEL)USER|CONFIG SET|SCRIPT (LOAD|FLUSH)|"
-                           rb"MEMBER (?!LIST|DISCOVER|HELP)\S+)(?= |$)")
+# The writes that `read` sends.
+_OTHER_WRITES = re.compile(rb"(ONCE|SESSION (OPEN|KEEPALIVE|CLOSE|KILL)|ACL ((SET|DEL)USER|ROTATE|RETIRE|INSTALLED)|"
+                           rb"CONFIG SET|SCRIPT (LOAD|FLUSH|KILL)|MEMBER (?!LIST|DISCOVER|HELP)\S+)(?= |$)")
 
 # The writes that a block never fences: those that acquire, release or record work that is done.
 _UNFENCED = re.compile(
@@ -66,7 +66,7 @@ def _match_write(command: Sequence[Word]) -> re.Match[bytes] | None:
 
 
 def check_repeatable(command: Sequence[Word]) -> bool:
-    """Reject a command that needs ONCE, and return whether the command changes anything."""
+    """Reject a command that needs ONCE, and return whether the command is known to change something."""
     if match := _match_write(command):
         raise ValueError(f"{match[1].decode()} can write, and read may send a command twice; use client.write")
     return bool(_OTHER_WRITES.match(_name(command)))

@@ -1,7 +1,8 @@
 """Sends a request until it has a definite reply or its deadline has passed.
 
 No attempt has a timeout of its own. If a node is slow, the request also goes to the next node, and the first reply
-wins. Every request may therefore arrive twice, so it must be a read, be idempotent, or be wrapped in ONCE."""
+wins. A copy may therefore run after later requests, so even an idempotent write must be wrapped in ONCE, be fenced by
+a token or an ID, or be marked `is_single`."""
 import math
 import random
 import time
@@ -21,13 +22,15 @@ Stop = Callable[[], bool]
 
 _NOT_NOW = ("CLUSTERDOWN", "TRYAGAIN", "OVERLOADED", "LOADING", "UNBLOCKED", "UNKNOWN")
 _OF_SECOND_COPY = ("ANSWERNOTKEPT", "SERIALPAST")  # The first copy may yet bring a reply that was too large to keep.
-_ABOUT_NODE = frozenset(b"ACL BACKUP BGSAVE CLIENT CONFIG DEBUG INFO LASTSAVE LATENCY MEMBER MEMORY PUBSUB ROLE SAVE "
-                        b"SCRIPT SCRUB SHUTDOWN SLOWLOG".split())
+_ABOUT_NODE = frozenset(b"ACL AUDIT BACKUP BGSAVE CLIENT CLOCK CONFIG DEBUG INFO LASTSAVE LATENCY MEMBER MEMORY PUBSUB "
+                        b"ROLE SAVE SCRIPT SCRUB SHUTDOWN SLOWLOG".split())
 _SLOW_S = 0.1  # A node is slow after this time plus twice the usual latency.
 _REDIAL_S = 0.4  # The further delay before a second connection to a silent node. The kernel's SYN retries back off.
 _ATTEMPTS_MAX = 16  # Of one request at a time. A further attempt replaces the one that has been silent the longest.
 _LARGE_BYTES = 256 * 1024
 _POLL_S = 0.2
+# Below feature level 7, a session remembers this error if it ends a wait. One change of a user causes two at most.
+_NARROWED, _NARROWED_MAX = "TRYAGAIN this user's ", 10
 _NODE_SHARE = 2 / 3  # Of a commit's timeout, which may exceed the node's own. The rest is for an error to arrive.
 
 
@@ -41,12 +44,18 @@ class Request:
     timeout: float
     wait: float = 0  # For how long the server may block, in addition to the timeout.
     is_write: bool = False
+    is_single: bool = False  # A write that gets no further copy once it may have been applied.
     is_transaction: bool = False
     is_batch: bool = False  # The commands are unrelated, so one that is over a limit must not delay the others.
     is_heartbeat: bool = False  # Waiters follow it to another node. Without commands, it only checks the node.
     stop: Stop | None = None
     in_doubt: bool = False  # An attempt without a definite reply may have been applied.
     is_script: bool = False  # Its own errors look like the node's if the user may not run CLIENT CAPA.
+    n_narrowed: int = 0
+
+    def is_stuck(self) -> bool:
+        """Does the session seem to remember a TRYAGAIN, so that retries of this sequence number are futile?"""
+        return self.is_write and self.wait > 0 and self.n_narrowed >= _NARROWED_MAX
 
 
 def encode(words: Sequence[Word]) -> Command:
@@ -57,6 +66,10 @@ def unwrap(reply: Any) -> Any:
     if isinstance(reply, Error):
         raise reply
     return reply
+
+
+def is_about_node(name: bytes) -> bool:
+    return name.upper() in _ABOUT_NODE
 
 
 def _may_be_script(command: Command) -> bool:
@@ -81,8 +94,8 @@ class Link:
         self.heartbeat_at = 0.0  # When a node last answered a heartbeat.
 
     def call(self, *words: Word, wait: float = 0, timeout: float | None = None, stop: Stop | None = None,
-             is_write: bool = False) -> Any:
-        request = Request([encode(words)], timeout or self.settings.timeout, wait, is_write, stop=stop)
+             is_write: bool = False, is_single: bool = False) -> Any:
+        request = Request([encode(words)], timeout or self.settings.timeout, wait, is_write, is_single, stop=stop)
         return unwrap(self.send(request)[0])
 
     def send_last(self, command: Command) -> bool:
@@ -165,6 +178,8 @@ class _Race:
     def _plan(self) -> tuple[float, Address]:
         """Return the time and the node of the next attempt. An attempt that makes progress postpones it."""
         usable, busy = self._nodes.usable(), {attempt.address for attempt in self._attempts}
+        if self._request.is_single and self._copies:
+            return math.inf, self._copies[0].address
         slow_at = max((attempt.progress_at for attempt in self._attempts), default=-math.inf)
         slow_at += _SLOW_S + 2 * self._nodes.latency.get("round trip", 0)
         choices = [address for address in usable if address not in busy]
@@ -236,6 +251,8 @@ class _Race:
         self._nodes.leave(attempt.address)
         if not attempt.is_reusable:
             self._nodes.disconnect(attempt.address)
+        if self._request.is_single and self._request.in_doubt and not self._copies or self._request.is_stuck():
+            raise self._give_up() from None
         self._n_failures += 1
         if self._n_failures >= len(self._nodes.usable()):
             self._retry_at = now() + _backoff(self._n_failures, 0.1)
@@ -316,7 +333,7 @@ class _Race:
         joined = self._joined_commands(connection)
         if not connection.is_checked or now() >= connection.check_at and not request.is_heartbeat:
             yield from self._nodes.check(connection, turn, joined)
-        if now() < self._copy_at and not joined:
+        if now() < self._copy_at and not joined or request.is_single and self._copies:
             attempt.is_reusable = True
             return None
         kind, sent_at = self._kind(), now() - (self._nodes.latency["round trip"] if joined else 0)
@@ -365,6 +382,7 @@ class _Race:
         for error in replies:
             if not isinstance(error, Error) or error.reply_code == "OVERLOADED" and request.is_batch:
                 continue
+            request.n_narrowed += str(error).startswith(_NARROWED)
             if error.reply_code in _NOT_NOW or error.reply_code == "MISCONF" and hides_outcome:
                 raise NodeFailed(str(error))
             if error.reply_code in _OF_SECOND_COPY and len(self._copies) > 1:

@@ -95,7 +95,7 @@ class Lease:
         sent_at, is_repeated = now(), self.in_doubt
         request, reply = self._send(words, wait, stop)
         if isinstance(reply, Denied) and reply.reply_code == "NOAUTH" and not request.is_script:
-            request, reply = self._send(words, wait, stop)  # The waiter's old password was removed.
+            request, reply = self._send(words, wait, stop)  # Below feature level 7: the waiter's password was removed.
         if isinstance(reply, SessionExpired) and not self._is_renewable():  # A command can name another session.
             self.pool.end(self, request)
         elif isinstance(reply, SessionExpired) and request.is_script:
@@ -122,6 +122,8 @@ class Lease:
             [reply] = self.link.send(request)
         except Error:
             self.in_doubt = request.in_doubt
+            if self.in_doubt and request.is_stuck():
+                self.close()
             raise
         self.in_doubt = False
         return request, reply
@@ -226,13 +228,13 @@ class Sessions:
             finally:
                 self.put_back(lease)
 
-    def read(self, words: Sequence[Word], wait: float, is_write: bool = False) -> Any:
-        """Send a command that is safe to repeat. It needs no session, but it needs heartbeats while it blocks."""
+    def read(self, words: Sequence[Word], wait: float, is_write: bool = False, is_single: bool = False) -> Any:
+        """Send a command without a session. It needs heartbeats while it blocks."""
         _scope.check_command(words)
         reader = object()
         try:
             self.want_heartbeats(reader, wait > 0)
-            return self.link.call(*words, wait=wait, is_write=is_write)
+            return self.link.call(*words, wait=wait, is_write=is_write, is_single=is_single)
         finally:
             self._readers.discard(reader)
 

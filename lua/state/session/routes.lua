@@ -31,7 +31,9 @@ local ALTERNATIVES = {
 }
 
 local UNFLAGGED_WRITES = set_of "eval evalsha publish spublish script|load script|flush"
-local UNWRAPPED_WRITES = set_of "once session" -- They have the flag `write`, but ONCE rejects them.
+-- ONCE rejects these writes. A late copy of the first kind can harm nothing, because no session ID is used again.
+local REPEATED_WRITES = set_of "once session|open session|keepalive session|close"
+local UNREPEATED_WRITES = set_of "session|kill acl|installed script|kill"
 
 -- For a user who may not run COMMAND INFO. Any other command is sent as a write, which never runs it twice.
 local COMMON_READS = set_of [[get mget strlen getrange substr getbit bitcount bitpos lcs vget vmget exists touch type ttl
@@ -41,7 +43,7 @@ local COMMON_READS = set_of [[get mget strlen getrange substr getbit bitcount bi
   zmscore zrank zrevrank zrange zrangebyscore zrevrange zscan xlen xrange xrevrange xread xpending xinfo
   queue|get queue|batch queue|jobs queue|info queue|list queue|wait queue|waitbatch workflow|get workflow|list
   queue|errors queue|workers workflow|results workflow|counts workflow|wait schedule|get schedule|list schedule|now
-  versions|rules versions|list versions|keys versions|get versions|diff]]
+  versions|rules versions|list versions|keys versions|get versions|diff session|info session|list]]
 
 -- Where a blocking command has its timeout: at a position, which counts from the end if it is negative, or after a word
 -- among the options, which begin at `from` and end at the word `before`, or after BLOCK among the options before STREAMS.
@@ -255,8 +257,10 @@ local function kind_of(request, flags)
   local is_dry_run = request.full_name == "versions|revert" and lower(table.concat(request.words, " ", 4)):find("dryrun")
   if request.base > 0 then
     return lower(request.words[1]) == "once" and "read" or "write"
-  elseif look_up(UNWRAPPED_WRITES, request) or is_plain_getex or is_plain_sort or is_dry_run then
+  elseif look_up(REPEATED_WRITES, request) or is_plain_getex or is_plain_sort or is_dry_run then
     return "read"
+  elseif look_up(UNREPEATED_WRITES, request) then
+    return "admin"
   elseif not flags then
     return look_up(COMMON_READS, request) and "read" or "write"
   elseif flags.write or look_up(UNFLAGGED_WRITES, request) then

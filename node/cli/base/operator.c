@@ -36,7 +36,7 @@ void operator_audit(struct client *client, const char *what, const char *of)
 {
     const char *const argv[] = {"AUDIT", what, of};
     struct resp_value *reply = NULL;
-    client_call(client, false, 3, argv, NULL, &reply);
+    client_call_unwrapped(client, 3, argv, NULL, &reply);
     resp_value_free(reply);
 }
 

@@ -24,15 +24,15 @@ static void tell_all(const struct ctl *ctl, const struct report *r, const struct
     ask_release(asks, n);
 }
 
-/* Asking twice does no harm, so it is sent as a read is. */
+/* A request with an unknown outcome is not repeated, because it could still undo a later change of the address. */
 static enum ctl_exit update(const struct ctl *ctl, struct move *m, const char *address)
 {
     const char *const argv[] = {"MEMBER", "UPDATE-ADDRESS", m->id, address};
     struct resp_value *reply = NULL;
     uint64_t until_ms = clock_monotonic_ms() + MOVE_WAIT_MS;
     int rc;
-    while (((rc = client_call(ctl->client, false, 4, argv, NULL, &reply)) != 0 || reply->type == RESP_ERROR) &&
-           clock_monotonic_ms() < until_ms) {
+    while (((rc = client_call_unwrapped(ctl->client, 4, argv, NULL, &reply)) != 0 || reply->type == RESP_ERROR) &&
+           rc != CLIENT_EUNKNOWN && clock_monotonic_ms() < until_ms) {
         resp_value_free(reply);
         reply = NULL;
         poll(NULL, 0, MOVE_AGAIN_MS);

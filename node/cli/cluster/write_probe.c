@@ -1,4 +1,4 @@
-/* write_probe.c - the write is idempotent, so it is retried like a read and needs no session. */
+/* write_probe.c - the write is retried like a read. A late copy can only renew the probe's own key, which expires. */
 #include "node/cli/cluster/write_probe.h"
 #include "node/client/channel.h"
 #include <stdio.h>

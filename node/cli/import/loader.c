@@ -109,7 +109,9 @@ void loader_add_number(struct loader *l, int64_t n)
     l->n_args++;
 }
 
-static int send_request(struct loader *l, bool is_write, unsigned wait_ms)
+enum route { AS_READ, AS_WRITE, AS_UNWRAPPED_WRITE };
+
+static int send_request(struct loader *l, enum route route, unsigned wait_ms)
 {
     const char **argv = calloc((size_t)l->n_args, sizeof *argv);
     size_t *lens = calloc((size_t)l->n_args, sizeof *lens), at = 0;
@@ -121,27 +123,31 @@ static int send_request(struct loader *l, bool is_write, unsigned wait_ms)
     struct loader_pipeline *p = l->pipeline;
     for (size_t i = 0, first = 0; rc == 0 && p != NULL && i < p->n; first += (size_t)p->requests[i++].argc)
         p->requests[i] = (struct client_request){p->requests[i].argc, argv + first, lens + first};
-    if (rc == 0)
-        rc = p != NULL  ? client_read_many(l->client, p->n, p->requests, p->replies)
-             : is_write ? fenced_call(l->client, true, wait_ms, &(struct client_request){argc, argv, lens}, &l->reply)
-                        : client_call_wait(l->client, false, wait_ms, argc, argv, lens, &l->reply);
+    if (rc == 0 && p != NULL)
+        rc = client_read_many(l->client, p->n, p->requests, p->replies);
+    else if (rc == 0 && route == AS_WRITE)
+        rc = fenced_call(l->client, true, wait_ms, &(struct client_request){argc, argv, lens}, &l->reply);
+    else if (rc == 0 && route == AS_UNWRAPPED_WRITE)
+        rc = client_call_unwrapped(l->client, argc, argv, lens, &l->reply);
+    else if (rc == 0)
+        rc = client_call_wait(l->client, false, wait_ms, argc, argv, lens, &l->reply);
     free(argv);
     free(lens);
     return rc;
 }
 
-bool loader_ask(struct loader *l, bool is_write, unsigned wait_ms)
+static bool exchange(struct loader *l, enum route route, unsigned wait_ms)
 {
     resp_value_free(l->reply);
     l->reply = NULL;
-    int rc = send_request(l, is_write, wait_ms);
+    int rc = send_request(l, route, wait_ms);
     l->request.len = 0;
     l->n_args = 0;
     if (rc == CLIENT_ENOMEM)
         return job_fail(l->job, JOB_OUTPUT, "out of memory");
     if (rc == FENCED_CALL_ELOST)
         return job_fail(l->job, JOB_LOCK_LOST, "%s", fenced_call_message());
-    if (rc == CLIENT_EDENIED && is_write && fenced_call_message()[0] != '\0')
+    if (rc == CLIENT_EDENIED && route == AS_WRITE && fenced_call_message()[0] != '\0')
         return job_fail(l->job, JOB_REFUSED, "%s; %s", client_message(l->client), fenced_call_message());
     if (rc != 0)
         return job_fail(l->job,
@@ -150,6 +156,16 @@ bool loader_ask(struct loader *l, bool is_write, unsigned wait_ms)
                                                : JOB_UNAVAILABLE,
                         "%s", client_message(l->client));
     return l->pipeline != NULL || l->reply->type != RESP_ERROR || job_fail(l->job, JOB_REFUSED, "%s", l->reply->bytes);
+}
+
+bool loader_ask(struct loader *l, bool is_write, unsigned wait_ms)
+{
+    return exchange(l, is_write ? AS_WRITE : AS_READ, wait_ms);
+}
+
+bool loader_ask_unwrapped(struct loader *l)
+{
+    return exchange(l, AS_UNWRAPPED_WRITE, 0);
 }
 
 bool loader_ignore_refusal(struct loader *l)

@@ -32,6 +32,8 @@ int loader_measure(const struct loader *l, const struct record *r, size_t from, 
 struct bytes loader_ttl(const struct record *r, char room[LOADER_NUMBER_BYTES]);
 /* Sends the request. True: l->reply is its reply, and no error. */
 bool loader_ask(struct loader *l, bool is_write, unsigned wait_ms);
+/* The same for a write that is sent once, outside the session. */
+bool loader_ask_unwrapped(struct loader *l);
 /* Goes on after an error reply or a missing permission. The latter leaves l->reply NULL. */
 bool loader_ignore_refusal(struct loader *l);
 /* Returns the client without a session for that database, or NULL. */

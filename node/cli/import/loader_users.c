@@ -116,7 +116,6 @@ bool loader_users_open(struct loader *l, int64_t backup_age_ms)
 
 /* ---- Writing ---- */
 
-/* The command is sent as a read, because ONCE cannot wrap it and a repetition does no harm. */
 static bool send_acl(struct loader *l, const char *verb, struct bytes name, bool resets, struct bytes words)
 {
     ADD(l, "ACL", verb);
@@ -125,7 +124,7 @@ static bool send_acl(struct loader *l, const char *verb, struct bytes name, bool
         ADD(l, "reset");
     for (struct bytes word; user_next_word(&words, &word);)
         loader_add(l, word);
-    return loader_ask(l, false, 0);
+    return loader_ask_unwrapped(l);
 }
 
 static bool write_user(struct loader *l, struct bytes name, size_t *at)

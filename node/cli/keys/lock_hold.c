@@ -63,8 +63,8 @@ static enum hold_state ask(struct client *client, const struct hold *h)
     return state;
 }
 
-/* A token is never granted twice, so a command that finds it proves that the hold was not interrupted. An extension is
- * idempotent, so an owner sends it like a read, without a session. */
+/* A token is never granted twice, so a command that finds it proves that the hold was not interrupted. A late copy of
+ * an extension never shortens or revives a lease, so an owner sends it like a read, without a session. */
 static enum hold_state extend_or_release(struct client *client, const struct hold *h, bool extends)
 {
     const struct grant *g = h->ctx;
@@ -165,7 +165,7 @@ static int request_lock(const struct ctl *ctl, const struct hold *h, int64_t wai
 }
 
 /* An owner's request has an unknown outcome, and its grant would outlive the session. Closing the session first takes
- * the request out of the queue. Leaving an entry is idempotent, so it is sent like a read. */
+ * the request out of the queue. An entry's ID is never used again, so the release is sent like a read. */
 static void withdraw(const struct hold *h)
 {
     const struct grant *g = h->ctx;

@@ -206,8 +206,12 @@ static enum route_kind kind_of(const struct client_request *r, const struct resp
             info = sub;
     if ((request_is_command(r, "getex") && r->argc == 2) || (request_is_command(r, "sort") && !sort_stores(r)))
         return ROUTE_READ;
+    if (request_is_command(r, "once session|open session|keepalive session|close"))
+        return ROUTE_IDEMPOTENT;
+    if (request_is_command(r, "session|kill acl|installed script|kill"))
+        return ROUTE_ADMIN;
     if (has_flag(info, "write") || request_is_command(r, "eval evalsha publish spublish script|load script|flush"))
-        return request_is_command(r, "once session") ? ROUTE_IDEMPOTENT : ROUTE_WRITE;
+        return ROUTE_WRITE;
     return has_flag(info, "admin") ? ROUTE_ADMIN : ROUTE_READ;
 }
 

@@ -5,7 +5,7 @@
 enum route_kind {
     ROUTE_READ,       /* Retried as it is. */
     ROUTE_WRITE,      /* Retried inside ONCE. */
-    ROUTE_IDEMPOTENT, /* A write that ONCE rejects, and that is safe to retry as it is. */
+    ROUTE_IDEMPOTENT, /* A write that ONCE rejects, and whose late copy can harm nothing. */
     ROUTE_ADMIN,      /* Never retried once it was sent, because a retry could run it on a second node. */
     ROUTE_UNKNOWN,    /* The user may not run COMMAND INFO. Sent like ROUTE_ADMIN. */
 };

@@ -188,13 +188,13 @@ struct progress {
     int64_t password_left_ms; /* -1 unless this host has an old password. */
 };
 
-/* The request is idempotent. A cluster without a password records no hosts, and a node's host need not be able to
+/* A cluster without a password records no hosts, and a node's host need not be able to
  * log in as default, so neither is worth a warning. */
 static struct progress report(struct client *c, const char *host, const char *address)
 {
     struct resp_value *reply = NULL;
     struct progress p = {-1, -1};
-    int rc = client_call(c, false, 4, (const char *const[]){"ACL", "INSTALLED", host, address}, NULL, &reply);
+    int rc = client_call_unwrapped(c, 4, (const char *const[]){"ACL", "INSTALLED", host, address}, NULL, &reply);
     if (rc == 0 && reply->type != RESP_ERROR) {
         p.n_awaited = view_int(reply, "awaited");
         if (view_field(reply, "password-left-ms") != NULL)
