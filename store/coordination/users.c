@@ -246,8 +246,9 @@ static void users_set(struct op_context *cx, const struct command *c)
         u.created = cx->level >= LEVEL_THIRD ? version : 0;
     if (is_new || narrows(cx, &before, &draft))
         u.narrowed = version;
-    if (!bytes_equal(usable_rights(before), usable_rights(user_parse(u.text))))
-        notify_access(cx, c->args[0], usable_rights(before));
+    struct bytes old_rights = is_new ? bytes_of_text("") : usable_rights(before);
+    if (!bytes_equal(old_rights, usable_rights(user_parse(u.text))))
+        notify_access(cx, c->args[0], old_rights);
     rotation_put_user(cx, c->args[0], &before, &u);
     outcome_ok(cx->out);
 }
