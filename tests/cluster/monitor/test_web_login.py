@@ -143,6 +143,8 @@ def test_an_action_needs_a_login_a_permission_and_the_own_site():
         same(tab.act(pause, name="may"), b"#f\r\n")
         node.call("CONFIG", "SET", "web_actions", "yes")
         same(tab.act(pause), b":1\r\n")  # No earlier request has paused the queue.
+        tab.act(["WORKFLOW", "SIGNAL", "app:run", "approved", "PAYLOAD", "secret"])
+        wait_for(lambda: "WORKFLOW SIGNAL app:run approved PAYLOAD (data)" in node.log_text(), 10, "an audit line without the payload")
         wait_for(lambda: "(web-ui) requested as app" in node.log_text(), 20, "the action to be logged")
 
 

@@ -26,7 +26,7 @@ OTHERS = [("SET KEY VALUE", "ONCE GETDEL KEY"),
           ("XADD KEY * field VALUE", "XADD KEY * field other; XTRIM KEY MAXLEN 1"),
           ("SET versioned:KEY VALUE", "SET versioned:KEY other; VERSIONS ERASE versioned:KEY"),
           ("SET versioned:KEY VALUE", "DEL versioned:KEY; VERSIONS ERASE versioned:KEY"),
-          ("VERSIONS KEEP KEY:; SET KEY: VALUE", "DEL KEY:; VERSIONS STOP KEY:"),
+          ("SET versioned:KEY: VALUE", "DEL versioned:KEY:; VERSIONS KEEP versioned:KEY: LAST 0"),
           ("QUEUE PUT KEY VALUE", "ONCE QUEUE TAKE KEY SESSION; QUEUE DELETE KEY FORCE"),
           ("SCHEDULE SET KEY @daily q PAYLOAD VALUE", "SCHEDULE DELETE KEY"),
           ("WORKFLOW CREATE KEY ID run INPUT VALUE", "WORKFLOW DELETE KEY:run FORCE; QUEUE DELETE KEY FORCE")]
