@@ -188,8 +188,7 @@ struct progress {
     int64_t password_left_ms; /* -1 unless this host has an old password. */
 };
 
-/* A cluster without a password records no hosts, and a node's host need not be able to log in as default, so
- * neither is worth a warning. */
+/* A cluster without a password records no hosts, which is not worth a warning. */
 static struct progress report(struct client *c, const char *host, const char *address)
 {
     struct resp_value *reply = NULL;

@@ -412,9 +412,9 @@ static const struct ctl_verb show_verb = {
     .options = OPTIONS(OPTION_JSON, OPTION_DIR),
     .help = {
         .summary = "Show a user, its usage, its password file and its hosts",
-        .details = "It marks files that have an outdated password. During a rotation, it shows which hosts still have "
-                   "the old password. The line 'holds' is the user's part of the shared limits, with its "
-                   "connections to all nodes that respond. The line 'data' is the size of the names under its "
+        .details = "It marks files that have an outdated password. During a rotation, it shows which hosts and clients "
+                   "still have the old password. The line 'holds' is the user's part of the shared limits, with "
+                   "its connections to all nodes that respond. The line 'data' is the size of the names under its "
                    "prefixes, by kind. For a user without prefixes, it covers the names outside all other users' prefixes.",
         .examples = "holdfast user show billing"}};
 
