@@ -9,6 +9,7 @@ import lua_programs as lua
 from cluster import Cluster, expect, wait_for
 from job_shell import Shell, losing_reply, same
 from levels import wait_level
+from logins import PASSWORD, LockedCluster, stranger
 from python_programs import connect, holdfast, raises
 from wire import encode
 
@@ -129,6 +130,18 @@ def test_a_frozen_leader_does_not_bring_back_a_deleted_user():
         wait_for(lambda: leader.call("SET", "after", "the late copy"), 20, "the old leader to serve")
         c.wait_same_state()
         same(leader.call("ACL", "GETUSER", "contractor"), None)
+
+
+def test_once_treats_passwords_as_acl_setuser_does():
+    with LockedCluster(1) as c:
+        node = wait_level(c)
+        node.call("CONFIG", "SET", "slowlog-log-slower-than", 0)
+        session = node.call("SESSION", "OPEN", "TTL", 600000)
+        node.call("ONCE", session, 1, "ACL", "SETUSER", "default", ">unsaid")
+        for password in (PASSWORD, "unsaid"):
+            with stranger(node) as wire:
+                wire.call("AUTH", password)
+        expect("unsaid" not in repr(node.call("SLOWLOG", "GET")) + node.log_text(), "a log shows the password")
 
 
 def test_at_level_6_a_change_of_a_user_is_sent_once():
