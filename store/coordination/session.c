@@ -211,6 +211,10 @@ static void session_open(struct op_context *cx, const struct command *c)
         s.owner_name = cx->caller.name;
         s.owner_created = cx->caller.created;
     }
+    if (users_stamp_is_of_machine(cx, cx->caller.stamp)) { /* No change of the default user revokes this session. */
+        s.owner_name = bytes_of_text(USER_DEFAULT);
+        s.owner_created = USER_STAMP_NODE;
+    }
     assert(s.owner_name.len <= USER_NAME_BYTES_MAX); /* The user exists. */
     key_of(id, &key);
     build_head(&b, &s);
@@ -349,8 +353,8 @@ bool session_owner_is_revoked(struct op_context *cx, uint64_t id, uint64_t revis
         return false;
     struct session s = session_parse(row);
     struct bytes owner = user_of(&s);
-    if (owner.len == 0)
-        return false; /* The session was opened below level 3. */
+    if (owner.len == 0 || s.owner_created == USER_STAMP_NODE)
+        return false; /* The session was opened below level 3, or by a machine. */
     assert(owner.len <= sizeof name);
     memcpy(name, owner.base, owner.len); /* Reading the user may evict the session's row. */
     return !users_find(cx->rows, bytes_at(name, owner.len), &u) || u.created != s.owner_created ||

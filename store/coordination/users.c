@@ -84,7 +84,7 @@ static struct bytes stamp_or_default(struct bytes stamp)
     return stamp.len >= USER_STAMP_HEAD ? stamp : bytes_at(unstamped, sizeof unstamped - 1);
 }
 
-static bool is_of_machine(const struct op_context *cx, struct bytes stamp)
+bool users_stamp_is_of_machine(const struct op_context *cx, struct bytes stamp)
 {
     return cx->level >= LEVEL_SEVENTH && user_stamp_node(stamp) != 0;
 }
@@ -101,7 +101,7 @@ static bool stamp_holds(struct op_context *cx, struct bytes stamp, struct user *
 bool users_stamp_holds(struct op_context *cx, struct bytes stamp, enum refusal *ret_why)
 {
     struct user u;
-    return is_of_machine(cx, stamp) || stamp_holds(cx, stamp_or_default(stamp), &u, ret_why);
+    return users_stamp_is_of_machine(cx, stamp) || stamp_holds(cx, stamp_or_default(stamp), &u, ret_why);
 }
 
 bool users_admit(struct op_context *cx, const struct command *c)
@@ -111,7 +111,7 @@ bool users_admit(struct op_context *cx, const struct command *c)
     cx->caller = (struct caller){.is_client = !op_row_is(&cx->hooks->ops[c->op], TRAIT_NO_USER)};
     if (!cx->caller.is_client || (c->stamp.len == 0 && rows_total(cx->rows, SPACE_USERS).count == 0))
         return true;
-    if (is_of_machine(cx, c->stamp)) {
+    if (users_stamp_is_of_machine(cx, c->stamp)) {
         cx->caller.stamp = c->stamp;
         return true;
     }

@@ -14,6 +14,8 @@ uint32_t users_tag(struct bytes name);
 void users_put(struct op_context *cx, struct bytes name, const struct user *u);
 /* Before a command that came from a node's client side: sets cx->caller. False: the refusal is answered. */
 bool users_admit(struct op_context *cx, const struct command *c);
+/* Always false below feature level 7, where a machine acts as the default user. */
+bool users_stamp_is_of_machine(const struct op_context *cx, struct bytes stamp);
 /* Would a command with this stamp, which may be empty, still be admitted? If not, *ret_why is the refusal. */
 bool users_stamp_holds(struct op_context *cx, struct bytes stamp, enum refusal *ret_why);
 /* user_may_access(), which charges the work meter. */
