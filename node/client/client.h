@@ -48,7 +48,6 @@ struct client_options {
     /* This is one more connection of a running program. If a client with the same options is open, use its last good
      * configuration instead of reading the files. */
     bool is_extra;
-    bool is_anonymous; /* Do not log in, even if there is a password. */
     /* The first lookup of a name takes 5 s for each dead name server. It may extend timeout_ms up to this value, which is
      * for a timeout that the user did not choose. A timeout_ms of 0 is extended without limit. */
     unsigned extended_timeout_ms;

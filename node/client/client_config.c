@@ -46,7 +46,6 @@ bool client_options_capture(const struct client_options *options, struct client_
         .home = or_variable(options->home, "HOME"),
         .config_home = or_variable(options->config_home, "XDG_CONFIG_HOME"),
         .only_node = options->only_node,
-        .is_anonymous = options->is_anonymous,
     };
     bool ok = true;
     for (size_t i = 0; i < N_TEXTS; i++) {
@@ -64,7 +63,7 @@ bool client_options_equal(const struct client_options *a, const struct client_op
         if (x == NULL || y == NULL ? x != y : strcmp(x, y) != 0)
             return false;
     }
-    return a->is_anonymous == b->is_anonymous;
+    return true;
 }
 
 void client_options_release(struct client_options *given)

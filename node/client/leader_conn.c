@@ -81,7 +81,7 @@ const char *leader_conn_user(const struct leader_conn *s)
 const char *leader_conn_password(const struct leader_conn *s)
 {
     const struct client_options *given = client_group_options(s->group);
-    return given->is_anonymous ? NULL : given_or_loaded(given->password, s->login.password);
+    return given_or_loaded(given->password, s->login.password);
 }
 
 bool leader_conn_has_password_file(const struct leader_conn *s)
