@@ -3,7 +3,6 @@
  * password of another user. */
 #include "node/cli/setup/client_files.h"
 #include "node/settings/settings_file.h"
-#include "store/codec/user.h"
 #include <dirent.h>
 #include <fnmatch.h>
 #include <inttypes.h>
@@ -133,7 +132,7 @@ static bool is_administrator(const struct bundle *b, const char *user)
     const char *rules = json_string_value(json_object_get(json_object_get(b->users, user), "rules"));
     const char *stand_in = json_string_value(json_object_get(b->login, "user"));
     return (stand_in != nullptr && strcmp(stand_in, user) == 0) ||
-           (rules != nullptr && strstr(rules, USER_ALL_RIGHTS) != nullptr && strstr(rules, "-@admin") == nullptr);
+           (rules != nullptr && strstr(rules, "~* &* +@all") != nullptr && strstr(rules, "-@admin") == nullptr);
 }
 
 /* A profile that logs in as a user keeps that login through a bundle of default, if the operator has typed it, or if
@@ -231,6 +230,10 @@ static enum ctl_exit check(const struct layout *l, const struct client_plan *p, 
             "%s belongs to another cluster or was not made by 'holdfast setup', and nothing was changed; use "
             "--into DIR to install elsewhere, or --force to move it aside",
             foreign.text);
+    if (p->writes_password && is_for(b, BUNDLE_USER_DEFAULT) && find_nodes(l, b).read_password &&
+        file_differs(password_path(l, b).text, p->bundle.password))
+        return ctl_say(CTL_INPUT, "this bundle would put a new password on a node's machine, and nothing was changed; "
+                                  "install the node's own bundle instead");
     struct path user = client_profile_user(l->dir.text);
     if (has_profile(l) && !p->keeps_user && !is_for(b, user.text) && !is_administrator(b, user.text))
         return reject_other_user(l, b);

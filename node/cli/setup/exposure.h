@@ -5,5 +5,5 @@
 
 /* Call this before a bundle is replaced or deleted. A failure has been reported on standard error. */
 enum ctl_exit exposure_record(const char *dir, const struct machines *list);
-/* `rule` is "#" and the hash of a password, or "". */
+/* `rule` is "#" and the hash of a password. "#" alone stands for any password, and "" for none. */
 bool exposure_has(const char *dir, const char *rule);

@@ -1,6 +1,7 @@
 /* user_rotate.c - `holdfast user rotate`. store/coordination/rotation.h says when the cluster ends a rotation. */
 #include "node/cli/base/text.h"
 #include "node/cli/base/view.h"
+#include "node/cli/setup/exposure.h"
 #include "node/cli/users/user.h"
 #include "node/cli/users/user_clients.h"
 #include "node/settings/settings_file.h"
@@ -57,6 +58,12 @@ static void print_installs(const struct user_call *call)
     puts("Next: install the new bundle on each host, in the same way as the last one. Holdfast's clients need no "
          "restart.\nGive the new password to all other Redis clients.");
     user_print_install("HOST", user_files_bundle(&call->files, call->name).text);
+    const struct inventory *v = &call->files.inventory;
+    if (!call->files.has_inventory || strcmp(call->name, BUNDLE_USER_DEFAULT) != 0 || !exposure_has(v->dir, "#"))
+        return;
+    puts("A node that still has a bundle of version 0.6 uses the old password too, until it gets its new one:");
+    for (const struct machine *m = v->roster.machines.all; m < v->roster.machines.all + v->roster.machines.n; m++)
+        user_print_install(m->host, inventory_path(v, machine_bundle_name(m).text).text);
 }
 
 static void print_result(const struct user_call *call, int64_t grace_ms)

@@ -28,7 +28,7 @@ def redis(stem, host, command):
 
 
 def expect_no_password(m, host, passwords="cluster/password"):
-    m.on(host, f"cat {passwords} >/root/wanted; ! grep -rlFf /root/wanted /etc/holdfast /var/lib/holdfast /var/log/holdfast")
+    m.on(host, f"cat {passwords} >/root/wanted; ! grep -rlFf /root/wanted /etc/holdfast /var/{{lib,log}}/holdfast")
 
 
 def expect_locked_out(m, host, member):
@@ -67,8 +67,9 @@ def test_a_replaced_or_removed_machine_is_locked_out():
         m.run("holdfast setup remove cluster n3")
         expect_locked_out(m, "n3", "n1")
 
-        m.on("n3", """holdfast setup stop; holdfast recover apply /var/lib/holdfast --into /root/own --members 3=n3:7501 --supersede \
-            --accept-loss; holdfastd --config /etc/holdfast/holdfast.conf --data-dir /root/own --log-level debug &>own.log &""")
+        m.on("n3", """holdfast setup stop
+            holdfast recover apply /var/lib/holdfast --into /root/own --members 3=n3:7501 --supersede --accept-loss
+            holdfastd --config /etc/holdfast/holdfast.conf --data-dir /root/own --log-level debug &>own.log &""")
         wait_for(lambda: "superseded cluster: " in m.run("cat own.log"), 30, "a dial of the peer port")
         m.on("n1", "holdfast status --wait 1m; holdfast get greeting", says="hello")
 
@@ -76,7 +77,8 @@ def test_a_replaced_or_removed_machine_is_locked_out():
 def test_the_leader_rejects_a_write_that_was_admitted_before_the_removal():
     with Machines("n1", "n2", "n3") as m:
         start_cluster(m, "n1", "n2", "n3")
-        m.on("n1", "holdfast status --wait 1m; holdfast leader transfer 1; holdfast member demote 2; holdfast member demote 3")
+        m.on("n1", "holdfast status --wait 1m; holdfast leader transfer 1")
+        m.on("n1", "holdfast member demote 2; holdfast member demote 3")
         m.on("n2", redis(NODE, "n2", "config set request_timeout_ms 60000") + "; ip route add blackhole 10.79.0.1/32")
         m.on("n3", "(%s || true; touch answered) &>reply &" % redis(NODE, "n2", "set greeting late"))
         wait_for(lambda: "cmd=set" in m.on("n2", redis(NODE, "n2", "client list")), 20, "the write to be admitted")
@@ -101,8 +103,8 @@ def test_only_the_certificate_of_a_node_logs_in():
             m.on("n1", AS_NOBODY + "HOLDFAST_PASSWORD=$(cat cluster/password) " + read % "greeting", says="hello")
         m.on("n1", AS_NOBODY + "holdfast get greeting", USAGE, "use sudo")
 
-        m.on("n1", "echo HOLDFAST_PEER_TLS=no >>/etc/holdfast/holdfast.env; openssl rand -hex 32 >/etc/peer; chmod a+r /etc/peer; "
-                   "printf '%s\\n' 'peer_secret_file = /etc/peer' 'tls_client_certs = yes' >>/etc/holdfast/holdfast.conf")
+        m.on("n1", """openssl rand -hex 32 >/etc/peer; chmod a+r /etc/peer; cd /etc/holdfast
+            printf 'HOLDFAST_%s\\n' PEER_TLS=no PEER_SECRET_FILE=/etc/peer TLS_CLIENT_CERTS=yes >>holdfast.env""")
         m.on("n1", "holdfast setup restart; holdfast get greeting", REFUSED, "NOAUTH")
 
 
@@ -116,13 +118,17 @@ def test_a_machine_needs_no_user_at_either_level():
         for bundle in "client", "users/ops":
             m.on("n1", f"holdfast setup install --force cluster/{bundle}.bundle")
         m.on("n1", "grep n2:7401 /etc/holdfast/client.conf")
-        work = "holdfast lock l -- holdfast set k v; holdfast backup /root/backups/; holdfast export /root/$RANDOM.jsonl"
-        m.on("n2", "mkdir /root/backups; " + work)
+        work = "holdfast lock l -- holdfast set k v; holdfast backup /root/b/; holdfast export /root/$RANDOM.jsonl"
+        m.on("n2", "mkdir /root/b; " + work)
         m.on("n1", "sed -i /LEVEL_MAX/d /etc/holdfast/holdfast.env; holdfast setup restart")
         wait_for(lambda: "feature_level:7" in m.on("n2", "holdfast call INFO holdfast"), 30, "feature level 7")
         m.on("n2", "holdfast call ACL SETUSER default reset; holdfast versions keep k; " + work)
         m.on("n2", "holdfast call EVAL 'return redis.call(\"get\", \"k\")' 0; holdfast versions list k", says="node:2")
-        m.on("n2", "grep 'as node:2' /var/log/holdfast/holdfast.log || ssh n1 grep as.node:2 /var/log/holdfast/holdfast.log")
+        m.run("for host in n1 n2; do ssh $host cat /var/log/holdfast/holdfast.log; done", says="as node:2")
+        first, second = (m.on("n2", "holdfast call SESSION OPEN TTL 600000").split()[-1] for _ in range(2))
+        m.on("n2", f"""holdfast call LOCK ACQUIRE door {first}; holdfast call LOCK REQUEST door {second} WAIT 600000
+            holdfast call ACL SETUSER other; holdfast call SESSION CLOSE {first}
+            holdfast call LOCK INFO door | grep {second}""")
         for host in "n1", "n2":
             expect_no_password(m, host, "cluster/password cluster/users/ops.password")
         m.on("n1", "holdfast setup stop")
@@ -131,7 +137,8 @@ def test_a_machine_needs_no_user_at_either_level():
 
 def test_machines_of_the_last_release_give_up_their_passwords():
     with Machines("n1", "n2") as m:
-        m.run(f"mkdir old; cp {release_build(LAST)}/holdfast{{,d}} old/; chmod -R a+rX . ; old/holdfast setup create cluster n1")
+        m.run(f"mkdir old; cp {release_build(LAST)}/holdfast{{,d}} old/; chmod -R a+rX .")
+        m.run("old/holdfast setup create cluster n1")
         m.on("n1", "old/holdfast setup install cluster/n1.bundle; holdfast set greeting hello")
         m.run("old/holdfast user add ops --role admin --all-keys; old/holdfast user disable default --user ops")
         m.on("n1", "old/holdfast setup install --force cluster/users/ops.bundle; cp /etc/holdfast/password{,.old2}")
@@ -144,17 +151,21 @@ def test_machines_of_the_last_release_give_up_their_passwords():
             install(m, "n1", bundle, says="is serving clients")
             expect_no_password(m, "n1", "cluster/password cluster/users/ops.password")
         m.on("n1", "setpriv --reuid 1234 --regid 1234 --groups holdfast env HOME=/ holdfast get greeting", says="hello")
-        m.run("holdfast user enable default; HOLDFAST_PASSWORD_FILE=cluster/password " + ADMIN + "--user default get greeting")
+        m.run("holdfast user enable default")
+        m.run("HOLDFAST_PASSWORD_FILE=cluster/password " + ADMIN + "--user default get greeting")
 
         said = m.run("holdfast setup replace cluster n2")
         for user in "default", "ops":
             expect(f"holdfast user rotate {user} --dir cluster" in said, "the replacement said %s", said)
             m.run(f"holdfast user rotate {user} --dir cluster --now")
-        expect("can still log in" not in m.run("holdfast setup replace cluster n2"), "the warning has outlived the rotation")
-        expect("password" not in json.loads(Path(m.shared, "cluster/n2.bundle").read_text()), "the bundle has a password")
+        expect("can still log in" not in m.run("holdfast setup replace cluster n2"), "the warning stays")
+        expect("password" not in json.loads(Path(m.shared, "cluster/n2.bundle").read_text()), "a password")
 
         # The way back, as upgrading.md describes it.
         m.run("old/holdfast setup renew cluster --offline")
         m.on("n1", """old/holdfast setup stop; rm /etc/holdfast/client.conf
-            sed -i 's,^requirepass_hash.*,requirepass_file = /etc/holdfast/password,; /^metrics_token_hash/d' /etc/holdfast/holdfast.conf
+            sed -i 's,^requirepass_hash.*,requirepass_file = /etc/holdfast/password,' /etc/holdfast/holdfast.conf
+            sed -i /^metrics_token_hash/d /etc/holdfast/holdfast.conf
             old/holdfast setup install cluster/n1.bundle --force""", says="is serving clients")
+        m.run("holdfast user rotate default", says="<cluster/n1.bundle")
+        install(m, "n1", "client", status=INPUT, says="install the node's own bundle")
