@@ -106,8 +106,8 @@ enum ctl_exit old_clients_demand_none(const struct ctl *ctl, const char *user)
     if (status == CTL_OK && has_live(&c)) {
         old_clients_print(&c);
         status = ctl_say(CTL_REFUSED,
-                         "ending the current rotation of %s may cut off these clients, so nothing was changed; give "
-                         "them the new password, or add --force",
+                         "the current rotation of %s is still waiting for these clients, and nothing was changed; give "
+                         "them the new password, or add --force to cut them off",
                          user);
     }
     json_decref(c.list);

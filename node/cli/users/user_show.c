@@ -106,6 +106,22 @@ static json_t *path_json(bool exists, struct path path)
     return exists ? json_of(bytes_of_text(path.text)) : json_null();
 }
 
+/* A script that waits for the awaited hosts must also wait for the connections with the old password. */
+static void add_connected(json_t *hosts, const struct old_clients *clients)
+{
+    json_t *seen = json_object();
+    for (size_t i = 0; i < json_array_size(clients->list); i++) {
+        json_t *client = json_array_get(clients->list, i);
+        const char *address = json_string_value(json_object_get(client, "address"));
+        if (json_integer_value(json_object_get(client, "connections")) == 0 ||
+            json_object_get(seen, address) != nullptr)
+            continue;
+        json_object_set(seen, address, client);
+        json_array_append_new(hosts, json_pack("{s:s, s:n, s:s}", "host", address, "address", "state", "awaited"));
+    }
+    json_decref(seen);
+}
+
 static enum ctl_exit print_json(const struct user_files *u, const struct account *a, const struct resp_value *hosts,
                                 json_t *holdings, const struct resp_value *data, const struct old_clients *clients)
 {
@@ -122,6 +138,8 @@ static enum ctl_exit print_json(const struct user_files *u, const struct account
                                         "address", address[0] != '\0' ? json_of(bytes_of_text(address)) : json_null(),
                                         "state", view_text(h, "state")));
     }
+    if (clients != nullptr)
+        add_connected(list, clients);
     json_t *json = json_pack(
         "{s:o, s:s, s:o, s:o, s:b, s:I, s:b, s:o, s:s, s:o, s:s, s:o, s:o}", "name", json_of(bytes_of_text(a->name)),
         "role", role_name(role), "prefixes", role != ROLE_CUSTOM ? prefixes_json(prefixes.text) : json_null(), "rules",

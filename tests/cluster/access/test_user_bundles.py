@@ -102,7 +102,7 @@ def test_page_slow() -> None:
         rotate, finish, leaked = page["Rotate a password"]
         m.run(rotate)
         expect(old_clients(m, "billing") == {"10.79.0.7"}, "the rotation awaits %s", old_clients(m, "billing"))
-        m.run("holdfast user rotate billing", REFUSED, "may cut off")
+        m.run("holdfast user rotate billing", REFUSED, "still waiting")
         m.on("n1", "holdfast setup restart")
         expect_login(m, "billing", "old", "n1 n2 n3", True)
         install(m, "w3", "users/billing")
@@ -192,7 +192,7 @@ def test_no_rotation_locks_out_silently_slow() -> None:
             m.run(f"holdfast user rotate t --now --password-file {valid}", REFUSED, "already has the password")
         install(m, "w1", "stale", says="at the latest; install the new t.bundle")
         install(m, "w1", "users/t")
-        m.run("holdfast user rotate t --finish", REFUSED, "may cut off")
+        m.run("holdfast user rotate t --finish", REFUSED, "still waiting")
         install(m, "n1", "users/t", "--into /etc/holdfast/t")
         m.run("holdfast user rotate t --finish")
         expect_login(m, "t", "old", "n1", False)
