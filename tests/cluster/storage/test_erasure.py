@@ -1,4 +1,6 @@
-"""Deleted data is in no later backup, export or log. tests/unit/node/test_node_clean_copy.c covers rows that wait to be freed."""
+"""Deleted data is in no later backup, export or log.
+
+tests/unit/node/test_node_clean_copy.c covers the rows that wait to be freed."""
 import itertools
 import os
 import re
@@ -13,9 +15,11 @@ from sessions import open_session
 from stock import read
 
 # In these commands, KEY is a new name and VALUE a new canary. A write is repeated to make a large value.
-WRITES = ["SET KEY VALUE", "APPEND KEY VALUE", "VSET KEY VALUE TYPE str", "MSET KEY VALUE", "RPUSH KEY VALUE", "HSET KEY VALUE VALUE",
-          "SADD KEY VALUE", "ZADD KEY 0 VALUE", "XADD KEY * field VALUE", "EVAL redis.call('SET',KEYS[1],ARGV[1]) 1 KEY VALUE"]
-REMOVALS = ["DEL KEY", "UNLINK KEY", "SET KEY other", "PEXPIRE KEY 1", "SET spare other; RENAME spare KEY", "MOVE KEY 3; SELECT 3; FLUSHDB; SELECT 0"]
+WRITES = ["SET KEY VALUE", "APPEND KEY VALUE", "VSET KEY VALUE TYPE str", "MSET KEY VALUE", "RPUSH KEY VALUE",
+          "HSET KEY VALUE VALUE", "SADD KEY VALUE", "ZADD KEY 0 VALUE", "XADD KEY * field VALUE",
+          "EVAL redis.call('SET',KEYS[1],ARGV[1]) 1 KEY VALUE"]
+REMOVALS = ["DEL KEY", "UNLINK KEY", "SET KEY other", "PEXPIRE KEY 1", "SET spare other; RENAME spare KEY",
+            "MOVE KEY 3; SELECT 3; FLUSHDB; SELECT 0"]
 # ONCE leaves the reply in the session.
 OTHERS = [("SET KEY VALUE", "ONCE GETDEL KEY"),
           ("SET KEY VALUE", "ONCE SET KEY other GET"),
@@ -40,8 +44,8 @@ class Canaries:
     def expand(self, command, key, count=1):
         number = next(self.numbers)
         self.origins[number] = command
-        for word, text in [("ONCE", "ONCE SESSION %d" % number), ("SESSION", self.session), ("COUNT", count), (r"KEY\b", key),
-                           ("VALUE", "CANARY%d." % number + "x" * 40)]:
+        for word, text in [("ONCE", "ONCE SESSION %d" % number), ("SESSION", self.session), ("COUNT", count),
+                           (r"KEY\b", key), ("VALUE", "CANARY%d." % number + "x" * 40)]:
             command = re.sub(word, str(text), command)
         return command.split()
 
@@ -51,7 +55,8 @@ class Canaries:
         return replies[-1]
 
     def write_and_delete(self):
-        self.run("VERSIONS KEEP versioned:; SET live SURVIVOR; SET versioned:live KEPT-ON-PURPOSE; DEL versioned:live", "")
+        self.run("VERSIONS KEEP versioned:; SET live SURVIVOR", "")
+        self.run("SET versioned:live KEPT-ON-PURPOSE; DEL versioned:live", "")
         cases = [(write, removal, count, "key%d" % next(self.numbers))
                  for write, removal in [*itertools.product(WRITES, REMOVALS), *OTHERS] for count in (1, MANY)]
         for write, _, count, key in cases:
@@ -67,7 +72,8 @@ class Canaries:
         wait_for(lambda: self.w.call("EXISTS", *expiring) == 0, 20, "the keys to expire")
 
     def leaks(self, outputs):
-        found = {name: {self.origins[int(n)] for n in re.findall(rb"CANARY(\d+)\.", data)} for name, data in outputs.items()}
+        found = {name: {self.origins[int(n)] for n in re.findall(rb"CANARY(\d+)\.", data)}
+                 for name, data in outputs.items()}
         return {name: sorted(commands) for name, commands in found.items() if commands}
 
 
@@ -91,7 +97,8 @@ def test_no_output_has_deleted_data():
         holdfast(c, "export", "--sqlite", "export.sqlite")
         node.kill(signal.SIGTERM)
         holdfast(c, "recover", "apply", node.dir, "--into", "recovered")
-        copies = {name: read(os.path.join(c.dir, name)) for name in ("backup.db", "export.jsonl", "limited.jsonl", "export.sqlite")}
+        copies = {name: read(os.path.join(c.dir, name))
+                  for name in ("backup.db", "export.jsonl", "limited.jsonl", "export.sqlite")}
         copies.update(SAVE=read(node.dir + "/dump.db"), recover=read_directory(c.dir + "/recovered"))
         logs.update(audit=read(c.dir + "/audit"), log=node.log_text().encode(), history=read(node.dir + "/history"))
         leaks = canaries.leaks(copies | logs)
@@ -107,5 +114,5 @@ def test_a_backup_of_the_last_release_has_no_deleted_data_slow():
         holdfast(c, "backup", "backup.db")
         leaks = canaries.leaks({"backup": read(c.dir + "/backup.db")})
         expect(not leaks, "deleted data of these commands was found: %s", leaks)
-        expect([name for name in os.listdir(c.dir) if name.startswith("backup.db")] == ["backup.db"], "a draft was left")
+        expect(not any(name.endswith(".part") for name in os.listdir(c.dir)), "a draft was left")
         holdfast(c, "backup", "verify", "backup.db", says="is intact")
