@@ -17,6 +17,11 @@ bool replica_awaits_state(const struct replica *r)
     return false;
 }
 
+enum tenure replica_tenure(const struct replica *, uint64_t)
+{
+    return TENURE_MEMBER;
+}
+
 bool replica_log_is_full(struct replica *r)
 {
     (void)r;
