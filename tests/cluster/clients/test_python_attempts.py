@@ -31,7 +31,8 @@ def scripted(*nodes, timeout=20, **options):
         addresses = []
         for replies in nodes:
             server = stack.enter_context(socketserver.ThreadingTCPServer(("127.0.0.1", 0), Handler))
-            server.daemon_threads, server.replies = True, {"MEMBER": lambda: DISCOVERED} | replies
+            server.daemon_threads = True
+            server.replies = {"MEMBER": lambda: DISCOVERED, "COMMAND": lambda: b"*1\r\n$-1\r\n"} | replies
             threading.Thread(target=server.serve_forever, args=[0.01], daemon=True).start()
             stack.callback(server.shutdown)
             addresses.append("127.0.0.1:%d" % server.server_address[1])
