@@ -703,7 +703,7 @@ static struct bytes refusal_text(struct bytes outcome)
 /* Nodes send these codes without asking the session. So every client already takes them as the fate of one copy of its
  * request: it retries under the same serial, and reports an unknown outcome if another copy is unaccounted for. Any
  * other refusal settles the serial for all copies, because a client passes it on to its caller at once. */
-static bool is_temporary(struct bytes outcome)
+bool session_answer_is_temporary(struct bytes outcome)
 {
     static const char *const codes[] = {"CLUSTERDOWN ", "TRYAGAIN ",   "LOADING ",
                                         "UNBLOCKED ",   "OVERLOADED ", "MISCONF "};
@@ -721,7 +721,7 @@ static const struct row *forget_temporary(struct op_context *cx, const struct se
 {
     struct answer a;
     struct session s = session_parse(row);
-    if (cx->level < LEVEL_SEVENTH || !find_answer(&s, serial, &a) || !is_temporary(a.outcome))
+    if (cx->level < LEVEL_SEVENTH || !find_answer(&s, serial, &a) || !session_answer_is_temporary(a.outcome))
         return row;
     size_t at = (size_t)(a.outcome.base - s.answers.base);
     s.n_answers--;

@@ -27,6 +27,8 @@ bool session_own(struct op_context *cx, uint64_t id, struct bytes lock);
 void session_disown(struct op_context *cx, uint64_t id, struct bytes lock);
 /* The answer that came later, in place of what is remembered for the serial. Nothing when that is forgotten. */
 void session_settle(struct op_context *cx, uint64_t id, uint64_t serial, struct bytes outcome);
+/* Is this a refusal after which a retry runs the command anew, from feature level 7? */
+bool session_answer_is_temporary(struct bytes outcome);
 /* Does it remember that this token's answer comes later, and nothing else in its place? */
 bool session_still_waits(struct rows *rows, uint64_t id, uint64_t token);
 /* A retry of the request that waits with this token then runs as a new request. False: there is no such request. */

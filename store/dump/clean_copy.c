@@ -9,6 +9,7 @@
  * to a backup, and the entries must then take the same revisions and do the same work as they did in the cluster. */
 #include "store/dump/clean_copy.h"
 #include "store/context/parts.h"
+#include "store/coordination/session.h"
 #include "store/coordination/session_row.h"
 #include "store/files/copy.h"
 #include "store/files/rewrite.h"
@@ -109,14 +110,15 @@ static const struct dead_part *dead_part_of(const struct cleaner *c, const struc
     return bsearch(&part, c->dead, c->n_dead, sizeof part, compare_parts);
 }
 
-/* The place of a request that still waits is no reply, and later entries look for it. */
+/* Later entries depend on two answers that hold no data: the place of a waiting request, and a temporary refusal. */
 static void blank_replies(const struct row *session, uint8_t *value)
 {
     const struct bytes answers = session_parse(session).answers;
     struct answer a;
     for (size_t at = 0; answer_next(answers, &at, &a);) {
         struct outcome_buf reply = {.base = value + (a.outcome.base - session->value), .cap = a.outcome.len};
-        if (a.outcome.len >= REFUSAL_BYTES_MIN && a.outcome.base[0] != OUTCOME_LATER)
+        if (a.outcome.len >= REFUSAL_BYTES_MIN && a.outcome.base[0] != OUTCOME_LATER &&
+            !session_answer_is_temporary(a.outcome))
             outcome_padded_refusal(&reply, REFUSAL_ANSWER_NOT_KEPT, a.outcome.len);
     }
 }

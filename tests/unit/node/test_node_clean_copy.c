@@ -122,6 +122,26 @@ TEST(deleted_data_is_blanked_and_then_freed_as_in_the_state)
         check_case(i);
 }
 
+TEST(a_retry_after_a_temporary_refusal_runs_in_the_copy_too)
+{
+    struct coord *f = open_newest();
+    long long session = open_session(f);
+    run(f, "VERSIONS KEEP k");
+    for (int n = 0; n < 4000; n++)
+        run(f, "SET k%d value", n);
+    run(f, "VERSIONS STOP k");
+    assert_contains(run(f, "ONCE %lld 1 VERSIONS KEEP k", session), "TRYAGAIN");
+    assert_int_equal(store_flush_now(f->store), 0);
+    struct coord *copy = open_clean_copy(f);
+    pass_seconds(f, 10);
+    pass_seconds(copy, 10);
+    assert_string_equal(run(copy, "ONCE %lld 1 VERSIONS KEEP k", session),
+                        run(f, "ONCE %lld 1 VERSIONS KEEP k", session));
+    assert_contains(run(copy, "VERSIONS RULES"), "prefix");
+    coord_teardown((void *[]){copy});
+    coord_teardown((void *[]){f});
+}
+
 TEST(a_copy_without_deleted_data_has_the_hash_of_the_state)
 {
     struct coord *f = open_newest();
