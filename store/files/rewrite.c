@@ -17,6 +17,7 @@ struct rewrite {
     const struct rewrite_editor *editor;
     struct meta meta;
     struct buf value;
+    uint64_t edited_spaces; /* One bit for each. */
 };
 
 /* Call it right after a failed call on `db`, because the next call resets SQLite's message. The first error stays. */
@@ -71,13 +72,14 @@ static const char rest_query[] =
 
 static int save_meta(struct rewrite *r, uint64_t source_hash)
 {
-    char sql[96];
+    char sql[160];
     struct schema_saver saver;
     int rc = schema_saver_init(&saver, r->copy.to);
     rc = check(r, r->copy.to, rc == 0 ? schema_meta_save(&saver, &r->meta) : rc);
     schema_saver_release(&saver);
-    snprintf(sql, sizeof sql, "INSERT OR REPLACE INTO meta VALUES ('backup_source_hash', %lld)",
-             (long long)source_hash);
+    snprintf(sql, sizeof sql,
+             "INSERT OR REPLACE INTO meta VALUES ('backup_source_hash', %lld), ('backup_edited_spaces', %lld)",
+             (long long)source_hash, (long long)r->edited_spaces);
     return rc != 0 ? rc : check(r, r->copy.to, schema_run(r->copy.to, sql));
 }
 
@@ -102,6 +104,7 @@ static int copy_row(struct rewrite *r, enum space space, sqlite3_stmt *select, s
         digest += change;
         r->meta.totals[space].hash += change;
         r->meta.hash += change;
+        r->edited_spaces |= (uint64_t)(change != 0) << space;
     }
     rc = schema_row_bind(insert, &row, digest);
     return check(r, r->copy.to, rc == 0 ? schema_run_prepared(insert) : rc);

@@ -21,8 +21,9 @@
 #define CORRECTED_BYTES_MAX 16384 /* The search for a wrong bit takes quadratic time. */
 
 struct donor {
-    sqlite3 *db;   /* NULL: it cannot be opened. */
-    bool is_later; /* Its rows are exact, and its index is not lower than the base's. */
+    sqlite3 *db;           /* NULL: it cannot be opened. */
+    bool is_later;         /* Its rows are exact, and its index is not lower than the base's. */
+    int64_t edited_spaces; /* A bit for each space in which a backup has overwritten deleted data. */
     bool is_approximate;
     bool is_loose; /* The base itself, read by scan_loose_pages(). */
 };
@@ -192,7 +193,7 @@ static int take_proven(void *ctx, const struct scanned *s)
     struct row row = s->row;
     if (!s->is_intact || is_exact(f))
         return 0;
-    if (f->donor->is_later)
+    if (f->donor->is_later && (f->donor->edited_spaces >> row.space & 1) == 0)
         return row.version <= f->salvage->meta.revision ? put(f, &row) : 0;
     int rc = lacks(f, &row);
     if (rc != 1)
@@ -403,6 +404,8 @@ static int open_donor(const struct salvage *v, const struct salvage_donor *d, ch
         return rc == STORE_EIO || rc == STORE_ENOMEM ? rc : 0;
     ret->is_approximate = d->is_approximate;
     ret->is_later = !d->is_approximate && schema_meta_load(ret->db, &m) == 0 && m.applied >= v->meta.applied &&
+                    schema_number(ret->db, "SELECT ifnull(max(value), 0) FROM meta WHERE name = 'backup_edited_spaces'",
+                                  &ret->edited_spaces) == 0 &&
                     (v->meta.identity.value == 0 || m.identity.value == v->meta.identity.value);
     free(m.conf);
     return 0;

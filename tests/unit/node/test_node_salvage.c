@@ -1,6 +1,7 @@
 /* test_node_salvage.c - a salvage keeps every job, run and schedule that a lost row does not hold, and reports the
  * rest. */
 #include "tests/support/job_words.h"
+#include "store/dump/clean_copy.h"
 #include "store/files/copy.h"
 #include "store/salvage/salvage.h"
 #include "tests/support/unit.h"
@@ -160,6 +161,23 @@ static int count_changed(struct coord *f, const struct losses *l)
         n++;
     }
     return n;
+}
+
+TEST(a_value_that_a_later_backup_has_overwritten_is_lost_and_not_zeros)
+{
+    struct coord *f = *state;
+    struct losses l;
+    char error[256];
+    run(f, "SET code secret PX 5");
+    save_state(f, original);
+    f->clock_ms += 10;
+    coord_run(f, &(const struct coord_command){OP_TICK});
+    assert_int_equal(store_flush_now(f->store), 0);
+    unlink(earlier);
+    assert_int_equal(clean_copy_of_node(result, earlier, nullptr, error), 0);
+    assert_true(salvage_after(f, "UPDATE keys SET value = x'00'", (struct salvage_donor){earlier}, &l));
+    assert_true(is_named(&l, "code"));
+    losses_release(&l);
 }
 
 TEST(a_lost_row_costs_only_what_it_holds)
