@@ -11,6 +11,7 @@
 #include "node/cli/setup/repeat.h"
 #include "node/cli/setup/setup_recover.h"
 #include "node/cli/setup/undo.h"
+#include "node/cli/setup/withdrawal.h"
 #include "node/cli/setup/user_record.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -89,8 +90,12 @@ static void print_tolerance(const struct inventory *v)
 /* Records a change that has been written, and compares the result with the cluster. */
 static enum ctl_exit conclude(const struct ctl *ctl, const struct inventory *v, const struct change *c)
 {
+    struct live l;
     enum ctl_exit status = journal_append(ctl, v, c);
-    forecast_run(ctl, v, c->before.id != 0 ? &c->before : NULL, c->after.id != c->before.id ? &c->after : NULL);
+    live_ask(ctl, v, c->before.id != 0 ? &c->before : NULL, &l);
+    forecast_print(&l, v, c->after.id != c->before.id ? &c->after : NULL);
+    if (status == CTL_OK && c->after.id == 0)
+        status = withdrawal_run(ctl, &l, v);
     if (c->before.id != 0 && c->after.id != c->before.id)
         inventory_warn_about_exposed(v);
     print_tolerance(v);
@@ -124,7 +129,7 @@ static enum ctl_exit create_again(const struct ctl *ctl, const struct inventory 
                       "%s already holds a cluster, and nothing was changed; use 'holdfast setup add' to add a machine, "
                       "another directory for a new cluster, or --if-not-exists to repeat this command",
                       v->dir);
-    forecast_run(ctl, v, NULL, NULL);
+    forecast_run(ctl, v);
     return status;
 }
 
@@ -196,7 +201,7 @@ static enum ctl_exit add(struct ctl *ctl)
     if (status == CTL_OK && option_given(ctl->options, "if-not-exists") && machine_parse(ctl->argv[2], &m) == NULL &&
         machines_find(&v.roster.machines, &m) != NULL) {
         status = repeat_add(ctl, &v, machines_find(&v.roster.machines, &m));
-        forecast_run(ctl, &v, NULL, NULL);
+        forecast_run(ctl, &v);
         return status;
     }
     if (status == CTL_OK)
@@ -289,7 +294,8 @@ static enum ctl_exit run_remove(struct ctl *ctl)
     inventory_remove(&v, listed);
     if ((status = publish_removal(&v)) != CTL_OK || (status = publish_delete_bundle(&v, &old)) != CTL_OK)
         return status;
-    printf("Removed %s from the directory %s. The cluster itself was not changed.\n", machine_name(&old).text, v.dir);
+    printf("Removed %s from the directory %s. This removes no member from the cluster.\n", machine_name(&old).text,
+           v.dir);
     status = conclude(ctl, &v, &change);
     printf("Next: if node %" PRId64 " is still a member, run on another node: sudo holdfast member remove %" PRId64
            "\n",
@@ -308,7 +314,7 @@ static enum ctl_exit run_renew(struct ctl *ctl)
     if (status != CTL_OK)
         return status;
     puts("Made bundles with new certificates. A node that keeps its ID and address loads them without a restart.");
-    forecast_run(ctl, &v, NULL, NULL);
+    forecast_run(ctl, &v);
     print_installs(&v, list->all, list->n);
     print_client_installs(&v);
     return CTL_OK;
@@ -442,7 +448,8 @@ static const struct ctl_verb remove_verb = {
     .options = OPTIONS(OPTION_OFFLINE),
     .help = {
         .summary = "Remove a machine from the directory and from client.bundle",
-        .details = "To remove the node from the cluster itself, use 'holdfast member remove'.",
+        .details = "To remove the node from the cluster itself, use 'holdfast member remove'. If the node never joined, "
+                   "the cluster rejects its certificate from now on.",
         .timeout = LIVE_TIMEOUT_NOTE,
         .omits_output = true,
         .examples = "holdfast setup remove cluster n4"}};

@@ -124,10 +124,9 @@ void forecast_print(const struct live *l, const struct inventory *v, const struc
         puts("The directory lists the same members as the running cluster.");
 }
 
-void forecast_run(const struct ctl *ctl, const struct inventory *v, const struct machine *other,
-                  const struct machine *newcomer)
+void forecast_run(const struct ctl *ctl, const struct inventory *v)
 {
     struct live l;
-    live_ask(ctl, v, other, &l);
-    forecast_print(&l, v, newcomer);
+    live_ask(ctl, v, NULL, &l);
+    forecast_print(&l, v, NULL);
 }

@@ -5,6 +5,5 @@
 /* Prints the expected steps on standard output, and warnings on standard error. `newcomer` is the machine to which this
  * command has given a new ID, or NULL. */
 void forecast_print(const struct live *l, const struct inventory *v, const struct machine *newcomer);
-/* The same, after live_ask() with `other`. */
-void forecast_run(const struct ctl *ctl, const struct inventory *v, const struct machine *other,
-                  const struct machine *newcomer);
+/* Asks the cluster, and prints the same without a newcomer. */
+void forecast_run(const struct ctl *ctl, const struct inventory *v);

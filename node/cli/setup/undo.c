@@ -5,6 +5,7 @@
 #include "node/cli/setup/forecast.h"
 #include "node/cli/setup/journal.h"
 #include "node/cli/setup/publish.h"
+#include "node/cli/setup/withdrawal.h"
 #include <inttypes.h>
 
 static enum ctl_exit reject_dependency(const struct inventory *v)
@@ -152,7 +153,7 @@ static enum ctl_exit run_undo(struct ctl *ctl)
         return status;
     forecast_print(&l, &v, NULL);
     puts("If a host has installed any bundle since that change, install its current bundle again.");
-    return CTL_OK;
+    return withdrawal_run(ctl, &l, &v);
 }
 
 // clang-format off
@@ -163,7 +164,7 @@ const struct ctl_verb undo_verb = {
         .summary = "Take back an add, replace, move, remove or recover",
         .details = "Undoes the last change of HOST (default: of any machine). The command first verifies that the "
                    "change has not reached the cluster. With --offline, you must be certain of that yourself. The ID "
-                   "of a withdrawn node is not used again.",
+                   "of a withdrawn node is not used again, and the cluster then rejects its certificate.",
         .timeout = LIVE_TIMEOUT_NOTE,
         .omits_output = true,
         .examples = "holdfast setup undo cluster",
