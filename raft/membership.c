@@ -67,6 +67,11 @@ static uint64_t next_id(const struct replica *r)
     return (known > named ? known : named) + 1;
 }
 
+uint64_t replica_highest_id(const struct replica *r)
+{
+    return next_id(r) - 1;
+}
+
 bool replica_had_member(const struct replica *r, uint64_t id)
 {
     return id < next_id(r);

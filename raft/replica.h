@@ -235,6 +235,8 @@ struct replica_change {
 int replica_change(struct replica *r, const struct replica_change *change, uint64_t *ret_id, uint64_t *ret_index,
                    char why[CHANGE_WHY_MAX]);
 
+/* The highest ID that a member has had, as far as this node knows. */
+uint64_t replica_highest_id(const struct replica *r);
 /* Is it a member, or may it have been one? Not when its id was never given. The leader knows. */
 bool replica_had_member(const struct replica *r, uint64_t id);
 /* By the latest list of members in this node's log. FUTURE also while this node knows no members. */

@@ -118,6 +118,9 @@ static int read_info(sqlite3 *db, struct copy_info *ret)
         ret->keys += space_has_keys((enum space)i) ? m.totals[i].count : 0;
     rc = schema_number(db, "SELECT ifnull(max(value), 0) FROM meta WHERE name = 'backup_time'", &ret->made_s);
     if (rc == 0)
+        rc = schema_number(db, "SELECT ifnull(max(value), 0) FROM meta WHERE name = 'backup_highest_id'",
+                           &ret->highest_id);
+    if (rc == 0)
         rc = read_source_hash(db, m.hash, ret);
     return rc != 0 ? rc : read_cluster_id(db, ret->cluster_id);
 }
@@ -212,10 +215,11 @@ int copy_checkpoint(const char *path, char error[256])
     return STORE_EIO;
 }
 
-int copy_stamp(const char *path, int64_t made_s, const char *policy, char error[256])
+int copy_stamp(const char *path, int64_t made_s, const char *policy, uint64_t highest_id, char error[256])
 {
-    char *sql = sqlite3_mprintf("INSERT OR REPLACE INTO meta VALUES ('backup_time', %lld), ('backup_policy', %Q)",
-                                (long long)made_s, policy);
+    char *sql = sqlite3_mprintf("INSERT OR REPLACE INTO meta VALUES ('backup_time', %lld), ('backup_policy', %Q),"
+                                "('backup_highest_id', %lld)",
+                                (long long)made_s, policy, (long long)highest_id);
     if (sql == NULL)
         snprintf(error, 256, "out of memory");
     int rc = sql != NULL ? change(path, sql, error) : STORE_ENOMEM;
@@ -241,13 +245,15 @@ int copy_policy(const char *path, char error[256], char *ret, size_t cap)
     return rc;
 }
 
-int copy_hand_over(const char *path, const uint8_t *cluster_id, char error[256])
+int copy_hand_over(const char *path, const uint8_t *cluster_id, uint64_t highest_id, char error[256])
 {
-    char sql[256], hex[STORE_CLUSTER_HEX_BYTES];
+    char sql[400], hex[STORE_CLUSTER_HEX_BYTES];
     snprintf(sql, sizeof sql,
-             "DELETE FROM origins; DELETE FROM meta WHERE name GLOB 'backup_*';"
+             "INSERT OR IGNORE INTO origins VALUES (%lld, 0, 0);"
+             "DELETE FROM origins WHERE node <= 0 OR node < (SELECT max(node) FROM origins);"
+             "UPDATE origins SET start = 0, seq = 0; DELETE FROM meta WHERE name GLOB 'backup_*';"
              "UPDATE meta SET value = '%s' WHERE name = 'cluster_id'",
-             store_cluster_hex(cluster_id, hex));
+             (long long)highest_id, store_cluster_hex(cluster_id, hex));
     return change(path, sql, error);
 }
 

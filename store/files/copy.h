@@ -14,6 +14,7 @@ struct copy_info {
     uint64_t keys, level, clock_ms;
     struct copy_jobs jobs; /* Counted only when the file is verified. */
     int64_t made_s;        /* Unix time of a backup; 0: it is none. */
+    int64_t highest_id;    /* Of any node up to a backup; 0: not recorded. */
     bool is_clean;         /* store/dump/clean_copy.h has made it, */
     uint64_t source_hash;  /* from a state with this hash. Otherwise this is the file's own hash. */
 };
@@ -44,7 +45,9 @@ void copy_follow_runs(const char *dir, struct snapshot_info *state);
 /* Moves its WAL, if it has one, into the file, and syncs the file. */
 int copy_checkpoint(const char *path, char error[256]);
 
-/* Both leave one synced file, without a journal. It is a backup made at that time, by a node with that policy; */
-int copy_stamp(const char *path, int64_t made_s, const char *policy, char error[256]);
-/* or the state of another cluster, none of whose nodes has written yet. */
-int copy_hand_over(const char *path, const uint8_t *cluster_id, char error[256]);
+/* Both leave one synced file, without a journal. It is a backup made at that time, by a node with that policy
+ * and that highest node ID; */
+int copy_stamp(const char *path, int64_t made_s, const char *policy, uint64_t highest_id, char error[256]);
+/* or the state of another cluster, none of whose nodes has written yet. It gives no node ID up to highest_id again, so
+ * that the certificate of no former member can join. */
+int copy_hand_over(const char *path, const uint8_t *cluster_id, uint64_t highest_id, char error[256]);

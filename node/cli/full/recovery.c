@@ -217,6 +217,7 @@ static void print_rebuilt(const struct rebuild *b)
     }
     printf("\nIf 'holdfast setup' made this cluster, use 'holdfast setup recover' instead of these steps.\n"
            "What to do next (with systemd or TLS, see docs/operating/manual-configuration.md#recover-a-cluster):\n"
+           "Give every node the cluster's password and peer secret too; see 'holdfast help protect'.\n"
            "  1. start this node, which serves requests on its own. FIRST is its client address (HOST:PORT):\n"
            "       holdfastd --data-dir %s --listen FIRST\n"
            "  2. join the other nodes. Without --join, they would bootstrap a second, empty cluster:\n",
@@ -530,6 +531,16 @@ static enum ctl_exit read_skips(const char *text, const struct plan *p, struct s
     return CTL_OK;
 }
 
+static uint64_t highest_id(const struct recovery *v)
+{
+    uint64_t highest = 0;
+    for (size_t i = 0; i < v->n; i++) {
+        uint64_t id = remains_highest_id(&v->all[i]);
+        highest = id > highest ? id : highest;
+    }
+    return highest;
+}
+
 /* Operators rehearse with backups, and inspect earlier states, while the old cluster is in production. */
 static enum successor_kind choose_successor(const struct recovery *v)
 {
@@ -568,6 +579,7 @@ static enum ctl_exit apply(struct recovery *v)
         return reject_loss(v);
     v->rebuild.successor = choose_successor(v);
     v->rebuild.handoff.has_old_users = !plan_source(&v->plan)->is_directory || option_given(v->options, "until");
+    v->rebuild.highest_id = highest_id(v);
     bool ok = rebuild_run(&v->rebuild);
     progress_end(&v->progress);
     if (!ok)

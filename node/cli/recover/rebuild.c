@@ -274,7 +274,7 @@ static bool put_in_place(struct rebuild *b)
     store_cluster_hex(cluster_id, b->join.cluster_id);
     if (copy_checkpoint(work_path(b, STORE_FILE, path), b->error) != 0 ||
         clean_copy_of_file(path, work_path(b, CLEAN_FILE, made), b->error) != 0 ||
-        copy_hand_over(made, cluster_id, b->error) != 0 || copy_look(made, true, b->error, &info) != 0)
+        copy_hand_over(made, cluster_id, b->highest_id, b->error) != 0 || copy_look(made, true, b->error, &info) != 0)
         return false;
     b->keys = info.keys;
     b->jobs = info.jobs;

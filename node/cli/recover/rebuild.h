@@ -9,8 +9,9 @@
 
 struct rebuild {
     const struct plan *plan;
-    const char *into; /* Empty, not there, or left by a rebuild that was broken off. */
-    struct join join; /* node_id is the only voter, the other members are learners. cluster_id is filled in. */
+    const char *into;    /* Empty, not there, or left by a rebuild that was broken off. */
+    struct join join;    /* node_id is the only voter, the other members are learners. cluster_id is filled in. */
+    uint64_t highest_id; /* Of any node of the old cluster. */
     enum successor_kind successor;
     struct skips skips;
     struct apply_mark *mark; /* For the store. */

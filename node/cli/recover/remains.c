@@ -3,6 +3,7 @@
 #include "node/server/guards/damage.h"
 #include "raft/io_uv.h"
 #include "raft/member_list.h"
+#include "raft/peer_dirs.h"
 #include "raft/rejections.h"
 #include "store/store.h"
 #include <errno.h>
@@ -198,6 +199,20 @@ void remains_close(struct remains *r)
 bool remains_hold_anything(const struct remains *r)
 {
     return r->has_state || r->log != NULL;
+}
+
+uint64_t remains_highest_id(const struct remains *r)
+{
+    char error[256];
+    struct peer_dirs known;
+    uint64_t id = (uint64_t)r->copy.highest_id;
+    if (r->is_directory && !r->is_joined && peer_dirs_open(&known, r->io, error) == 0) {
+        id = peer_dirs_highest(&known);
+        peer_dirs_close(&known);
+    }
+    for (size_t i = 0; i < r->n_members; i++)
+        id = r->members[i].id > id ? r->members[i].id : id;
+    return id;
 }
 
 struct log_id remains_log_end(const struct remains *r)

@@ -37,6 +37,8 @@ struct remains {
 bool remains_open(struct remains *r, const char *path, char error[256]);
 void remains_close(struct remains *r);
 bool remains_hold_anything(const struct remains *r);
+/* The highest node ID that it knows of, also of a node that was removed. */
+uint64_t remains_highest_id(const struct remains *r);
 /* Uses this intact file as its state from now on. False, with a message: it cannot be read. */
 [[nodiscard]] bool remains_replace_state(struct remains *r, const char *path, char error[256]);
 /* A directory without a state may have no member list. It gets that of the latest state. */

@@ -142,7 +142,7 @@ static void *copy(void *ctx)
         pace.reserve_bytes *= 2; /* A reader must not bring the node close to rejecting writes. */
     int rc = clean_copy_of_node(path_of(s, STORE_FILE, state), path_of(s, WORK_FILE, work), &pace, s->error);
     if (rc == 0)
-        rc = copy_stamp(work, s->began_s, s->policy, s->error);
+        rc = copy_stamp(work, s->began_s, s->policy, s->highest_id, s->error);
     if (rc == 0 && !deliver(s, work, &pace))
         snprintf(s->error, sizeof s->error, "the file " WORK_FILE ": %s", strerror(errno));
     remove_work(s);
@@ -195,8 +195,9 @@ static bool start_thread(struct saver *s, void *(*run)(void *ctx))
     return has_started;
 }
 
-void saver_copy(struct saver *s, const char *policy)
+void saver_copy(struct saver *s, const char *policy, uint64_t highest_id)
 {
+    s->highest_id = highest_id;
     snprintf(s->policy, sizeof s->policy, "%s", policy);
     if (!start_thread(s, copy))
         saver_fail(s, "cannot start a thread");

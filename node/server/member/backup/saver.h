@@ -42,6 +42,7 @@ struct saver {
     uint64_t bytes;
     char error[256]; /* Why the last one failed, or ""; the thread's while COPYING. */
     char policy[POLICY_TEXT_MAX];
+    uint64_t highest_id;
     struct thread thread;
     atomic_bool stop, done;
     struct barrier barrier;
@@ -61,8 +62,8 @@ struct saver {
 void saver_init(struct saver *s, const struct config *config, uint64_t start);
 /* False: one is under way. */
 bool saver_begin(struct saver *s, enum saver_kind kind, uint64_t now_ms);
-/* From FLUSHING to COPYING. A backup records the policy text, for a recovery. */
-void saver_copy(struct saver *s, const char *policy);
+/* From FLUSHING to COPYING. A backup records the policy text and the highest node ID, for a recovery. */
+void saver_copy(struct saver *s, const char *policy, uint64_t highest_id);
 void saver_fail(struct saver *s, const char *why);
 void saver_tick(struct saver *s, uint64_t now_ms);
 /* Give up what is under way. waits: for the thread, as the node ends. One that was only zeroed is fine. */

@@ -148,7 +148,7 @@ static void flush_for_backup(struct node *n, struct saver *s)
 {
     struct store *store = n->cluster.store;
     if (store_durable(store) >= s->awaited)
-        saver_copy(s, n->access->policy.enforced);
+        saver_copy(s, n->access->policy.enforced, replica_highest_id(n->cluster.replica));
     else if (store_lacks_space(store))
         saver_fail(s, "the disk is full");
     else
