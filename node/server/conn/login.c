@@ -37,6 +37,11 @@ static bool find(struct conn *c, struct user *ret)
     return true;
 }
 
+static bool has_former_certificate(struct server *s, const struct login *l)
+{
+    return l->certified != 0 && !node_machine_user(server_node(s), l->certified).on;
+}
+
 /* The setting requirepass stands in for a password of the default user while the cluster has none. */
 static bool opens(struct server *s, const struct login *l, const struct user *u)
 {
@@ -45,12 +50,12 @@ static bool opens(struct server *s, const struct login *l, const struct user *u)
         return u->on;
     if (u->version < l->own.spared_below)
         return true;
-    if (!u->on)
+    if (!u->on || l->has_ended)
         return false;
     if (!u->nopass)
         return user_has_hash(u, bytes_at(l->hash, USER_HASH_CHARS));
     if (*required == '\0' || strcmp(l->user, USER_DEFAULT) != 0)
-        return !l->needs_password;
+        return !l->needs_password && !has_former_certificate(s, l);
     return CRYPTO_memcmp(required, l->hash, USER_HASH_CHARS) == 0;
 }
 
@@ -113,15 +118,16 @@ static void limit_requests(struct conn *c, bool is_known)
 /* Without peer_tls, the ID in a certificate means nothing: several nodes may share one. */
 static uint64_t certified_node(struct conn *c)
 {
-    bool counts = c->tls != nullptr && trust_peer_tls() == STEP_REQUIRE && !login_is_needless(c->server);
-    return counts ? tls_stream_node(c->tls) : 0;
+    return c->tls != nullptr && trust_peer_tls() == STEP_REQUIRE ? tls_stream_node(c->tls) : 0;
 }
 
 void login_reset(struct conn *c)
 {
     c->login = (struct login){
         .user = USER_DEFAULT, .next_try_ms = c->login.next_try_ms, .needs_password = c->login.needs_password};
-    if ((c->login.node = certified_node(c)) != 0) {
+    c->login.certified = certified_node(c);
+    if (c->login.certified != 0 && !login_is_needless(c->server)) {
+        c->login.node = c->login.certified;
         snprintf(c->login.user, sizeof c->login.user, USER_NODE_PREFIX "%" PRIu64, c->login.node);
         if (login_holds(c))
             audit_login(c);
@@ -156,7 +162,7 @@ static bool is_local_only(struct server *s, struct login l, const struct user *u
 
 const char *login_try(struct conn *c, struct bytes user, struct bytes password)
 {
-    struct login l = {.needs_password = c->login.needs_password};
+    struct login l = {.certified = c->login.certified, .needs_password = c->login.needs_password};
     struct user u;
     bool is_right = conn_now_ms(c) >= c->login.next_try_ms && /* A transaction could hold many tries. */
                     user.len <= USER_NAME_BYTES_MAX && node_user(c->node, user, &u);
@@ -231,7 +237,8 @@ bool login_admits(struct conn *c, const struct command_row *row, const struct by
     if ((row->flags & ROW_NO_AUTH) != 0)
         return true;
     if (!find(c, &u) || !opens(c->server, l, &u)) {
-        snprintf(error, ENCODING_ERROR_MAX, l->node != 0 ? REPLY_FORMER_MEMBER : REPLY_LOGGED_OUT);
+        snprintf(error, ENCODING_ERROR_MAX,
+                 has_former_certificate(c->server, l) ? REPLY_FORMER_MEMBER : REPLY_LOGGED_OUT);
         if (c->pipeline.n == 0)
             audit_denial(c, bytes_of_text(l->user), "noauth", bytes_of_text(row->name));
         return false;
@@ -384,6 +391,9 @@ static bool has_lapsed(struct conn *c, bool is_waiting)
 
 void login_enforce(struct conn *c)
 {
+    struct user u;
+    if (c->login.hash[0] != '\0' && find(c, &u) && u.version >= c->login.version && !opens(c->server, &c->login, &u))
+        c->login.has_ended = true;
     tracker_review_login(c);
     if (c->share.user != NULL && !login_holds(c))
         shares_unassign(c);

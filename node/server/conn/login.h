@@ -20,12 +20,14 @@ struct own_change {
 
 struct login {
     char user[USER_NAME_BYTES_MAX + 1];
-    uint64_t node;                  /* The ID in the certificate that it is logged in with, or 0. */
+    uint64_t certified;             /* The node that its certificate names, or 0. */
+    uint64_t node;                  /* The same while it is logged in with that certificate, or else 0. */
     char hash[USER_HASH_CHARS + 1]; /* "": none was given. */
     uint64_t version;               /* Of the user, when its last request was admitted. */
     struct own_change own;
     enum { CHANGES_NOBODY, CHANGES_OTHERS, CHANGES_ITSELF } changes; /* Its unanswered request. */
     uint64_t next_try_ms;
+    bool has_ended;      /* Its password stopped working once, so only AUTH logs it in again. */
     bool needs_password; /* In protected mode: it comes from another machine, and has shown no certificate. */
 };
 

@@ -74,6 +74,38 @@ def test_a_replaced_or_removed_machine_is_locked_out():
         m.on("n1", "holdfast status --wait 1m; holdfast get greeting", says="hello")
 
 
+def test_a_machine_that_left_before_it_joined_cannot_join():
+    with Machines("n1", "n2", "n3") as m:
+        start_cluster(m, "n1")
+        for number, withdrawal in enumerate(("undo cluster", "remove cluster n2"), 2):
+            m.run("holdfast setup add cluster n2; cp cluster/n2.bundle cluster/copy.bundle")
+            m.run("holdfast setup " + withdrawal, says=f"Node {number} never joined")
+            install(m, "n2", "copy", status=REFUSED, says="rejects its certificate")
+
+        m.run("holdfast setup add cluster n2; holdfast setup add cluster n3; cp cluster/n3.bundle cluster/copy.bundle")
+        command = m.run("holdfast setup remove cluster n3", says="when the other new nodes").split("  holdfast call")[1]
+        install(m, "n2", says="as a voter")
+        m.on("n1", "holdfast call" + command.splitlines()[0])
+        install(m, "n3", "copy", status=REFUSED, says="rejects its certificate")
+
+
+def test_a_removed_machine_stays_out_after_a_recovery_and_without_a_password():
+    with Machines("n1", "n2") as m:
+        start_cluster(m, "n1", "n2")
+        m.on("n1", "holdfast call ACL SETUSER guest on nopass +@all; holdfast member remove 2")
+        m.on("n1", "holdfast backup /root/b.db; holdfast setup stop")
+        for source in "/root/b.db", "/var/lib/holdfast":
+            m.on("n1", f"""new=$(mktemp -d); holdfast recover apply {source} --into $new --members 1=n1:7501 --clone
+                sed /^requirepass_hash/d /etc/holdfast/holdfast.conf >/root/conf
+                holdfastd --config /root/conf --data-dir $new --tls-client-certs yes &>own.log & echo $! >pid""")
+            m.on("n1", "holdfast --nodes n1 --timeout 60 get greeting", says="hello")
+            m.on("n2", redis(NODE, "n1", "get greeting"), 1, "was removed or replaced")
+            m.on("n2", redis(NODE, "n1", "auth guest x"), 1, "WRONGPASS")
+            m.on("n2", redis(NODE, "n1", "member join x n2:7501 id 2"), 1, "token")
+            m.on("n1", "kill -KILL $(cat pid)")
+            wait_for(lambda: ":7401" not in m.on("n1", "ss -Hlnt"), 20, "the node to exit")
+
+
 def test_the_leader_rejects_a_write_that_was_admitted_before_the_removal():
     with Machines("n1", "n2", "n3") as m:
         start_cluster(m, "n1", "n2", "n3")
