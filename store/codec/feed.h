@@ -13,7 +13,7 @@ enum feed_kind {
     FEED_CLEARED, /* All keys of the database are gone. */
     FEED_VALUE,   /* message: the string that this revision left in a key. It precedes the revision's changes. */
     FEED_ERASED,  /* The versions of a key were erased, so earlier items of FEED_VALUE must not be kept. */
-    FEED_ACCESS,  /* key: a user whose access has changed; message: its rights before, empty if it was absent or off. */
+    FEED_ACCESS,  /* key: a user whose access has changed; message: its rights before, empty if nobody could log in. */
 };
 
 #define FEED_VALUE_BYTES_MAX (64u << 10)  /* A larger value is left out, */

@@ -218,7 +218,7 @@ static bool narrows(struct op_context *cx, const struct user *before, const stru
 
 static struct bytes usable_rights(struct user u)
 {
-    return u.on ? u.rights : bytes_of_text("");
+    return user_is_locked_out(&u) ? bytes_of_text("") : u.rights;
 }
 
 static void users_set(struct op_context *cx, const struct command *c)
