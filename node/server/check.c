@@ -7,6 +7,7 @@
 #include "node/settings/installed.h"
 #include "node/settings/secrets.h"
 #include "node/settings/warnings.h"
+#include "node/server/joining/join.h"
 #include "node/server/tls/exposure.h"
 #include "node/server/tls/trust.h"
 #include <errno.h>
@@ -212,6 +213,18 @@ static void print_scope(const struct config *c, const struct service_user *user)
     print_env_file(c);
 }
 
+/* Without peer_listen, a node that has joined or was recovered listens at the address in its data directory. */
+static bool has_closed_ports(const struct config *c)
+{
+    char error[256];
+    struct join join;
+    const char *peer_address = c->peer_listen;
+    if ((c->listens_by_members || c->listens_by_default) && join_load(c->data_dir, &join, error) == 1)
+        for (const struct config_member *m = join.members; m < join.members + join.n_members; m++)
+            peer_address = m->id == join.node_id ? m->address : peer_address;
+    return exposure_check(c, peer_address);
+}
+
 int check_run(struct config *config)
 {
     char error[CONFIG_ERROR_MAX];
@@ -226,7 +239,7 @@ int check_run(struct config *config)
         fprintf(stderr, "holdfastd: %s\n", error);
         return NODE_EXIT_USAGE;
     }
-    if (!exposure_check(config, config->peer_listen)) {
+    if (!has_closed_ports(config)) {
         if (installed_stem(config) != 0 && getenv("CREDENTIALS_DIRECTORY") == nullptr)
             fputs("If the secrets are systemd credentials, run this check as root while the unit runs.\n", stderr);
         return NODE_EXIT_USAGE;

@@ -32,6 +32,9 @@ static inline const char *secret_oddity(const char *secret)
     return utf8_is_valid(s) ? NULL : "is not UTF-8";
 }
 
+/* A script gets this hash from a variable that is not set. */
+#define SECRET_HASH_OF_NOTHING "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
+
 /* Overwrites the login of each URL in an error message. A "[" begins a description of the syntax, which stays. */
 static inline void secret_hide_logins(char *message)
 {

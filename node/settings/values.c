@@ -1,5 +1,6 @@
 /* values.c - parses, formats and compares the value of one setting. */
 #include "node/settings/config_internal.h"
+#include "node/settings/secret_text.h"
 #include "store/base/duration.h"
 #include "store/base/host_port.h"
 #include <ctype.h>
@@ -199,6 +200,9 @@ static int set_text(struct config *config, const struct config_setting *setting,
     if (setting->type == SETTING_SHA256 && len > 0 && (len != 64 || strspn(value, "0123456789abcdefABCDEF") != len))
         return config_fail(error,
                            "invalid hash: expected the 64 hex digits that 'printf %%s TOKEN | sha256sum' prints");
+    if ((setting->type == SETTING_SHA256 || setting->type == SETTING_SECRET) &&
+        strcasecmp(value, SECRET_HASH_OF_NOTHING) == 0)
+        return config_fail(error, "the value is the hash of an empty text: compute it again from the secret");
     if ((setting->type == SETTING_TEXT || setting->type == SETTING_PATH) && len < setting->min)
         return config_fail(error, "the value is empty: set a value, or remove the setting");
     if (len >= setting->size)

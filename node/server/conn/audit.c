@@ -28,7 +28,8 @@ bool audit_wants(struct conn *c, const struct command_row *row)
 
 static bool precedes_secret(const struct bytes *word)
 {
-    static const char *const words[] = {"join", "join_token", "join-token", "requirepass", "masterauth"};
+    static const char *const words[] = {"join",       "join_token",       "join-token",      "requirepass",
+                                        "masterauth", "requirepass_hash", "requirepass-hash"};
     for (size_t i = 0; i < countof(words); i++)
         if (arg_is(word, words[i]))
             return true;

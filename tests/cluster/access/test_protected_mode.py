@@ -1,6 +1,7 @@
 """A port that other machines can reach needs a credential. The tests run in a private network, where a connection to
 OTHER comes from OTHER, as if from another machine."""
 import contextlib
+import hashlib
 import os
 import re
 import shutil
@@ -110,7 +111,13 @@ def test_a_peer_address_from_the_data_directory_is_checked() -> None:
         c.start()
         holdfast(c, "backup", "backup.db")
         holdfast(c, "recover", "apply", "backup.db", "--into", "new", "--members", f"2={OTHER}:{PEER_PORT}")
-        run(HOLDFASTD, "--data-dir", c.dir + "/new", status=1, says=f"can reach peer_listen ({OTHER}:{PEER_PORT})")
+        for more in [], ["--check"]:
+            run(HOLDFASTD, "--data-dir", c.dir + "/new", *more, status=1, says=f"peer_listen ({OTHER}:{PEER_PORT})")
+
+
+def test_the_hash_of_an_unset_variable_is_no_credential() -> None:
+    for setting in "--requirepass-hash", "--metrics-token-hash":
+        run(HOLDFASTD, setting, hashlib.sha256().hexdigest(), "--check", status=1, says="hash of an empty text")
 
 
 def test_nobody_logs_in_from_another_machine_without_a_credential() -> None:
