@@ -19,6 +19,7 @@ Sample = tuple[float, float, float, float]  # Seconds, CPU seconds, MiB, and the
 
 
 def cpu_s(node: Node) -> float:
+    assert node.process is not None
     with open(f"/proc/{node.process.pid}/stat", encoding="utf-8") as stat:
         return sum(map(int, stat.read().rpartition(")")[2].split()[11:13])) / os.sysconf("SC_CLK_TCK")
 
