@@ -2,6 +2,7 @@
  * Raft's log matching property, every log that has such an entry then also has the entries that its dry run has seen.
  * Batches are proposed in groups: one by one, the first would start an fsync, and the others wait for its end. */
 #include "node/server/requests/requests_internal.h"
+#include "store/codec/user.h"
 #include "store/dry_run.h"
 #include <assert.h>
 #include <string.h>
@@ -34,10 +35,50 @@ static struct bytes bytes_of_blob(const struct blob *b)
     return bytes_at(b->bytes, b->len);
 }
 
+/* ---- Adding ---- */
+
+/* The node that has admitted the command may not know of the removal yet. */
+static bool is_of_former_member(const struct requests *q, const uint8_t *command)
+{
+    uint64_t id = user_stamp_node(command_stamp_at(command));
+    return id != 0 && replica_tenure(q->replica, id) != TENURE_MEMBER;
+}
+
+/* Returns a new reference to the batch, or a copy with an OP_REJECT for each rejected command. NULL: out of memory. */
+static struct blob *replace_rejected_commands(struct requests *q, struct blob *batch)
+{
+    struct quota_standing standing = {0};
+    struct buf copy = {0};
+    size_t copied = 0;
+    char text[QUOTA_ERROR_BYTES];
+    bool has_limits = quota_has_limits(q);
+    for (size_t at = BATCH_HEADER_BYTES, len; at < batch->len; at += len) {
+        uint8_t *command = batch->bytes + at;
+        struct bytes error = {0};
+        len = command_span(command, batch->len - at);
+        if (is_of_former_member(q, command))
+            error = bytes_of_text(REPLY_FORMER_MEMBER);
+        else if (has_limits)
+            error = quota_judge(q, &standing, command, len, text);
+        if (error.len == 0)
+            continue;
+        buf_append(&copy, batch->bytes + copied, at - copied);
+        command_add(&copy, OP_REJECT, 0, NULL, 0, &error, 1);
+        copied = at + len;
+    }
+    if (copied == 0)
+        return blob_ref(batch);
+    buf_append(&copy, batch->bytes + copied, batch->len - copied);
+    struct blob *changed = copy.failed ? NULL : blob_own(copy.base, copy.len);
+    if (changed == NULL)
+        buf_release(&copy);
+    return changed;
+}
+
 bool proposer_add(struct requests *q, struct blob *batch, bool is_short)
 {
     struct proposer *p = &q->proposer;
-    if (p->n == PROPOSER_BATCHES_MAX || (batch = quota_enforce(q, batch)) == NULL)
+    if (p->n == PROPOSER_BATCHES_MAX || (batch = replace_rejected_commands(q, batch)) == NULL)
         return false;
     if (is_short)
         admission_restrict(batch->bytes, batch->len);
@@ -45,7 +86,7 @@ bool proposer_add(struct requests *q, struct blob *batch, bool is_short)
     return true;
 }
 
-/* ---- Rejecting ---- */
+/* ---- Rejecting whole batches ---- */
 
 void proposer_reject(struct requests *q, const struct batch_header *h, const struct shortage *shortage)
 {

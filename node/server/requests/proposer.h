@@ -1,5 +1,8 @@
 /* proposer.h - the leader's queue of batches on their way into the log, its own and forwarded ones. Loop thread.
  *
+ * The leader rejects a command that exceeds a quota (quota.h), or has the stamp of a machine that is no longer a member
+ * (store/codec/user.h). An error takes the command's place, so the other commands of the batch are not affected.
+ *
  * A batch with scripts is replaced by the result of a dry run (store/dry_run.h). The dry run first
  * replays the entries that are in the log but not yet applied, so scripts need not wait for a commit. If that replay
  * would cost too much, the batch and those behind it wait until more entries are applied. */

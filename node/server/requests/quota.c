@@ -3,7 +3,6 @@
 #include "store/base/share.h"
 #include "store/codec/user.h"
 #include "store/ops/op_table.h"
-#include "store/store_usage.h"
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -16,15 +15,6 @@
 #define GROWTH_BYTES 1024
 #define PROGRAM_GROWTH_BYTES (16u << 10)
 #define COPY_GROWTH_BYTES (1u << 20) /* For commands such as COPY and SETRANGE. */
-#define ERROR_BYTES (USER_NAME_BYTES_MAX + 256)
-
-enum excess { EXCESS_NONE, EXCESS_OF_QUOTA, EXCESS_OF_SHARE };
-
-struct standing {
-    struct requests *requests;
-    struct store_usage usage;
-    enum excess excess;
-};
 
 static struct bytes user_of(const uint8_t *command)
 {
@@ -55,7 +45,7 @@ static bool exceeds_share(struct requests *q, const struct store_usage *u)
     return is_nearly_full(q) && !share_allows(store_share_of(q->store, u), shared_bytes(q), q->owner->quota_bytes);
 }
 
-static void read_standing(struct requests *q, struct bytes user, struct standing *ret)
+static void read_standing(struct requests *q, struct bytes user, struct quota_standing *ret)
 {
     const struct store_usage *u = &ret->usage;
     ret->requests = q;
@@ -67,7 +57,7 @@ static void read_standing(struct requests *q, struct bytes user, struct standing
 }
 
 /* A user beyond its share still gets locks and queues, until they alone exceed the share. */
-static bool exceeds_allowance(const struct standing *s, enum usage_kind kind)
+static bool exceeds_allowance(const struct quota_standing *s, enum usage_kind kind)
 {
     uint64_t bytes = s->usage.bytes[kind];
     uint64_t limit = s->excess == EXCESS_OF_QUOTA ? s->usage.quota : s->requests->owner->quota_bytes;
@@ -85,7 +75,7 @@ static bool may_leak(enum command_op op)
 
 static bool leaks(void *ctx, const struct command *c)
 {
-    const struct standing *s = ctx;
+    const struct quota_standing *s = ctx;
     if (!may_leak(c->op))
         return false;
     if (c->op == OP_SESSION_OPEN)
@@ -96,7 +86,7 @@ static bool leaks(void *ctx, const struct command *c)
 }
 
 /* For a user beyond a limit. Restricts a script that it allows. */
-static bool allows(struct standing *s, uint8_t *command, size_t len)
+static bool allows(struct quota_standing *s, uint8_t *command, size_t len)
 {
     enum command_op op = op_inside(command, len);
     if (op_is(op, TRAIT_NO_USER))
@@ -112,17 +102,17 @@ static struct exceeded_quota cluster_quota(const struct requests *q)
     return (struct exceeded_quota){store_data_bytes(q->store), q->owner->quota_bytes};
 }
 
-static struct bytes describe(const struct standing *s, char text[ERROR_BYTES])
+static struct bytes describe(const struct quota_standing *s, char text[QUOTA_ERROR_BYTES])
 {
     const struct store_usage *u = &s->usage;
     const struct exceeded_quota e = cluster_quota(s->requests);
     if (s->excess == EXCESS_OF_QUOTA)
-        snprintf(text, ERROR_BYTES,
+        snprintf(text, QUOTA_ERROR_BYTES,
                  "MISCONF quota exceeded: the data of user '%.*s' takes %" PRIu64 " bytes, and its quota is %" PRIu64
                  "; delete data, release locks or raise the quota",
                  (int)u->quota_user.len, (const char *)u->quota_user.base, u->quota_used, u->quota);
     else
-        snprintf(text, ERROR_BYTES, e.data_bytes > e.quota_bytes ? REPLY_OVER_QUOTA : REPLY_OVER_SHARE,
+        snprintf(text, QUOTA_ERROR_BYTES, e.data_bytes > e.quota_bytes ? REPLY_OVER_QUOTA : REPLY_OVER_SHARE,
                  (unsigned long long)e.data_bytes, (unsigned long long)e.quota_bytes);
     return bytes_of_text(text);
 }
@@ -169,9 +159,9 @@ bool pipeline_is_near_quota(struct pipeline *p)
 
 bool quota_reject_script(struct requests *q, struct request *r, const struct request_result *result)
 {
-    struct standing s;
+    struct quota_standing s;
     struct outcome_buf error = {0};
-    char text[ERROR_BYTES];
+    char text[QUOTA_ERROR_BYTES];
     read_standing(q, user_of(r->bytes.base), &s);
     if (s.excess == EXCESS_NONE)
         return false;
@@ -188,56 +178,31 @@ bool quota_reject_script(struct requests *q, struct request *r, const struct req
 /* ---- On the leader ---- */
 
 /* Returns the error, or an empty text. The size of a command stands for what it adds, as if it overwrote nothing. */
-static struct bytes judge(struct standing *s, uint8_t *command, size_t len, char text[ERROR_BYTES])
+static struct bytes judge(struct quota_standing *s, uint8_t *command, size_t len, char text[QUOTA_ERROR_BYTES])
 {
     if (s->excess != EXCESS_NONE)
         return allows(s, command, len) ? bytes_of_text("") : describe(s, text);
     uint64_t room = len > STORE_SMALL_WRITE_BYTES ? store_write_room(s->requests->store, s->usage.user) : UINT64_MAX;
     if (len <= room || !op_encoded_adds_data(bytes_at(command, len), NULL))
         return bytes_of_text("");
-    snprintf(text, ERROR_BYTES,
+    snprintf(text, QUOTA_ERROR_BYTES,
              "MISCONF quota exceeded: the write has %zu bytes, and the quota has space for %" PRIu64
              "; write less, delete data or raise the quota",
              len, room);
     return bytes_of_text(text);
 }
 
-/* The node that has admitted the command may not know of the removal yet. */
-static bool is_of_former_member(const struct requests *q, struct bytes stamp)
+bool quota_has_limits(const struct requests *q)
 {
-    uint64_t id = user_stamp_node(stamp);
-    return id != 0 && replica_tenure(q->replica, id) != TENURE_MEMBER;
+    return store_has_user_quota(q->store) || is_nearly_full(q);
 }
 
-struct blob *quota_enforce(struct requests *q, struct blob *batch)
+struct bytes quota_judge(struct requests *q, struct quota_standing *s, uint8_t *command, size_t len,
+                         char text[QUOTA_ERROR_BYTES])
 {
-    struct standing s = {0};
-    struct bytes stamp = {0};
-    struct buf copy = {0};
-    size_t copied = 0;
-    char text[ERROR_BYTES];
-    bool has_limits = store_has_user_quota(q->store) || is_nearly_full(q);
-    for (size_t at = BATCH_HEADER_BYTES, len; at < batch->len; at += len) {
-        uint8_t *command = batch->bytes + at;
-        const struct bytes previous = stamp;
-        len = command_span(command, batch->len - at);
-        stamp = command_stamp_at(command);
-        if (has_limits && (s.requests == NULL || !bytes_equal(stamp, previous)))
-            read_standing(q, user_of(command), &s);
-        const struct bytes error = is_of_former_member(q, stamp) ? bytes_of_text(REPLY_FORMER_MEMBER)
-                                   : has_limits                  ? judge(&s, command, len, text)
-                                                                 : (struct bytes){0};
-        if (error.len == 0)
-            continue;
-        buf_append(&copy, batch->bytes + copied, at - copied);
-        command_add(&copy, OP_REJECT, 0, NULL, 0, &error, 1);
-        copied = at + len;
-    }
-    if (copied == 0)
-        return blob_ref(batch);
-    buf_append(&copy, batch->bytes + copied, batch->len - copied);
-    struct blob *changed = copy.failed ? NULL : blob_own(copy.base, copy.len);
-    if (changed == NULL)
-        buf_release(&copy);
-    return changed;
+    const struct bytes stamp = command_stamp_at(command);
+    if (s->requests == nullptr || !bytes_equal(stamp, s->stamp))
+        read_standing(q, user_of(command), s);
+    s->stamp = stamp;
+    return judge(s, command, len, text);
 }
