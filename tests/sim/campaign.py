@@ -24,7 +24,8 @@ MIXTURE = ["--operators", "", "--lose-pages", "", "--operators", "", "--stranger
            "", "--anything", "--operators", "", "--lose-pages", "", "--operators", "", "--strangers", "",
            "--jobs", "--jobs --operators", "--jobs", "--jobs --lose-pages",
            "--lose-logs", "--lose-logs --operators", "--lose-logs --jobs", "--priorities", "--priorities --operators",
-           "--whole", "--whole", "--whole", "--program workflows", "--workload versions"]
+           "--whole", "--whole", "--whole", "--program workflows", "--workload versions",
+           "--workload machines --operators"]
 
 
 class Campaign:

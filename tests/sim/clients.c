@@ -51,12 +51,13 @@ static struct {
     uint64_t asked, done;
 } calm_writes[NODES_MAX];
 
-const struct workload *const workloads[] = {
-    &work_counter, &work_register, &work_set,      &work_pair,   &work_ttl,      &work_pipeline,  &work_once,
-    &work_lock,    &work_bank,     &work_list,     &work_limit,  &work_breaker,  &work_watch,     &work_await,
-    &work_any,     &work_move,     &work_revoke,   &work_rotate, &work_retry,    &work_ephemeral, &work_members,
-    &work_zset,    &work_stream,   &work_queue,    &work_flow,   &work_workflow, &work_schedule,  &work_pubsub,
-    &work_deploy,  &work_script,   &work_versions, NULL};
+const struct workload *const workloads[] = {&work_counter,  &work_register, &work_set,    &work_pair,   &work_ttl,
+                                            &work_pipeline, &work_once,     &work_lock,   &work_bank,   &work_list,
+                                            &work_limit,    &work_breaker,  &work_watch,  &work_await,  &work_any,
+                                            &work_move,     &work_revoke,   &work_rotate, &work_retry,  &work_ephemeral,
+                                            &work_members,  &work_zset,     &work_stream, &work_queue,  &work_flow,
+                                            &work_workflow, &work_schedule, &work_pubsub, &work_deploy, &work_script,
+                                            &work_versions, &work_machines, NULL};
 
 static void conn_ref(struct pipeline *p)
 {
@@ -418,6 +419,8 @@ const struct workload *workload_named(const char *name)
         return &work_script;
     if (strcmp(work_versions.name, name) == 0)
         return &work_versions;
+    if (strcmp(work_machines.name, name) == 0)
+        return &work_machines;
     return strcmp(work_pubsub.name, name) == 0 ? &work_pubsub : NULL;
 }
 

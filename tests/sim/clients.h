@@ -51,7 +51,7 @@ struct workload {
 extern const struct workload work_counter, work_register, work_set, work_pair, work_ttl, work_pipeline, work_once,
     work_lock, work_bank, work_list, work_limit, work_breaker, work_watch, work_await, work_move, work_any, work_revoke,
     work_members, work_zset, work_stream, work_ephemeral, work_queue, work_flow, work_workflow, work_schedule,
-    work_deploy, work_rotate, work_retry, work_script, work_versions;
+    work_deploy, work_rotate, work_retry, work_script, work_versions, work_machines;
 extern const struct workload *const workloads[];
 /* Finds a workload that --workload accepts. NULL: none of them has that name. */
 const struct workload *workload_named(const char *name);

@@ -80,7 +80,7 @@ static void take_workload(const char *name)
     fprintf(stderr, "sim: --workload does not accept '%s'; use one of:", name);
     for (size_t i = 0; workloads[i] != &work_any; i++)
         fprintf(stderr, " %s", workloads[i]->name);
-    fputs(" pubsub script versions\n", stderr);
+    fputs(" pubsub script versions machines\n", stderr);
     exit(2);
 }
 

@@ -113,11 +113,23 @@ long words_add_transaction(struct buf *buf, enum command_op op, struct buf *comm
     return at;
 }
 
-long words_as_user(struct buf *buf, long at, const char *user, const char *proof)
+static long add_stamp(struct buf *buf, long at, uint64_t version, const char *user, const char *proof)
 {
     uint8_t stamp[LINE_BYTES];
-    little_put_u64(stamp, UINT64_MAX);
+    little_put_u64(stamp, version);
     memcpy(stamp + sizeof(uint64_t), proof, USER_PROOF_CHARS);
     size_t len = USER_STAMP_HEAD + (size_t)sprintf((char *)stamp + USER_STAMP_HEAD, "%s", user);
     return at >= 0 && command_stamp(buf, (size_t)at, bytes_at(stamp, len)) ? at : -1;
+}
+
+long words_as_user(struct buf *buf, long at, const char *user, const char *proof)
+{
+    return add_stamp(buf, at, UINT64_MAX, user, proof);
+}
+
+long words_as_machine(struct buf *buf, long at, uint64_t id, unsigned level)
+{
+    char name[32];
+    snprintf(name, sizeof name, USER_NODE_PREFIX "%llu", (unsigned long long)id);
+    return add_stamp(buf, at, USER_STAMP_NODE + id, level >= LEVEL_SEVENTH ? name : USER_DEFAULT, USER_PROOF_SELF);
 }

@@ -25,6 +25,8 @@ long words_add(struct buf *buf, enum command_op op, uint32_t flags, const int64_
 long words_add_transaction(struct buf *buf, enum command_op op, struct buf *commands, size_t n);
 /* Makes the command that was just added at `at` one of this user. `proof` has USER_PROOF_CHARS bytes. */
 long words_as_user(struct buf *buf, long at, const char *user, const char *proof);
+/* The same for the machine of node `id`, with the stamp that login_stamp() makes on a node at this feature level. */
+long words_as_machine(struct buf *buf, long at, uint64_t id, unsigned level);
 #define WORDS(...)                                                                                                     \
     countof((const char *[]){__VA_ARGS__}), (const char *[])                                                           \
     {                                                                                                                  \
