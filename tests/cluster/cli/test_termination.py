@@ -32,7 +32,8 @@ BRIEF = [
     "backup backup.db", "export keys.jsonl", "sql 'select 1'", "rolling-restart -- true",
 ]
 # These need files or nodes of their own, or contact no cluster.
-OTHERS = {"test", "dev", "setup", "cert", "restore", "import", "recover", "bridge", "supervise", "completion", "help"}
+OTHERS = {"test", "dev", "setup", "cert", "protect", "restore", "import", "recover", "bridge", "supervise",
+          "completion", "help"}
 
 
 def descendants(pid: int) -> list[int]:
