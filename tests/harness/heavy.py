@@ -32,6 +32,7 @@ DEADLINE_MS = 1500  # The default of request_timeout_ms.
 END = b"end of the pipeline"
 # Errors that say that a request was too heavy. Any other error means that a case does not test what it is meant to.
 LIMIT_ERRORS = re.compile(rb"-(TOOLARGE|OVERLOADED|UNKNOWN|INPROGRESS|TRYAGAIN the last change of a rule|"
+                          rb"REFUSED workflow 'undone' has the state 'canceled'|"  # By another connection's FORCE.
                           rb"REFUSED queue .* too many active|ERR (script stopped|the command was applied|string exceeds|Background save already))")
 
 # Commands without a case, and why.
