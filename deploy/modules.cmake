@@ -190,8 +190,9 @@ module(node/server/web store/codec store/queues store/workflows store/jobs raft/
 
 # `main()` of `holdfastd`, reloading settings, systemd notifications
 module(node/server raft/io raft/net node/settings node/server/logging node/server/tls node/server/guards
-  node/server/member node/server/member/identity node/server/member/status node/server/member/lifecycle node/server/conn
-  node/server/monitor node/server/commands node/server/web lib_uv lib_sockets)
+  node/server/joining node/server/member node/server/member/identity node/server/member/status
+  node/server/member/lifecycle node/server/conn node/server/monitor node/server/commands node/server/web lib_uv
+  lib_sockets)
 
 # starting another program: its environment, streams and exit status; whether a process has exited; the mailbox of `execute`
 module(node/cli/spawn)
