@@ -389,11 +389,19 @@ static bool has_lapsed(struct conn *c, bool is_waiting)
     return waits && c->login.version < u.narrowed;
 }
 
-void login_enforce(struct conn *c)
+/* While the connection changes its own user, its password and this node's copy of the user may disagree for a moment. */
+static bool has_lost_password(struct conn *c)
 {
     struct user u;
-    if (c->login.hash[0] != '\0' && find(c, &u) && u.version >= c->login.version && !opens(c->server, &c->login, &u))
-        c->login.has_ended = true;
+    const struct login *l = &c->login;
+    if (l->hash[0] == '\0' || l->changes == CHANGES_ITSELF || conn_is_delayed(c))
+        return false;
+    return find(c, &u) && u.version >= l->version && !opens(c->server, l, &u);
+}
+
+void login_enforce(struct conn *c)
+{
+    c->login.has_ended |= has_lost_password(c);
     tracker_review_login(c);
     if (c->share.user != NULL && !login_holds(c))
         shares_unassign(c);
