@@ -137,7 +137,7 @@ class Manual:
     def reference_faults(self) -> Iterator[str]:
         """Check the pages that messages, comments and alerts name."""
         for path in sorted(path for name in SOURCE_DIRECTORIES for path in (self.top / name).rglob("*")):
-            if not path.is_file() or "corpus" in path.parts or path.name == "test_check_pages.py":
+            if not path.is_file() or {"corpus", "__pycache__"} & set(path.parts) or path.name == "test_check_pages.py":
                 continue
             for link in REFERENCE.findall(path.read_text(encoding="utf-8", errors="replace")):
                 for fault in self.link_faults(self.docs / "README.md", link):
