@@ -1,6 +1,6 @@
 /* terminal.c - the program's own control sequences have a random number after their ESC, which no other text can know.
  * A stream removes that number, and escapes every other ESC. stdio may split its output anywhere, so a stream keeps
- * the start of a character or of such a number until the rest arrives. */
+ * the start of a character or of such a sequence until the rest arrives. */
 #include "store/base/terminal.h"
 #include "store/base/buf.h"
 #include "store/base/entropy.h"
@@ -34,11 +34,22 @@ static bool write_all(int fd, const char *bytes, size_t len)
     return true;
 }
 
-static bool write_escaped(const struct guarded *g, struct bytes text)
+/* A control sequence is sent in one write, so that no signal or other process can separate its ESC from its rest. */
+static bool write_escaped(const struct guarded *g, struct bytes text, bool follows_own_escape)
 {
     char part[BUFSIZ];
-    while (text.len > 0)
-        if (!write_all(g->fd, part, escape_some(&text, g->style, part, sizeof part)))
+    part[0] = '\033';
+    for (size_t at = follows_own_escape ? 1 : 0; text.len > 0; at = 0)
+        if (!write_all(g->fd, part, at + escape_some(&text, g->style, part + at, sizeof part - at)))
+            return false;
+    return true;
+}
+
+static bool is_unfinished_control(struct bytes text)
+{
+    size_t marked = strlen(own_escape);
+    for (size_t i = 0; i < text.len; i++)
+        if (i < marked ? text.base[i] != own_escape[i] : !strchr("[?;0123456789", text.base[i]))
             return false;
     return true;
 }
@@ -46,11 +57,11 @@ static bool write_escaped(const struct guarded *g, struct bytes text)
 /* The length of the end of `text` that more bytes could complete. */
 static size_t incomplete_len(struct bytes text)
 {
-    for (size_t len = 1; len <= text.len && len < strlen(own_escape); len++) {
+    for (size_t len = 1; len <= text.len && len < TERMINAL_CONTROL_BYTES; len++) {
         struct bytes end = bytes_at(text.base + text.len - len, len);
         if (end.base[0] >= 0xc0)
             return len < UTF8_BYTES_MAX && end.base[len - 1] >= 0x80 && !utf8_is_valid(end) ? len : 0;
-        if (memcmp(end.base, own_escape, len) == 0)
+        if (is_unfinished_control(end))
             return len;
     }
     return 0;
@@ -63,12 +74,13 @@ static ssize_t on_write(void *cookie, const char *bytes, size_t len)
         return 0;
     size_t kept = incomplete_len(buf_bytes(&g->pending));
     const char *at = g->pending.text, *end = at + g->pending.len - kept;
-    bool ok = true;
+    bool ok = true, follows_own_escape = false;
     for (const char *own; ok && (own = memmem(at, (size_t)(end - at), own_escape, strlen(own_escape))) != NULL;) {
-        ok = write_escaped(g, bytes_at(at, (size_t)(own - at))) && write_all(g->fd, "\033", 1);
+        ok = write_escaped(g, bytes_at(at, (size_t)(own - at)), follows_own_escape);
         at = own + strlen(own_escape);
+        follows_own_escape = true;
     }
-    ok = ok && write_escaped(g, bytes_at(at, (size_t)(end - at)));
+    ok = ok && write_escaped(g, bytes_at(at, (size_t)(end - at)), follows_own_escape);
     memmove(g->pending.text, end, kept);
     g->pending.len = kept;
     return ok ? (ssize_t)len : 0;
@@ -77,7 +89,7 @@ static ssize_t on_write(void *cookie, const char *bytes, size_t len)
 static void write_pending(void)
 {
     fflush(stdout);
-    write_escaped(&output, buf_bytes(&output.pending));
+    write_escaped(&output, buf_bytes(&output.pending), false);
 }
 
 static void guard(FILE **stream, struct guarded *g, int buffering)

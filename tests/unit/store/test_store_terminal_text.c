@@ -1,5 +1,6 @@
 /* test_store_terminal_text.c - the escaper for terminals. */
 #include "store/base/escape.h"
+#include "store/base/terminal.h"
 #include "tests/support/unit.h"
 #include <stdcountof.h>
 #include <stdlib.h>
@@ -45,6 +46,38 @@ TEST(shell_words_are_quoted_as_simply_as_possible)
         fclose(to);
         assert_string_equal(got, words[i][1]);
         free(got);
+    }
+}
+
+static char written[100];
+static bool is_control_split;
+
+static void record_write(struct bytes text)
+{
+    char *part = written + strlen(written);
+    memcpy(part, text.base, text.len);
+    part[text.len] = '\0';
+    for (const char *escape = part; (escape = strchr(escape, '\033')) != nullptr; escape++)
+        is_control_split |= strpbrk(escape, "ml") == nullptr;
+}
+
+TEST(a_control_sequence_is_one_write_wherever_stdio_splits_it)
+{
+    FILE *unguarded = stderr;
+    terminal_guard();
+    terminal_redirect_errors(record_write);
+    FILE *guarded = stderr;
+    stderr = unguarded;
+
+    char controls[2][TERMINAL_CONTROL_BYTES], text[100];
+    size_t len = (size_t)snprintf(text, sizeof text, "a%s\033[1%s\u65e5", terminal_control("[1;31m", controls[0]),
+                                  terminal_control("[?1049l", controls[1]));
+    for (size_t split = 0; split <= len; split++) {
+        written[0] = '\0';
+        fwrite(text, 1, split, guarded);
+        fwrite(text + split, 1, len - split, guarded);
+        assert_string_equal(written, "a\033[1;31m\\x1b[1\033[?1049l\u65e5");
+        assert_false(is_control_split);
     }
 }
 
