@@ -62,7 +62,7 @@ module(store/dump store/text store/codec store/rows store/files store/context st
 
 # rebuilding a corrupt state file from the intact rows of several copies
 module(store/salvage store/codec store/rows store/files store/context store/coordination store/records store/queues
-  store/workflows store/versions lib_sqlite lib_xxhash)
+  store/workflows store/schedules store/versions lib_sqlite lib_xxhash)
 
 # Lua scripts inside the state machine
 module(store/script store/text store/codec store/rows store/context store/coordination store/ops lib_lua lib_ssl

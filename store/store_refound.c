@@ -86,9 +86,7 @@ static void pause_schedule(struct op_context *cx, struct bytes name, const struc
         return;
     if (s.fields[SCHEDULE_PAUSED] != 0)
         r->was_paused(r->ctx, true, name);
-    s.fields[SCHEDULE_PAUSED] = 1;
-    s.fields[SCHEDULE_OBSTACLE] = OBSTACLE_NONE;
-    schedule_store(cx, &s);
+    schedule_pause(cx, &s);
 }
 
 /* A schedule that runs must not stop because its user is forgotten. It then belongs to the cluster. */

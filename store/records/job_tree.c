@@ -178,15 +178,23 @@ struct holdings_reason job_names_reason(struct op_context *cx, enum job_kind kin
     return holdings_reason(cx, job_names_holding(kind), job_names_count(cx, kind), max);
 }
 
-struct user_name job_names_user(struct op_context *cx, enum job_kind kind, struct bytes name)
+bool job_names_find(struct op_context *cx, enum job_kind kind, struct bytes name, struct user_name *ret_user)
 {
     struct job_tree t;
     struct job_key key;
     struct btree_entry entry;
-    if (job_names_holding(kind) == HOLDING_NONE || !holdings_exist(cx))
-        return (struct user_name){0};
     job_tree_open_shared(cx, NAMES, false, &t);
-    return btree_get(&t.tree, name_key(kind, name, &key), &entry) ? user_name_copy(entry.value) : (struct user_name){0};
+    bool exists = btree_get(&t.tree, name_key(kind, name, &key), &entry);
+    *ret_user = exists ? user_name_copy(entry.value) : (struct user_name){};
+    return exists;
+}
+
+struct user_name job_names_user(struct op_context *cx, enum job_kind kind, struct bytes name)
+{
+    struct user_name user = {};
+    if (job_names_holding(kind) != HOLDING_NONE && holdings_exist(cx))
+        job_names_find(cx, kind, name, &user);
+    return user;
 }
 
 static void charge_name(struct op_context *cx, struct bytes name)

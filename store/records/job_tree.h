@@ -74,6 +74,8 @@ bool job_names_allow(struct op_context *cx, enum job_kind kind, uint64_t max);
 struct holdings_reason job_names_reason(struct op_context *cx, enum job_kind kind, uint64_t max);
 /* The user under whom the name is recorded (holdings.h), or an empty name. */
 struct user_name job_names_user(struct op_context *cx, enum job_kind kind, struct bytes name);
+/* The same, even if the record of holdings is lost. False: the name is not recorded. */
+bool job_names_find(struct op_context *cx, enum job_kind kind, struct bytes name, struct user_name *ret_user);
 void job_names_add(struct op_context *cx, enum job_kind kind, struct bytes name);
 void job_names_remove(struct op_context *cx, enum job_kind kind, struct bytes name);
 /* Copies the first name that is not less than `from`, which may point into *ret. False: there is none. */

@@ -13,6 +13,7 @@
 #include "store/workflows/workflow.h"
 #include "store/rows/rows_internal.h"
 #include "store/salvage/scan.h"
+#include "store/schedules/schedule_user.h"
 #include "store/versions/version_copy.h"
 #include <stdlib.h>
 
@@ -248,6 +249,29 @@ static bool copy_record(struct rebuild *r, enum job_kind kind, struct bytes name
     return row != NULL;
 }
 
+/* A schedule keeps its user. It is paused if that user is lost, or was removed: the copy has a new version, so a later
+ * user of the same name would pass for the schedule's own. */
+static void copy_schedule(struct rebuild *r, struct bytes name)
+{
+    struct schedule s;
+    struct user_name user;
+    if (!schedule_load(&r->from, name, &s) || !copy_record(r, JOB_KIND_SCHEDULE_PAYLOAD, name)) {
+        report(r, LOSS_DISCARDED, "schedule", name);
+        return;
+    }
+    copy_record(r, JOB_KIND_SCHEDULE, name);
+    bool is_user_lost = !job_names_find(&r->from, JOB_KIND_SCHEDULE, name, &user);
+    r->to.caller.name = user_name_bytes(&user);
+    job_names_add(&r->to, JOB_KIND_SCHEDULE, name);
+    r->to.caller = (struct caller){};
+    if (r->from.level < LEVEL_SEVENTH)
+        return;
+    if (is_user_lost)
+        report(r, LOSS_UNVERIFIED, "schedule", name);
+    if (is_user_lost || schedule_stop_for(&r->from, &s, user_name_bytes(&user)) == STOP_USER_REMOVED)
+        schedule_pause(&r->to, &s);
+}
+
 /* `kind` is 0 for a row that is not a record. */
 static struct bytes record_name(const struct row *row, int *ret_kind)
 {
@@ -264,9 +288,9 @@ static int copy_unless_run(void *ctx, const struct scanned *s)
         copy_queue(r, name);
     else if (kind == VERSION_ROW_HEAD)
         versions_salvage_key(&r->from, &r->to, name);
-    else if (kind == JOB_KIND_SCHEDULE && !copy_record(r, JOB_KIND_SCHEDULE_PAYLOAD, name))
-        report(r, LOSS_DISCARDED, "schedule", name);
-    else if ((kind == JOB_KIND_SCHEDULE || kind == JOB_KIND_CLAIM) && copy_record(r, kind, name))
+    else if (kind == JOB_KIND_SCHEDULE)
+        copy_schedule(r, name);
+    else if (kind == JOB_KIND_CLAIM && copy_record(r, kind, name))
         job_names_add(&r->to, kind, name);
     return 0;
 }

@@ -146,6 +146,13 @@ void schedule_store_state(struct op_context *cx, const struct schedule *s)
         jobs_put_record(cx, JOB_KIND_SCHEDULE, s->name, encode(s, cx->level, value), row->expire_ms);
 }
 
+void schedule_pause(struct op_context *cx, struct schedule *s)
+{
+    s->fields[SCHEDULE_PAUSED] = 1;
+    s->fields[SCHEDULE_OBSTACLE] = OBSTACLE_NONE;
+    schedule_store(cx, s);
+}
+
 void schedule_begin_now(struct op_context *cx, struct schedule *s)
 {
     s->fields[SCHEDULE_CURSOR_S] = s->fields[SCHEDULE_WATCHED_S] = jobs_time_ms(cx) / 1000;

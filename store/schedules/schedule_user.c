@@ -30,19 +30,24 @@ bool schedule_is_permitted(struct op_context *cx, const struct schedule *s, stru
            users_rights_allow(cx, rights, 'W', &s->name) && users_rights_allow(cx, rights, 'W', &queue);
 }
 
-enum schedule_stop schedule_stop_of(struct op_context *cx, const struct schedule *s)
+enum schedule_stop schedule_stop_for(struct op_context *cx, const struct schedule *s, struct bytes user)
 {
     struct user u;
-    if (cx->level < LEVEL_SEVENTH)
-        return STOP_NONE;
-    const struct user_name name = job_names_user(cx, JOB_KIND_SCHEDULE, s->name);
-    if (belongs_to_cluster(user_name_bytes(&name)))
+    if (belongs_to_cluster(user))
         return STOP_NONE;
     const struct row *payload = jobs_record(cx, JOB_KIND_SCHEDULE_PAYLOAD, s->name);
     uint64_t defined = payload != nullptr ? payload->version : 0;
-    if (!users_find(cx->rows, user_name_bytes(&name), &u) || u.created > defined)
+    if (!users_find(cx->rows, user, &u) || u.created > defined)
         return STOP_USER_REMOVED;
     if (!u.on)
         return STOP_USER_DISABLED;
     return schedule_is_permitted(cx, s, u.rights) ? STOP_NONE : STOP_USER_NOT_PERMITTED;
+}
+
+enum schedule_stop schedule_stop_of(struct op_context *cx, const struct schedule *s)
+{
+    if (cx->level < LEVEL_SEVENTH)
+        return STOP_NONE;
+    const struct user_name name = job_names_user(cx, JOB_KIND_SCHEDULE, s->name);
+    return schedule_stop_for(cx, s, user_name_bytes(&name));
 }

@@ -10,6 +10,7 @@ from typing import Any
 from cli import answer, holdfast
 from cluster import Cluster, Node, expect, wait_for
 from recovery import kill_all, recovered
+from replies import fields
 from state_file import ROWS, SETTINGS, VALUE, fill, stop
 from stock import holdings, stock
 
@@ -162,3 +163,35 @@ def test_a_single_copy_survives_wrong_bits_and_lost_roots() -> None:
         (first,), plan = recovered(c, only)
         expect(plan["complete"] and len(plan["salvaged"]["corrected"]) == 3, "%s", plan["salvaged"])
         expect(holdings(first) == data, "the data")
+
+
+def test_a_salvage_starts_no_schedule_of_a_dismissed_user() -> None:
+    def schedules_after_the_loss_of(text: bytes, target: int) -> tuple[dict[str, Any], Any]:
+        copy = shutil.copytree(node.dir, f"{c.dir}/copy{target}")
+        corrupt_row(copy, "job_rows", "instr(value, ?) > 0", text)
+        (first,), plan = recovered(c, copy, "--accept-loss", ids=(target,))
+        found = {user: fields(first.call("SCHEDULE", "GET", f"of-{user}")) for user in users}
+        return {user: (s.get("user"), s["next-at"] is not None) for user, s in found.items()}, losses_of(plan)
+
+    users = "active", "disabled", "renewed"
+    permissions = "on", ">password", "~*", "+@all"
+    with Cluster(1, segment_bytes="64k") as c:
+        node = c.nodes[0]
+        node.call("QUEUE", "PUT", "mail", "lost-payload" * 100, "ID", "large")
+        for user in users:
+            node.call("ACL", "SETUSER", user, *permissions)
+            with node.wire() as w:
+                w.call("AUTH", user, "password")
+                w.call("SCHEDULE", "SET", f"of-{user}", "@yearly", "mail")
+        node.call("ACL", "SETUSER", "disabled", "off")
+        node.call("ACL", "DELUSER", "renewed")
+        node.call("ACL", "SETUSER", "renewed", *permissions)
+        stop(node)
+        for path in Path(node.dir).glob("log-*"):
+            path.unlink()
+
+        schedules, _ = schedules_after_the_loss_of(b"lost-payload", 7)
+        expect(schedules == {user: (user.encode(), user == "active") for user in users}, "%s", schedules)
+        schedules, losses = schedules_after_the_loss_of(b"qmail", 8)  # This row has the names with their users.
+        expect(set(schedules.values()) == {(None, False)}, "%s", schedules)
+        expect({("unverified", "schedule", f"of-{user}") for user in users} <= losses, "%s", losses)
