@@ -1,5 +1,6 @@
 /* dispatch.c - dispatches a command line, and turns errors into exit statuses. */
 #include "node/cli/dispatch.h"
+#include "node/cli/base/loss.h"
 #include "node/cli/base/namespace.h"
 #include "node/cli/base/process_title.h"
 #include "node/cli/base/variables.h"
@@ -186,7 +187,7 @@ int dispatch_command_line(int argc, char **argv, const struct server_code *serve
     if (getpid() == 1) /* The first process of a container is immune to signals that it does not handle. */
         pool_begin(1);
     if (status == CTL_OK)
-        status = run(&line, server);
+        status = loss_final_status(run(&line, server));
     options_release(&line);
     if (fflush(stdout) != 0 || ferror(stdout))
         return ctl_say(CTL_OUTPUT, "cannot write to standard output");

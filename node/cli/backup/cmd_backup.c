@@ -118,10 +118,9 @@ static void note_if_verb(struct errand *e, const char *target)
         if (strcasecmp(target, verbs[i]) != 0)
             continue;
         progress_end(&e->progress);
-        ctl_say(CTL_OK, "warning: '%s' is not a subcommand, so a NEW BACKUP was written to the file ./%s", target,
-                target);
-        ctl_say(CTL_OK, "to inspect a backup, use 'holdfast backup verify FILE'; 'holdfast status' reports a missing "
-                        "or old backup");
+        ctl_note("warning: '%s' is not a subcommand, so a NEW BACKUP was written to the file ./%s", target, target);
+        ctl_note("to inspect a backup, use 'holdfast backup verify FILE'; 'holdfast status' reports a missing "
+                 "or old backup");
     }
 }
 

@@ -156,8 +156,8 @@ static enum ctl_exit cmd_export(struct ctl *ctl)
         printf("exported %s to %s\n", contents_text(&c.sink.read, contents), ctl->argv[0]);
     fflush(stdout);
     if (ok && to_file && is_named_like_sqlite(ctl->argv[0]))
-        ctl_say(CTL_OK, "warning: %s contains JSON Lines; for a SQLite database, use 'holdfast export --sqlite FILE'",
-                ctl->argv[0]);
+        ctl_note("warning: %s contains JSON Lines; for a SQLite database, use 'holdfast export --sqlite FILE'",
+                 ctl->argv[0]);
     summary_print_warnings(&c.sink);
     if (ok)
         summary_print_omissions(stderr, "left out:\n", &c.sink.omissions);

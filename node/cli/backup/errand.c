@@ -125,7 +125,7 @@ static bool fetch_from(struct errand *e, const struct report_node *node, struct 
         f.node++;
     if (e->job.fault != JOB_FINE && e->job.fault != JOB_BUSY) {
         progress_end(&e->progress);
-        ctl_say(CTL_OK, "%s; trying %s", e->job.why, node->address);
+        ctl_note("%s; trying %s", e->job.why, node->address);
     }
     e->job.fault = JOB_FINE;
     bool ok = fetch_backup(&e->job, &f);
@@ -149,8 +149,7 @@ bool errand_fetch(struct errand *e, struct draft *into)
         }
     }
     if (n > 0 && !e->report.serves && !option_given(e->ctl.options, "force"))
-        ctl_say(
-            CTL_OK,
+        ctl_note(
             "the cluster is unavailable; 'holdfast backup --force' copies a node's local state, which may be stale");
     return false;
 }
@@ -165,10 +164,9 @@ bool errand_verify(struct errand *e, const char *path)
         return job_fail(&e->job, JOB_INPUT, "%s: %s", path, error);
     if (e->info.made_s == 0) {
         progress_end(&e->progress);
-        ctl_say(CTL_OK,
-                "warning: %s was not made by 'holdfast backup' and may lack recent writes. If the node's data "
-                "directory still exists, use 'holdfast recover' on it",
-                path);
+        ctl_note("warning: %s was not made by 'holdfast backup' and may lack recent writes. If the node's data "
+                 "directory still exists, use 'holdfast recover' on it",
+                 path);
     }
     return true;
 }

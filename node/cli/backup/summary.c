@@ -117,7 +117,7 @@ static void print_loaded(const struct loader *l)
 void summary_print_warnings(struct sink *s)
 {
     while (s->n_warnings_printed < s->n_warnings)
-        ctl_say(CTL_OK, "warning: %s", s->warnings[s->n_warnings_printed++].text);
+        ctl_note("warning: %s", s->warnings[s->n_warnings_printed++].text);
 }
 
 enum ctl_exit summary_print_loaded(const struct ctl *ctl, const struct loader *l)
@@ -129,15 +129,15 @@ enum ctl_exit summary_print_loaded(const struct ctl *ctl, const struct loader *l
     else
         print_loaded(l);
     if (s->has_source_been_written)
-        ctl_say(CTL_OK, "warning: the source executed writes while it was read, and the copy may lack some of them; "
-                        "stop its writers, then import with --replace");
+        ctl_note("warning: the source executed writes while it was read, and the copy may lack some of them; "
+                 "stop its writers, then import with --replace");
     summary_print_warnings(l->sink);
     if (s->may_lack_values)
-        ctl_say(CTL_OK, "warning: " MAY_LACK_VALUES "; if you used that option, import the full output with --replace");
+        ctl_note("warning: " MAY_LACK_VALUES "; if you used that option, import the full output with --replace");
     if (l->users.n_written > 0)
-        ctl_say(CTL_OK, "note: a backup has no bundles, and those of another cluster do not work here; to get bundles, "
-                        "copy the users' password files into DIR/users/ and run 'holdfast setup renew DIR', or run "
-                        "'holdfast user rotate NAME'");
+        ctl_note("note: a backup has no bundles, and those of another cluster do not work here; to get bundles, "
+                 "copy the users' password files into DIR/users/ and run 'holdfast setup renew DIR', or run "
+                 "'holdfast user rotate NAME'");
     if (l->n > 0 || l->jobs.n > 0 || s->read.n[CONTENT_USERS] > 0)
         return status;
     if (!s->wants_only_users && omissions_skipped(&s->omissions) > 0)

@@ -61,13 +61,10 @@ enum ctl_exit ctl_run_verb(struct ctl *ctl)
     return ctl->argc - 1 >= v->args_min && ctl->argc - 1 <= v->args_max ? v->run(ctl) : ctl_usage(ctl->command, v);
 }
 
-enum ctl_exit ctl_say(enum ctl_exit status, const char *format, ...)
+[[gnu::format(printf, 1, 0)]] static void print_message(const char *format, va_list args)
 {
     char *message;
-    va_list args;
-    va_start(args, format);
     int len = vasprintf(&message, format, args);
-    va_end(args);
     if (len >= 0)
         secret_hide_logins(message);
     fflush(stdout);
@@ -78,19 +75,36 @@ enum ctl_exit ctl_say(enum ctl_exit status, const char *format, ...)
     fputc('\n', stderr);
     if (len >= 0)
         free(message);
+}
+
+enum ctl_exit ctl_say(enum ctl_exit status, const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    print_message(format, args);
+    va_end(args);
     return status;
+}
+
+enum ctl_exit ctl_note(const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    print_message(format, args);
+    va_end(args);
+    return CTL_OK;
 }
 
 enum ctl_exit ctl_failed(const struct ctl *ctl, int rc)
 {
     if (rc == FENCED_CALL_ELOST)
         return ctl_say(CTL_LOCK_LOST, "%s", fenced_call_message());
-    ctl_say(CTL_OK, "%s", rc == CLIENT_ENOMEM ? "out of memory" : client_message(ctl->client));
+    ctl_note("%s", rc == CLIENT_ENOMEM ? "out of memory" : client_message(ctl->client));
     if (rc == CLIENT_EDENIED && fenced_call_message()[0] != '\0')
-        ctl_say(CTL_OK, "%s", fenced_call_message());
+        ctl_note("%s", fenced_call_message());
     if (rc != CLIENT_ENOMEM && rc != CLIENT_EINVAL && rc != CLIENT_EUNKNOWN && rc != CLIENT_EDENIED &&
         client_ignored_profile(ctl->client))
-        ctl_say(CTL_OK, "the client profile %s " CLIENT_PROFILE_IGNORED, client_ignored_profile(ctl->client));
+        ctl_note("the client profile %s " CLIENT_PROFILE_IGNORED, client_ignored_profile(ctl->client));
     switch (rc) {
     case CLIENT_EINVAL:
         return CTL_USAGE;

@@ -46,8 +46,11 @@ struct ctl {
 struct client *ctl_open(const struct ctl *ctl, unsigned session_ttl_ms, unsigned timeout_ms, enum ctl_exit *ret_status);
 /* The same for a client that retries its writes, and has each applied exactly once. Its first write opens a session. */
 struct client *ctl_open_writer(const struct ctl *ctl, enum ctl_exit *ret_status);
-/* Tell it on stderr; returns the status. */
+/* Reports a failure on stderr, and returns its status, which is not CTL_OK. */
 [[gnu::format(printf, 2, 3)]] enum ctl_exit ctl_say(enum ctl_exit status, const char *format, ...);
+/* Prints progress or advice on stderr, and returns CTL_OK. The result must be right and complete for a script that
+ * never reads the message. Otherwise use loss.h. */
+[[gnu::format(printf, 1, 2)]] enum ctl_exit ctl_note(const char *format, ...);
 /* Rejects a pattern in place of a prefix, which would select nothing. Accepts NULL. A failure has been reported. */
 enum ctl_exit ctl_check_prefix(const char *prefix);
 /* An error of a client or of fenced_call() as an exit status, told on stderr. */

@@ -140,8 +140,8 @@ static enum ctl_exit shift_local(const char *option, const char *text, int64_t *
                        moment_text(*time_ms - after * 1000, second));
     *time_ms -= (fits_before ? before : after) * 1000;
     if (local_offset_s(*time_ms / 1000) != 0)
-        ctl_say(CTL_OK, "note: --%s '%s' was read as a time in %s (%s)" UTC_ADVICE, option, text,
-                getenv("TZ") != NULL ? getenv("TZ") : "the local zone", moment_local("%Z, UTC%z", *time_ms).text);
+        ctl_note("note: --%s '%s' was read as a time in %s (%s)" UTC_ADVICE, option, text,
+                 getenv("TZ") != NULL ? getenv("TZ") : "the local zone", moment_local("%Z, UTC%z", *time_ms).text);
     return CTL_OK;
 }
 

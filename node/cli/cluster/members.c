@@ -171,7 +171,7 @@ void members_locate(const struct members *list, const char *message)
 {
     for (const struct member *m = list->all; m < list->all + list->n; m++)
         if (mentions(message, m->id))
-            ctl_say(CTL_OK, "node %" PRId64 " is at %s", m->id, member_address(m->client_address, m->peer_address));
+            ctl_note("node %" PRId64 " is at %s", m->id, member_address(m->client_address, m->peer_address));
 }
 
 /* Scripts may read "leader" and "not linked" from the table. */
@@ -253,8 +253,8 @@ static enum ctl_exit check_unambiguous(const struct ctl *ctl, const char *name)
     if (hosted == NULL || runs_on(named, name))
         return CTL_OK;
     if (named == NULL)
-        return ctl_say(CTL_OK, "%s means node %s; for node %" PRId64 " on the host %s, write %s", name, name + 1,
-                       hosted->id, name, hosted->peer_address);
+        return ctl_note("%s means node %s; for node %" PRId64 " on the host %s, write %s", name, name + 1, hosted->id,
+                        name, hosted->peer_address);
     return ctl_say(CTL_USAGE,
                    "%s is ambiguous: node %s is at %s, and the host %s runs node %" PRId64
                    "; give the ID without 'n', or the address with its port",

@@ -85,10 +85,9 @@ static void report_possible_moves(const struct report *r)
     struct move moves[CLIENT_NODES_MAX];
     size_t n = moves_find_possible(r, moves);
     for (const struct move *m = moves; m < moves + n; m++)
-        ctl_say(CTL_OK,
-                "node %s is configured with the peer address %s, but stays listed at %s, which is not known to fail; "
-                "before you retire that address, run: holdfast member update-address %s %s",
-                m->id, m->to, m->from, m->id, m->to);
+        ctl_note("node %s is configured with the peer address %s, but stays listed at %s, which is not known to fail; "
+                 "before you retire that address, run: holdfast member update-address %s %s",
+                 m->id, m->to, m->from, m->id, m->to);
 }
 
 static enum ctl_exit settle(const struct ctl *ctl, const struct report *r)

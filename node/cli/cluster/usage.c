@@ -166,7 +166,7 @@ void usage_note_locks(const struct ctl *ctl, const char *rules)
             client_call(ctl->client, false, 4, (const char *const[]){"LOCK", "LIST", "MATCH", prefix}, NULL, &list);
         if (list != NULL && list->type == RESP_ARRAY && list->n > 0) {
             prefix[len] = '\0';
-            ctl_say(CTL_OK, "locks that start with '%s' and are still held: %" PRId64, prefix, list->n);
+            ctl_note("locks that start with '%s' and are still held: %" PRId64, prefix, list->n);
             fputs("If no other user needs them, run: holdfast lock break --prefix ", stderr);
             escape_print_shell_word(stderr, prefix);
             fprintf(stderr, "%s\n", namespace_opt_out());
@@ -197,7 +197,7 @@ void usage_note_schedules(const struct ctl *ctl, const char *user, bool has_lost
                     (const size_t[]){strlen("SCHEDULE"), strlen("LIST"), strlen("FROM"), from.len}, &page);
         resp_value_free(previous);
         if (page == nullptr || page->type != RESP_ARRAY || page->n != 2) {
-            ctl_say(CTL_OK, "warning: cannot list the schedules of %s; see 'holdfast schedule list'", user);
+            ctl_note("warning: cannot list the schedules of %s; see 'holdfast schedule list'", user);
             break;
         }
         for (int64_t i = 0; i < page->parts[1].n; i++)

@@ -203,10 +203,9 @@ static void warn_of_full_disk(struct dev_cluster *c)
     for (int i = 0; i < c->size && !is_full; i++)
         is_full = local_node_is_short_of_disk(&c->nodes[i]);
     if (is_full)
-        ctl_say(CTL_OK,
-                "warning: the disk of %s is nearly full, so writes fail with MISCONF; free some space, or start a "
-                "cluster in a directory on another disk",
-                c->directory);
+        ctl_note("warning: the disk of %s is nearly full, so writes fail with MISCONF; free some space, or start a "
+                 "cluster in a directory on another disk",
+                 c->directory);
 }
 
 /* Nodes that run already may be of an older version, which keeps the feature level down. */
@@ -252,8 +251,8 @@ enum ctl_exit dev_cluster_supervise(struct dev_cluster *c)
                 continue;
             if (n->status != 0 && n->status != CTL_SIGNALLED + SIGKILL)
                 return report_exit(n);
-            ctl_say(CTL_OK, "node %d %s; restarting it in %d s", n->id, n->status == 0 ? "has shut down" : "was killed",
-                    RESTART_MS / 1000);
+            ctl_note("node %d %s; restarting it in %d s", n->id, n->status == 0 ? "has shut down" : "was killed",
+                     RESTART_MS / 1000);
             restart_ms[i] = channel_now_ms() + RESTART_MS;
         }
     }
@@ -293,7 +292,7 @@ enum ctl_exit dev_cluster_stop(struct dev_cluster *c)
     char path[PATH_MAX];
     enum ctl_exit status = signal_and_wait(c, SIGTERM);
     if (status == CTL_OK && dev_cluster_count_running(c) > 0) {
-        ctl_say(CTL_OK, "a node did not stop within %d s; killing it", STOP_MS / 1000);
+        ctl_note("a node did not stop within %d s; killing it", STOP_MS / 1000);
         status = signal_and_wait(c, SIGKILL);
     }
     if (status == CTL_OK && dev_cluster_count_running(c) > 0)

@@ -178,8 +178,8 @@ enum ctl_exit recovered_users_apply(const char *dir, const struct bundle *b)
     const struct store_options o = {
         .dir = dir, .cluster_id = info.cluster_id, .cache_bytes = CACHE_BYTES, .checkpoint_bytes = CACHE_BYTES};
     if (b->users == NULL)
-        return ctl_say(CTL_OK, "warning: this bundle is of version 0.4 or older, so the cluster keeps the recovered "
-                               "users and passwords; check them with 'holdfast user list'");
+        return ctl_note("warning: this bundle is of version 0.4 or older, so the cluster keeps the recovered "
+                        "users and passwords; check them with 'holdfast user list'");
     if (copy_look(path.text, false, error, &info) != 0 || store_open(&o, error, &m.store) != 0)
         return ctl_say(CTL_INPUT, "cannot open %s: %s", path.text, error);
     m.version = store_users_version(m.store);

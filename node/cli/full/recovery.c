@@ -74,10 +74,9 @@ static void print_skips(const struct skips *s)
     char text[APPLY_MARK_TEXT_BYTES];
     for (const struct skip *skip = s->all; skip < s->all + s->n; skip++)
         if (skip->mark.index != 0)
-            ctl_say(CTL_OK, "omitted %s", apply_mark_text(&skip->mark, text));
+            ctl_note("omitted %s", apply_mark_text(&skip->mark, text));
         else
-            ctl_say(CTL_OK, "log entry %" PRIu64 " was kept, because the recovered state has already applied it",
-                    skip->index);
+            ctl_note("log entry %" PRIu64 " was kept, because the recovered state has already applied it", skip->index);
 }
 
 static void print_remains(const struct remains *r)
@@ -295,10 +294,9 @@ static void warn_if_diverged(const struct remains *a, const struct remains *b)
 {
     if (a->has_state && b->has_state && memcmp(a->cluster_id, b->cluster_id, sizeof a->cluster_id) == 0 &&
         a->copy.state.applied == b->copy.state.applied && a->copy.source_hash != b->copy.source_hash)
-        ctl_say(CTL_OK,
-                "warning: the states of %s and %s differ at index %" PRIu64
-                ", and the plan may use the wrong one; see docs/operating/runbook.md#states-have-diverged",
-                a->path, b->path, a->copy.state.applied);
+        ctl_note("warning: the states of %s and %s differ at index %" PRIu64
+                 ", and the plan may use the wrong one; see docs/operating/runbook.md#states-have-diverged",
+                 a->path, b->path, a->copy.state.applied);
 }
 
 static bool suffices(const struct plan *p, uint64_t until)
@@ -345,7 +343,7 @@ static enum ctl_exit choose_plan(struct recovery *v, uint64_t until)
         if (!ok)
             return ctl_say(CTL_INPUT, "cannot salvage the state: %s. TMPDIR needs space for two state files", error);
         if (v->salvaged.trouble[0] != '\0')
-            ctl_say(CTL_OK, "warning: cannot salvage %s", v->salvaged.trouble);
+            ctl_note("warning: cannot salvage %s", v->salvaged.trouble);
     }
     if (v->salvaged.owner != NULL) {
         while (v->n > n_copies)
@@ -374,12 +372,11 @@ static void warn_if_unproven(const struct recovery *v)
     struct plan next;
     uint64_t index = v->timeline.after.index;
     if (index == 0)
-        ctl_say(CTL_OK, "note: the logs have no write after that time, so this is their latest state");
+        ctl_note("note: the logs have no write after that time, so this is their latest state");
     else if (!v->timeline.latest.is_complete && plan_make(v->all, v->n, index, &next) && next.committed < index)
-        ctl_say(CTL_OK,
-                "warning: the copies do not show that entry %" PRIu64 ", the first after that time, was committed, so "
-                "another leader may have acknowledged earlier writes. To be sure, add another node's data directory",
-                index);
+        ctl_note("warning: the copies do not show that entry %" PRIu64 ", the first after that time, was committed, so "
+                 "another leader may have acknowledged earlier writes. To be sure, add another node's data directory",
+                 index);
 }
 
 static enum ctl_exit find_index(struct recovery *v, uint64_t *ret)
@@ -430,11 +427,10 @@ static enum ctl_exit make_plan(struct recovery *v, int n, char **paths)
         for (int k = 0; k < i; k++)
             warn_if_diverged(&v->all[k], &v->all[i]);
     if (until != 0 && v->plan.committed < v->plan.index)
-        ctl_say(CTL_OK,
-                "warning: the copies do not show that the entries after index %" PRIu64
-                " were committed, so the result may contain writes that never took effect. To be sure, use the data "
-                "directory of a node that was up to date and shut down cleanly",
-                v->plan.committed);
+        ctl_note("warning: the copies do not show that the entries after index %" PRIu64
+                 " were committed, so the result may contain writes that never took effect. To be sure, use the data "
+                 "directory of a node that was up to date and shut down cleanly",
+                 v->plan.committed);
     return CTL_OK;
 }
 
@@ -587,10 +583,10 @@ static enum ctl_exit apply(struct recovery *v)
                        v->rebuild.error);
     print_skips(&v->rebuild.skips);
     if (v->plan.has_loss && !v->options->json && !option_given(v->options, "accept-loss"))
-        ctl_say(CTL_OK, "warning: the recovered data is incomplete; start the node only if you accept the listed loss");
+        ctl_note("warning: the recovered data is incomplete; start the node only if you accept the listed loss");
     if (v->rebuild.policy_trouble[0] != '\0')
-        ctl_say(CTL_OK, "warning: cannot read the old policy (%s); set the quota, audit, web and TLS settings by hand",
-                v->rebuild.policy_trouble);
+        ctl_note("warning: cannot read the old policy (%s); set the quota, audit, web and TLS settings by hand",
+                 v->rebuild.policy_trouble);
     if (!v->options->json && option_given(v->options, "until") && members == NULL)
         printf("\nWhat to do next: holdfast restore %s/" STORE_FILE " --database N --prefix TEXT\n",
                path_quote(v->rebuild.into).text);

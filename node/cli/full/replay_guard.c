@@ -16,7 +16,7 @@ static enum ctl_exit advise(const struct ctl *ctl, const struct apply_mark *mark
 {
     char text[APPLY_MARK_TEXT_BYTES];
     const char *earlier = option_text(ctl->options, "omit-command");
-    ctl_say(CTL_OK, "%s while applying %s; see " APPLY_MARK_RUNBOOK, what, apply_mark_text(mark, text));
+    ctl_note("%s while applying %s; see " APPLY_MARK_RUNBOOK, what, apply_mark_text(mark, text));
     if (mark->position == 0)
         return ctl_say(CTL_INPUT, "%s, or give up all later writes with --until %" PRIu64, remedy, mark->index - 1);
     return ctl_say(CTL_INPUT, "%s, or leave out that command with --omit-command %s%s%" PRIu64 ":%" PRIu32, remedy,

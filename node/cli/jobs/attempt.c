@@ -19,7 +19,7 @@ static void tell(const struct taken_job *job, const char *what)
 {
     char id[ESCAPE_GROWTH_MAX * JOB_ID_BYTES_MAX + 1];
     escape_line(bytes_at(job->id->bytes, job->id->len), id, sizeof id);
-    ctl_say(CTL_OK, "job '%s' of queue '%s', attempt %" PRId64 ": %s", id, job->queue, job->attempt, what);
+    ctl_note("job '%s' of queue '%s', attempt %" PRId64 ": %s", id, job->queue, job->attempt, what);
 }
 
 struct stop_text {

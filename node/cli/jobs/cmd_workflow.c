@@ -24,16 +24,16 @@ static void note_signal(const struct ctl *ctl, const struct resp_value *run)
 {
     const char *name = ctl->argv[1];
     if (workflow_in_state(run, "pending"))
-        ctl_say(CTL_OK, "workflow '%s' has not started; check the name if that is unexpected", name);
+        ctl_note("workflow '%s' has not started; check the name if that is unexpected", name);
     else if (view_field(run, "ending") != NULL)
-        ctl_say(CTL_OK, "workflow '%s' is ending, so no step will consume the signal", name);
+        ctl_note("workflow '%s' is ending, so no step will consume the signal", name);
     else if (workflow_in_state(run, "failed") || workflow_in_state(run, "stopped"))
-        ctl_say(CTL_OK, "nothing will resume workflow '%s': it has %s; see 'holdfast workflow show'", name,
-                view_text(run, "state"));
+        ctl_note("nothing will resume workflow '%s': it has %s; see 'holdfast workflow show'", name,
+                 view_text(run, "state"));
     else
         workflow_note_resumer(ctl, run);
     if (workflow_needs_code(run))
-        ctl_say(CTL_OK, "workflow '%s' waits for a worker with matching code; see 'holdfast workflow show'", name);
+        ctl_note("workflow '%s' waits for a worker with matching code; see 'holdfast workflow show'", name);
 }
 
 static enum ctl_exit print_signaled(const struct ctl *ctl, struct resp_value *reply)
@@ -45,7 +45,7 @@ static enum ctl_exit print_signaled(const struct ctl *ctl, struct resp_value *re
         return status;
     struct resp_value *run = workflow_peek(ctl, ctl->argv[1]);
     if (n == REPEATED)
-        ctl_say(CTL_OK, "workflow '%s' has already received a signal with this ID, so nothing was sent", ctl->argv[1]);
+        ctl_note("workflow '%s' has already received a signal with this ID, so nothing was sent", ctl->argv[1]);
     if (run != NULL && (n == STORED || (view_field(run, "ending") == NULL && !workflow_has_finished(run))))
         note_signal(ctl, run);
     resp_value_free(run);
@@ -93,16 +93,15 @@ static void note_ending(const struct ctl *ctl, const struct resp_value *run)
     const char *name = ctl->argv[1];
     int64_t n_undo = option_given(ctl->options, "force") ? 0 : workflow_read_undos(ctl, run).n_left;
     if (workflow_in_state(step, "running"))
-        ctl_say(CTL_OK, "workflow '%s' has not ended yet: its worker is still executing step '%s'", name,
-                view_text(step, "name"));
+        ctl_note("workflow '%s' has not ended yet: its worker is still executing step '%s'", name,
+                 view_text(step, "name"));
     if (workflow_in_state(step, "mapping") && map != NULL)
-        ctl_say(CTL_OK,
-                "workflow '%s' has not ended yet: jobs or child runs in queue '%s' must end first (%" PRId64 " left)%s",
-                name, view_text(map, "queue"), view_int(map, "open"),
-                option_given(ctl->options, "force") ? "" : ", which needs their workers");
+        ctl_note("workflow '%s' has not ended yet: jobs or child runs in queue '%s' must end first (%" PRId64
+                 " left)%s",
+                 name, view_text(map, "queue"), view_int(map, "open"),
+                 option_given(ctl->options, "force") ? "" : ", which needs their workers");
     if (n_undo > 0)
-        ctl_say(CTL_OK, "workflow '%s' has not ended yet: a worker must run its undo steps (%" PRId64 " left)", name,
-                n_undo);
+        ctl_note("workflow '%s' has not ended yet: a worker must run its undo steps (%" PRId64 " left)", name, n_undo);
     workflow_note_resumer(ctl, run);
 }
 
@@ -125,7 +124,7 @@ static enum ctl_exit print_canceled(const struct ctl *ctl, struct resp_value *re
     if (is_ending && !workflow_print_decision(ctl, run, stderr))
         note_ending(ctl, run);
     else if (n != 0 && workflow_has_finished(run) && workflow_read_undos(ctl, run).n_left > 0)
-        ctl_say(CTL_OK, "workflow '%s' has ended without all of its undo steps; clean up by hand", ctl->argv[1]);
+        ctl_note("workflow '%s' has ended without all of its undo steps; clean up by hand", ctl->argv[1]);
     resp_value_free(run);
     return n != 0 ? view_changed(ctl, true) : CTL_NO;
 }

@@ -24,7 +24,7 @@ static int write_once(struct job_worker *w, unsigned wait_ms, const struct clien
 static void note_outage(struct job_worker *w, const char *message)
 {
     if (!w->is_cut_off)
-        ctl_say(CTL_OK, "the cluster is unavailable, retrying: %s", message);
+        ctl_note("the cluster is unavailable, retrying: %s", message);
     w->is_cut_off = true;
     channel_pause(JOB_WORKER_PAUSE_MS);
 }
@@ -42,7 +42,7 @@ static int write_until(struct job_worker *w, bool (*gives_up)(void), unsigned wa
         int rc = write_once(w, wait_ms, r, ret);
         bool may_retry = rc == 0 ? is_put_off(*ret) : rc == CLIENT_EUNAVAILABLE || rc == CLIENT_EUNKNOWN;
         if (rc == 0 && !may_retry && w->is_cut_off) {
-            ctl_say(CTL_OK, "the cluster is available again");
+            ctl_note("the cluster is available again");
             w->is_cut_off = false;
         }
         if (!may_retry || gives_up())

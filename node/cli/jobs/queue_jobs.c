@@ -179,7 +179,7 @@ static enum ctl_exit tally_end(const struct ctl *ctl, struct tally *t, enum ctl_
         return status;
     if (ctl->argc > 2)
         return CTL_NO;
-    return ctl_say(CTL_OK, "jobs skipped: %" PRId64 "; last reason: %s", t->n_skipped, t->reason);
+    return ctl_note("jobs skipped: %" PRId64 "; last reason: %s", t->n_skipped, t->reason);
 }
 
 /* Returns NULL if the job has changed, or if the reply is an error that does not concern this job alone. */

@@ -21,8 +21,8 @@ static enum ctl_exit print_id(const struct ctl *ctl, const struct resp_value *id
     text_print_value(id->bytes, id->len);
     if (is_new)
         return CTL_OK;
-    return ctl_say(CTL_OK, "job '%s' already exists, so %s", id->bytes,
-                   option_given(ctl->options, "replace") ? "its payload was replaced" : "nothing was added");
+    return ctl_note("job '%s' already exists, so %s", id->bytes,
+                    option_given(ctl->options, "replace") ? "its payload was replaced" : "nothing was added");
 }
 
 /* ---- One job ---- */
@@ -70,7 +70,7 @@ static enum ctl_exit check_lines(const struct ctl *ctl, const struct buf *input)
             return CTL_INPUT;
     }
     if (!next_line(&(struct text_lines){buf_bytes(input)}, &(struct bytes){0}))
-        ctl_say(CTL_OK, "standard input is empty, so no job was put");
+        ctl_note("standard input is empty, so no job was put");
     return CTL_OK;
 }
 

@@ -22,10 +22,9 @@ static enum ctl_exit resume_page(const struct ctl *ctl, struct resp_value *maps,
         if (view_int(&maps[i], "paused") == 0 || is_excepted(ctl, name))
             continue;
         if (view_int(&maps[i], "stopped") != 0) { /* Resuming takes it over, which needs a decision of its own. */
-            ctl_say(CTL_OK,
-                    "the schedule '%s' stays paused, because its user has lost access; to take it over, "
-                    "resume it by name",
-                    name->bytes);
+            ctl_note("the schedule '%s' stays paused, because its user has lost access; to take it over, "
+                     "resume it by name",
+                     name->bytes);
             continue;
         }
         status =

@@ -115,7 +115,7 @@ static void print_decisions(const struct ctl *ctl, const struct buf *names)
     int n_printed = 0;
     for (size_t at = 0, n = 0; pieces_next(names, &at, &name); n++) {
         if (n == EXAMINED_MAX || n_printed == DECISIONS_MAX) {
-            ctl_say(CTL_OK, "further runs may need a decision; see 'holdfast workflow show NAME'");
+            ctl_note("further runs may need a decision; see 'holdfast workflow show NAME'");
             return;
         }
         struct resp_value *run = workflow_peek(ctl, (const char *)name.base);

@@ -110,29 +110,25 @@ void workflow_note_resumer(const struct ctl *ctl, const struct resp_value *run)
     case RESUMER_WORKER:
         break;
     case RESUMER_PAUSED:
-        ctl_say(CTL_OK,
-                "workflow '%s' waits because queue '%s' is paused; use 'holdfast queue resume' as a user that may "
-                "change the queue",
-                name, queue);
+        ctl_note("workflow '%s' waits because queue '%s' is paused; use 'holdfast queue resume' as a user that may "
+                 "change the queue",
+                 name, queue);
         break;
     case RESUMER_PROGRAM:
-        ctl_say(CTL_OK, "workflow '%s' resumes when a program starts it again", name);
+        ctl_note("workflow '%s' resumes when a program starts it again", name);
         break;
     case RESUMER_DEAD_JOB:
-        ctl_say(CTL_OK,
-                "nothing will resume workflow '%s': job '%s' of queue '%s' is dead or canceled; retry that job with "
-                "'holdfast queue retry'",
-                name, job, queue);
+        ctl_note("nothing will resume workflow '%s': job '%s' of queue '%s' is dead or canceled; retry that job with "
+                 "'holdfast queue retry'",
+                 name, job, queue);
         break;
     case RESUMER_LOST_JOB:
         if (view_int(run, "defined") != 0)
-            ctl_say(CTL_OK, "nothing will resume workflow '%s': its job is gone; 'holdfast workflow retry' adds one",
-                    name);
+            ctl_note("nothing will resume workflow '%s': its job is gone; 'holdfast workflow retry' adds one", name);
         else
-            ctl_say(CTL_OK,
-                    "nothing will resume workflow '%s': job '%s' of queue '%s' is done or gone; put a job that starts "
-                    "the run, or start its program",
-                    name, job, queue);
+            ctl_note("nothing will resume workflow '%s': job '%s' of queue '%s' is done or gone; put a job that starts "
+                     "the run, or start its program",
+                     name, job, queue);
         break;
     }
 }

@@ -21,8 +21,8 @@ static enum ctl_exit judge_existing(const struct ctl *ctl, const struct resp_val
 {
     if (workflow_is_final(run))
         return workflow_refuse_final(ctl, run);
-    ctl_say(CTL_OK, "workflow '%s' already exists%s%s, so nothing was started and its input is unchanged", name,
-            run != nullptr ? " in state " : "", run != nullptr ? view_text(run, "state") : "");
+    ctl_note("workflow '%s' already exists%s%s, so nothing was started and its input is unchanged", name,
+             run != nullptr ? " in state " : "", run != nullptr ? view_text(run, "state") : "");
     if (workflow_is_ending(run))
         return ctl_say(CTL_REFUSED, "workflow '%s' is ending, and cannot succeed; start a run with a new ID", name);
     return workflow_in_state(run, "stopped") ? CTL_NO : CTL_OK;

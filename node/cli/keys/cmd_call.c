@@ -63,7 +63,7 @@ static enum ctl_exit report_failure(const struct ctl *ctl, enum route_kind kind,
                        ctl->timeout_ms);
     enum ctl_exit status = ctl_failed(ctl, rc);
     if (kind == ROUTE_UNKNOWN && rc == CLIENT_EUNKNOWN)
-        ctl_say(CTL_OK, "the command was not retried, because this user may not run COMMAND INFO; grant +command|info");
+        ctl_note("the command was not retried, because this user may not run COMMAND INFO; grant +command|info");
     return status;
 }
 

@@ -101,7 +101,7 @@ static enum ctl_exit break_batch(const struct ctl *ctl, const struct resp_value 
 static enum ctl_exit break_listed(const struct ctl *ctl, const struct resp_value *list, const char *prefix)
 {
     int64_t n_broken = 0;
-    ctl_say(CTL_OK, "locks that start with '%s': %" PRId64, prefix, list->n);
+    ctl_note("locks that start with '%s': %" PRId64, prefix, list->n);
     enum ctl_exit status = list->n > 0 ? operator_confirm(ctl->options, "Break these locks?", false, "broken") : CTL_OK;
     if (status != CTL_OK)
         return status;

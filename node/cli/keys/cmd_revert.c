@@ -44,8 +44,8 @@ static enum ctl_exit print_change(const struct ctl *ctl, const struct resp_value
         return ctl_print_json(view_json(change));
     if (view_field(change, "problem") != NULL) {
         struct bytes key = bytes_field(change, "key");
-        return ctl_say(CTL_OK, "%s '%.*s': %s", view_int(change, "left-alone") != 0 ? "leaving alone" : "cannot revert",
-                       (int)key.len, key.base, view_text(change, "problem"));
+        return ctl_note("%s '%.*s': %s", view_int(change, "left-alone") != 0 ? "leaving alone" : "cannot revert",
+                        (int)key.len, key.base, view_text(change, "problem"));
     }
     if (view_field(change, "to-revision") != NULL)
         snprintf(then, sizeof then, "revision %" PRId64, view_int(change, "to-revision"));
@@ -74,8 +74,7 @@ static enum ctl_exit report_key(const struct ctl *ctl, const struct resp_value *
         printf("reverted to revision %" PRId64 "\n", view_int(change, "to-revision"));
     else
         puts(changes ? "deleted, because the key did not exist then" : "no difference");
-    return view_field(change, "warning") != NULL ? ctl_say(CTL_OK, "warning: %s", view_text(change, "warning"))
-                                                 : CTL_OK;
+    return view_field(change, "warning") != NULL ? ctl_note("warning: %s", view_text(change, "warning")) : CTL_OK;
 }
 
 static enum ctl_exit revert_key(const struct ctl *ctl, struct condition condition, void *context)
@@ -140,7 +139,7 @@ static enum ctl_exit preview(const struct ctl *ctl, struct ctl_request *revert, 
     if (n_problems > n_left_alone && !option_given(ctl->options, "skip"))
         return ctl_say(CTL_REFUSED, "keys that cannot be reverted: %" PRId64 "; --skip leaves them out",
                        n_problems - n_left_alone);
-    return ctl_say(CTL_OK, "keys to revert: %" PRId64, *ret_n_changes);
+    return ctl_note("keys to revert: %" PRId64, *ret_n_changes);
 }
 
 /* Counts the keys that would return without their TTL. A user may be allowed to revert without VERSIONS DIFF. */
@@ -169,7 +168,7 @@ static enum ctl_exit report_prefix(const struct ctl *ctl, const struct resp_valu
     if (ctl->options->json)
         return ctl_print_json(json_pack("{s:I, s:I}", "changed", changed, "skipped", skipped));
     printf("reverted %lld key%s\n", changed, changed == 1 ? "" : "s");
-    return skipped == 0 ? CTL_OK : ctl_say(CTL_OK, "keys skipped: %lld; --dry-run names them", skipped);
+    return skipped == 0 ? CTL_OK : ctl_note("keys skipped: %lld; --dry-run names them", skipped);
 }
 
 static enum ctl_exit revert_prefix(const struct ctl *ctl, struct ctl_request *call)
@@ -189,7 +188,7 @@ static enum ctl_exit revert_prefix(const struct ctl *ctl, struct ctl_request *ca
     if ((status = version_call_send(call, &reply)) == CTL_OK)
         status = report_prefix(ctl, reply);
     if (status == CTL_OK && n_ended > 0)
-        ctl_say(CTL_OK, "warning: keys that now never expire, because their earlier TTL had ended: %" PRId64, n_ended);
+        ctl_note("warning: keys that now never expire, because their earlier TTL had ended: %" PRId64, n_ended);
     resp_value_free(reply);
     return status;
 }

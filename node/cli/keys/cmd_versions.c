@@ -47,9 +47,8 @@ static enum ctl_exit confirm_limits(const struct ctl *ctl, const char *prefix)
     int64_t for_ms = option_number(ctl->options, "for", old.is_own ? old.for_ms : VERSION_FOR_MS_DEFAULT);
     if (old.last <= 0 || (last >= old.last && for_ms >= old.for_ms) || !has_versions(ctl, prefix))
         return CTL_OK;
-    ctl_say(CTL_OK, "the prefix '%s' would get --last %lld --for %s, instead of --last %lld --for %s", prefix,
-            (long long)last, duration_text(for_ms, false).text, (long long)old.last,
-            duration_text(old.for_ms, false).text);
+    ctl_note("the prefix '%s' would get --last %lld --for %s, instead of --last %lld --for %s", prefix, (long long)last,
+             duration_text(for_ms, false).text, (long long)old.last, duration_text(old.for_ms, false).text);
     return operator_confirm(ctl->options, "Delete the versions beyond the new limits?", false, "changed");
 }
 

@@ -54,7 +54,7 @@ static enum ctl_exit wait_long(const struct ctl *ctl, int64_t wait_ms)
         status = wait_once(ctl, &outage);
     while (status == CTL_NO && channel_now_ms() < outage.deadline_ms);
     if (status == CTL_NO)
-        ctl_say(CTL_OK, "timed out waiting for key '%s' to equal '%s'", ctl->argv[0], ctl->argv[1]);
+        ctl_note("timed out waiting for key '%s' to equal '%s'", ctl->argv[0], ctl->argv[1]);
     return status;
 }
 

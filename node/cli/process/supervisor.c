@@ -95,8 +95,8 @@ static void kill_all(struct run *r)
         continue;
     r->n_early_signals = s->child.n_stop_signals;
     s->child.passed_ms = 0; /* The next signal is no duplicate of these. */
-    ctl_say(CTL_OK, "%s, but some of its processes cannot be stopped; waiting until they end: %s",
-            kill_reasons[s->cause == STOP_NONE && s->child.is_to_end ? STOP_SIGNAL : s->cause], r->survivors.names);
+    ctl_note("%s, but some of its processes cannot be stopped; waiting until they end: %s",
+             kill_reasons[s->cause == STOP_NONE && s->child.is_to_end ? STOP_SIGNAL : s->cause], r->survivors.names);
 }
 
 static bool gives_up(const struct run *r)
@@ -108,7 +108,7 @@ static void leave_survivors(struct run *r)
 {
     struct supervisor *s = r->s;
     snprintf(s->survivors, sizeof s->survivors, "%s could not be stopped and may still be running", r->survivors.names);
-    ctl_say(CTL_OK, "no longer waiting, because of signal %d: %s", s->child.stop_signal, s->survivors);
+    ctl_note("no longer waiting, because of signal %d: %s", s->child.stop_signal, s->survivors);
 }
 
 static void finish_killing(struct run *r)
@@ -120,7 +120,7 @@ static void finish_killing(struct run *r)
         return;
     snprintf(s->survivors, sizeof s->survivors, "%s could not be stopped and ran for another %" PRId64 " s",
              r->survivors.names, (channel_now_ms() - r->survivors.began_ms + 999) / 1000);
-    ctl_say(CTL_OK, "the last process of the command has ended");
+    ctl_note("the last process of the command has ended");
 }
 
 /* ---- The checks ---- */

@@ -37,5 +37,5 @@ void survivors_kill_or_report(void)
     while (offspring_remain() && !survivors_kill(&s))
         channel_pause(SURVIVORS_POLL_MS);
     if (survivors_were_found(&s))
-        ctl_say(CTL_OK, "cannot stop all processes of the command; still running: %s", s.names);
+        ctl_note("cannot stop all processes of the command; still running: %s", s.names);
 }

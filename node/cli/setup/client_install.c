@@ -80,15 +80,14 @@ static enum ctl_exit verify(const struct ctl *ctl, const struct layout *l, const
     switch (v.result) {
     case LOGIN_ACCEPTED:
         if (!bundle_has_password(b))
-            return ctl_say(CTL_OK, "this machine runs a node, so only the addresses and the CA were installed");
+            return ctl_note("this machine runs a node, so only the addresses and the CA were installed");
         printf("The cluster accepts the login of the user %s.\n", client_profile_user(l->dir.text).text);
         client_login_report(ctl, l);
         return CTL_OK;
     case LOGIN_UNREACHABLE:
-        return ctl_say(CTL_OK,
-                       "warning: the password and the CA were not verified, and a password rotation will not "
-                       "know this host; install the bundle again when the cluster is reachable: %s",
-                       v.why);
+        return ctl_note("warning: the password and the CA were not verified, and a password rotation will not "
+                        "know this host; install the bundle again when the cluster is reachable: %s",
+                        v.why);
     case LOGIN_REJECTED:
         ctl_say(CTL_REFUSED, "the files are installed, but the cluster rejects the profile %s: %s", profile.text,
                 v.why);
@@ -124,10 +123,9 @@ enum ctl_exit client_install(const struct ctl *ctl, const struct bundle *b)
         status = layout_open(&l);
     if (status == CTL_OK && b->user != nullptr && strcmp(b->user, BUNDLE_USER_DEFAULT) != 0 &&
         client_files_has_node_login(&l, b) && client_login_is_administrator(ctl, &l, b))
-        return ctl_say(CTL_OK,
-                       "the password of the administrator %s was not installed, because it would outlive this "
-                       "machine's node; the node's certificate is an administrator's login already",
-                       b->user);
+        return ctl_note("the password of the administrator %s was not installed, because it would outlive this "
+                        "machine's node; the node's certificate is an administrator's login already",
+                        b->user);
     if (status == CTL_OK && !option_given(ctl->options, "force"))
         status = client_files_check(&l, b);
     if (status == CTL_OK)

@@ -65,7 +65,7 @@ static enum ctl_exit create_secret(const char *path, struct file_access access)
         OPENSSL_buf2hexstr_ex(hex, sizeof hex, nullptr, random, sizeof random, '\0') != 1)
         return ctl_say(CTL_OUTPUT, "cannot create %s: the random number generator failed", path);
     enum ctl_exit status = file_write(path, path_format("%s\n", hex).text, access);
-    return status != CTL_OK ? status : ctl_say(CTL_OK, "created %s; all nodes need this same file", path);
+    return status != CTL_OK ? status : ctl_note("created %s; all nodes need this same file", path);
 }
 
 /* A copy from another node may have any owner and mode. */
@@ -76,7 +76,7 @@ static enum ctl_exit adopt_secret(const char *path, struct file_access access)
         return ctl_say(CTL_INPUT, "cannot read %s: %s", path, strerror(errno));
     enum ctl_exit status = file_write(path, text, access);
     free(text);
-    return status != CTL_OK ? status : ctl_say(CTL_OK, "kept the secret in %s", path);
+    return status != CTL_OK ? status : ctl_note("kept the secret in %s", path);
 }
 
 static enum ctl_exit protect(const struct target *t, const struct secret *s)

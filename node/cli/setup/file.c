@@ -202,7 +202,7 @@ enum ctl_exit file_lock_directory(const char *path)
     if (check_private(path, &dir) != CTL_OK)
         return CTL_INPUT;
     if (flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
-        ctl_say(CTL_OK, "waiting for another command that uses %s", path);
+        ctl_note("waiting for another command that uses %s", path);
         flock(fd, LOCK_EX);
     }
     return CTL_OK;

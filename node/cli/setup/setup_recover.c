@@ -90,8 +90,8 @@ static enum ctl_exit check_latest(const struct ask *asks, size_t n, const struct
         if (is_ahead(a, latest))
             latest = a;
         else if (a != own && is_running(a) && (number_of(own, "last_index") < 0 || number_of(a, "last_index") < 0))
-            ctl_say(CTL_OK, "warning: cannot tell whether the node at %s has later writes than that at %s", a->address,
-                    own->address);
+            ctl_note("warning: cannot tell whether the node at %s has later writes than that at %s", a->address,
+                     own->address);
     if (latest == own)
         return CTL_OK;
     return ctl_say(CTL_REFUSED,

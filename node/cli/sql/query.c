@@ -138,5 +138,5 @@ void sql_query_warn(const struct sql_database *d, const char *text)
     for (size_t i = 0; i < countof(traps); i++)
         if ((d->seen & traps[i].seen) == traps[i].seen && matches(text, traps[i].pattern) &&
             (traps[i].unless == NULL || !matches(text, traps[i].unless)))
-            ctl_say(CTL_OK, "warning: %s", traps[i].warning);
+            ctl_note("warning: %s", traps[i].warning);
 }

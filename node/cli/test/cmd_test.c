@@ -65,10 +65,10 @@ static int crash_at_each(const struct round_options *o, const struct crash_point
         print_output(o->output_fd);
         if (stop_request_signal() != 0)
             return status;
-        ctl_say(CTL_OK, "the test failed with status %d at %s point %zu of %zu", status, o->event, i + 1, n);
+        ctl_note("the test failed with status %d at %s point %zu of %zu", status, o->event, i + 1, n);
         if (crashes.what[0] == '\0')
             snprintf(crashes.what, sizeof crashes.what, "the test failed before the %s", o->event);
-        ctl_say(CTL_OK, "%s", crashes.what);
+        ctl_note("%s", crashes.what);
         print_repetition(o, &points[i]);
         return status;
     }
@@ -79,12 +79,10 @@ static int crash_at_each(const struct round_options *o, const struct crash_point
                        : o->cancels ? "no round found a workflow run to cancel; the test must start a run"
                                     : "the workers did not repeat the writes of the first round");
     if (o->cancels)
-        return ctl_say(CTL_OK, "the test passed at all %zu cancellation points; %zu of them canceled a run", n,
-                       n_reached);
+        return ctl_note("the test passed at all %zu cancellation points; %zu of them canceled a run", n, n_reached);
     if (n_reached < n)
-        return ctl_say(CTL_OK, "the test passed at %zu of %zu crash points; the others did not occur again", n_reached,
-                       n);
-    return ctl_say(CTL_OK, "the test passed at all %zu crash points", n);
+        return ctl_note("the test passed at %zu of %zu crash points; the others did not occur again", n_reached, n);
+    return ctl_note("the test passed at all %zu crash points", n);
 }
 
 static int crash_everywhere(struct round_options *o)

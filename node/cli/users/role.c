@@ -57,10 +57,9 @@ enum ctl_exit role_check_prefixes(const char *prefixes)
                            "such as 'billing:'",
                            (int)p.len, p.base);
         if (isalnum(p.base[p.len - 1]))
-            ctl_say(CTL_OK,
-                    "warning: the prefix '%.*s' also covers names such as '%.*s2:key'; the prefix of a namespace "
-                    "ends in a colon",
-                    (int)p.len, p.base, (int)p.len, p.base);
+            ctl_note("warning: the prefix '%.*s' also covers names such as '%.*s2:key'; the prefix of a namespace "
+                     "ends in a colon",
+                     (int)p.len, p.base, (int)p.len, p.base);
     }
     return n > 0 ? CTL_OK : ctl_say(CTL_USAGE, "--prefix is empty; to allow every name, use --all-keys");
 }
