@@ -86,7 +86,7 @@ static void pause_schedule(struct op_context *cx, struct bytes name, const struc
         return;
     if (s.fields[SCHEDULE_PAUSED] != 0)
         r->was_paused(r->ctx, true, name);
-    schedule_pause(cx, &s);
+    schedule_pause(cx, &s, PAUSE_BY_COMMAND);
 }
 
 /* A schedule that runs must not stop because its user is forgotten. It then belongs to the cluster. */

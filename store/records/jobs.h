@@ -12,6 +12,13 @@
 /* For "%.*s". */
 #define SHOW(bytes) (int)(bytes).len, (const char *)(bytes).base
 
+/* The field "paused" of a queue or schedule. */
+enum job_pause {
+    PAUSE_NONE,
+    PAUSE_BY_COMMAND,
+    PAUSE_BY_RECOVERY, /* Also by a restore or an import. From feature level 7. */
+};
+
 /* ---- Records ---- */
 
 /* due_ms: when to call the module, on the replicated clock, or ROW_NO_EXPIRY. `name` must not point into a row. */

@@ -269,7 +269,7 @@ static void copy_schedule(struct rebuild *r, struct bytes name)
     if (is_user_lost)
         report(r, LOSS_UNVERIFIED, "schedule", name);
     if (is_user_lost || schedule_stop_for(&r->from, &s, user_name_bytes(&user)) == STOP_USER_REMOVED)
-        schedule_pause(&r->to, &s);
+        schedule_pause(&r->to, &s, PAUSE_BY_COMMAND);
 }
 
 /* `kind` is 0 for a row that is not a record. */

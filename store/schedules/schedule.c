@@ -146,9 +146,9 @@ void schedule_store_state(struct op_context *cx, const struct schedule *s)
         jobs_put_record(cx, JOB_KIND_SCHEDULE, s->name, encode(s, cx->level, value), row->expire_ms);
 }
 
-void schedule_pause(struct op_context *cx, struct schedule *s)
+void schedule_pause(struct op_context *cx, struct schedule *s, enum job_pause cause)
 {
-    s->fields[SCHEDULE_PAUSED] = 1;
+    s->fields[SCHEDULE_PAUSED] = cause;
     s->fields[SCHEDULE_OBSTACLE] = OBSTACLE_NONE;
     schedule_store(cx, s);
 }

@@ -76,7 +76,7 @@ void schedule_store(struct op_context *cx, const struct schedule *s);
 /* The same, for a change that does not affect the slots. Keeps the timer. */
 void schedule_store_state(struct op_context *cx, const struct schedule *s);
 /* Stores the schedule as paused, and keeps its place among the slots. */
-void schedule_pause(struct op_context *cx, struct schedule *s);
+void schedule_pause(struct op_context *cx, struct schedule *s, enum job_pause cause);
 /* Creates or replaces a schedule from its name, fields and texts, which may come from outside, as in an import. False:
  * they are invalid or there are too many schedules, nothing has changed, and the error has been replied. From feature
  * level 7, the caller becomes its user (schedule_user.h). */
