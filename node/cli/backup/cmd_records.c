@@ -306,6 +306,8 @@ static enum ctl_exit cmd_restore(struct ctl *ctl)
 #define OPTION_REPLACE {"replace", .help = "Overwrite what already exists under the same name."}
 #define OPTION_SKIP \
     {"skip", .help = "Leave out and report the keys that cannot be copied intact, instead of failing."}
+#define OPTION_ACCEPT_LOSS \
+    {"accept-loss", .help = "Go on although the result may be stale or incomplete. The refusal says what is at risk."}
 #define OPTION_ALLOW_EMPTY {"allow-empty", .help = "Exit with status 0 if the source has nothing to load."}
 #define OPTION_NO_VERSIONS {"no-versions", .help = "Leave out the version rules and the versions of keys."}
 #define OPTION_SOURCE_DATABASE \
@@ -314,8 +316,8 @@ static enum ctl_exit cmd_restore(struct ctl *ctl)
 const struct ctl_command restore_command = {
     .name = "restore", .usage = "FILE", .group = GROUP_BACKUP, .run = cmd_restore, .args_min = 1, .args_max = 1,
     .timeout_ms = BULK_TIMEOUT_MS, .is_local = true, .has_json = true,
-    .options = OPTIONS(OPTION_PREFIX_AND_MATCH, OPTION_REPLACE, OPTION_PAUSED, OPTION_SKIP, OPTION_DRY_RUN,
-                       OPTION_ALLOW_EMPTY, OPTION_SOURCE_DATABASE, OPTION_NO_VERSIONS,
+    .options = OPTIONS(OPTION_PREFIX_AND_MATCH, OPTION_REPLACE, OPTION_PAUSED, OPTION_SKIP, OPTION_ACCEPT_LOSS,
+                       OPTION_DRY_RUN, OPTION_ALLOW_EMPTY, OPTION_SOURCE_DATABASE, OPTION_NO_VERSIONS,
                        {"users", .help = "Also restore the users, with their passwords and permissions."},
                        {"only-users", .help = "Restore the users and nothing else. The cluster need not be empty."}),
     .help = {
@@ -385,6 +387,7 @@ const struct ctl_command import_command = {
         OPTION_REPLACE,
         OPTION_PAUSED,
         OPTION_SKIP,
+        OPTION_ACCEPT_LOSS,
         {"empty-values",
          .help = "Confirm that all values in the etcd output are empty, which looks like --keys-only. --replace "
                  "needs this."},

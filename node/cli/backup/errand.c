@@ -1,5 +1,6 @@
 /* errand.c - a node that fails, or dies half-way, costs only time: the next one is asked. */
 #include "node/cli/backup/errand.h"
+#include "node/cli/base/loss.h"
 #include "node/cli/base/namespace.h"
 #include "node/cli/base/operator.h"
 #include "node/cli/backup/bare_state.h"
@@ -13,14 +14,47 @@
 #define ERRAND_LOOK_MS 5000 /* For finding out who leads: a silent node is not waited for longer. */
 #define ERRAND_AGAIN_MS 500
 
+static const enum ctl_exit statuses[] = {
+    [JOB_INPUT] = CTL_INPUT,     [JOB_OUTPUT] = CTL_OUTPUT,      [JOB_UNAVAILABLE] = CTL_UNAVAILABLE,
+    [JOB_UNKNOWN] = CTL_UNKNOWN, [JOB_REFUSED] = CTL_REFUSED,    [JOB_BUSY] = CTL_REFUSED,
+    [JOB_USAGE] = CTL_USAGE,     [JOB_LOCK_LOST] = CTL_LOCK_LOST};
+
 static void on_progress(void *ctx, const char *text)
 {
-    progress_say(ctx, "%s", text);
+    struct errand *e = ctx;
+    progress_say(&e->progress, "%s", text);
 }
+
+/* Also clears the line of progress, which a message must not continue. */
+static struct errand *interrupt(struct job *job)
+{
+    struct errand *e = job->ctx;
+    progress_end(&e->progress);
+    return e;
+}
+
+static bool on_loss_foreseen(struct job *job, enum job_fault fault, const char *option, const char *message)
+{
+    return loss_foresee(statuses[fault], interrupt(job)->ctl.options, option, "%s", message) == CTL_OK;
+}
+
+static void on_loss(struct job *job, enum job_fault fault, const char *message)
+{
+    interrupt(job);
+    loss_report(statuses[fault], "%s", message);
+}
+
+static void on_note(struct job *job, const char *message)
+{
+    interrupt(job);
+    ctl_note("%s", message);
+}
+
+static const struct sink_reporter reporter = {on_loss_foreseen, on_loss, on_note};
 
 void errand_begin(struct errand *e, const struct ctl *ctl)
 {
-    *e = (struct errand){.ctl = *ctl, .job = {.progress = on_progress, .ctx = &e->progress}};
+    *e = (struct errand){.ctl = *ctl, .job = {.progress = on_progress, .ctx = e}};
     progress_begin(&e->progress);
 }
 
@@ -59,6 +93,7 @@ enum ctl_exit errand_start(struct errand *e, const struct ctl *ctl, unsigned ses
                        DATABASES - 1);
     errand_begin(e, ctl);
     *ret = (struct sink){.job = &e->job,
+                         .reporter = &reporter,
                          .prefix = option_text(o, "prefix"),
                          .match = option_text(o, "match"),
                          .database = (int)database,
@@ -173,13 +208,11 @@ bool errand_verify(struct errand *e, const char *path)
 
 enum ctl_exit errand_end(struct errand *e)
 {
-    static const enum ctl_exit statuses[] = {
-        [JOB_INPUT] = CTL_INPUT,     [JOB_OUTPUT] = CTL_OUTPUT,      [JOB_UNAVAILABLE] = CTL_UNAVAILABLE,
-        [JOB_UNKNOWN] = CTL_UNKNOWN, [JOB_REFUSED] = CTL_REFUSED,    [JOB_BUSY] = CTL_REFUSED,
-        [JOB_USAGE] = CTL_USAGE,     [JOB_LOCK_LOST] = CTL_LOCK_LOST};
     cleanup_stop();
     progress_end(&e->progress);
     report_release(&e->report);
     client_close(e->ctl.client);
-    return e->job.fault == JOB_FINE ? CTL_OK : ctl_say(statuses[e->job.fault], "%s", e->job.why);
+    if (e->job.fault == JOB_FINE)
+        return CTL_OK;
+    return e->job.why[0] == '\0' ? statuses[e->job.fault] : ctl_say(statuses[e->job.fault], "%s", e->job.why);
 }

@@ -94,6 +94,8 @@ static json_t *loaded_json(const struct loader *l)
         json_object_set_new(json, "all_values_empty", json_true());
     for (size_t i = 0; i < l->sink->n_warnings; i++)
         json_object_set_new(json, l->sink->warnings[i].code, json_true());
+    for (size_t i = 0; i < l->sink->n_codes; i++)
+        json_object_set_new(json, l->sink->codes[i], json_true());
     json_decref(left_out);
     return json;
 }

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <stdarg.h>
 
+constexpr size_t MESSAGE_BYTES = 1500;
 #define SCOPE_ROOM_BYTES (2 * VERSION_PREFIX_BYTES_MAX + 2) /* A pattern may escape every byte. */
 
 bool sink_name_matches(const struct sink *s, struct bytes name)
@@ -209,6 +210,51 @@ void sink_warn(struct sink *s, const char *code, const char *format, ...)
     va_start(args, format);
     vsnprintf(w->text, sizeof w->text, format, args);
     va_end(args);
+}
+
+static void add_code(struct sink *s, const char *code)
+{
+    if (code == nullptr)
+        return;
+    for (size_t i = 0; i < s->n_codes; i++)
+        if (strcmp(s->codes[i], code) == 0)
+            return;
+    assert(s->n_codes < SINK_CODES_MAX);
+    s->codes[s->n_codes++] = code;
+}
+
+bool sink_foresee_loss(struct sink *s, enum job_fault fault, const char *option, const char *code, const char *format,
+                       ...)
+{
+    char message[MESSAGE_BYTES];
+    va_list args;
+    va_start(args, format);
+    vsnprintf(message, sizeof message, format, args);
+    va_end(args);
+    add_code(s, code);
+    return s->reporter->foresee_loss(s->job, fault, option, message) || job_fail_reported(s->job, fault);
+}
+
+void sink_report_loss(struct sink *s, enum job_fault fault, const char *code, const char *format, ...)
+{
+    char message[MESSAGE_BYTES];
+    va_list args;
+    va_start(args, format);
+    vsnprintf(message, sizeof message, format, args);
+    va_end(args);
+    add_code(s, code);
+    s->reporter->report_loss(s->job, fault, message);
+}
+
+void sink_note(struct sink *s, const char *code, const char *format, ...)
+{
+    char message[MESSAGE_BYTES];
+    va_list args;
+    va_start(args, format);
+    vsnprintf(message, sizeof message, format, args);
+    va_end(args);
+    add_code(s, code);
+    s->reporter->note(s->job, message);
 }
 
 bool sink_end(struct sink *s)

@@ -14,8 +14,18 @@ struct sink_warning {
     char text[800];
 };
 
+constexpr size_t SINK_CODES_MAX = 16;
+
+/* How a sink reaches the operator. The first two are loss_foresee() and loss_report() of node/cli/base/loss.h. */
+struct sink_reporter {
+    bool (*foresee_loss)(struct job *job, enum job_fault fault, const char *option, const char *message);
+    void (*report_loss)(struct job *job, enum job_fault fault, const char *message);
+    void (*note)(struct job *job, const char *message);
+};
+
 struct sink {
     struct job *job;
+    const struct sink_reporter *reporter;
     const char *prefix, *match; /* NULL: any key. */
     int database;               /* -1: any. */
     bool skips;                 /* What Holdfast cannot hold is left out, instead of failing. */
@@ -45,6 +55,8 @@ struct sink {
     uint64_t n_lines_missing; /* According to the marks of an export. */
     struct sink_warning warnings[SINK_WARNINGS_MAX];
     size_t n_warnings, n_warnings_printed;
+    const char *codes[SINK_CODES_MAX]; /* Of the losses and notes so far, each once. */
+    size_t n_codes;
 };
 
 /* Is the key wanted? Call it once for each key, because it counts some of those that are not. */
@@ -75,6 +87,17 @@ bool sink_skip(struct sink *s, enum omission reason, struct bytes key, const cha
 void sink_skip_unnamed(struct sink *s, enum omission reason, uint64_t n, const char *why);
 /* The source may lack data, but cannot be shown to. `code` is a literal, and becomes a field of the JSON output. */
 [[gnu::format(printf, 3, 4)]] void sink_warn(struct sink *s, const char *code, const char *format, ...);
+/* In the next three, `code` is a literal that becomes a field of the JSON output, or nullptr.
+ *
+ * The result would be wrong or incomplete. Call it before the first write, and in a dry run too. Returns true if the
+ * command line accepts the loss with `option`, such as "partial". Otherwise the job fails with `fault`. */
+[[nodiscard, gnu::format(printf, 5, 6)]] bool
+sink_foresee_loss(struct sink *s, enum job_fault fault, const char *option, const char *code, const char *format, ...);
+/* For a loss that shows only after a write. The job goes on, and the command then exits with the status of `fault`. */
+[[gnu::format(printf, 4, 5)]] void sink_report_loss(struct sink *s, enum job_fault fault, const char *code,
+                                                    const char *format, ...);
+/* The result is right and complete for a script that never reads the message. */
+[[gnu::format(printf, 3, 4)]] void sink_note(struct sink *s, const char *code, const char *format, ...);
 /* The source has ended. Fails if keys were skipped without permission. */
 bool sink_end(struct sink *s);
 void sink_release(struct sink *s);

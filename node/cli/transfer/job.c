@@ -20,6 +20,11 @@ bool job_fail(struct job *j, enum job_fault fault, const char *format, ...)
     return false;
 }
 
+bool job_fail_reported(struct job *j, enum job_fault fault)
+{
+    return job_fail(j, fault, "%s", "");
+}
+
 bool job_fail_errno(struct job *j, enum job_fault fault, const char *path)
 {
     return job_fail(j, fault, "%s: %s", path, strerror(errno));

@@ -24,6 +24,8 @@ struct job {
 };
 
 [[gnu::format(printf, 3, 4)]] bool job_fail(struct job *j, enum job_fault fault, const char *format, ...);
+/* For a failure whose reason has been printed already. `why` stays empty. */
+bool job_fail_reported(struct job *j, enum job_fault fault);
 /* "path: errno's words" */
 bool job_fail_errno(struct job *j, enum job_fault fault, const char *path);
 /* Appends "; advice" to the message of a job that has failed. Returns false. */
