@@ -1,11 +1,10 @@
-/* store_refound.c - a copy may lack the last entries, in which a lock went to somebody else. Were that one's session to
- * live on, it would be renewed, and its client would go on believing in its lock. So none does, and neither does the
- * hold of an owner. */
+/* store_refound.c - a copy may lack the last entries, in which a lock went to somebody else. An earlier holder must not
+ * renew that lock, so all sessions and holds end. The recovery takes their place (lock_recovery.h). */
 #include "store/store_refound.h"
 #include "store/store_internal.h"
-#include "store/base/escape.h"
 #include "store/base/little.h"
-#include "store/coordination/lock_rows.h"
+#include "store/base/minmax.h"
+#include "store/coordination/lock_recovery.h"
 #include "store/coordination/session.h"
 #include "store/coordination/users.h"
 #include "store/coordination/waiter.h"
@@ -14,6 +13,10 @@
 #include "store/workflows/workflow_job.h"
 #include "store/workflows/workflow_locks.h"
 #include "store/text/number.h"
+
+constexpr int64_t DEFAULT_SESSION_TTL_MS = 10000; /* Of the clients. */
+
+/* ---- Ending the old clients ---- */
 
 struct farewell {
     struct buf batch;
@@ -38,12 +41,16 @@ static bool end_session(void *ctx, const struct row *row)
     return !number_read_int(row->key, row->key_len, &id) || add(ctx, OP_SESSION_CLOSE, id);
 }
 
+static bool add_break(struct farewell *f, struct bytes name)
+{
+    const struct bytes args[] = {name, bytes_of_text(""), bytes_of_text("recover")};
+    f->n++;
+    return command_add(&f->batch, OP_LOCK_BREAK, 0, nullptr, 0, args, 3) >= 0;
+}
+
 static bool break_lock(void *ctx, const struct row *row)
 {
-    struct farewell *f = ctx;
-    const struct bytes args[] = {bytes_at(row->key, row->key_len), bytes_of_text(""), bytes_of_text("recover")};
-    f->n++;
-    return command_add(&f->batch, OP_LOCK_BREAK, 0, NULL, 0, args, 3) >= 0;
+    return add_break(ctx, bytes_at(row->key, row->key_len));
 }
 
 static int end_clients(struct store *s)
@@ -52,12 +59,14 @@ static int end_clients(struct store *s)
     struct outcome_buf outcomes = {0};
     enum store_applied applied;
     batch_begin(&f.batch, 0, 0, 0);
+    add_break(&f, bytes_of_text(LOCK_RECOVERY_NAME)); /* An earlier grace period would keep the other locks. */
     rows_walk_in(s->rows, SPACE_WAITS, 0, end_wait, &f);
     rows_walk_in(s->rows, SPACE_SESSIONS, 0, end_session, &f);
     rows_walk_in(s->rows, SPACE_LOCKS, 0, break_lock, &f);
     int rc = f.batch.failed ? store_fail(s, STORE_ENOMEM, "out of memory") : 0;
     if (rc == 0) {
         batch_set_count(f.batch.base, f.n);
+        batch_set_level(f.batch.base, LEVEL_NEWEST);
         rc = store_apply(s, s->applied + 1, s->applied_term + 1, f.batch.base, f.batch.len, &outcomes, &applied);
     }
     buf_release(&f.batch);
@@ -65,48 +74,152 @@ static int end_clients(struct store *s)
     return rc;
 }
 
-/* Below feature level 4, job IDs come from the queue's own counter and not from the revision (job_ids.h). */
-static void refound_queue(struct op_context *cx, struct bytes name, const struct refound *r)
+/* ---- What the old clients may still rely on ---- */
+
+struct old_lock {
+    struct bytes name;
+    uint32_t permits;
+    int64_t ms;
+};
+
+struct old_holds {
+    struct buf names, locks; /* The second has a struct old_lock for each name. */
+    int64_t grace_ms;
+};
+
+static bool collect_session(void *ids, const struct row *row)
+{
+    int64_t id;
+    return !number_read_int(row->key, row->key_len, &id) || buf_append(ids, &id, sizeof id);
+}
+
+static int64_t session_ttl_ms(struct op_context *cx, uint64_t id)
+{
+    uint64_t ttl_ms, expire_ms;
+    return session_times(cx->rows, id, &ttl_ms, &expire_ms) ? (int64_t)ttl_ms : 0;
+}
+
+static bool note_lock_holder(void *longest_ms, const struct row *row)
+{
+    if (session_lock_count(row) > 0)
+        *(int64_t *)longest_ms = MAX(*(int64_t *)longest_ms, row->wall_ms);
+    return true;
+}
+
+/* A worker relies on its job or run until its session ends. If writes are missing, any lock may have a holder, whose
+ * TTL is presumably like that of the known holders. */
+static int64_t measure_grace_ms(struct op_context *cx, const struct refound *r)
+{
+    struct buf ids = {0};
+    int64_t ms = r->may_lack_writes ? DEFAULT_SESSION_TTL_MS : 0;
+    if (r->may_lack_writes)
+        rows_walk_in(cx->rows, SPACE_SESSIONS, 0, note_lock_holder, &ms);
+    rows_walk_in(cx->rows, SPACE_SESSIONS, 0, collect_session, &ids);
+    for (size_t at = 0; !ids.failed && at < ids.len; at += sizeof(uint64_t)) {
+        uint64_t id;
+        memcpy(&id, ids.base + at, sizeof id);
+        if (job_holds_count(cx, id) > 0)
+            ms = MAX(ms, session_ttl_ms(cx, id));
+    }
+    cx->out->failed |= ids.failed;
+    buf_release(&ids);
+    return ms;
+}
+
+/* The copy may lack the last extension, so an owner's whole lease counts. More than that is left if the last extension
+ * was shorter than an earlier one. A run keeps its locks. */
+static int64_t reliance_ms(struct op_context *cx, const struct lock_record *r)
+{
+    if (r->owner_len == 0)
+        return session_ttl_ms(cx, r->session);
+    if ((r->flags & RECORD_OF_RUN) != 0)
+        return 0;
+    return MAX(r->lease_ms, r->holds ? MIN(r->until_ms - (int64_t)cx->clock_ms, LOCK_MS_MAX) : 0);
+}
+
+/* A missing write may have granted the lock to any waiter. */
+static struct old_lock measure_lock(struct op_context *cx, struct bytes name, const struct refound *r)
+{
+    struct lock l;
+    struct lock_record record;
+    int64_t ms = 0;
+    if (!lock_load(cx, name, &l))
+        return (struct old_lock){0};
+    for (bool more = lock_first_holder(cx, &l, &record); more; more = lock_next(cx, &l, &record))
+        ms = MAX(ms, reliance_ms(cx, &record));
+    for (bool more = r->may_lack_writes && lock_first_waiter(cx, &l, &record); more; more = lock_next(cx, &l, &record))
+        ms = MAX(ms, reliance_ms(cx, &record));
+    return (struct old_lock){name, l.permits, ms};
+}
+
+static int measure_holds(struct store *s, const struct refound *r, struct old_holds *ret)
+{
+    struct outcome_buf unused = {0};
+    struct op_context cx = store_context(s, &unused, s->clock_ms);
+    ret->grace_ms = measure_grace_ms(&cx, r);
+    lock_collect_names(&cx, &ret->names);
+    for (size_t at = 0; !ret->names.failed && at < ret->names.len;) {
+        struct old_lock lock = measure_lock(&cx, waiter_next_key(buf_bytes(&ret->names), &at), r);
+        if (bytes_equal(lock.name, bytes_of_text(LOCK_RECOVERY_NAME))) /* The copy is of a recovered cluster. */
+            ret->grace_ms = MAX(ret->grace_ms, lock.ms);
+        else if (lock.ms > 0)
+            buf_append(&ret->locks, &lock, sizeof lock);
+    }
+    unused.failed |= ret->locks.failed;
+    return store_check_run(s, &unused);
+}
+
+static void hold_old_locks(struct op_context *cx, const struct old_holds *old, struct refound_holds *ret)
+{
+    int64_t now_ms = (int64_t)cx->clock_ms;
+    *ret = (struct refound_holds){.n_locks = old->locks.len / sizeof(struct old_lock), .grace_ms = old->grace_ms};
+    for (size_t at = 0; at < old->locks.len; at += sizeof(struct old_lock)) {
+        struct old_lock lock;
+        memcpy(&lock, old->locks.base + at, sizeof lock);
+        lock.ms = MAX(lock.ms, old->grace_ms);
+        lock_recovery_hold(cx, lock.name, lock.permits, now_ms + lock.ms);
+        ret->longest_ms = MAX(ret->longest_ms, lock.ms);
+    }
+    if (old->grace_ms > 0)
+        lock_recovery_hold(cx, bytes_of_text(LOCK_RECOVERY_NAME), 0, now_ms + old->grace_ms);
+}
+
+/* ---- Queues, schedules and runs ---- */
+
+static void pause_queue(struct op_context *cx, struct bytes name)
 {
     struct job_queue q;
     if (!job_queue_open(cx, name, &q))
         return;
-    if (r->may_lack_writes && cx->level < LEVEL_FOURTH && q.fields[QUEUE_SEQUENCE] < (int64_t)r->revision)
-        q.fields[QUEUE_SEQUENCE] = (int64_t)r->revision;
-    if (r->pauses && q.fields[QUEUE_PAUSED] != 0)
-        r->was_paused(r->ctx, false, name);
-    q.fields[QUEUE_PAUSED] |= r->pauses;
+    if (q.fields[QUEUE_PAUSED] == PAUSE_NONE)
+        q.fields[QUEUE_PAUSED] = PAUSE_BY_RECOVERY;
     job_queue_close(&q);
 }
 
-static void pause_schedule(struct op_context *cx, struct bytes name, const struct refound *r)
+static void pause_schedule(struct op_context *cx, struct bytes name)
 {
     struct schedule s;
-    if (!schedule_load(cx, name, &s))
-        return;
-    if (s.fields[SCHEDULE_PAUSED] != 0)
-        r->was_paused(r->ctx, true, name);
-    schedule_pause(cx, &s, PAUSE_BY_COMMAND);
+    if (schedule_load(cx, name, &s) && s.fields[SCHEDULE_PAUSED] == PAUSE_NONE)
+        schedule_pause(cx, &s, PAUSE_BY_RECOVERY);
 }
 
 /* A schedule that runs must not stop because its user is forgotten. It then belongs to the cluster. */
-static void disown_schedule(struct op_context *cx, struct bytes name, const struct refound *r)
+static void disown_schedule(struct op_context *cx, struct bytes name)
 {
     struct schedule s;
-    (void)r;
     if (!schedule_load(cx, name, &s) || schedule_stop_of(cx, &s) != STOP_NONE)
         return;
     job_names_remove(cx, JOB_KIND_SCHEDULE, name);
     job_names_add(cx, JOB_KIND_SCHEDULE, name);
 }
 
-static void each_name(struct op_context *cx, enum job_kind kind, const struct refound *r,
-                      void (*visit)(struct op_context *cx, struct bytes name, const struct refound *r))
+static void each_name(struct op_context *cx, enum job_kind kind,
+                      void (*visit)(struct op_context *cx, struct bytes name))
 {
     /* A name with a zero byte appended is the least name after it. */
     for (struct job_key name = {0}; job_names_seek(cx, kind, job_key_bytes(&name), &name);
          job_key_add_number(&name, 0, 1))
-        visit(cx, job_key_bytes(&name), r);
+        visit(cx, job_key_bytes(&name));
 }
 
 static void rejoin_queues(struct workflow *w)
@@ -132,78 +245,22 @@ static void each_run_with_locks(struct op_context *cx, void (*change)(struct wor
     }
 }
 
-/* A run gets its locks back under new tokens, before any waiting run can take them. */
-static void renew_locks_of_runs(struct op_context *cx)
-{
-    each_run_with_locks(cx, workflow_locks_release);
-    each_run_with_locks(cx, workflow_locks_restore);
-    each_run_with_locks(cx, rejoin_queues);
-}
-
-static int refound_jobs(struct store *s, const struct refound *r)
+/* A run gets its locks back under new tokens. Waiting runs then queue behind those runs and the recovery. */
+static int take_over(struct store *s, const struct old_holds *old, struct refound_holds *ret)
 {
     struct outcome_buf unused = {0};
     struct op_context cx = store_context(s, &unused, s->clock_ms);
     cx.ready = &s->ready;
-    each_name(&cx, JOB_KIND_QUEUE, r, refound_queue);
-    renew_locks_of_runs(&cx);
-    if (r->pauses)
-        each_name(&cx, JOB_KIND_SCHEDULE, r, pause_schedule);
+    each_name(&cx, JOB_KIND_QUEUE, pause_queue);
+    each_name(&cx, JOB_KIND_SCHEDULE, pause_schedule);
+    each_run_with_locks(&cx, workflow_locks_release);
+    each_run_with_locks(&cx, workflow_locks_restore);
+    hold_old_locks(&cx, old, ret);
+    each_run_with_locks(&cx, rejoin_queues);
     return store_check_run(s, &unused);
 }
 
-/* A walk must not look up other rows, so the keys are collected first. */
-static bool collect_key(void *keys, const struct row *row)
-{
-    uint8_t len[WAITER_LENGTH_BYTES];
-    little_put_u32(len, row->key_len);
-    return buf_append(keys, len, sizeof len) && buf_append(keys, row->key, row->key_len);
-}
-
-/* A run's lock protects the steps that a worker is running, and that worker relies on its session. */
-static void note_session(struct op_context *cx, struct bytes key, struct longest_hold *longest)
-{
-    int64_t id;
-    const struct row *row = rows_get_in(cx->rows, SPACE_SESSIONS, key.base, key.len);
-    int64_t ttl_ms = row != NULL ? row->wall_ms : 0;
-    if (ttl_ms > longest->ms && number_read_int(key.base, key.len, &id) &&
-        (session_lock_count(row) > 0 || job_holds_count(cx, (uint64_t)id) > 0))
-        *longest = (struct longest_hold){.ms = ttl_ms};
-}
-
-/* The copy may lack the last extension, or a waiter's grant, so the full lease counts. More than that is left if the
- * last extension was shorter than an earlier one. */
-static void note_lease(struct op_context *cx, struct bytes key, struct longest_hold *longest)
-{
-    struct bytes name;
-    uint64_t token;
-    struct lock_record r;
-    if (!lock_record_key_parse(key, &name, &token) || !lock_peek(cx->rows, name, token, &r))
-        return;
-    int64_t left_ms = r.holds ? r.until_ms - (int64_t)cx->clock_ms : 0,
-            ms = left_ms > r.lease_ms ? left_ms : r.lease_ms;
-    if (lock_record_has_entries(&r) && ms > longest->ms) {
-        longest->ms = ms;
-        escape_line(name, longest->lock, sizeof longest->lock);
-    }
-}
-
-int store_longest_hold(struct store *s, struct longest_hold *longest)
-{
-    struct outcome_buf unused = {0};
-    struct op_context cx = store_context(s, &unused, s->clock_ms);
-    struct buf keys = {0};
-    rows_walk_in(s->rows, SPACE_SESSIONS, 0, collect_key, &keys);
-    rows_walk_in(s->rows, SPACE_WAITS, 0, collect_key, &keys);
-    for (size_t at = 0; !keys.failed && at < keys.len;) {
-        struct bytes key = waiter_next_key(bytes_at(keys.base, keys.len), &at);
-        note_session(&cx, key, longest); /* Each ignores the keys of other rows. */
-        note_lease(&cx, key, longest);
-    }
-    int rc = keys.failed ? store_fail(s, STORE_ENOMEM, "out of memory") : store_check_run(s, &unused);
-    buf_release(&keys);
-    return rc;
-}
+/* ---- Users ---- */
 
 int store_refound_user(struct store *s, struct bytes name, const struct bytes *text)
 {
@@ -224,28 +281,33 @@ int store_refound_user(struct store *s, struct bytes name, const struct bytes *t
     return rc != 0 ? rc : store_configure(s, s->applied + 1, s->applied_term, s->conf, s->conf_len);
 }
 
-static int forget_users(struct store *s, const struct refound *r)
+static int forget_users(struct store *s)
 {
     struct outcome_buf unused = {0};
     struct op_context cx = store_context(s, &unused, s->clock_ms);
     if (store_has_jobs(s))
-        each_name(&cx, JOB_KIND_SCHEDULE, r, disown_schedule);
+        each_name(&cx, JOB_KIND_SCHEDULE, disown_schedule);
     rows_clear_in(s->rows, SPACE_USERS);
     return store_check_run(s, &unused);
 }
 
-int store_refound(struct store *s, const struct refound *r)
+/* ---- All of it ---- */
+
+int store_refound(struct store *s, const struct refound *r, struct refound_holds *ret)
 {
-    int rc = r->forgets_users && rows_total(s->rows, SPACE_USERS).count > 0 ? forget_users(s, r) : 0;
-    if (rc != 0)
-        return rc;
-    if (store_level(s) >= LEVEL_THIRD)
-        s->identity = (struct cluster_identity){r->identity, s->applied + 1};
+    struct old_holds old = {0};
+    int rc = r->forgets_users && rows_total(s->rows, SPACE_USERS).count > 0 ? forget_users(s) : 0;
+    if (rc == 0)
+        rc = measure_holds(s, r, &old);
+    s->identity = (struct cluster_identity){r->identity, s->applied + 1};
     s->revision = r->revision;
     s->is_recovering = true;
-    rc = end_clients(s);
+    if (rc == 0)
+        rc = end_clients(s);
     s->is_recovering = false;
-    if (rc == 0 && store_has_jobs(s))
-        rc = refound_jobs(s, r);
+    if (rc == 0)
+        rc = take_over(s, &old, ret);
+    buf_release(&old.names);
+    buf_release(&old.locks);
     return rc != 0 ? rc : store_configure(s, s->applied + 1, s->applied_term, r->conf.base, r->conf.len);
 }

@@ -4,25 +4,22 @@
 
 struct refound {
     uint64_t revision;  /* To continue from. */
-    uint64_t identity;  /* Not 0. Replaces the cluster identity, from feature level 3. */
+    uint64_t identity;  /* Not 0. Replaces the cluster identity. */
     struct bytes conf;  /* The members. */
     bool forgets_users; /* Only the default user is left, without a password. */
     bool may_lack_writes;
-    bool pauses; /* All queues and schedules. */
-    /* With `pauses`: called for each queue or schedule that was paused already. */
-    void (*was_paused)(void *ctx, bool is_schedule, struct bytes name);
-    void *ctx;
 };
 
-struct longest_hold {
-    int64_t ms;
-    char lock[256]; /* The escaped name of the lock, if that time is an owner's lease and not a session's TTL. */
+/* The times count from when the new cluster first has a leader. store/coordination/lock_recovery.h has the rules. */
+struct refound_holds {
+    uint64_t n_locks;   /* That stay held for their old holders, */
+    int64_t longest_ms; /* and for how long at most. */
+    int64_t grace_ms;   /* For so long, no lock is granted and no old job starts. May be 0. */
 };
 
-/* Applies entries of the next term that no log has. All sessions and waits end, with their locks, keys and attempts.
+/* Applies entries of the next term that no log has, and raises the feature level to the newest. All sessions and waits
+ * end, with their keys and attempts. Their locks stay held, and all queues and schedules are paused.
  * Errors: as store_apply(). */
-int store_refound(struct store *s, const struct refound *r);
+int store_refound(struct store *s, const struct refound *r, struct refound_holds *ret);
 /* Afterward, before any node has run: gives a user this text (store/codec/user.h), or deletes it if that is NULL. */
 int store_refound_user(struct store *s, struct bytes name, const struct bytes *text);
-/* Before store_refound(): raises *longest to the time for which an old client may still rely on a lock or a job. */
-int store_longest_hold(struct store *s, struct longest_hold *longest);

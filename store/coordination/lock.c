@@ -9,7 +9,7 @@
 #include "store/context/notify.h"
 #include "store/coordination/job_hooks.h"
 #include "store/text/number.h"
-#include "store/coordination/lock_rows.h"
+#include "store/coordination/lock_recovery.h"
 #include "store/coordination/session.h"
 #include <stdckdint.h>
 #include <string.h>
@@ -377,7 +377,10 @@ static void lock_acquire(struct op_context *cx, const struct command *c)
         op_refuse(cx, REFUSAL_UNKNOWN_COMMAND);
         return;
     }
-    if (!session_touch(cx, (uint64_t)c->nums[NUM_SESSION]) || !lock_open(cx, c->args[0], &l))
+    if (!session_touch(cx, (uint64_t)c->nums[NUM_SESSION]))
+        return;
+    lock_recovery_precede(cx, c->args[0], (uint32_t)c->nums[NUM_OF]);
+    if (!lock_open(cx, c->args[0], &l))
         return;
     acquire(cx, &l, c);
     lock_save(cx, &l);
@@ -543,7 +546,7 @@ static void lock_cancel(struct op_context *cx, const struct command *c)
 static void lock_break(struct op_context *cx, const struct command *c)
 {
     struct lock l;
-    if (!lock_open(cx, c->args[0], &l))
+    if (!lock_recovery_admit_break(cx, c->args[0]) || !lock_open(cx, c->args[0], &l))
         return;
     uint32_t n = l.n_holders;
     for (struct lock_record r; lock_last_holder(cx, &l, &r);) {

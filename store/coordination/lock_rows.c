@@ -14,7 +14,8 @@
  * From feature level 5, the value of a record with an owner goes on with the u64 requester, the u64 entry and the
  * owner's name. Its token is also in the queue of that owner. Once it holds the lock, its session is 0, it is in no
  * session's queue, and it has a queue of entries. The lock's row ends with the owner of the first holder. The record of
- * a run (lock_runs.h) has the same form, but is only in the queue of the holders or of the waiters.
+ * a run (lock_runs.h) has the same form, but is only in the queue of the holders or of the waiters. So is a hold of
+ * the recovery (lock_recovery.h).
  *
  * The view `locks` in schema.c reads the first 32 bytes, which are the same in both forms. */
 #include "store/coordination/lock_rows.h"
@@ -439,7 +440,7 @@ void lock_add(struct op_context *cx, struct lock *l, const struct lock_record *r
         spread_add(cx, l, r);
     else
         l->records[lock_n_records(l)] = *r;
-    if (r->holds)
+    if (r->holds && (r->flags & RECORD_OF_RECOVERY) == 0)
         cx->hooks->jobs->set_last_holder(cx, l->name, bytes_of_text(""));
     count_in(l, r);
 }

@@ -18,13 +18,14 @@
 
 enum lock_record_flag {
     RECORD_SHARED = 1,
-    RECORD_OF_RUN = 2,    /* lock_runs.h */
-    RECORD_ABSENT = 4,    /* lock_absence.h */
-    RECORD_WITHDRAWN = 8, /* The absent request has left an owner's hold that other requests had entered. */
+    RECORD_OF_RUN = 2,       /* lock_runs.h */
+    RECORD_ABSENT = 4,       /* lock_absence.h */
+    RECORD_WITHDRAWN = 8,    /* The absent request has left an owner's hold that other requests had entered. */
+    RECORD_OF_RECOVERY = 16, /* lock_recovery.h */
 };
 
 struct lock_record {
-    uint64_t session, token; /* The session is 0 for an owner's hold, and for a run. */
+    uint64_t session, token; /* The session is 0 for an owner's hold, a run and a recovery. */
     int64_t until_ms;        /* When a waiter times out, or a holder loses the lock. */
     uint64_t since_ms;
     int64_t lease_ms, longest_ms; /* 0: none */
@@ -45,7 +46,7 @@ static inline struct bytes lock_record_owner(const struct lock_record *r)
 /* Can requests that name its owner enter it? */
 static inline bool lock_record_has_entries(const struct lock_record *r)
 {
-    return r->owner_len > 0 && (r->flags & RECORD_OF_RUN) == 0;
+    return r->owner_len > 0 && (r->flags & (RECORD_OF_RUN | RECORD_OF_RECOVERY)) == 0;
 }
 
 struct lock {

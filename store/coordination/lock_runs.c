@@ -1,6 +1,6 @@
 /* lock_runs.c - a run gives up its record by letting it expire. lock.c removes it, and grants the lock to the next. */
 #include "store/coordination/lock_runs.h"
-#include "store/coordination/lock_rows.h"
+#include "store/coordination/lock_recovery.h"
 #include <string.h>
 
 bool lock_run_demand_room(struct op_context *cx, struct bytes name)
@@ -20,6 +20,7 @@ bool lock_run_demand_room(struct op_context *cx, struct bytes name)
 uint64_t lock_run_request(struct op_context *cx, struct bytes name, struct bytes run)
 {
     struct lock l;
+    lock_recovery_precede(cx, name, 0);
     if (run.len > LOCK_OWNER_BYTES_MAX || !lock_load(cx, name, &l) || l.permits > 0 || l.n_waiters >= LOCK_QUEUE_MAX)
         return 0;
     bool is_free = lock_n_records(&l) == 0;
@@ -40,7 +41,7 @@ void lock_run_release(struct op_context *cx, struct bytes name, uint64_t token)
 {
     struct lock l;
     struct lock_record r;
-    if (!lock_load(cx, name, &l) || !lock_find(cx, &l, token, &r))
+    if (!lock_load(cx, name, &l) || !lock_find(cx, &l, token, &r) || lock_recovery_inherit(cx, &l, &r))
         return;
     r.until_ms = (int64_t)cx->clock_ms;
     lock_update(cx, &l, &r);

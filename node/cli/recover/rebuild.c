@@ -12,7 +12,6 @@
 #include "store/base/text_file.h"
 #include "store/codec/revision.h"
 #include "store/dump/clean_copy.h"
-#include "store/store_refound.h"
 #include <dirent.h>
 #include <errno.h>
 #include <inttypes.h>
@@ -24,7 +23,6 @@
 
 #define REBUILD_CACHE_BYTES (256u << 20)
 #define REBUILD_PROGRESS_ENTRIES 1000
-#define LOCK_TTL_MS_MIN 10000 /* The default of the clients. The copies may lack the last holders. */
 #define CLEAN_FILE "clean.db"
 #define SERVICE_USER "holdfast"
 #define PATH_BYTES (PATH_MAX + 300)
@@ -215,22 +213,14 @@ static bool refound(struct rebuild *b, struct store *s)
     if (member_list_encode(members, b->join.n_members, b->error, &conf) != 0)
         return false;
     b->sessions = store_sessions(s);
-    struct longest_hold longest = {.ms = LOCK_TTL_MS_MIN};
-    int rc = store_longest_hold(s, &longest);
-    b->handoff.locks_free_ms = clock_wall_ms() + longest.ms;
-    snprintf(b->handoff.until, sizeof b->handoff.until,
-             longest.lock[0] != '\0' ? HANDOFF_UNTIL_LEASE : HANDOFF_UNTIL_SESSIONS, longest.lock);
     const struct remains *source = plan_source(b->plan);
     int64_t made_ms = copy_made_ms(source->has_state ? source->state_path : source->path, &source->copy);
     const struct refound r = {.revision = revision_after_restore(store_revision(s), made_ms, clock_wall_ms()),
                               .identity = identity | 1,
                               .conf = bytes_at(conf->bytes, conf->len),
                               .forgets_users = b->forgets_users,
-                              .may_lack_writes = !b->plan->is_complete,
-                              .pauses = b->pauses,
-                              .was_paused = b->was_paused,
-                              .ctx = b->ctx};
-    rc = rc == 0 ? store_refound(s, &r) : rc;
+                              .may_lack_writes = !b->plan->is_complete};
+    int rc = store_refound(s, &r, &b->holds);
     blob_unref(conf);
     if (rc == 0)
         store_each_user(s, b->has_user, b->ctx);

@@ -6,6 +6,7 @@
 #include "node/cli/recover/skips.h"
 #include "node/cli/recover/successor.h"
 #include "node/settings/policy.h"
+#include "store/store_refound.h"
 
 struct rebuild {
     const struct plan *plan;
@@ -24,6 +25,7 @@ struct rebuild {
     void *ctx;
 
     uint64_t keys, sessions; /* That it has; that were ended. */
+    struct refound_holds holds;
     struct copy_jobs jobs;
     char policy[POLICY_TEXT_MAX]; /* What the node inherits, */
     char policy_trouble[256];     /* or why that could not be read. */
