@@ -358,7 +358,7 @@ static void check_backlog(const struct store *s)
 int __wrap_store_apply(struct store *s, uint64_t index, uint64_t term, const uint8_t *batch, size_t len,
                        struct outcome_buf *ret_outcomes, enum store_applied *ret)
 {
-    if (all.is_suspended)
+    if (all.is_suspended || s->is_recovering)
         return __real_store_apply(s, index, term, batch, len, ret_outcomes, ret);
     check_backlog(s);
     check_leases(index, term);

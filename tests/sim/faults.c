@@ -5,6 +5,7 @@
 #include "tests/sim/daemons.h"
 #include "tests/sim/damaged_logs.h"
 #include "tests/sim/damaged_states.h"
+#include "tests/sim/recoveries.h"
 #include "tests/sim/deleted_files.h"
 #include "tests/sim/lost_logs.h"
 #include "tests/sim/members.h"
@@ -384,6 +385,7 @@ static void happen_to(const struct fault *f, struct sim_node *n)
 {
     switch (f->kind) {
     case FAULT_KILL:
+        recoveries_check(n->index);
         node_stop(n->index, NODE_KILLED, f->for_us);
         break;
     case FAULT_POWER:
