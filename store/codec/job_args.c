@@ -39,6 +39,7 @@ static const struct arg_row arg_rows[ARG_N] = {
     [ARG_TRACE] = {"TRACE", "the trace", TEXT, 0, INT64_MAX}, /* A long one is truncated. */
     [ARG_HISTORY] = {"HISTORY", "HISTORY", FLAG},
     [ARG_SEARCH] = {"SEARCH", "the text to search for", TEXT, 0, JOB_SEARCH_BYTES_MAX},
+    [ARG_RECOVERED] = {"RECOVERED", "RECOVERED", FLAG},
 
     /* QUEUE */
     [ARG_ID] = {"ID", "the job ID", TEXT, 1, JOB_ID_BYTES_MAX},
@@ -162,7 +163,7 @@ static const struct syntax syntaxes[OP_END] = {
     [OP_QUEUE_ERRORS] = {{ARG_NAME}, {ARG_STATE, ARG_SCAN_CURSOR}},
     [OP_QUEUE_REMOVE] = {{ARG_NAME, ARG_ID}},
     [OP_QUEUE_PAUSE] = {{ARG_NAME}},
-    [OP_QUEUE_RESUME] = {{ARG_NAME}},
+    [OP_QUEUE_RESUME] = {{ARG_NAME}, .options_from_level_7 = {ARG_RECOVERED}},
     [OP_QUEUE_CONFIG] = {{ARG_NAME},
                          {ARG_ATTEMPTS, ARG_BACKOFF, ARG_MAXBACKOFF, ARG_TIMEOUT, ARG_PERGROUP, ARG_CONCURRENCY,
                           ARG_MAXJOBS, ARG_KEEP, ARG_KEEPCOUNT, ARG_KEEPDEAD, ARG_KEEPDEADCOUNT},
@@ -238,7 +239,7 @@ static const struct syntax syntaxes[OP_END] = {
                          {ARG_PAYLOAD, ARG_TYPE, ARG_ZONE, ARG_MISSED, ARG_NOOVERLAP, ARG_DELAY, ARG_PRIORITY,
                           ARG_GROUP, ARG_BATCH, ARG_ATTEMPTS, ARG_TIMEOUT}},
     [OP_SCHEDULE_PAUSE] = {{ARG_NAME}},
-    [OP_SCHEDULE_RESUME] = {{ARG_NAME}},
+    [OP_SCHEDULE_RESUME] = {{ARG_NAME}, .options_from_level_7 = {ARG_RECOVERED}},
     [OP_SCHEDULE_DELETE] = {{ARG_NAME}},
     [OP_SCHEDULE_RUN] = {{ARG_NAME}},
     [OP_SCHEDULE_DUE] = {{ARG_NAME, ARG_PERIOD}, {ARG_EARLY}},

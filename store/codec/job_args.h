@@ -55,6 +55,7 @@ enum job_arg {
     ARG_TRACE,
     ARG_HISTORY,
     ARG_SEARCH,
+    ARG_RECOVERED,
     /* QUEUE */
     ARG_ID,
     ARG_DELAY,

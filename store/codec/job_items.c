@@ -34,6 +34,7 @@ static const char *const item_states[] = {"pending", "open", "done", "failed", "
 static const char *const endings[] = {"failed", "canceled", NULL};
 static const char *const outcomes[] = {"failed", "timeout", "lost", NULL};
 static const char *const missed_policies[] = {"last", "all", "skip", NULL};
+static const char *const user_states[] = {"active", "removed", "disabled", "forbidden", "missing", NULL};
 const char *const job_item_actions[] = {"started", "signaled", "retried", "canceled", "skipped", "expired", NULL};
 const char *const job_item_vias[] = {"command", "queue", "schedule", "worker", "parent", "deadline", NULL};
 
@@ -74,6 +75,7 @@ static const struct field_row queue_fields[] = {
     {"jitter_percent", FIELD_JITTER, INTEGER(0, 100), LEVEL_4},
     {"start_timeout_ms", FIELD_START_TIMEOUT, DURATION, LEVEL_5},
     {"defined", FIELD_DEFINED, BOOLEAN, LEVEL_5},
+    {"paused_by_recovery", FIELD_PAUSED_BY_RECOVERY, BOOLEAN, .level = LEVEL_SEVENTH},
     {NULL},
 };
 
@@ -284,6 +286,9 @@ static const struct field_row schedule_fields[] = {
     {"extra_at", FIELD_EXTRA_AT, UNIX_TIME, LEVEL_4},
     {"extra_run", FIELD_EXTRA_RUN, INTEGER(0, CALENDAR_END_S), LEVEL_4},
     {"former_queue", FIELD_FORMER_QUEUE, TEXT(1, JOB_NAME_BYTES_MAX), LEVEL_4},
+    {"paused_by_recovery", FIELD_PAUSED_BY_RECOVERY, BOOLEAN, .level = LEVEL_SEVENTH},
+    {"user", FIELD_USER, TEXT(1, USER_NAME_BYTES_MAX), .level = LEVEL_SEVENTH},
+    {"user_state", FIELD_USER_STATE, CHOICE(user_states), .level = LEVEL_SEVENTH},
     {NULL},
 };
 

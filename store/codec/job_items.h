@@ -144,8 +144,11 @@ enum item_field {
     FIELD_ADDRESS,
     FIELD_CLIENT,
     FIELD_DETAIL,
-    FIELD_STRICT,          /* Feature level 6 */
-    FIELD_INSISTS_ON_KEEP, /* Feature level 7 */
+    FIELD_STRICT, /* Feature level 6 */
+    /* Feature level 7 */
+    FIELD_INSISTS_ON_KEEP,
+    FIELD_PAUSED_BY_RECOVERY,
+    FIELD_USER_STATE,
     /* Only dump_file() sets these. They describe the cluster as it is, so no export or import has them. */
     FIELD_ACTIVE,       /* Of a job, whose other fields treat its attempt as lost. FIELD_WORKER has its worker. */
     FIELD_ACTIVE_ERROR, /* The error that such a job really has. */
@@ -195,7 +198,25 @@ bool job_item_end(const struct job_item *item, char error[JOB_ERROR_TEXT_BYTES])
 uint32_t job_item_read(const struct bytes *args, uint32_t n, unsigned level, struct job_item *ret,
                        int64_t *ret_earlier_parts, char error[JOB_ERROR_TEXT_BYTES]);
 
+/* What IMPORTJOBS does with a record from feature level 7. Its report has one of these letters for each record. */
+enum item_verdict : char {
+    VERDICT_ADDED = 'a',
+    VERDICT_REPLACED = 'r', /* The settings of a queue, the definition of a schedule, or a claim. */
+    VERDICT_KEPT = 'k',     /* The cluster has it, or has finished it. */
+    VERDICT_PART = '-',     /* It follows its job or run. */
+    /* The record is not written, although it may have something that the cluster lacks. */
+    VERDICT_DIFFERS = 'd',
+    VERDICT_MAY_BE_DONE = 'm', /* Retention may have deleted it after it had finished. */
+    VERDICT_DELETES_DEAD = 'x' /* The settings would delete dead jobs. */
+};
+
 /* ---- Rules beyond single fields ---- */
+
+/* Has an operator paused the queue or schedule in the source? */
+static inline bool job_item_is_paused_by_command(const struct job_item *head)
+{
+    return head->number[FIELD_PAUSED] && !head->number[FIELD_PAUSED_BY_RECOVERY];
+}
 
 /* The parts of a workflow so far. */
 struct run_parts {

@@ -36,6 +36,7 @@ void job_view_queue(struct op_context *cx, struct bytes name, struct queue_view 
     job_queue_open(cx, name, &q);
     *ret = (struct queue_view){.id = q.trees[TREE_JOBS].head.id,
                                .is_paused = q.fields[QUEUE_PAUSED] != 0,
+                               .awaits_resume = q.fields[QUEUE_PAUSED] == PAUSE_BY_RECOVERY,
                                .has_available = job_queue_available(&q) > 0,
                                .totals = {[JOB_TOTAL_PUT] = (uint64_t)q.fields[QUEUE_SEQUENCE],
                                           [JOB_TOTAL_DONE] = (uint64_t)q.fields[QUEUE_TOTAL_DONE],
@@ -112,6 +113,7 @@ bool job_view_schedule(struct op_context *cx, struct bytes name, struct schedule
     if (!schedule_load(cx, name, &s))
         return false;
     ret->is_paused = s.fields[SCHEDULE_PAUSED] != 0;
+    ret->awaits_resume = s.fields[SCHEDULE_PAUSED] == PAUSE_BY_RECOVERY;
     ret->obstacle = ret->is_paused ? OBSTACLE_NONE : (enum schedule_obstacle)s.fields[SCHEDULE_OBSTACLE];
     ret->is_stopped = !ret->is_paused && schedule_stop_of(cx, &s) != STOP_NONE;
     int64_t next_s =

@@ -30,9 +30,9 @@ bool job_view_next_name(struct op_context *cx, enum job_kind kind, struct job_vi
 enum job_total { JOB_TOTAL_PUT, JOB_TOTAL_DONE, JOB_TOTAL_FAILED, JOB_TOTAL_DEAD, JOB_TOTALS };
 
 struct queue_view {
-    uint64_t id; /* A queue that is deleted and created again gets another. */
-    bool is_paused;
-    bool has_available; /* A worker could take a job now. */
+    uint64_t id;                   /* A queue that is deleted and created again gets another. */
+    bool is_paused, awaits_resume; /* The second: PAUSE_BY_RECOVERY. */
+    bool has_available;            /* A worker could take a job now. */
     uint64_t jobs[JOB_STATES], totals[JOB_TOTALS];
     uint64_t waiting_since_ms; /* Of the oldest waiting job; UINT64_MAX: there is none. */
     uint64_t last_death_ms;    /* Of the newest dead job; 0: there is none. */
@@ -68,7 +68,7 @@ bool job_view_recent_workflow(struct op_context *cx, enum workflow_state state, 
 enum slot_total { SLOT_TOTAL_PUT, SLOT_TOTAL_MISSED, SLOT_TOTAL_OVERLAPPED, SLOT_TOTALS };
 
 struct schedule_view {
-    bool is_paused;
+    bool is_paused, awaits_resume;
     bool is_stopped; /* It is not paused, but its user has lost access (schedule_user.h). */
     int64_t next_ms, last_ms, succeeded_ms;
     bool is_overdue; /* schedule_overdue_s() */

@@ -9,6 +9,7 @@
 #include "store/queues/queue_ops.h"
 #include "store/queues/queue_rate.h"
 #include "store/records/job_holds.h"
+#include "store/records/job_pauses.h"
 #include "store/workflows/workflow_events.h"
 #include "store/workflows/workflow_job.h"
 #include <stdlib.h>
@@ -216,6 +217,7 @@ bool queue_export(struct job_export *e, struct bytes name)
     for (enum queue_field i = QUEUE_SEQUENCE; i < QUEUE_SETTINGS_END; i++)
         if (i < QUEUE_FIELDS_AT_LEVEL_3 || q.fields[i] != 0)
             job_export_number(e, head_fields[i], q.fields[i]);
+    job_export_pause(e, q.fields[QUEUE_PAUSED]);
     job_export_nonzero(e, FIELD_DEFINED, q.fields[QUEUE_DEFINED]);
     for (enum job_state state = JOB_WAITING; state < JOB_STATES; state++)
         n += (size_t)q.fields[state];
@@ -353,6 +355,7 @@ bool queue_import_commit(struct op_context *cx, const struct job_stage *stage, c
     for (enum queue_field i = QUEUE_SEQUENCE; i < QUEUE_SETTINGS_END; i++)
         if (head->has[head_fields[i]])
             q.fields[i] = head->number[head_fields[i]];
+    q.fields[QUEUE_PAUSED] = job_pause_of_item(head);
     q.fields[QUEUE_DEFINED] = head->number[FIELD_DEFINED];
     queue_rate_adjust_period(&q);
     if (cx->level >= LEVEL_FOURTH && q.fields[QUEUE_PER_GROUP] != STAGED_PER_GROUP)

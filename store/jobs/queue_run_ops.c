@@ -192,18 +192,28 @@ static bool has_too_many_holds(struct job_queue *q)
     return n > DELETED_HOLDS_MAX;
 }
 
-/* Replaces the queue with an empty one that has the same settings. */
-static void delete_all_but_settings(struct job_queue *q)
+static void replace_with_empty_queue(struct job_queue *q, bool keeps_settings, bool keeps_pause)
 {
     struct job_queue next;
     job_queue_delete(q);
     job_queue_open(q->cx, q->name, &next);
     if (!job_queue_create_again(&next))
         return;
-    for (enum queue_field setting = QUEUE_ATTEMPTS; setting < QUEUE_SETTINGS_END; setting++)
+    for (enum queue_field setting = QUEUE_ATTEMPTS; keeps_settings && setting < QUEUE_SETTINGS_END; setting++)
         next.fields[setting] = q->fields[setting];
     next.fields[QUEUE_WORKER] = q->fields[QUEUE_WORKER];
+    next.fields[QUEUE_PAUSED] = keeps_pause ? q->fields[QUEUE_PAUSED] : PAUSE_NONE;
     job_queue_close(&next);
+}
+
+/* An unfinished run outlives its queue, and may create it again to put old work. No index leads from a queue to them. */
+static bool must_stay_paused(const struct job_queue *q)
+{
+    if (q->fields[QUEUE_PAUSED] != PAUSE_BY_RECOVERY)
+        return false;
+    return workflows_count(q->cx, WORKFLOW_IDLE) + workflows_count(q->cx, WORKFLOW_RUNNING) +
+               workflows_count(q->cx, WORKFLOW_STOPPED) >
+           0;
 }
 
 static void queue_op_delete(struct op_context *cx, const struct command *c)
@@ -225,8 +235,10 @@ static void queue_op_delete(struct op_context *cx, const struct command *c)
                     SHOW(q.name), DELETED_HOLDS_MAX);
         return;
     }
-    if (cx->level >= LEVEL_FIFTH && job_queue_has_settings(&q) && queue_roster_has_workers(&q))
-        delete_all_but_settings(&q);
+    bool keeps_settings = cx->level >= LEVEL_FIFTH && job_queue_has_settings(&q) && queue_roster_has_workers(&q);
+    bool keeps_pause = must_stay_paused(&q);
+    if (keeps_settings || keeps_pause)
+        replace_with_empty_queue(&q, keeps_settings, keeps_pause);
     else if (exists)
         job_queue_delete(&q);
     outcome_int(cx->out, exists);

@@ -1,6 +1,7 @@
 /* schedule_copy.c - a copy keeps its place among the slots. The slots that pass between the export and the import are
  * therefore missed, as in an outage, and no slot runs twice. */
 #include "store/jobs/schedule_copy.h"
+#include "store/records/job_pauses.h"
 #include "store/schedules/period_claims.h"
 #include "store/schedules/schedule_user.h"
 #include <stdcountof.h>
@@ -22,7 +23,6 @@ static const struct {
     {SCHEDULE_DELAY_MS, FIELD_DELAY, 1},
     {SCHEDULE_PRIORITY, FIELD_PRIORITY, 1},
     {SCHEDULE_ATTEMPTS, FIELD_ATTEMPTS, 1},
-    {SCHEDULE_PAUSED, FIELD_PAUSED, 1},
     {SCHEDULE_CURSOR_S, FIELD_HANDLED_AT, 1000},
     {SCHEDULE_LAST_S, FIELD_LAST_AT, 1000},
     {SCHEDULE_SKIPPED_S, FIELD_SKIPPED_AT, 1000},
@@ -62,10 +62,12 @@ bool schedule_export(struct job_export *e, struct bytes name)
     struct schedule s;
     char rule[ZONE_RULE_BYTES], changes[ZONE_LISTED_BYTES];
     if (!schedule_load(e->cx, name, &s))
-        return false;                             /* A read has failed. */
-    if (schedule_stop_of(e->cx, &s) != STOP_NONE) /* The copy has no user, and must not begin to put jobs. */
-        s.fields[SCHEDULE_PAUSED] = true;
+        return false; /* A read has failed. */
+    const struct user_name user = schedule_user(e->cx, &s);
     job_export_begin(e, ITEM_SCHEDULE, name);
+    job_export_pause(e, s.fields[SCHEDULE_PAUSED]);
+    job_export_nonempty(e, FIELD_USER, user_name_bytes(&user));
+    job_export_nonzero(e, FIELD_USER_STATE, schedule_stop_for(e->cx, &s, user_name_bytes(&user)));
     for (enum schedule_text which = 0; which < SCHEDULE_TEXTS; which++)
         job_export_nonempty(e, text_fields[which], schedule_text(&s, which));
     for (size_t i = 0; i < countof(numbers); i++)
@@ -79,7 +81,8 @@ bool schedule_export(struct job_export *e, struct bytes name)
         job_export_number(e, FIELD_WATCHED_AT, s.fields[SCHEDULE_WATCHED_S] * 1000);
     job_export_nonempty(e, FIELD_FORMER_QUEUE, job_key_bytes(&s.former_queue));
     export_ranges(e, &s);
-    int64_t next_s = s.fields[SCHEDULE_PAUSED] ? CRON_NEVER : schedule_next_s(e->cx, &s, s.fields[SCHEDULE_CURSOR_S]);
+    bool is_idle = s.fields[SCHEDULE_PAUSED] != PAUSE_NONE || schedule_stop_of(e->cx, &s) != STOP_NONE;
+    int64_t next_s = is_idle ? CRON_NEVER : schedule_next_s(e->cx, &s, s.fields[SCHEDULE_CURSOR_S]);
     if (next_s != CRON_NEVER)
         job_export_number(e, FIELD_NEXT_AT, next_s * 1000);
     job_export_nonempty(e, FIELD_PAYLOAD, schedule_payload(e->cx, name));
@@ -107,7 +110,16 @@ bool schedule_import(struct op_context *cx, const struct job_stage *unused, cons
     if (item->has[FIELD_WATCHED_AT])
         s.fields[SCHEDULE_WATCHED_S] = item->number[FIELD_WATCHED_AT] / 1000;
     job_key_add(&s.former_queue, item->text[FIELD_FORMER_QUEUE]);
-    return schedule_define(cx, &s, item->text[FIELD_PAYLOAD]);
+    s.fields[SCHEDULE_PAUSED] = job_pause_of_item(item);
+    if (!item->has[FIELD_USER])
+        return schedule_define(cx, &s, item->text[FIELD_PAYLOAD]);
+    bool is_gone = item->number[FIELD_USER_STATE] == STOP_USER_REMOVED;
+    s.fields[SCHEDULE_USER_CREATED] = is_gone ? SCHEDULE_USER_GONE : SCHEDULE_USER_AWAITED;
+    if (!schedule_define_for(cx, &s, item->text[FIELD_PAYLOAD], item->text[FIELD_USER]))
+        return false;
+    schedule_tie_to_user(cx, &s);
+    schedule_store_state(cx, &s);
+    return true;
 }
 
 /* ---- Claims ---- */

@@ -1,10 +1,12 @@
 /* queue_ops.c - the commands that put jobs and manage a queue. Each checks everything before its first change. */
 #include "store/queues/queue_ops.h"
+#include "store/coordination/lock_recovery.h"
 #include "store/queues/empty_batches.h"
 #include "store/queues/job_author.h"
 #include "store/queues/job_groups.h"
 #include "store/queues/job_owner.h"
 #include "store/queues/queue_rate.h"
+#include "store/records/job_pauses.h"
 
 #define BUSY_GROUPS_MAX (2 * QUEUE_ACTIVE_MAX) /* That a change of PERGROUP visits. */
 
@@ -224,11 +226,27 @@ static void queue_op_pause(struct op_context *cx, const struct command *c)
     if (!jobs_read_args(cx, c, &a))
         return;
     job_queue_open(cx, a.text[ARG_NAME], &q);
-    int64_t paused = c->op == OP_QUEUE_PAUSE;
-    if (q.fields[QUEUE_PAUSED] == paused) {
+    int64_t before = q.fields[QUEUE_PAUSED];
+    if (before == PAUSE_BY_COMMAND) {
         outcome_int(cx->out, 0);
     } else if (queue_demand(&q)) {
-        q.fields[QUEUE_PAUSED] = paused;
+        q.fields[QUEUE_PAUSED] = PAUSE_BY_COMMAND;
+        job_queue_close(&q);
+        outcome_int(cx->out, before == PAUSE_NONE);
+    }
+}
+
+static void queue_op_resume(struct op_context *cx, const struct command *c)
+{
+    struct job_args a;
+    struct job_queue q;
+    if (!jobs_read_args(cx, c, &a))
+        return;
+    job_queue_open(cx, a.text[ARG_NAME], &q);
+    if (!job_pause_is_ended_by(q.fields[QUEUE_PAUSED], &a)) {
+        outcome_int(cx->out, 0);
+    } else if (lock_recovery_demand_over(cx)) {
+        q.fields[QUEUE_PAUSED] = PAUSE_NONE;
         job_queue_close(&q);
         outcome_int(cx->out, 1);
     }
@@ -293,7 +311,7 @@ const struct op_row queue_ops[] = {
     {OP_QUEUE_PUTMANY, queue_op_put_many, JOB_ARGS, TRAIT_AUTHOR | TRAIT_ALL_OR_NOTHING | TRAIT_HEAVY},
     {OP_QUEUE_REMOVE, queue_op_remove, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
     {OP_QUEUE_PAUSE, queue_op_pause, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
-    {OP_QUEUE_RESUME, queue_op_pause, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
+    {OP_QUEUE_RESUME, queue_op_resume, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
     {OP_QUEUE_CONFIG, queue_op_config, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE | TRAIT_HEAVY},
     {0},
 };

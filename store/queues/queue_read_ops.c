@@ -7,6 +7,7 @@
 #include "store/queues/job_links.h"
 #include "store/queues/queue_ops.h"
 #include "store/queues/queue_scan.h"
+#include "store/records/job_pauses.h"
 #include "store/text/number.h"
 #include <stdio.h>
 
@@ -288,13 +289,15 @@ static bool reply_queue(struct op_context *cx, struct bytes name, const struct j
                            : cx->level >= LEVEL_FOURTH ? QUEUE_START_TIMEOUT_MS
                                                        : QUEUE_FIELDS_AT_LEVEL_3;
     const struct user_name user = job_names_user(cx, JOB_KIND_QUEUE, name);
-    outcome_map(cx->out, 2 + JOB_STATES + end - QUEUE_SEQUENCE + (user.len > 0));
+    enum job_pause pause = q.fields[QUEUE_PAUSED];
+    outcome_map(cx->out, 2 + JOB_STATES + end - QUEUE_SEQUENCE + (user.len > 0) + (pause == PAUSE_BY_RECOVERY));
     jobs_reply_text(cx, "name", name);
     for (enum job_state state = JOB_WAITING; state < JOB_STATES; state++)
         jobs_reply_int(cx, job_state_name(state), q.fields[state]);
     jobs_reply_int(cx, "oldest", oldest_waiting_ms(&q));
     for (enum queue_field field = QUEUE_SEQUENCE; field < end; field++)
-        jobs_reply_int(cx, names[field], q.fields[field]);
+        jobs_reply_int(cx, names[field], field == QUEUE_PAUSED ? pause != PAUSE_NONE : q.fields[field]);
+    job_pause_reply_cause(cx, pause);
     if (user.len > 0)
         jobs_reply_text(cx, "user", user_name_bytes(&user));
     return true;

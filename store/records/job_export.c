@@ -35,6 +35,12 @@ void job_export_nonempty(struct job_export *e, enum item_field field, struct byt
         job_export_text(e, field, text);
 }
 
+void job_export_pause(struct job_export *e, enum job_pause cause)
+{
+    job_export_nonzero(e, FIELD_PAUSED, cause != PAUSE_NONE);
+    job_export_nonzero(e, FIELD_PAUSED_BY_RECOVERY, cause == PAUSE_BY_RECOVERY);
+}
+
 void job_export_time_left(struct job_export *e, enum item_field field, int64_t deadline_ms)
 {
     int64_t ms = deadline_ms - (int64_t)e->cx->clock_ms;

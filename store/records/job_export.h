@@ -22,6 +22,7 @@ void job_export_text(struct job_export *e, enum item_field field, struct bytes t
 /* These leave out a field that is 0 or empty. */
 void job_export_nonzero(struct job_export *e, enum item_field field, int64_t n);
 void job_export_nonempty(struct job_export *e, enum item_field field, struct bytes text);
+void job_export_pause(struct job_export *e, enum job_pause cause);
 /* The time until a deadline on the replicated clock; 0 if it has passed. */
 void job_export_time_left(struct job_export *e, enum item_field field, int64_t deadline_ms);
 /* Returns whether to go on. Invalidates borrowed rows. */

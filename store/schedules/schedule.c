@@ -180,7 +180,7 @@ static bool fields_are_valid(const int64_t fields[SCHEDULE_FIELDS])
         [SCHEDULE_PRIORITY] = JOB_PRIORITY_MAX,
         [SCHEDULE_ATTEMPTS] = JOB_ATTEMPTS_MAX,
         [SCHEDULE_TIMEOUT_MS] = JOB_MS_MAX,
-        [SCHEDULE_PAUSED] = 1,
+        [SCHEDULE_PAUSED] = PAUSE_BY_RECOVERY,
         [SCHEDULE_PROVISIONAL] = 1,
         [SCHEDULE_OBSTACLE] = OBSTACLE_TOO_MANY_QUEUES,
         [SCHEDULE_N_RANGES] = SCHEDULE_RANGES_MAX,
@@ -240,6 +240,22 @@ void schedule_delete(struct op_context *cx, struct bytes name)
     jobs_delete_record(cx, JOB_KIND_SCHEDULE, name);
     jobs_delete_record(cx, JOB_KIND_SCHEDULE_PAYLOAD, name);
     job_names_remove(cx, JOB_KIND_SCHEDULE, name);
+}
+
+bool schedule_has_same_slots(const struct schedule *a, const struct schedule *b)
+{
+    return bytes_equal(schedule_text(a, SCHEDULE_CRON), schedule_text(b, SCHEDULE_CRON)) &&
+           memcmp(&a->fields[SCHEDULE_ZONE_RULE], &b->fields[SCHEDULE_ZONE_RULE], ZONE_NUMS * sizeof *a->fields) == 0 &&
+           memcmp(&a->fields[SCHEDULE_ZONE_LISTED], &b->fields[SCHEDULE_ZONE_LISTED],
+                  ZONE_LISTED_MAX * sizeof *a->fields) == 0;
+}
+
+bool schedule_has_same_definition(const struct schedule *a, const struct schedule *b)
+{
+    for (enum schedule_text which = 0; which < SCHEDULE_TEXTS; which++)
+        if (!bytes_equal(schedule_text(a, which), schedule_text(b, which)))
+            return false;
+    return memcmp(a->fields, b->fields, SCHEDULE_DEFINITION_FIELDS * sizeof *a->fields) == 0;
 }
 
 /* ---- Slots ---- */

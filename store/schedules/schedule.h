@@ -45,7 +45,8 @@ enum schedule_field {
     SCHEDULE_EXTRA_RUN,
     SCHEDULE_ZONE_RELEASE, /* As in struct zone_edition. */
     SCHEDULE_ZONE_LISTED,  /* ZONE_LISTED_MAX numbers, which continue those of the rule. */
-    SCHEDULE_FIELDS = SCHEDULE_ZONE_LISTED + ZONE_LISTED_MAX
+    SCHEDULE_USER_CREATED = SCHEDULE_ZONE_LISTED + ZONE_LISTED_MAX, /* From feature level 7: see schedule_user.h. */
+    SCHEDULE_FIELDS
 };
 #define SCHEDULE_FIELDS_AT_LEVEL_3 SCHEDULE_WATCHED_S
 #define SCHEDULE_DEFINITION_FIELDS SCHEDULE_PAUSED
@@ -82,6 +83,9 @@ void schedule_pause(struct op_context *cx, struct schedule *s, enum job_pause ca
  * level 7, the caller becomes its user (schedule_user.h). */
 bool schedule_define(struct op_context *cx, struct schedule *s, struct bytes payload);
 void schedule_delete(struct op_context *cx, struct bytes name);
+bool schedule_has_same_slots(const struct schedule *a, const struct schedule *b);
+/* Ignores the payload. */
+bool schedule_has_same_definition(const struct schedule *a, const struct schedule *b);
 /* Moves the cursor to the current time. */
 void schedule_begin_now(struct op_context *cx, struct schedule *s);
 /* The time has been corrected. */

@@ -1,6 +1,8 @@
 /* schedule_ops.c - the subcommands of SCHEDULE, except DUE. */
+#include "store/coordination/lock_recovery.h"
 #include "store/coordination/users.h"
 #include "store/queues/queue_ops.h"
+#include "store/records/job_pauses.h"
 #include "store/schedules/schedule_jobs.h"
 #include "store/schedules/schedule_user.h"
 #include "store/schedules/schedule_zone.h"
@@ -32,22 +34,6 @@ static void read_definition(const struct command *c, const struct job_args *a, s
     struct bytes prefix = cron_zone_name(a->text[ARG_CRON]);
     if (!a->has[ARG_ZONE])
         job_key_add(&ret->texts[SCHEDULE_ZONE], prefix.len > 0 ? prefix : bytes_of_text("UTC"));
-}
-
-static bool has_same_slots(const struct schedule *a, const struct schedule *b)
-{
-    return bytes_equal(schedule_text(a, SCHEDULE_CRON), schedule_text(b, SCHEDULE_CRON)) &&
-           memcmp(&a->fields[SCHEDULE_ZONE_RULE], &b->fields[SCHEDULE_ZONE_RULE], ZONE_NUMS * sizeof *a->fields) == 0 &&
-           memcmp(&a->fields[SCHEDULE_ZONE_LISTED], &b->fields[SCHEDULE_ZONE_LISTED],
-                  ZONE_LISTED_MAX * sizeof *a->fields) == 0;
-}
-
-static bool has_same_definition(const struct schedule *a, const struct schedule *b)
-{
-    for (enum schedule_text which = 0; which < SCHEDULE_TEXTS; which++)
-        if (!bytes_equal(schedule_text(a, which), schedule_text(b, which)))
-            return false;
-    return memcmp(a->fields, b->fields, SCHEDULE_DEFINITION_FIELDS * sizeof *a->fields) == 0;
 }
 
 /* False: the receiving node could not read the zone. */
@@ -95,8 +81,8 @@ static void schedule_op_set(struct op_context *cx, const struct command *c)
     bool exists = schedule_load(cx, s.name, &old);
     if (cx->level >= LEVEL_FOURTH && !choose_zone(cx, c, exists ? &old : NULL, &s))
         return;
-    if (exists && has_same_definition(&old, &s) && bytes_equal(schedule_payload(cx, s.name), a.text[ARG_PAYLOAD]) &&
-        schedule_stop_of(cx, &old) == STOP_NONE) {
+    if (exists && schedule_has_same_definition(&old, &s) &&
+        bytes_equal(schedule_payload(cx, s.name), a.text[ARG_PAYLOAD]) && schedule_stop_of(cx, &old) == STOP_NONE) {
         outcome_int(cx->out, 0);
         return;
     }
@@ -104,21 +90,20 @@ static void schedule_op_set(struct op_context *cx, const struct command *c)
         s.fields[i] = old.fields[i];
     if (exists && cx->level >= LEVEL_FOURTH)
         schedule_keep_former_queue(cx, &old, &s);
-    if (!exists || !has_same_slots(&old, &s))
+    if (!exists || !schedule_has_same_slots(&old, &s))
         schedule_begin_now(cx, &s);
     if (schedule_define(cx, &s, a.text[ARG_PAYLOAD]))
         outcome_int(cx->out, 1);
 }
 
 /* Reads the arguments, and loads the schedule that they name. False: the error has been replied. */
-static bool demand_schedule(struct op_context *cx, const struct command *c, struct schedule *ret)
+static bool demand_schedule(struct op_context *cx, const struct command *c, struct job_args *a, struct schedule *ret)
 {
-    struct job_args a;
-    if (!jobs_read_args(cx, c, &a))
+    if (!jobs_read_args(cx, c, a))
         return false;
-    if (schedule_load(cx, a.text[ARG_NAME], ret))
+    if (schedule_load(cx, a->text[ARG_NAME], ret))
         return true;
-    jobs_refuse(cx, "NOTFOUND there is no schedule '%.*s'", SHOW(a.text[ARG_NAME]));
+    jobs_refuse(cx, "NOTFOUND there is no schedule '%.*s'", SHOW(a->text[ARG_NAME]));
     return false;
 }
 
@@ -152,10 +137,11 @@ static bool may_run(const struct schedule *s, struct job_queue *q)
 
 static void schedule_op_run(struct op_context *cx, const struct command *c)
 {
+    struct job_args a;
     struct schedule s;
     struct job_queue q;
     struct job_name id;
-    if (!demand_schedule(cx, c, &s))
+    if (!demand_schedule(cx, c, &a, &s))
         return;
     job_queue_open(cx, schedule_text(&s, SCHEDULE_QUEUE), &q);
     if (!may_run(&s, &q))
@@ -172,6 +158,16 @@ static void schedule_op_run(struct op_context *cx, const struct command *c)
     outcome_bulk(cx->out, id.base, id.len);
 }
 
+/* The slots that pass during a recovery are missed, as in an outage. Those during an operator's pause are not. */
+static void end_pause(struct op_context *cx, struct schedule *s)
+{
+    if (s->fields[SCHEDULE_PAUSED] == PAUSE_BY_COMMAND)
+        schedule_begin_now(cx, s);
+    else if (s->fields[SCHEDULE_PAUSED] == PAUSE_BY_RECOVERY)
+        s->fields[SCHEDULE_WATCHED_S] = jobs_time_ms(cx) / 1000;
+    s->fields[SCHEDULE_PAUSED] = PAUSE_NONE;
+}
+
 /* Resumes a stopped schedule on behalf of the caller. */
 static void take_over(struct op_context *cx, struct schedule *s)
 {
@@ -182,28 +178,44 @@ static void take_over(struct op_context *cx, struct schedule *s)
                     SHOW(s->name), SHOW(schedule_text(s, SCHEDULE_QUEUE)));
         return;
     }
-    if (s->fields[SCHEDULE_PAUSED])
-        schedule_begin_now(cx, s);
-    s->fields[SCHEDULE_PAUSED] = false;
+    end_pause(cx, s);
+    s->fields[SCHEDULE_USER_CREATED] = 0;
     if (schedule_define(cx, s, op_scratch_copy(cx, SCRATCH_SCHEDULE_PAYLOAD, schedule_payload(cx, s->name))))
         outcome_int(cx->out, 1);
 }
 
 static void schedule_op_pause(struct op_context *cx, const struct command *c)
 {
+    struct job_args a;
     struct schedule s;
-    if (!demand_schedule(cx, c, &s))
+    if (!demand_schedule(cx, c, &a, &s))
         return;
-    int64_t paused = c->op == OP_SCHEDULE_PAUSE;
-    if (!paused && schedule_stop_of(cx, &s) != STOP_NONE) {
+    outcome_int(cx->out, s.fields[SCHEDULE_PAUSED] == PAUSE_NONE);
+    if (s.fields[SCHEDULE_PAUSED] == PAUSE_BY_COMMAND)
+        return;
+    s.fields[SCHEDULE_PAUSED] = PAUSE_BY_COMMAND;
+    schedule_begin_now(cx, &s);
+    schedule_store(cx, &s);
+}
+
+static void schedule_op_resume(struct op_context *cx, const struct command *c)
+{
+    struct job_args a;
+    struct schedule s;
+    if (!demand_schedule(cx, c, &a, &s))
+        return;
+    bool ends_pause = job_pause_is_ended_by(s.fields[SCHEDULE_PAUSED], &a);
+    if (ends_pause && !lock_recovery_demand_over(cx))
+        return;
+    if (!a.has[ARG_RECOVERED] && schedule_stop_of(cx, &s) != STOP_NONE) {
         take_over(cx, &s);
         return;
     }
-    outcome_int(cx->out, s.fields[SCHEDULE_PAUSED] != paused);
-    if (s.fields[SCHEDULE_PAUSED] == paused)
+    outcome_int(cx->out, ends_pause);
+    if (!ends_pause)
         return;
-    s.fields[SCHEDULE_PAUSED] = paused;
-    schedule_begin_now(cx, &s);
+    end_pause(cx, &s);
+    schedule_tie_to_user(cx, &s);
     schedule_store(cx, &s);
 }
 
@@ -243,6 +255,7 @@ static void reply_error(struct op_context *cx, const struct schedule *s, enum sc
         [STOP_USER_REMOVED] = "its user was removed; resume the schedule to take it over",
         [STOP_USER_DISABLED] = "its user is disabled; resume the schedule to take it over",
         [STOP_USER_NOT_PERMITTED] = "its user lacks a permission; resume it to take it over",
+        [STOP_USER_MISSING] = "its user does not exist here; restore that user, or resume it to take it over",
     };
     static const char *const obstacles[] = {
         [OBSTACLE_NONE] = "",
@@ -260,7 +273,7 @@ static void reply_state(struct op_context *cx, const struct schedule *s, enum sc
     int64_t next_s = is_idle ? CRON_NEVER : schedule_next_s(cx, s, s->fields[SCHEDULE_CURSOR_S]);
     if (s->fields[SCHEDULE_LAST_S] != 0)
         schedule_job_id(s, (struct schedule_job){.at_s = s->fields[SCHEDULE_LAST_S]}, &last_job);
-    jobs_reply_int(cx, "paused", s->fields[SCHEDULE_PAUSED]);
+    jobs_reply_int(cx, "paused", s->fields[SCHEDULE_PAUSED] != PAUSE_NONE);
     jobs_reply_int_or_nil(cx, "next-at", next_s == CRON_NEVER ? 0 : next_s * 1000);
     jobs_reply_int_or_nil(cx, "last-at", s->fields[SCHEDULE_LAST_S] * 1000);
     jobs_reply_text_or_nil(cx, "last-job", job_name_bytes(&last_job));
@@ -293,11 +306,14 @@ static bool reply_schedule(struct op_context *cx, struct bytes name, const struc
     bool has_successes = cx->level >= LEVEL_FOURTH;
     const struct user_name user = job_names_user(cx, JOB_KIND_SCHEDULE, name);
     enum schedule_stop stop = schedule_stop_of(cx, &s);
-    outcome_map(cx->out, (user.len > 0) + (stop != STOP_NONE) + DEFINITION_PAIRS + STATE_PAIRS + OPTION_PAIRS +
-                             (has_successes ? SUCCESS_PAIRS : 0) + (a->has[ARG_BRIEF] ? 0 : PAYLOAD_PAIRS));
+    enum job_pause pause = s.fields[SCHEDULE_PAUSED];
+    outcome_map(cx->out, (user.len > 0) + (pause == PAUSE_BY_RECOVERY) + (stop != STOP_NONE) + DEFINITION_PAIRS +
+                             STATE_PAIRS + OPTION_PAIRS + (has_successes ? SUCCESS_PAIRS : 0) +
+                             (a->has[ARG_BRIEF] ? 0 : PAYLOAD_PAIRS));
     reply_definition(cx, &s);
     reply_state(cx, &s, stop);
     reply_options(cx, &s);
+    job_pause_reply_cause(cx, pause);
     if (user.len > 0)
         jobs_reply_text(cx, "user", user_name_bytes(&user));
     if (stop != STOP_NONE)
@@ -338,7 +354,7 @@ static void schedule_op_now(struct op_context *cx, const struct command *c)
 const struct op_row schedule_ops[] = {
     {OP_SCHEDULE_SET, schedule_op_set, 0, ARGS_ANY, JOB_NUMS + ZONE_NUMS, ANY_KIND, TRAIT_ALL_OR_NOTHING},
     {OP_SCHEDULE_PAUSE, schedule_op_pause, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
-    {OP_SCHEDULE_RESUME, schedule_op_pause, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
+    {OP_SCHEDULE_RESUME, schedule_op_resume, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
     {OP_SCHEDULE_DELETE, schedule_op_delete, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
     {OP_SCHEDULE_RUN, schedule_op_run, JOB_ARGS, TRAIT_AUTHOR | TRAIT_ALL_OR_NOTHING},
     {OP_SCHEDULE_ZONE, schedule_zone_op, 3, 3, 1, ANY_KIND, TRAIT_ALONE | TRAIT_NO_USER | TRAIT_FREES_SPACE},

@@ -74,6 +74,7 @@ void schedule_timer(struct op_context *cx, struct bytes name)
     if (!schedule_load(cx, name, &s))
         return;
     int64_t now_s = jobs_time_ms(cx) / 1000;
+    schedule_tie_to_user(cx, &s);
     if (schedule_stop_of(cx, &s) != STOP_NONE)
         skip_slots(cx, &s, next_slot(cx, &s), now_s);
     drop_missed(cx, &s, now_s);

@@ -36,8 +36,12 @@ enum schedule_stop schedule_stop_for(struct op_context *cx, const struct schedul
     if (belongs_to_cluster(user))
         return STOP_NONE;
     const struct row *payload = jobs_record(cx, JOB_KIND_SCHEDULE_PAYLOAD, s->name);
-    uint64_t defined = payload != nullptr ? payload->version : 0;
-    if (!users_find(cx->rows, user, &u) || u.created > defined)
+    int64_t latest = s->fields[SCHEDULE_USER_CREATED];
+    if (latest == 0 && payload != nullptr)
+        latest = (int64_t)payload->version;
+    if (!users_find(cx->rows, user, &u))
+        return latest == SCHEDULE_USER_AWAITED ? STOP_USER_MISSING : STOP_USER_REMOVED;
+    if ((int64_t)u.created > latest)
         return STOP_USER_REMOVED;
     if (!u.on)
         return STOP_USER_DISABLED;
@@ -50,4 +54,33 @@ enum schedule_stop schedule_stop_of(struct op_context *cx, const struct schedule
         return STOP_NONE;
     const struct user_name name = job_names_user(cx, JOB_KIND_SCHEDULE, s->name);
     return schedule_stop_for(cx, s, user_name_bytes(&name));
+}
+
+struct user_name schedule_user(struct op_context *cx, const struct schedule *s)
+{
+    const struct user_name name = job_names_user(cx, JOB_KIND_SCHEDULE, s->name);
+    return belongs_to_cluster(user_name_bytes(&name)) ? (struct user_name){} : name;
+}
+
+void schedule_tie_to_user(struct op_context *cx, struct schedule *s)
+{
+    struct user u;
+    if (s->fields[SCHEDULE_USER_CREATED] != SCHEDULE_USER_AWAITED)
+        return;
+    const struct user_name name = schedule_user(cx, s);
+    if (name.len > 0 && users_find(cx->rows, user_name_bytes(&name), &u))
+        s->fields[SCHEDULE_USER_CREATED] = (int64_t)u.created;
+}
+
+/* holdings.c takes the user from the running command, and records none for an import. */
+bool schedule_define_for(struct op_context *cx, struct schedule *s, struct bytes payload, struct bytes user)
+{
+    const struct caller caller = cx->caller;
+    const struct command *command = cx->nesting.command, set = {.op = OP_SCHEDULE_SET};
+    cx->caller = (struct caller){.name = user};
+    cx->nesting.command = &set;
+    bool ok = schedule_define(cx, s, payload);
+    cx->caller = caller;
+    cx->nesting.command = command;
+    return ok;
 }

@@ -1,6 +1,7 @@
 /* workflow_start_ops.c - the commands that create a run or give it to a worker. The token of a start is a new revision,
  * so tokens only grow, and a worker that has lost its run can no longer change it. Each command checks everything before
  * its first change. */
+#include "store/coordination/lock_recovery.h"
 #include "store/coordination/session.h"
 #include "store/queues/queue_ops.h"
 #include "store/records/job_holds.h"
@@ -106,6 +107,12 @@ static void start(struct workflow *w, const struct job_args *a, const struct job
     workflow_reply_to_worker(w, a);
 }
 
+/* After a recovery, a worker of the old cluster may still be executing a step. */
+static bool may_have_old_worker(const struct workflow_run *run)
+{
+    return !workflow_state_is_finished(run->state) && (run->starts > 0 || run->has_locks);
+}
+
 static void workflow_op_start(struct op_context *cx, const struct command *c)
 {
     struct job_args a;
@@ -127,7 +134,7 @@ static void workflow_op_start(struct op_context *cx, const struct command *c)
                     SHOW(w.name));
     else if (w.run.state == WORKFLOW_RUNNING)
         jobs_wait(cx, (struct job_topic){.kind = TOPIC_WORKFLOW_START, .name = w.name}, a.number[ARG_WAIT]);
-    else
+    else if (!may_have_old_worker(&w.run) || lock_recovery_demand_over(cx))
         start(&w, &a, &job, session);
 }
 

@@ -36,6 +36,15 @@ void paused_advise(const struct paused *p)
     print_command("schedule", &p->schedules);
 }
 
+void paused_advise_resume(void)
+{
+    fflush(stdout);
+    fprintf(stderr,
+            "The queues and schedules are paused. Cancel the jobs that must not run again, then run:\n"
+            "  holdfast resume%s\n",
+            namespace_opt_out());
+}
+
 void paused_release(struct paused *p)
 {
     buf_release(&p->queues);

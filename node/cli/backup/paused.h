@@ -5,8 +5,7 @@
 
 // clang-format off
 #define OPTION_PAUSED \
-    {"paused", .help = "Bring queues and schedules back paused, so that no job runs before you have checked them. " \
-                       "The command prints how to resume them."}
+    {"paused", .help = "Has no effect. Queues and schedules always come back paused, until 'holdfast resume'."}
 // clang-format on
 
 /* The names that were paused in the source already, as words for a shell. Zero-initialize it. */
@@ -17,4 +16,6 @@ struct paused {
 void paused_add(struct paused *p, bool is_schedule, struct bytes name);
 /* Prints the commands that resume all others, on standard error. */
 void paused_advise(const struct paused *p);
+/* Prints on standard error that queues and schedules are paused, and the command that resumes them. */
+void paused_advise_resume(void);
 void paused_release(struct paused *p);

@@ -1,5 +1,5 @@
-/* job_notes.c - `INFO jobs` is cheap, but counts the jobs of all users. So it only selects the listings to fetch. All
- * numbers and names come from the LIST commands, which return what the user may read. */
+/* job_notes.c - `INFO jobs` is cheap, but counts the jobs of all users. So it only selects the listings to fetch. The
+ * names and their numbers come from the LIST commands, which return what the user may read. */
 #include "node/cli/cluster/job_notes.h"
 #include "node/cli/base/namespace.h"
 #include "node/cli/base/view.h"
@@ -42,9 +42,14 @@ static int64_t untaken_jobs(const struct resp_value *queue)
     return is_idle && view_int(queue, "oldest") >= UNTAKEN_MS ? view_int(queue, "waiting") : 0;
 }
 
+static bool awaits_resume(const struct resp_value *entry)
+{
+    return strcmp(view_text(entry, "paused-by"), "recovery") == 0;
+}
+
 static int64_t paused_jobs(const struct resp_value *queue)
 {
-    return view_int(queue, "paused") != 0 ? view_int(queue, "waiting") : 0;
+    return view_int(queue, "paused") != 0 && !awaits_resume(queue) ? view_int(queue, "waiting") : 0;
 }
 
 static int64_t has_bug(const struct resp_value *run)
@@ -212,6 +217,17 @@ static void add_notes(const struct ctl *ctl, struct report *r, const char *addre
                     listings[listing].plural, listings[listing].cli);
 }
 
+/* This number is of all users, because no job of a recovered cluster runs until somebody acts. */
+static void add_resume_note(struct report *r, const char *info)
+{
+    int64_t n = fields_int(info, "paused_by_recovery");
+    if (n <= 0)
+        return;
+    report_find(r, FINDING_NOTE, "%" PRId64 " %s paused since a recovery, restore or import", n,
+                n == 1 ? "queue or schedule is" : "queues and schedules are");
+    report_advise(r, "cancel the jobs that must not run again, then run 'holdfast resume%s'", namespace_opt_out());
+}
+
 /* Prefers the leader. Returns NULL if the cluster cannot serve a listing. */
 static const struct report_node *choose_node(const struct report *r)
 {
@@ -228,8 +244,11 @@ void job_notes_add(const struct ctl *ctl, struct report *r)
         return;
     struct ask info = {.address = node->address};
     ask_all(ctl, &info, 1, 2, (const char *const[]){"INFO", "jobs"});
+    bool has_info = info.reply != NULL && info.reply->bytes != NULL;
+    if (has_info)
+        add_resume_note(r, info.reply->bytes);
     for (enum listing listing = 0; listing < N_LISTINGS; listing++)
-        if (info.reply != NULL && info.reply->bytes != NULL && may_have_notes(node, info.reply->bytes, listing))
+        if (has_info && may_have_notes(node, info.reply->bytes, listing))
             add_notes(ctl, r, node->address, listing);
     ask_release(&info, 1);
 }

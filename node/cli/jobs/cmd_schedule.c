@@ -124,9 +124,9 @@ static const struct ctl_verb show_verb = {
     .name = "show", .usage = "NAME", .args_min = 1, .args_max = 1, .run = action_run,
     .action = ACTION(
         .read = "SCHEDULE GET $1", .print = action_print_map, .none = "no such schedule: '$1'",
-        .fields = FIELDS("name", "cron", "zone", "queue", "payload", "type", "paused", "next-at", "error", "last-at",
-                         "last-job", "succeeded-at", "overdue-at", "missed", "overlap", "delay", "priority", "group",
-                         "batch", "attempts", "timeout", "total-put", "total-missed", "total-overlapped",
+        .fields = FIELDS("name", "cron", "zone", "queue", "payload", "type", "paused", "paused-by", "next-at", "error",
+                         "last-at", "last-job", "succeeded-at", "overdue-at", "missed", "overlap", "delay", "priority",
+                         "group", "batch", "attempts", "timeout", "total-put", "total-missed", "total-overlapped",
                          "skipped-at", "user")),
     .options = OPTIONS(OPTION_NAMESPACE),
     .help = {
@@ -162,7 +162,7 @@ static const struct ctl_verb resume_verb = {
     .help = {
         .summary = "Continue a paused schedule, or take over a stopped one",
         .details = "A schedule is stopped while its user is removed, disabled or not permitted to set it. Resuming it "
-                   "by name makes you its user. --all skips stopped schedules.",
+                   "by name makes you its user. --all takes none over, and exits with status 1 if it finds one.",
         .examples = "holdfast schedule resume nightly"}};
 
 static const struct ctl_verb delete_verb = {

@@ -39,8 +39,8 @@ const struct ctl_verb queue_show_verb = {
     .name = "show", .usage = "QUEUE [ID]\nQUEUE --batch BATCH", .args_min = 1, .args_max = 2, .run = queue_show,
     .action = ACTION(
         .read = "QUEUE INFO $1", .print = action_print_map, .none = NO_SUCH_QUEUE,
-        .fields = FIELDS("name", "paused", "waiting", "delayed", "active", "done", "dead", "canceled", "oldest",
-                         "total-put", "total-done", "total-failed", "total-dead", "user")),
+        .fields = FIELDS("name", "paused", "paused-by", "waiting", "delayed", "active", "done", "dead", "canceled",
+                         "oldest", "total-put", "total-done", "total-failed", "total-dead", "user")),
     .options = OPTIONS({"batch", "BATCH", .help = "Show the numbers of jobs in BATCH."}, OPTION_NAMESPACE),
     .help = {
         .summary = "Show a queue, a job or a batch",

@@ -1,10 +1,10 @@
-/* resume.h - `queue resume` and `schedule resume`, for one name or for all. */
+/* resume.h - `queue resume` and `schedule resume`, for one name or for all. resume.c also has `holdfast resume`. */
 #pragma once
 #include "node/cli/jobs/job_call.h"
 
 // clang-format off
 #define OPTIONS_RESUME OPTIONS( \
-    {"all", .help = "Resume all that are paused, for example after a restore with --paused."}, \
+    {"all", .help = "Resume all that are paused, also by an operator. See also 'holdfast resume'."}, \
     {"except", .help = "With --all, leave those that the arguments name paused."}, \
     OPTION_NAMESPACE)
 // clang-format on

@@ -97,7 +97,8 @@ const struct command_row queues_commands[] = {
      JOB_OP(OP_QUEUE_REMOVE)},
     {"queue|pause", 3, WRITE | FAST, JOB_COMMAND, "O(1)", "Stop handing out the jobs of a queue", "name",
      JOB_OP(OP_QUEUE_PAUSE)},
-    {"queue|resume", 3, WRITE | FAST, JOB_COMMAND, "O(1)", "Resume a paused queue", "name", JOB_OP(OP_QUEUE_RESUME)},
+    {"queue|resume", -3, WRITE | FAST, JOB_COMMAND, "O(1)", "Resume a paused queue", "name [RECOVERED]",
+     JOB_OP(OP_QUEUE_RESUME)},
     {"queue|config", -3, WRITE | OOM, JOB_COMMAND, "O(N) in the number of active jobs if PERGROUP changes, else O(1)",
      "Change the settings of a queue",
      "name [ATTEMPTS count:int] [BACKOFF milliseconds:int] [MAXBACKOFF milliseconds:int] [TIMEOUT milliseconds:int] "

@@ -110,7 +110,7 @@ const struct command_row schedules_commands[] = {
      JOB_OP_4(OP_SCHEDULE_RUN)},
     {"schedule|pause", 3, WRITE | FAST, JOB_COMMAND, "O(1)", "Stop a schedule from putting jobs", "name",
      JOB_OP(OP_SCHEDULE_PAUSE)},
-    {"schedule|resume", 3, WRITE | FAST, JOB_COMMAND, "O(1)", "Resume a paused schedule", "name",
+    {"schedule|resume", -3, WRITE | FAST, JOB_COMMAND, "O(1)", "Resume a paused schedule", "name [RECOVERED]",
      JOB_OP(OP_SCHEDULE_RESUME)},
     {"schedule|delete", 3, WRITE | FAST, JOB_COMMAND, "O(log N)", "Delete a schedule", "name",
      JOB_OP(OP_SCHEDULE_DELETE)},

@@ -830,6 +830,8 @@ static void put_jobs(struct facts *f)
     say(f, "schedules_blocked:%" PRIu64, jobs->n_blocked_schedules);
     /** Schedules that have had no successful job for a whole period. */
     say(f, "schedules_overdue:%" PRIu64, jobs->n_overdue_schedules);
+    /** Queues and schedules that a recovery, restore or import has paused, until `holdfast resume`. */
+    say(f, "paused_by_recovery:%" PRIu64, jobs->n_awaiting_resume);
     /** Queues in which a job could be taken, but none is active and no attempt has ended lately. */
     say(f, "queues_without_worker:%" PRIu64, jobs->all.n_without_worker);
     /** Slots that got a job since this node's startup. */

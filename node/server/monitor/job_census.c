@@ -199,6 +199,7 @@ static void visit_queue(struct job_census *c, struct op_context *cx)
     struct tally *t = carry_tally(c, q.view.id, q.view.totals, JOB_TOTALS);
     measure_rates(c, t, &q);
     add_queue(&w->summary.all, &q, t);
+    w->summary.n_awaiting_resume += q.view.awaits_resume;
     if (may_list(w, w->summary.n_listed))
         list_queue(w, &q, t);
     else
@@ -220,6 +221,7 @@ static void visit_schedule(struct job_census *c, struct op_context *cx)
     }
     w->summary.n_schedules++;
     w->summary.n_paused_schedules += s.is_paused;
+    w->summary.n_awaiting_resume += s.awaits_resume;
     w->summary.n_blocked_schedules += s.obstacle != OBSTACLE_NONE || s.is_stopped;
     w->summary.n_overdue_schedules += s.is_overdue;
     if (may_list(w, w->summary.n_listed_schedules))

@@ -49,6 +49,7 @@ struct job_summary {
     struct census_ranking dying;   /* Queues by the time of their newest dead job. */
 
     uint64_t workflows[WORKFLOW_STATES];
+    uint64_t n_awaiting_resume; /* Queues and schedules with PAUSE_BY_RECOVERY. */
 
     uint64_t n_schedules, n_paused_schedules, n_blocked_schedules, n_overdue_schedules;
     /* With expose_job_names, the first schedules by name. */

@@ -246,6 +246,8 @@ static void put_workflows_and_schedules(struct buf *text, const struct job_summa
         say(text, "holdfast_workflows{state=\"%s\"} %" PRIu64 "\n", workflow_state_name(state), jobs->workflows[state]);
     gauge(text, "holdfast_schedules", "Schedules, including those that are paused.", jobs->n_schedules);
     gauge(text, "holdfast_schedules_paused", "Schedules that are paused.", jobs->n_paused_schedules);
+    gauge(text, "holdfast_paused_by_recovery", "Queues and schedules that a recovery, restore or import has paused.",
+          jobs->n_awaiting_resume);
     gauge(text, "holdfast_schedules_blocked", "Schedules that cannot put their job, such as into a full queue.",
           jobs->n_blocked_schedules);
     /** schedule: The [name of a schedule](#queues-by-name), or empty for the sum of all other schedules. */

@@ -27,6 +27,7 @@ BLOCKING = [
 # These wait only for a cluster that does not reply.
 BRIEF = [
     "set k v", "get k", "incr n", "keys", "del k", "versions list k", "revert k", "session list", "schedule list",
+    "resume",
     "status", "status --watch 1h", "check", "ping", "slow",
     "member list", "leader transfer 1", "drain 1", "user list",
     "backup backup.db", "export keys.jsonl", "sql 'select 1'", "rolling-restart -- true",

@@ -40,7 +40,7 @@ export async function queueHeading(route) {
   chooseState(route);
   const toggle = info.paused ? { label: "Resume", kind: "primary", command: ["QUEUE", "RESUME", name], outcome: () => "The queue hands out jobs again." }
     : { label: "Pause", command: ["QUEUE", "PAUSE", name], outcome: () => "The queue is paused. Its active jobs continue." };
-  return heading(path, [label(name, 512), info.paused > 0 && [" ", badge("warn", "paused")]], await buttons([toggle]), factList([
+  return heading(path, [label(name, 512), info.paused > 0 && [" ", badge("warn", info["paused-by"] ? "paused by a recovery or import" : "paused")]], await buttons([toggle]), factList([
     info.waiting > 0 && ["oldest waiting job", duration(info.oldest)], ["jobs put", count(info["total-put"])], ["done", count(info["total-done"])],
     ["failed attempts", count(info["total-failed"])], ["attempts for each job", count(info.attempts)],
     info.timeout > 0 && ["timeout", duration(info.timeout)], info.rate > 0 && ["rate limit", `${count(info.rate)} per ${duration(info["rate-period"])}`],

@@ -16,7 +16,8 @@ export const scheduleProblem = (s) => (s.error ? ["Its next job cannot be put: "
 /** @param {Partial<Route>} route @returns {Promise<[?string, any[]]>} */
 export const readSchedules = ({ prefix = "", from = "" }) => readTimed("SCHEDULE", "LIST", "PREFIX", prefix, "FROM", from, "COUNT", READ_AT_ONCE);
 
-const status = (s) => (s.paused ? badge("grey", "paused") : s.error ? badge("bad", s.stopped ? "stopped" : "blocked") : s["overdue-at"] && badge("bad", "overdue"));
+const status = (s) => (s["paused-by"] ? badge("warn", "paused by a recovery or import") : s.paused ? badge("grey", "paused")
+  : s.error ? badge("bad", s.stopped ? "stopped" : "blocked") : s["overdue-at"] && badge("bad", "overdue"));
 const cron = (s) => [label(s.cron), " ", faint(s.zone)];
 
 /** @param {Route} route @returns {Promise<any>} */
