@@ -3,6 +3,7 @@
 #include "store/base/little.h"
 #include "store/context/footprint.h"
 #include "store/context/notify.h"
+#include "store/context/version_adoption.h"
 #include "store/rows/name_tree.h"
 #include <stdio.h>
 
@@ -66,7 +67,11 @@ bool version_notes_next(const struct versions *v, size_t *at, struct version_not
 
 void version_note_before(struct op_context *cx, struct bytes key)
 {
-    const struct row *row = version_row(cx, VERSION_ROW_HEAD, 0, key) == NULL ? key_row(cx, key) : NULL;
+    struct version_adoption adoption;
+    const struct row *head = version_row(cx, VERSION_ROW_HEAD, 0, key);
+    bool has_head = head != NULL;
+    bool is_adopted = version_adoption_has_key(cx, key, has_head ? head->version : 0, &adoption);
+    const struct row *row = is_adopted || !has_head ? key_row(cx, key) : NULL;
     if (row == NULL)
         return;
     struct version version = version_of_row(cx, row);
@@ -75,7 +80,7 @@ void version_note_before(struct op_context *cx, struct bytes key)
         version.value.len = 0;
         version.flags &= ~(unsigned)VERSION_HAS_VALUE;
     }
-    add(cx, (struct version_note){cx->database, key, version, true}, false);
+    add(cx, (struct version_note){cx->database, key, version, !is_adopted, is_adopted}, false);
 }
 
 void version_note_after(struct op_context *cx, struct bytes key, const char *event)
@@ -208,17 +213,9 @@ static void drop_existing(struct op_context *cx, struct version_bulk *b, size_t 
     b->keys.len = end;
 }
 
-static bool has_rules(const struct op_context *cx, unsigned database)
-{
-    for (size_t i = 0; cx->versions != NULL && i < cx->versions->n_rules; i++)
-        if (cx->versions->rules[i].rule.database == database)
-            return true;
-    return false;
-}
-
 void version_bulk_add(struct op_context *cx, struct version_bulk *b, unsigned database, unsigned source)
 {
-    if (!has_rules(cx, database))
+    if (!version_rules_exist_in(cx, database))
         return;
     unsigned own = op_enter_database(cx, database);
     collect_space(cx, b, cx->keys);

@@ -11,6 +11,7 @@ struct version_note {
     struct bytes key;
     struct version version; /* Without its time. */
     bool is_baseline;       /* It is the state before the first recorded change. */
+    bool is_adopted;        /* It is the state that a full restore has brought (version_adoption.h). */
 };
 
 /* These two surround a change of a key that has a rule. Both invalidate borrowed rows. A NULL event is derived from

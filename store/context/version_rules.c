@@ -55,6 +55,14 @@ const struct version_rule *version_rules_find(struct versions *v, unsigned datab
     return at < 0 ? NULL : &v->rules[at].rule;
 }
 
+bool version_rules_exist_in(const struct op_context *cx, unsigned database)
+{
+    for (size_t i = 0; cx->versions != NULL && i < cx->versions->n_rules; i++)
+        if (cx->versions->rules[i].rule.database == database)
+            return true;
+    return false;
+}
+
 /* ---- The row ---- */
 
 static void encode(const struct version_rule *rule, struct buf *to)

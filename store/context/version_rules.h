@@ -13,6 +13,7 @@ enum version_row {
     VERSION_ROW_SWEEP = 'e',
     VERSION_ROW_HEAD = 'v',
     VERSION_ROW_PAGE = 'o',
+    VERSION_ROW_ADOPTION = 'a',
 };
 #define VERSION_ROW_KIND_AT 8
 #define VERSION_FILTER_LOG2 16
@@ -73,6 +74,7 @@ static inline const struct version_rule *version_rule_of(const struct op_context
     const struct version_rule *rule = version_rules_find(cx->versions, cx->database, key);
     return rule != NULL && rule->last > 0 ? rule : NULL;
 }
+bool version_rules_exist_in(const struct op_context *cx, unsigned database);
 /* Adds a rule, or replaces the one with that prefix. */
 void version_rules_put(struct op_context *cx, const struct version_rule *rule);
 void version_rules_remove(struct op_context *cx, const struct version_rule *rule);

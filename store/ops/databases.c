@@ -3,8 +3,10 @@
 #include "store/text/number.h"
 #include "store/context/notify.h"
 #include "store/context/parts.h"
+#include "store/context/version_adoption.h"
 #include "store/context/version_notes.h"
 #include "store/coordination/wakeup.h"
+#include "store/records/job_time.h"
 #include <stdlib.h>
 
 /* One change, however many rows there were. */
@@ -156,6 +158,17 @@ static void settle(struct op_context *cx, unsigned database, unsigned target, bo
     wakeup_note_all(cx, database);
 }
 
+static void record_adoption(struct op_context *cx, const int targets[DATABASES])
+{
+    uint64_t revision = *cx->revision;
+    for (unsigned i = 0; i < DATABASES; i++) {
+        if (targets[i] < 0 || !version_rules_exist_in(cx, (unsigned)targets[i]))
+            continue;
+        op_enter_database(cx, (unsigned)targets[i]);
+        version_adoption_put(cx, (struct version_moment){revision, jobs_time_ms(cx)});
+    }
+}
+
 static void databases_staged(struct op_context *cx, const struct command *c)
 {
     int targets[DATABASES], n = 0;
@@ -172,7 +185,7 @@ static void databases_staged(struct op_context *cx, const struct command *c)
     for (unsigned i = 0; i < DATABASES; i++) {
         if (targets[i] >= 0)
             version_bulk_add(cx, &versions, i, i);
-        if (targets[i] >= 0 && adopts)
+        if (targets[i] >= 0 && adopts && cx->level < LEVEL_SEVENTH)
             version_bulk_add(cx, &versions, (unsigned)targets[i], i);
     }
     if (!version_bulk_begin(cx, &versions))
@@ -183,6 +196,8 @@ static void databases_staged(struct op_context *cx, const struct command *c)
         if (targets[i] >= 0)
             settle(cx, i, (unsigned)targets[i], adopts);
     version_bulk_end(cx, &versions, adopts ? "swapdb" : "flushdb");
+    if (adopts && cx->level >= LEVEL_SEVENTH)
+        record_adoption(cx, targets);
     outcome_int(cx->out, n);
 }
 

@@ -4,6 +4,10 @@
  * LOG_REPEAT_END of `recent` is the number after its newest repeat. If it is 0, there is no second log. */
 #include "store/versions/key_history.h"
 #include "store/context/footprint.h"
+#include "store/context/version_notes.h"
+#include "store/records/job_time.h"
+#include "store/rows/name_tree.h"
+#include <assert.h>
 
 /* The rows of `older` are named like pages of `recent`, which never reaches these numbers. */
 #define OLDER_HEAD_PAGE (UINT64_C(1) << 63)
@@ -11,9 +15,11 @@
 
 /* ---- Reading ---- */
 
-bool key_history_open(struct op_context *cx, struct bytes key, struct key_history *ret)
+/* Returns the row version of the head, or 0 if there is no head. */
+static uint64_t open_logs(struct op_context *cx, struct bytes key, struct key_history *ret)
 {
     const struct row *row = version_row(cx, VERSION_ROW_HEAD, 0, key);
+    uint64_t head_version = row == NULL ? 0 : row->version;
     ret->cx = cx;
     ret->key = key;
     ret->exists = row != NULL;
@@ -23,13 +29,62 @@ bool key_history_open(struct op_context *cx, struct bytes key, struct key_histor
     version_log_open(cx, key, row, &ret->older);
     if (row == NULL)
         ret->older.fields[LOG_FIRST_PAGE] = ret->older.fields[LOG_END_PAGE] = OLDER_FIRST_PAGE;
-    ret->has_older_changed = false;
+    ret->has_older_changed = ret->is_adopted = false;
+    return head_version;
+}
+
+bool key_history_open_stored(struct op_context *cx, struct bytes key, struct key_history *ret)
+{
+    open_logs(cx, key, ret);
     return ret->exists;
+}
+
+bool key_history_open(struct op_context *cx, struct bytes key, struct key_history *ret)
+{
+    uint64_t head_version = open_logs(cx, key, ret);
+    ret->is_adopted = version_adoption_has_key(cx, key, head_version, &ret->adoption);
+    return ret->exists || ret->is_adopted;
+}
+
+struct version key_history_adopted_version(struct key_history *h, struct version present)
+{
+    int64_t newest_ms = (int64_t)h->recent.fields[LOG_NEWEST_MS];
+    present.at = h->adoption.at;
+    present.at.time_ms = present.at.time_ms > newest_ms ? present.at.time_ms : newest_ms;
+    present.author = user_stamp_author(bytes_at(h->adoption.stamp, h->adoption.stamp_len));
+    present.event = bytes_of_text("swapdb");
+    present.flags |= h->exists ? 0 : VERSION_IS_FIRST;
+    int64_t age_ms = present.ttl_ms == 0 ? 0 : jobs_time_ms(h->cx) - present.at.time_ms;
+    if (age_ms > 0 && present.ttl_ms < INT64_MAX - age_ms)
+        present.ttl_ms += age_ms;
+    return present;
+}
+
+static struct version present_state(struct key_history *h)
+{
+    const struct row *row = rows_get_in(h->cx->rows, h->cx->keys, h->key.base, h->key.len);
+    work_note_row(&h->cx->work, row == nullptr ? 0 : row->value_len);
+    return version_of_row(h->cx, row);
+}
+
+static bool derive_newest(struct key_history *h, struct buf *copy, struct version *ret)
+{
+    *ret = key_history_adopted_version(h, present_state(h));
+    ret->value = present_state(h).value; /* The time has been looked up meanwhile. */
+    work_add(&h->cx->work, WORK_PART_READ + ret->value.len / WORK_PART_BYTES_A_UNIT);
+    if (copy == nullptr || ret->value.len == 0)
+        return true;
+    copy->len = 0;
+    h->cx->out->failed |= !buf_append(copy, ret->value.base, ret->value.len);
+    ret->value = buf_bytes(copy);
+    return !copy->failed;
 }
 
 bool key_history_copy_at(struct key_history *h, uint64_t i, struct buf *copy, struct version *ret)
 {
     uint64_t n_older = version_log_count(&h->older);
+    if (h->is_adopted && i == key_history_count(h) - 1)
+        return derive_newest(h, copy, ret);
     return i < n_older ? version_log_at(&h->older, i, copy, ret) : version_log_at(&h->recent, i - n_older, copy, ret);
 }
 
@@ -178,6 +233,7 @@ void key_history_store(struct key_history *h)
     struct op_context *cx = h->cx;
     enum value_type type;
     bool existed = h->exists;
+    assert(!h->is_adopted);
     if (h->has_older_changed)
         store_older(h);
     if (version_log_count(&h->older) == 0 && !may_have_repeats(h))
@@ -214,7 +270,7 @@ void key_history_blank(struct op_context *cx, const struct row *row, uint8_t *co
     op_enter_database(cx, *database);
     if (version_rule_of(cx, key) == NULL)
         version_log_blank(row, is_head, UINT64_MAX, copy);
-    else if (!is_head && key_history_open(cx, key, &h))
+    else if (!is_head && key_history_open_stored(cx, key, &h))
         version_log_blank(row, false, (page < OLDER_HEAD_PAGE ? &h.recent : &h.older)->fields[LOG_FIRST], copy);
 }
 
@@ -223,14 +279,22 @@ void key_history_blank(struct op_context *cx, const struct row *row, uint8_t *co
 void history_walk_begin(struct op_context *cx, struct bytes prefix, struct bytes from, struct history_walk *ret)
 {
     struct bytes name = index_name(cx, prefix);
-    ret->name = (struct buf){0};
-    ret->prefix_len = name.len;
+    *ret = (struct history_walk){.prefix_len = name.len};
     cx->out->failed |= !buf_append(&ret->name, name.base, name.len);
     job_tree_open_shared(cx, HISTORY_INDEX, false, &ret->index);
-    ret->rank = btree_rank(&ret->index.tree, index_name(cx, bytes_compare(from, prefix) > 0 ? from : prefix), NULL);
+    name = index_name(cx, bytes_compare(from, prefix) > 0 ? from : prefix);
+    cx->out->failed |= !buf_append(&ret->from, name.base, name.len);
+    ret->rank = btree_rank(&ret->index.tree, name, NULL);
 }
 
-bool history_walk_next(struct history_walk *w, struct bytes *ret_key)
+void history_walk_include_adopted(struct history_walk *w, enum version_target target, int64_t n)
+{
+    struct version_adoption a;
+    w->has_adopted |= version_adoption_find(w->index.tree.cx, &a) &&
+                      (target == TARGET_REVISION ? (int64_t)a.at.revision : a.at.time_ms) > n;
+}
+
+static bool next_in_index(struct history_walk *w, struct bytes *ret_key)
 {
     struct btree_entry entry;
     struct op_context *cx = w->index.tree.cx;
@@ -243,7 +307,37 @@ bool history_walk_next(struct history_walk *w, struct bytes *ret_key)
     return !cx->out->failed;
 }
 
+/* Takes the lesser of the next key in the index and the next restored key. The index may have changed. */
+static bool next_with_adopted(struct history_walk *w, struct bytes *ret_key)
+{
+    struct op_context *cx = w->index.tree.cx;
+    struct buf adopted = {0};
+    job_tree_open_shared(cx, HISTORY_INDEX, false, &w->index);
+    w->rank = btree_rank(&w->index.tree, buf_bytes(&w->from), nullptr);
+    bool is_found = next_in_index(w, ret_key);
+    if (!cx->out->failed &&
+        version_adoption_next_key(cx, bytes_at(w->name.base + 1, w->prefix_len - 1),
+                                  bytes_at(w->from.base + 1, w->from.len - 1), &w->names, &adopted) &&
+        (!is_found || bytes_compare(buf_bytes(&adopted), *ret_key) < 0)) {
+        w->name.len = 1;
+        is_found = buf_append(&w->name, adopted.base, adopted.len);
+        *ret_key = bytes_at(w->name.base + 1, w->name.len - 1);
+    }
+    buf_release(&adopted);
+    w->from.len = 0;
+    buf_append(&w->from, w->name.base, w->name.len);
+    cx->out->failed |= !buf_append(&w->from, "", 1) || w->name.failed;
+    return is_found && !cx->out->failed;
+}
+
+bool history_walk_next(struct history_walk *w, struct bytes *ret_key)
+{
+    return w->has_adopted ? next_with_adopted(w, ret_key) : next_in_index(w, ret_key);
+}
+
 void history_walk_end(struct history_walk *w)
 {
+    name_tree_free(w->names);
+    buf_release(&w->from);
     buf_release(&w->name);
 }

@@ -2,6 +2,7 @@
  *
  * From feature level 6, a version is a repeat if it has the value of the one before, and both or neither have a TTL. */
 #pragma once
+#include "store/context/version_adoption.h"
 #include "store/records/job_tree.h"
 #include "store/versions/version_log.h"
 
@@ -16,13 +17,19 @@ struct key_history {
     int64_t stored_timer_ms;
     struct version_log older, recent;
     bool has_older_changed;
+    bool is_adopted; /* The newest version is not stored, but derived from the key and from `adoption`. */
+    struct version_adoption adoption;
 };
 
-/* False: the key has no versions. Some can be appended nevertheless. */
+/* False: the key has no versions. The history cannot be changed while it is_adopted. */
 bool key_history_open(struct op_context *cx, struct bytes key, struct key_history *ret);
+/* The same without a derived version. Versions can be appended also if the result is false. */
+bool key_history_open_stored(struct op_context *cx, struct bytes key, struct key_history *ret);
+/* The version that h->adoption has given to a key that is still in this state. */
+struct version key_history_adopted_version(struct key_history *h, struct version present);
 static inline uint64_t key_history_count(const struct key_history *h)
 {
-    return version_log_count(&h->older) + version_log_count(&h->recent);
+    return version_log_count(&h->older) + version_log_count(&h->recent) + h->is_adopted;
 }
 /* The i-th oldest version. Its bytes are copied into the buffer, which is emptied first. False: a row cannot be read. */
 bool key_history_copy_at(struct key_history *h, uint64_t i, struct buf *copy, struct version *ret);
@@ -59,10 +66,16 @@ struct history_walk {
     struct buf name; /* The database and the current key. */
     size_t prefix_len;
     uint64_t rank;
+    struct buf from; /* Like `name`: the least name that may come next. */
+    bool has_adopted;
+    struct name_tree *names;
 };
 /* Walks the keys of the current database with a prefix, from the first that is not less than `from`. No key may gain
  * or lose its head during the walk. */
 void history_walk_begin(struct op_context *cx, struct bytes prefix, struct bytes from, struct history_walk *ret);
+/* Before the first key: if a full restore came after that revision or time, the walk also visits the keys that may have
+ * a derived version. Some of them may have no versions, and the others may gain a head during the walk. */
+void history_walk_include_adopted(struct history_walk *w, enum version_target target, int64_t n);
 /* The key is valid until the next call. */
 bool history_walk_next(struct history_walk *w, struct bytes *ret_key);
 void history_walk_end(struct history_walk *w);

@@ -61,7 +61,7 @@ enum past_state past_state_at(struct key_history *h, const struct version_rule *
                               uint64_t *ret_position)
 {
     struct version oldest;
-    if (!h->exists)
+    if (key_history_count(h) == 0)
         return target_reaches(target, rule->since) ? PAST_CURRENT : PAST_UNKNOWN;
     uint64_t n = key_history_count_until(h, target.kind, target.n);
     *ret_position = n - 1;
@@ -76,7 +76,7 @@ void past_state_explain(struct key_history *h, const struct version_rule *rule, 
 {
     struct version oldest;
     struct version_moment from = rule->since;
-    if (h != NULL && h->exists && key_history_at(h, 0, &oldest) &&
+    if (h != NULL && key_history_count(h) > 0 && key_history_at(h, 0, &oldest) &&
         ((oldest.flags & VERSION_IS_FIRST) == 0 || oldest.at.revision < from.revision))
         from = oldest.at;
     struct time_text when = time_text_utc("%Y-%m-%dT%H:%M:%SZ", from.time_ms + 999);

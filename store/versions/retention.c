@@ -20,6 +20,19 @@ static void append_and_store(struct key_history *h, const struct version_rule *r
     key_history_store(h);
 }
 
+bool versions_open_for_change(struct op_context *cx, struct bytes key, struct key_history *ret)
+{
+    struct version adopted;
+    struct buf copy = {0};
+    key_history_open(cx, key, ret);
+    bool is_derived = ret->is_adopted && key_history_copy_at(ret, key_history_count(ret) - 1, &copy, &adopted);
+    ret->is_adopted = false;
+    if (is_derived)
+        append_and_store(ret, version_rule_of(cx, key), &adopted);
+    buf_release(&copy);
+    return ret->exists;
+}
+
 /* The cluster's time can step back, but the versions of a key are searched by their times. */
 void versions_add(struct key_history *h, const struct version_rule *rule, struct version version)
 {
@@ -42,7 +55,12 @@ static void record(struct op_context *cx, struct version_note *note)
 {
     struct key_history h;
     const struct version_rule *rule = version_rule_of(cx, note->key);
-    bool has_versions = key_history_open(cx, note->key, &h);
+    bool has_versions = key_history_open_stored(cx, note->key, &h);
+    if (note->is_adopted && version_adoption_find(cx, &h.adoption)) {
+        const struct version adopted = key_history_adopted_version(&h, note->version);
+        append_and_store(&h, rule, &adopted);
+        return;
+    }
     if (note->is_baseline) {
         const struct version baseline = versions_baseline(cx, rule, note->version);
         if (!has_versions)
@@ -129,7 +147,7 @@ static bool sweep_one(struct op_context *cx, struct buf *sweep)
     struct bytes key, prefix = bytes_at(sweep->base + 2, sweep->base[1]);
     size_t from_at = 2 + prefix.len;
     history_walk_begin(cx, prefix, bytes_at(sweep->base + from_at, sweep->len - from_at), &walk);
-    bool is_found = history_walk_next(&walk, &key) && key_history_open(cx, key, &h);
+    bool is_found = history_walk_next(&walk, &key) && versions_open_for_change(cx, key, &h);
     if (is_found) {
         versions_apply_rule(&h);
         sweep->len = from_at;
@@ -177,7 +195,7 @@ void versions_timer(struct op_context *cx, struct bytes row_key)
     } else {
         const uint8_t *database = row_key.base + VERSION_ROW_KIND_AT + 1;
         op_enter_database(cx, *database);
-        key_history_open(cx, bytes_at(database + 1, row_key.len - VERSION_ROW_KIND_AT - 2), &h);
+        versions_open_for_change(cx, bytes_at(database + 1, row_key.len - VERSION_ROW_KIND_AT - 2), &h);
         versions_apply_rule(&h);
     }
     op_enter_database(cx, own);

@@ -7,6 +7,8 @@
 
 /* Stores the notes of the op that has just ended (store/context/version_notes.h). */
 void versions_record(struct op_context *cx);
+/* key_history_open(), which first stores a derived version. */
+bool versions_open_for_change(struct op_context *cx, struct bytes key, struct key_history *ret);
 /* Appends a version at the present time, and stores the history. */
 void versions_add(struct key_history *h, const struct version_rule *rule, struct version version);
 /* Applies the rule's limits, sets the timer, and stores the history. Without a rule, the history is deleted. */

@@ -254,6 +254,7 @@ static void plan_begin(struct op_context *cx, struct target target, struct bytes
     ret->next_rule = 0;
     ret->change = (struct change){0};
     history_walk_begin(cx, prefix, from, &ret->walk);
+    history_walk_include_adopted(&ret->walk, target.kind, target.n);
 }
 
 /* A longer rule may hide changes, because it keeps no versions or none that old. Its prefix then is a problem. */
@@ -341,6 +342,8 @@ static int64_t check_keys(struct prefix_plan *p, int64_t unchanged_since, bool s
     struct op_context *cx = p->cx;
     struct bytes key;
     int64_t n = 0, n_left_alone = 0;
+    if (unchanged_since >= 0)
+        history_walk_include_adopted(&p->walk, TARGET_REVISION, unchanged_since);
     while (plan_next_rule(p) && ++n && skips)
         continue;
     while ((n == 0 || skips) && op_step(cx, WORK_ROW_WALKED) && history_walk_next(&p->walk, &key)) {

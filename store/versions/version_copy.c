@@ -11,6 +11,7 @@ static bool export_database(struct op_context *cx, const struct version_export *
     struct bytes key;
     bool goes_on = true;
     history_walk_begin(cx, bytes_of_text(""), bytes_of_text(""), &walk);
+    history_walk_include_adopted(&walk, TARGET_REVISION, 0);
     while (goes_on && history_walk_next(&walk, &key)) {
         if (version_rule_of(cx, key) == NULL || !key_history_open(cx, key, &h))
             continue;
@@ -65,7 +66,7 @@ void versions_salvage_key(struct op_context *from, struct op_context *to, struct
     op_enter_database(to, name.base[0]);
     if (version_rule_of(to, key) == NULL || !key_history_open(from, key, &old))
         return;
-    key_history_open(to, key, &new);
+    key_history_open_stored(to, key, &new);
     for (uint64_t i = 0; i < key_history_count(&old); i++) {
         if (key_history_at(&old, i, &v))
             key_history_append(&new, &v);

@@ -75,6 +75,7 @@ static void keys(struct op_context *cx, const struct command *c)
         return;
     versions_page_begin(cx, c->nums[0], &page);
     history_walk_begin(cx, c->args[0], c->args[1], &walk);
+    history_walk_include_adopted(&walk, TARGET_REVISION, 0);
     while ((has_more = history_walk_next(&walk, &key)) && !versions_page_is_full(cx, &page)) {
         if (version_rule_of(cx, key) == NULL || !key_history_open(cx, key, &h) ||
             !key_history_at(&h, key_history_count(&h) - 1, &v))
@@ -98,9 +99,10 @@ static void reply_current(struct op_context *cx, struct key_history *h, const st
 {
     struct version v;
     struct buf copy = {0};
-    if (!h->exists && reply_baseline(cx, rule, h->key, INT64_MAX))
+    bool has_versions = key_history_count(h) > 0;
+    if (!has_versions && reply_baseline(cx, rule, h->key, INT64_MAX))
         return;
-    bool is_read = h->exists && key_history_copy_at(h, key_history_count(h) - 1, &copy, &v);
+    bool is_read = has_versions && key_history_copy_at(h, key_history_count(h) - 1, &copy, &v);
     const struct version present = version_of_row(cx, key_find(cx, h->key));
     if (is_read && v.type == present.type) {
         v.value = present.value;

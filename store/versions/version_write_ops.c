@@ -15,7 +15,7 @@ static void erase(struct op_context *cx, const struct command *c)
         return;
     key_find_for_write(cx, c->args[0]); /* Removes an expired key now, whose expiry would record the value again. */
     version_notes_record(cx);
-    bool has_versions = key_history_open(cx, c->args[0], &h);
+    bool has_versions = versions_open_for_change(cx, c->args[0], &h);
     struct version mark = version_of_row(cx, key_find(cx, h.key));
     outcome_int(cx->out, (int64_t)key_history_count(&h));
     if (!has_versions && mark.type == VALUE_NIL) {
@@ -79,7 +79,7 @@ static void load(struct op_context *cx, const struct command *c)
                     why != NULL ? why : "a revision is after the cluster's revision");
         return;
     }
-    key_history_open(cx, c->args[0], &h);
+    versions_open_for_change(cx, c->args[0], &h);
     if (version_rule_of(cx, h.key) == NULL || !may_precede(&h, &newest)) {
         outcome_int(cx->out, 0);
         return;
