@@ -12,7 +12,13 @@
 #define VERSION_EVENT_BYTES_MAX 32
 #define VERSION_PAGE_DEFAULT 100
 #define VERSION_PAGE_MAX 10000
-#define VERSION_LOAD_ARGS 10 /* Of one version in VERSIONS LOAD. */
+#define VERSION_LOAD_ARGS 10       /* Of one version in VERSIONS LOAD. */
+#define VERSION_OVERHEAD_BYTES 512 /* About what one version changes, without its key and value. */
+/* Of a command that changes whole databases. They take about as long as the work limit allows other commands. */
+#define VERSION_BULK_KEYS_MAX 50000
+
+/* The field of a change, in the replies of reverts, that has a message for a person. */
+#define VERSION_FIELD_REMARK "warning"
 
 /* A point in the history of the cluster. */
 struct version_moment {
@@ -49,6 +55,9 @@ enum version_flag {
     VERSION_IS_EPHEMERAL = 1 << 3,
     VERSION_IS_IMPORTED = 1 << 4, /* VERSIONS LOAD has added it, so this cluster has not verified its author. */
     VERSION_FLAGS = (1 << 5) - 1,
+    /* Level 7. These two are only in rows. */
+    VERSION_IS_EXTRA = 1 << 5,          /* A repeat that a revert needs, and that does not count against `last`. */
+    VERSION_CONTINUES_REPEATS = 1 << 6, /* Its transaction had only repeated the value before. */
 };
 
 /* The state of a key after one change. */

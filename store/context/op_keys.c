@@ -282,7 +282,9 @@ void key_set_expiry(struct op_context *cx, struct bytes key, const struct row *o
 {
     bool is_extension =
         old == NULL || expiry.ms == old->expire_ms || (expiry.ms > old->expire_ms && expiry.ms != ROW_NO_EXPIRY);
-    bool is_version = !is_extension && version_rule_of(cx, key) != NULL; /* Heartbeats would displace the others. */
+    /* Below level 7, heartbeats would displace the other versions. */
+    bool is_recorded = cx->level >= LEVEL_SEVENTH ? old != NULL && expiry.ms != old->expire_ms : !is_extension;
+    bool is_version = is_recorded && version_rule_of(cx, key) != NULL;
     if (is_version) {
         version_note_before(cx, key);
         old = rows_get_in(cx->rows, cx->keys, key.base, key.len);

@@ -7,7 +7,6 @@
 #include "store/rows/name_tree.h"
 #include <stdio.h>
 
-#define VERSION_OVERHEAD_BYTES 512 /* About what one version changes, without its key and value. */
 #define FEW_KEYS 2
 #define BULK_HEAD_BYTES 5
 

@@ -35,8 +35,6 @@ bool version_notes_admit(struct op_context *cx, const struct command *c, uint32_
 
 /* ---- Changes of whole databases ---- */
 
-#define VERSION_BULK_KEYS_MAX 50000 /* They take about as long as the work limit allows other commands. */
-
 /* Zero-initialize. */
 struct version_bulk {
     struct buf keys;

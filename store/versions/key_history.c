@@ -1,17 +1,23 @@
 /* key_history.c - a log can lose only its oldest version, but a repeat may be anywhere. To reach the oldest repeat, the
  * versions before it therefore move to a second log, `older`. Each version moves at most once.
  *
- * LOG_REPEAT_END of `recent` is the number after its newest repeat. If it is 0, there is no second log. */
+ * LOG_REPEAT_END of `recent` is the number after its newest repeat. If it is 0, there is no second log. In
+ * `older`, that field counts the versions with VERSION_IS_EXTRA. */
 #include "store/versions/key_history.h"
+#include "store/base/minmax.h"
 #include "store/context/footprint.h"
 #include "store/context/version_notes.h"
 #include "store/records/job_time.h"
 #include "store/rows/name_tree.h"
 #include <assert.h>
+#include <stdckdint.h>
 
 /* The rows of `older` are named like pages of `recent`, which never reaches these numbers. */
 #define OLDER_HEAD_PAGE (UINT64_C(1) << 63)
 #define OLDER_FIRST_PAGE (OLDER_HEAD_PAGE + 1)
+
+constexpr uint64_t TTL_CHANGES_MAX = 4; /* So many are kept of one value beyond the limit, and then its last one. */
+constexpr uint64_t UNDECIDED_MAX = 2;   /* The newest repeats, whose successors are not known yet. */
 
 /* ---- Reading ---- */
 
@@ -104,16 +110,22 @@ uint64_t key_history_count_until(struct key_history *h, enum version_target targ
 
 /* ---- Repeats ---- */
 
-/* Does the version repeat the i-th one? Its bytes must not point into a row. A shortened TTL and a revert are changes
- * even if the value stays. */
+/* Does the version repeat the i-th one? Its bytes must not point into a row. At level 6, a shortened TTL and a revert
+ * are changes even if the value stays. */
 static bool repeats(struct key_history *h, const struct version *v, uint64_t i)
 {
     struct version before;
+    bool ignores_ttl = h->cx->level >= LEVEL_SEVENTH;
+    if (ignores_ttl && v->type != VALUE_NIL && value_kind(v->type) != KIND_STRING)
+        return (bytes_equal(v->event, bytes_of_text("expire")) || bytes_equal(v->event, bytes_of_text("persist"))) &&
+               key_history_at(h, i, &before) && v->type == before.type;
     if (h->cx->level < LEVEL_SIXTH || (v->flags & VERSION_HAS_VALUE) == 0 || !key_history_at(h, i, &before))
         return false;
     return ((v->flags ^ before.flags) & (VERSION_HAS_VALUE | VERSION_IS_EPHEMERAL)) == 0 && v->type == before.type &&
-           (v->ttl_ms == 0) == (before.ttl_ms == 0) && bytes_equal(v->value, before.value) &&
-           !bytes_equal(v->event, bytes_of_text("expire")) && !bytes_equal(v->event, bytes_of_text("revert"));
+           bytes_equal(v->value, before.value) &&
+           (ignores_ttl ||
+            ((v->ttl_ms == 0) == (before.ttl_ms == 0) && !bytes_equal(v->event, bytes_of_text("expire")) &&
+             !bytes_equal(v->event, bytes_of_text("revert"))));
 }
 
 static bool may_have_repeats(const struct key_history *h)
@@ -131,12 +143,64 @@ bool key_history_is_repeat(struct key_history *h, uint64_t i)
     return is_repeat;
 }
 
+int64_t version_deadline_ms(const struct version *v)
+{
+    int64_t deadline_ms;
+    return v->ttl_ms == 0 ? 0 : ckd_add(&deadline_ms, v->at.time_ms, v->ttl_ms) ? INT64_MAX : deadline_ms;
+}
+
+bool version_awaits_ttl(const struct version *v, const struct version *next)
+{
+    return v->ttl_ms == 0 && next->ttl_ms > 0 && next->at.time_ms - v->at.time_ms <= next->ttl_ms;
+}
+
+/* False: the i-th version does not exist, or is no repeat. */
+static bool repeat_at(struct key_history *h, uint64_t i, struct version *ret)
+{
+    return i < key_history_count(h) && key_history_is_repeat(h, i) && key_history_at(h, i, ret);
+}
+
+static bool follows_many_extras(struct key_history *h, uint64_t i)
+{
+    struct version v;
+    uint64_t n = 0;
+    while (n < TTL_CHANGES_MAX && n < i && key_history_at(h, i - 1 - n, &v) && (v.flags & VERSION_IS_EXTRA) != 0)
+        n++;
+    return n == TTL_CHANGES_MAX;
+}
+
+/* Level 7. A read of a moment whose repeat is gone finds the version before. A revert therefore needs the repeats that
+ * add or remove the TTL, and those whose TTL was not renewed. */
+static bool shows_ttl(struct key_history *h, const struct version *v, uint64_t i)
+{
+    struct version before, next, later;
+    if (!key_history_at(h, i - 1, &before))
+        return false;
+    bool adds_or_removes = (v->ttl_ms == 0) != (before.ttl_ms == 0);
+    if (!repeat_at(h, i + 1, &next))
+        return adds_or_removes || v->ttl_ms > 0;
+    if (version_awaits_ttl(v, &next))
+        return false;
+    if (next.ttl_ms == 0 && repeat_at(h, i + 2, &later) && version_awaits_ttl(&next, &later))
+        next = later;
+    bool is_renewed = version_deadline_ms(&next) >= version_deadline_ms(v);
+    return (adds_or_removes || !is_renewed) && !follows_many_extras(h, i);
+}
+
+/* Level 7. Is the newest version a SET of the same value, which has removed the TTL of `v`? An EXPIRE may follow. */
+static bool is_undecided(struct key_history *h, const struct version *v, uint64_t i)
+{
+    struct version next;
+    return h->cx->level >= LEVEL_SEVENTH && v->ttl_ms > 0 && i + 2 == key_history_count(h) &&
+           repeat_at(h, i + 1, &next) && next.ttl_ms == 0;
+}
+
 /* A revert needs two kinds of repeats. The last one before a change has the latest TTL. And without the first version
  * of a transaction, the state before it would seem to be inside the transaction. */
 static bool is_needed(struct key_history *h, const struct version *v, uint64_t i)
 {
     struct version next;
-    return (v->ttl_ms > 0 && !key_history_is_repeat(h, i + 1)) ||
+    return (h->cx->level >= LEVEL_SEVENTH ? shows_ttl(h, v, i) : v->ttl_ms > 0 && !key_history_is_repeat(h, i + 1)) ||
            (key_history_at(h, i + 1, &next) && (next.flags & ~v->flags & VERSION_CONTINUES) != 0);
 }
 
@@ -148,9 +212,16 @@ bool key_history_drop_repeat(struct key_history *h, uint64_t n)
     bool is_found = false;
     for (uint64_t i = version_log_count(&h->older);
          !is_found && i < n && may_have_repeats(h) && key_history_copy_at(h, i, &copy, &v); i++) {
-        is_found = i > 0 && repeats(h, &v, i - 1) && !is_needed(h, &v, i);
+        bool is_repeat = i > 0 && repeats(h, &v, i - 1);
+        if (is_repeat && is_undecided(h, &v, i))
+            break;
+        is_found = is_repeat && !is_needed(h, &v, i);
         if (!is_found && footprint_is_tight(h->cx))
             break;
+        if (!is_found && is_repeat && h->cx->level >= LEVEL_SEVENTH) {
+            v.flags |= VERSION_IS_EXTRA;
+            h->older.fields[LOG_REPEAT_END]++;
+        }
         if (!is_found)
             version_log_append(&h->older, &v);
         h->has_older_changed |= !is_found;
@@ -167,36 +238,68 @@ void key_history_append(struct key_history *h, const struct version *version)
 {
     struct version v = *version, newest;
     uint64_t *fields = h->recent.fields, n = key_history_count(h);
+    v.flags &= ~(unsigned)VERSION_IS_EXTRA;
     if (n > 0 && repeats(h, &v, n - 1)) {
         if (fields[LOG_REPEAT_END] == fields[LOG_END] && key_history_at(h, n - 1, &newest) &&
-            (newest.flags & VERSION_CONTINUES) == 0)
-            v.flags &= ~(unsigned)VERSION_CONTINUES;
+            (v.flags & ~newest.flags & VERSION_CONTINUES) != 0)
+            v.flags ^= VERSION_CONTINUES | (h->cx->level >= LEVEL_SEVENTH ? VERSION_CONTINUES_REPEATS : 0);
         fields[LOG_REPEAT_END] = fields[LOG_END] + 1;
     }
     version_log_append(&h->recent, &v);
 }
 
+static bool is_extra(struct key_history *h, uint64_t i)
+{
+    struct version v;
+    return h->older.fields[LOG_REPEAT_END] > 0 && i < version_log_count(&h->older) && key_history_at(h, i, &v) &&
+           (v.flags & VERSION_IS_EXTRA) != 0;
+}
+
 void key_history_trim(struct key_history *h, uint64_t n)
 {
     uint64_t n_older = version_log_count(&h->older) < n ? version_log_count(&h->older) : n;
+    for (uint64_t i = 0; i < n_older; i++)
+        h->older.fields[LOG_REPEAT_END] -= is_extra(h, i);
     version_log_trim(&h->older, n_older);
     version_log_trim(&h->recent, n - n_older);
     h->has_older_changed |= n_older > 0;
 }
 
-static bool exceeds(const struct key_history *h, uint64_t last)
+/* Many repeats stay unexamined only if a command was near the limit on changes. They may then take `last` places. */
+uint64_t key_history_count_limited(struct key_history *h, uint64_t last)
+{
+    uint64_t n = key_history_count(h), n_older = version_log_count(&h->older);
+    if (h->cx->level < LEVEL_SEVENTH || last < 2)
+        return n;
+    uint64_t n_unexamined = may_have_repeats(h) ? h->recent.fields[LOG_REPEAT_END] - h->recent.fields[LOG_FIRST] : 0;
+    n -= h->older.fields[LOG_REPEAT_END];
+    if (n_unexamined > UNDECIDED_MAX)
+        return n - MIN(n_unexamined, last);
+    for (uint64_t i = 0; i < n_unexamined; i++)
+        n -= key_history_is_repeat(h, n_older + i);
+    return n;
+}
+
+static bool has_too_many_bytes(const struct key_history *h)
 {
     const uint64_t *a = h->older.fields, *b = h->recent.fields;
     uint64_t n_pages = a[LOG_END_PAGE] - a[LOG_FIRST_PAGE] + b[LOG_END_PAGE] - b[LOG_FIRST_PAGE];
-    return key_history_count(h) > last || (a[LOG_PAGE_BYTES] + b[LOG_PAGE_BYTES] > HISTORY_BYTES_MAX && n_pages > 2);
+    return a[LOG_PAGE_BYTES] + b[LOG_PAGE_BYTES] > HISTORY_BYTES_MAX && n_pages > 2;
 }
 
 void key_history_limit(struct key_history *h, uint64_t last)
 {
-    while (last > 1 && exceeds(h, last) && key_history_drop_repeat(h, key_history_count(h) - 1))
+    while (last > 1 && (key_history_count(h) > last || has_too_many_bytes(h)) &&
+           key_history_drop_repeat(h, key_history_count(h) - 1))
         continue;
-    while (exceeds(h, last))
-        key_history_trim(h, key_history_count(h) > last ? key_history_count(h) - last : 1);
+    for (uint64_t n; key_history_count(h) > last || has_too_many_bytes(h);) {
+        if ((n = key_history_count_limited(h, last)) <= last && !has_too_many_bytes(h))
+            break;
+        n = n > last ? n - last : 1;
+        while (is_extra(h, n)) /* A value's extra repeats go with it. */
+            n++;
+        key_history_trim(h, n);
+    }
 }
 
 /* An entry of the index is named like the head, without the first bytes: by the database and the key. */

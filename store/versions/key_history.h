@@ -1,6 +1,7 @@
 /* key_history.h - the stored versions of one key of the current database. One tree lists the keys that have some.
  *
- * From feature level 6, a version is a repeat if it has the value of the one before, and both or neither have a TTL. */
+ * A version is a repeat if it has the value of the one before. At feature level 6, both or neither must also have a TTL.
+ * From level 7, a repeat never displaces another value: the few that must stay do not count against a rule's `last`. */
 #pragma once
 #include "store/context/version_adoption.h"
 #include "store/records/job_tree.h"
@@ -41,6 +42,12 @@ static inline bool key_history_at(struct key_history *h, uint64_t i, struct vers
 /* How many versions are not after that revision or time. */
 uint64_t key_history_count_until(struct key_history *h, enum version_target target, int64_t n);
 bool key_history_is_repeat(struct key_history *h, uint64_t i);
+/* The number of versions, without the repeats that are kept beyond a rule's `last`. */
+uint64_t key_history_count_limited(struct key_history *h, uint64_t last);
+/* Is `v` the state between a SET and the EXPIRE that belongs to it? `next` is the repeat after it. */
+bool version_awaits_ttl(const struct version *v, const struct version *next);
+/* The Unix time at which the TTL ends, or 0 without a TTL. */
+int64_t version_deadline_ms(const struct version *v);
 
 /* The version's bytes must not point into a row or into *h. */
 void key_history_append(struct key_history *h, const struct version *version);

@@ -104,7 +104,9 @@ static void expire_versions(struct key_history *h, const struct version_rule *ru
     uint64_t n_old = key_history_count_until(h, TARGET_TIME, oldest_ms);
     while (n_old > 2 && key_history_drop_repeat(h, n_old - 1))
         n_old--;
-    uint64_t n_kept = n_old > 1 && key_history_is_repeat(h, n_old - 1) ? 2 : 1;
+    uint64_t n_kept = 1, n_kept_max = h->cx->level >= LEVEL_SEVENTH ? n_old : 2;
+    while (n_kept < n_old && n_kept < n_kept_max && key_history_is_repeat(h, n_old - n_kept))
+        n_kept++;
     key_history_trim(h, n_old > n_kept ? n_old - n_kept : 0);
     bool is_current = key_history_count(h) == n_kept;
     h->timer_ms = ROW_NO_EXPIRY;

@@ -1,6 +1,7 @@
 /* revert_ops.c - VERSIONS REVERT, REVERTPREFIX and DIFF. A revert never destroys what no version can bring back, so it
  * leaves collections alone. */
 #include "store/versions/revert_ops.h"
+#include "store/base/minmax.h"
 #include "store/context/footprint.h"
 #include "store/context/version_notes.h"
 #include "store/versions/past_state.h"
@@ -15,6 +16,7 @@ struct change {
     bool is_left_alone;                /* It has a problem that does not stop the revert of a prefix. */
     char problem[VERSIONS_TEXT_BYTES]; /* Why it cannot be reverted, or "". */
     bool is_final;                     /* No second revert could undo it. */
+    bool has_ended;                    /* Level 7. The TTL of `to` is over, so `to` has become an absence. */
     struct version to;
     int64_t left_ms; /* Of the TTL of `to`, or 0 if that is over. */
     struct buf copy; /* The bytes of `to`. */
@@ -22,33 +24,58 @@ struct change {
 
 /* ---- Planning ---- */
 
+static bool has_value_of(struct op_context *cx, const struct row *row, const struct version *v)
+{
+    const struct version present = version_of_row(cx, row);
+    return versions_are_equal(v, &present);
+}
+
 static bool is_collection(enum value_type type)
 {
     return type != VALUE_NIL && value_kind(type) != KIND_STRING;
 }
 
-/* Extensions of a TTL are not recorded, so a key keeps a later deadline that it has. A deadline that has passed is
- * dropped, because the key would vanish at once. */
+/* A revert undoes no renewal of a TTL, so a key that has the value keeps a later deadline. Below level 7, renewals are
+ * not recorded: every key keeps a later deadline, and a deadline that has passed is dropped. */
 static struct expiry expiry_after(struct op_context *cx, const struct change *ch, const struct row *row)
 {
     bool has_ttl = row != NULL && row->expire_ms != ROW_NO_EXPIRY;
-    if (ch->to.ttl_ms > 0 && has_ttl && expiry_left_ms(cx, row) >= ch->left_ms)
+    if (ch->to.ttl_ms > 0 && has_ttl && expiry_left_ms(cx, row) >= ch->left_ms &&
+        (cx->level < LEVEL_SEVENTH || has_value_of(cx, row, &ch->to)))
         return expiry_of_row(row);
     return ch->left_ms > 0 ? expiry_from_now(cx, ch->left_ms, ch->to.at.time_ms + ch->to.ttl_ms) : EXPIRY_NEVER;
 }
 
-/* Takes the version at this position as the target, and compares it with the key. */
-static void aim_at(struct key_history *h, uint64_t position, struct change *ch)
+/* The latest deadline among the repeats that follow this position, or 0. */
+static int64_t find_renewal(struct key_history *h, uint64_t position)
+{
+    struct version v;
+    int64_t deadline_ms = 0;
+    if (h->cx->level < LEVEL_SEVENTH || !key_history_at(h, position, &v) || v.ttl_ms == 0)
+        return 0;
+    while (++position < key_history_count(h) && key_history_is_repeat(h, position) && key_history_at(h, position, &v))
+        deadline_ms = MAX(deadline_ms, version_deadline_ms(&v));
+    return deadline_ms;
+}
+
+/* Takes the version at this position as the target, and compares it with the key. renewed_ms: see find_renewal(). */
+static void aim_at(struct key_history *h, uint64_t position, int64_t renewed_ms, struct change *ch)
 {
     struct op_context *cx = h->cx;
     if (!key_history_copy_at(h, position, &ch->copy, &ch->to))
         ch->to = (struct version){.type = VALUE_NIL}; /* The store stops. */
     if (ch->to.ttl_ms > INT64_MAX - ch->to.at.time_ms)
         ch->to.ttl_ms = INT64_MAX - ch->to.at.time_ms;
+    if (ch->to.ttl_ms > 0 && renewed_ms > version_deadline_ms(&ch->to))
+        ch->to.ttl_ms = renewed_ms - ch->to.at.time_ms;
     ch->left_ms = ch->to.ttl_ms == 0 ? 0 : ch->to.at.time_ms + ch->to.ttl_ms - jobs_time_ms(cx);
     const struct row *row = key_find(cx, ch->key);
     const struct version present = version_of_row(cx, row);
     work_add(&cx->work, ch->to.value.len / WORK_BYTES_A_UNIT);
+    ch->has_ended = cx->level >= LEVEL_SEVENTH && ch->to.ttl_ms > 0 && ch->left_ms <= 0 &&
+                    !(present.ttl_ms > 0 && versions_are_equal(&ch->to, &present));
+    if (ch->has_ended)
+        ch->to = (struct version){.at = ch->to.at, .type = VALUE_NIL};
     ch->differs =
         !versions_are_equal(&ch->to, &present) ||
         (row != NULL && ((ch->to.flags & VERSION_HAS_VALUE) == 0 || expiry_after(cx, ch, row).ms != row->expire_ms));
@@ -60,16 +87,36 @@ static void aim_at_absence(struct op_context *cx, struct change *ch)
     ch->differs = key_find(cx, ch->key) != NULL;
 }
 
+/* Level 7. Is the i-th version only a step of a heartbeat? Its successor is a repeat. A first SET without a TTL counts
+ * once the key has been renewed, so that a revert can undo a single EXPIRE. */
+static bool is_inside_heartbeat(struct key_history *h, uint64_t i, const struct version *next, bool is_last_write)
+{
+    struct version v;
+    bool is_repeat = key_history_is_repeat(h, i);
+    return (is_repeat && (next->flags & VERSION_CONTINUES_REPEATS) != 0) ||
+           ((is_repeat || !is_last_write) && key_history_at(h, i, &v) && bytes_equal(v.event, bytes_of_text("set")) &&
+            version_awaits_ttl(&v, next));
+}
+
 /* The last state that differs from the present one. No client has seen the states inside a transaction or script. The
  * key is deleted only if the last write has created it, because a repeated write is no reason to lose the value. */
 static bool aim_at_previous(struct key_history *h, struct change *ch)
 {
     struct version later = {0};
     bool is_last_write = true;
+    int64_t renewed_ms = 0;
     for (uint64_t n = key_history_count(h); n > 0 && key_history_at(h, n - 1, &later); n--) {
+        bool is_repeat = h->cx->level >= LEVEL_SEVENTH && key_history_is_repeat(h, n - 1);
+        renewed_ms = is_repeat ? MAX(renewed_ms, version_deadline_ms(&later)) : 0;
         if (n == 1 || (later.flags & VERSION_CONTINUES) != 0)
             continue;
-        aim_at(h, n - 2, ch);
+        if (is_repeat && is_inside_heartbeat(h, n - 2, &later, is_last_write)) {
+            is_last_write &= (later.flags & VERSION_CONTINUES_REPEATS) != 0;
+            continue;
+        }
+        aim_at(h, n - 2, renewed_ms, ch);
+        if (ch->has_ended)
+            return true;
         if (ch->differs)
             return is_last_write || ch->to.type != VALUE_NIL;
         is_last_write = false;
@@ -121,7 +168,7 @@ static void plan(struct key_history *h, const struct version_rule *rule, struct 
         else if (state == PAST_ABSENT)
             aim_at_absence(h->cx, ch);
         else if (state == PAST_VERSION)
-            aim_at(h, position, ch);
+            aim_at(h, position, find_renewal(h, position), ch);
     }
     if (ch->differs && !ch->is_unknown)
         find_problem(h->cx, ch);
@@ -159,7 +206,8 @@ static void reply_change(struct op_context *cx, const struct change *ch, const s
     const struct version present = version_of_row(cx, row);
     bool is_unchanged = !ch->differs && !has_problem(ch);
     const char *action = is_unchanged || has_problem(ch) ? "none" : ch->to.type == VALUE_NIL ? "delete" : "set";
-    outcome_map(cx->out, CHANGE_FIELDS + (l.from_ms > 0) + (l.to_ms > 0) + (l.warning != NULL) + ch->is_left_alone);
+    outcome_map(cx->out, CHANGE_FIELDS + (l.from_ms > 0) + (l.to_ms > 0) + (l.warning != NULL) + ch->is_left_alone +
+                             ch->has_ended);
     jobs_reply_text(cx, "key", ch->key);
     jobs_reply_text(cx, "action", bytes_of_text(action));
     jobs_reply_text_or_nil(cx, "problem", bytes_of_text(ch->problem));
@@ -172,9 +220,11 @@ static void reply_change(struct op_context *cx, const struct change *ch, const s
     if (l.to_ms > 0)
         jobs_reply_int(cx, "to-ttl", l.to_ms);
     if (l.warning != NULL)
-        jobs_reply_text(cx, "warning", bytes_of_text(l.warning));
+        jobs_reply_text(cx, VERSION_FIELD_REMARK, bytes_of_text(l.warning));
     if (ch->is_left_alone)
         jobs_reply_int(cx, "left-alone", 1);
+    if (ch->has_ended)
+        jobs_reply_int(cx, "ttl-ended", 1);
 }
 
 static void apply(struct op_context *cx, const struct change *ch)
@@ -282,11 +332,12 @@ static void plan_key(struct prefix_plan *p, struct bytes key)
     p->change = (struct change){.copy = p->change.copy};
     if (key_history_open(p->cx, key, &p->history) && rule != NULL)
         plan(&p->history, rule, p->target, &p->change);
-    p->change.is_left_alone = p->change.is_final;
-    if (p->change.is_left_alone)
-        snprintf(p->change.problem, sizeof p->change.problem, "%s, so no revert could bring it back",
-                 key_find(p->cx, key)->ephemeral ? "it is an ephemeral key"
-                                                 : "no version would keep its present value");
+    if (!p->change.is_final)
+        return;
+    bool is_ephemeral = key_find(p->cx, key)->ephemeral;
+    p->change.is_left_alone = is_ephemeral || p->cx->level < LEVEL_SEVENTH;
+    snprintf(p->change.problem, sizeof p->change.problem, "%s, so no revert could bring it back",
+             is_ephemeral ? "it is an ephemeral key" : "no version would keep its present value");
 }
 
 static void plan_end(struct prefix_plan *p)
@@ -331,9 +382,19 @@ static void diff(struct op_context *cx, const struct command *c)
     plan_end(&p);
 }
 
+/* From level 7, a heartbeat is no change: it repeats the value, and leaves the key with a TTL or without one. */
 static bool has_changed_after(struct key_history *h, int64_t revision)
 {
-    return revision >= 0 && key_history_count_until(h, TARGET_REVISION, revision) < key_history_count(h);
+    struct version then, now;
+    uint64_t n = key_history_count(h),
+             n_until = revision < 0 ? n : key_history_count_until(h, TARGET_REVISION, revision);
+    if (n_until == n || h->cx->level < LEVEL_SEVENTH)
+        return n_until < n;
+    for (uint64_t i = n_until; i < n; i++)
+        if (!key_history_is_repeat(h, i))
+            return true;
+    return !key_history_at(h, n_until - 1, &then) || !key_history_at(h, n - 1, &now) ||
+           (then.ttl_ms == 0) != (now.ttl_ms == 0);
 }
 
 /* Returns the number of keys that cannot be reverted, or -1 if the command has been rejected. */

@@ -15,8 +15,10 @@ static bool export_database(struct op_context *cx, const struct version_export *
     while (goes_on && history_walk_next(&walk, &key)) {
         if (version_rule_of(cx, key) == NULL || !key_history_open(cx, key, &h))
             continue;
-        for (uint64_t i = 0; goes_on && i < key_history_count(&h) && key_history_at(&h, i, &v); i++)
+        for (uint64_t i = 0; goes_on && i < key_history_count(&h) && key_history_at(&h, i, &v); i++) {
+            v.flags &= VERSION_FLAGS;
             goes_on = e->version(e->ctx, cx->database, key, &v);
+        }
         rows_trim(cx->rows);
     }
     history_walk_end(&walk);

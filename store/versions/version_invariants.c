@@ -37,8 +37,11 @@ static void check_history(struct invariants *c, struct bytes name)
     }
     const struct version_rule *rule = version_rule_of(cx, h.key);
     if (!versions_are_being_swept(cx))
-        invariant(c, rule != NULL && n > 0 && n - h.is_adopted <= rule->last, "versions: a key has no more than its rule keeps");
-    bool is_current = n == 1 ? v.type != VALUE_NIL : n == 2 && key_history_is_repeat(&h, 1);
+        invariant(c, rule != NULL && n > 0 && key_history_count_limited(&h, rule->last) - h.is_adopted <= rule->last,
+                  "versions: a key has no more than its rule keeps");
+    bool is_current = v.type != VALUE_NIL;
+    for (uint64_t i = 1; i < n && is_current; i++)
+        is_current = key_history_is_repeat(&h, i);
     invariant(c, h.timer_ms != ROW_NO_EXPIRY || is_current, "versions: old ones have a timer");
     const struct version present = version_of_row(cx, rows_get_in(cx->rows, cx->keys, h.key.base, h.key.len));
     invariant(c, rule == NULL || versions_are_equal(&v, &present), "versions: the newest is the state of the key");

@@ -192,7 +192,7 @@ static size_t count_changes(const struct key *k, size_t from)
 {
     size_t n = 0;
     for (size_t i = from; i < k->n; i++)
-        n += !k->states[i].is_repeat || i == k->n - 1;
+        n += !k->states[i].is_repeat || (i == k->n - 1 && model.now.level < LEVEL_SEVENTH);
     return n;
 }
 
@@ -259,6 +259,21 @@ static int64_t end_of_ttl(const struct key *k, int64_t time_ms)
     return k->deadline_ms == 0 ? 0 : time_ms + (is_expired(k) ? 1 : k->deadline_ms - model.now.clock_ms);
 }
 
+static bool is_string(const struct state *s)
+{
+    return s->content == RAW || s->content == INTEGER;
+}
+
+static bool has_value(const struct state *s)
+{
+    return is_string(s) && (s->is_baseline || strcmp(s->event, "erase") != 0);
+}
+
+static bool have_one_value(const struct state *a, const struct state *b)
+{
+    return a->content == b->content && bytes_equal(buf_bytes(&a->value), buf_bytes(&b->value));
+}
+
 static void add_state(struct key *k, const char *event, enum content content, struct bytes value, int64_t deadline_ms)
 {
     const struct rule *rule = rule_of(k);
@@ -278,6 +293,7 @@ static void add_state(struct key *k, const char *event, enum content content, st
     }
     if (has_versions && old->at.time_ms > s.at.time_ms)
         s.at.time_ms = old->at.time_ms;
+    check(buf_append(&s.value, value.base, value.len), "out of memory");
     k->deadline_ms = deadline_ms;
     s.after_revision = model.previous_revision;
     s.known_from = s.at;
@@ -286,8 +302,12 @@ static void add_state(struct key *k, const char *event, enum content content, st
                   bytes_equal(value, buf_bytes(&old->value)) && (s.ends_ms == 0) == (old->ends_ms == 0) &&
                   strcmp(event, "expire") != 0 && strcmp(event, "revert") != 0 && strcmp(event, "erase") != 0 &&
                   (old->is_baseline || strcmp(old->event, "erase") != 0);
+    if (model.now.level >= LEVEL_SEVENTH && content == HASH)
+        s.is_repeat = old->content == HASH && (strcmp(event, "expire") == 0 || strcmp(event, "persist") == 0);
+    else if (model.now.level >= LEVEL_SEVENTH)
+        s.is_repeat = has_value(&s) && has_value(old) && have_one_value(&s, old);
     s.is_first = !has_versions && old->content == ABSENT;
-    check(buf_append(&s.value, value.base, value.len) && vec_reserve(&k->states, &k->cap, k->n + 1), "out of memory");
+    check(vec_reserve(&k->states, &k->cap, k->n + 1), "out of memory");
     k->states[k->n++] = s;
     apply_rule(k);
 }
@@ -345,7 +365,7 @@ static void set_deadline(struct key *k, int64_t deadline_ms)
 {
     if (newest(k)->content == ABSENT || deadline_ms == k->deadline_ms)
         return;
-    if (k->deadline_ms != 0 && deadline_ms > k->deadline_ms)
+    if (k->deadline_ms != 0 && deadline_ms > k->deadline_ms && model.now.level < LEVEL_SEVENTH)
         k->deadline_ms = deadline_ms; /* An extension adds no version. */
     else
         copy_state(k, deadline_ms == 0 ? "persist" : "expire", newest(k), deadline_ms);
@@ -402,7 +422,8 @@ static void change_key(struct key *k, const struct step_call *c)
 static void check_count(const struct key *k, int64_t n)
 {
     size_t least = count_changes(k, k->must_keep);
-    check((size_t)n >= least && (size_t)n <= k->n - k->may_keep && n <= rule_of(k)->last,
+    check((size_t)n >= least && (size_t)n <= k->n - k->may_keep &&
+              (n <= rule_of(k)->last || (model.now.level >= LEVEL_SEVENTH && rule_of(k)->last > 1)),
           "the key has %" PRId64 " versions, but should have %zu to %zu", n, least, k->n - k->may_keep);
 }
 
@@ -449,16 +470,6 @@ static void check_not_removed(const struct key *k, size_t i)
 {
     check(rule_of(k) != NULL && i < k->n, "the reply should be NOVERSION");
     check(i >= k->may_keep || i == k->n - 1 || k->states[i].content == ABSENT, "the version should have been removed");
-}
-
-static bool is_string(const struct state *s)
-{
-    return s->content == RAW || s->content == INTEGER;
-}
-
-static bool has_value(const struct state *s)
-{
-    return is_string(s) && (s->is_baseline || strcmp(s->event, "erase") != 0);
 }
 
 static void check_content(const struct state *s, struct reply type, struct reply value, bool needs_value)
@@ -551,20 +562,44 @@ static void get(const struct key *k, const struct step_call *c, struct reply r, 
 
 /* ---- Reverts ---- */
 
+/* From level 7, a TTL ends at the latest deadline that the value has had since. */
+static int64_t renewed_end_ms(const struct key *k, const struct state *to)
+{
+    int64_t end_ms = to->ends_ms;
+    while (model.now.level >= LEVEL_SEVENTH && end_ms != 0 && to < newest(k) && (++to)->is_repeat)
+        end_ms = to->ends_ms > end_ms ? to->ends_ms : end_ms;
+    return end_ms;
+}
+
 static int64_t deadline_after_revert(const struct key *k, const struct state *to)
 {
-    int64_t left_ms = to->ends_ms - model.now.at.time_ms;
-    if (to->ends_ms != 0 && k->deadline_ms != 0 && !is_expired(k) && k->deadline_ms - model.now.clock_ms >= left_ms)
+    int64_t left_ms = renewed_end_ms(k, to) - model.now.at.time_ms;
+    if (to->ends_ms != 0 && k->deadline_ms != 0 && !is_expired(k) && k->deadline_ms - model.now.clock_ms >= left_ms &&
+        (model.now.level < LEVEL_SEVENTH || have_one_value(to, present(k)) ||
+         (!has_value(to) && to->content == present(k)->content)))
         return k->deadline_ms;
     return to->ends_ms != 0 && left_ms > 0 ? model.now.clock_ms + left_ms : 0;
 }
 
+static bool has_ended(const struct key *k, size_t i)
+{
+    return model.now.level >= LEVEL_SEVENTH && k->states[i].ends_ms != 0 &&
+           deadline_after_revert(k, &k->states[i]) == 0;
+}
+
+/* The i-th state, carried forward to the present. */
+static const struct state *carried(const struct key *k, size_t i)
+{
+    return &k->states[has_ended(k, i) ? 0 : i];
+}
+
 static bool differs(const struct key *k, size_t i)
 {
-    const struct state *to = &k->states[i], *from = present(k);
+    const struct state *to = carried(k, i), *from = present(k);
     if (i == k->n - 1)
         return false;
-    model.has_given_up |= to->is_repeat && to->ends_ms != to[-1].ends_ms;
+    bool may_be_gone = k->states[i].is_repeat && (model.now.level < LEVEL_SEVENTH || i <= k->must_keep);
+    model.has_given_up |= may_be_gone && k->states[i].ends_ms != k->states[i - 1].ends_ms;
     if (to->content == ABSENT || from->content == ABSENT)
         return to->content != from->content;
     return !has_value(to) || from->content != to->content ||
@@ -574,7 +609,7 @@ static bool differs(const struct key *k, size_t i)
 
 static bool is_refused(const struct key *k, size_t i)
 {
-    const struct state *to = &k->states[i];
+    const struct state *to = i < k->n ? carried(k, i) : nullptr;
     return i < k->n && differs(k, i) && (present(k)->content == HASH || (to->content != ABSENT && !has_value(to)));
 }
 
@@ -585,7 +620,15 @@ static size_t previous_position(const struct key *k)
     for (size_t i = k->n - 1; i-- > 0;) {
         if (k->states[i].step != 0 && k->states[i].step == k->states[i + 1].step)
             continue;
-        if (differs(k, i))
+        const struct state *s = &k->states[i];
+        if (model.now.level >= LEVEL_SEVENTH && s[1].is_repeat && (s->is_repeat || !is_last_write) && !s->is_baseline &&
+            strcmp(s->event, "set") == 0 && s->ends_ms == 0 &&
+            s[1].ends_ms - s[1].at.time_ms >= s[1].at.time_ms - s->at.time_ms) {
+            model.has_given_up |= i <= k->must_keep;
+            is_last_write = false; /* The SET belongs to the EXPIRE of a heartbeat. */
+            continue;
+        }
+        if (differs(k, i) || has_ended(k, i))
             return is_last_write || k->states[i].content != ABSENT ? i : k->n;
         is_last_write = false;
     }
@@ -594,7 +637,7 @@ static size_t previous_position(const struct key *k)
 
 static void check_change(const struct key *k, size_t i, struct reply change)
 {
-    const struct state *to = &k->states[i];
+    const struct state *to = carried(k, i);
     const char *action = !differs(k, i) ? "none" : to->content == ABSENT ? "delete" : "set";
     check(is_text(field(change, "action"), action), "the action for %s should be '%s'", step_keys[k->number], action);
     check_content(present(k), field(change, "from-type"), field(change, "from-value"), is_string(present(k)));
@@ -605,6 +648,7 @@ static void check_change(const struct key *k, size_t i, struct reply change)
 static void restore(struct key *k, size_t i)
 {
     int64_t deadline_ms = deadline_after_revert(k, &k->states[i]);
+    i = has_ended(k, i) ? 0 : i;
     for_write(k);
     copy_state(k, "revert", &k->states[i], deadline_ms);
 }
@@ -656,8 +700,10 @@ static void diff_key(const struct key *k, const struct step_call *c, struct repl
         check(is_excused || !differs(k, i), "the difference of %s is missing", step_keys[k->number]);
     } else if (field(change, "problem").head.tag != OUTCOME_NIL) {
         bool is_left_alone = memmem(change.parts.base, change.parts.len, "left-alone", 10) != NULL;
-        check(is_left_alone ? is_final(k) : !must_know(k, c, i) || is_refused(k, i), "%s should have no problem",
-              step_keys[k->number]);
+        check(is_left_alone
+                  ? is_final(k)
+                  : (is_final(k) && model.now.level >= LEVEL_SEVENTH) || !must_know(k, c, i) || is_refused(k, i),
+              "%s should have no problem", step_keys[k->number]);
         plan->n_left_alone += is_left_alone;
     } else {
         check(!is_final(k), "%s should be left alone", step_keys[k->number]);

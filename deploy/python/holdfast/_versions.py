@@ -151,8 +151,8 @@ class VersionCalls:
         """Atomically give all keys with a prefix their state at a moment. Keys that were created since are deleted.
 
         Raises `Refused` if a key has changed after `if_unchanged`, which is the `revision` of a dry run, or if a key
-        has a problem, unless you `skip` such keys. A dry run ignores both options. Keys that a second revert could not
-        bring back, such as ephemeral keys, are always skipped. An empty prefix needs `if_unchanged`."""
+        has a problem, unless you `skip` such keys. A dry run ignores both options. Ephemeral keys are always skipped.
+        A key whose earlier TTL has ended is absent afterward. An empty prefix needs `if_unchanged`."""
         check_flags(skip=skip, dry_run=dry_run)
         full, target = self._checked_prefix(prefix), moment(revision, time, ago, is_required=True)
         if dry_run:

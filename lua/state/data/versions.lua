@@ -270,8 +270,8 @@ local function bind_versions(state, conn)
   --- An empty prefix needs `dry_run` or `if_unchanged`.
   ---
   --- Returns a table. Fails with `refused` if `if_unchanged` does not hold, or if a key has a `problem`. A dry run ignores
-  --- `if_unchanged` and `skip`. Keys that a second revert could not bring back, such as ephemeral keys, have a `problem`
-  --- but are always skipped.
+  --- `if_unchanged` and `skip`. Ephemeral keys have a `problem`, but are always skipped. A key whose earlier TTL has
+  --- ended is absent afterward.
   ---
   --- ```lua
   --- state.keep_versions("config:")

@@ -123,8 +123,8 @@ TEST(random_requests_agree_with_the_model)
 {
     chance.state = fixture_seed();
     for (int i = 0; i < test_rounds(RUNS); i++) {
-        if (i % 2 == 1)
-            coord_raise_level(*state, LEVEL_SIXTH);
+        if (i % 3 > 0)
+            coord_raise_level(*state, LEVEL_FIFTH + (unsigned)i % 3);
         run_steps(*state);
         coord_teardown(state);
         setup(state);

@@ -42,6 +42,8 @@ async function revertQuestion({ db, key }, v) {
   const change = await act([[...command, "DRYRUN"]], db).then(([reply]) => succeeded(reply))
     .catch((error) => Promise.reject(new Outdated(error.message)));
   if (change.problem) throw new Outdated(`the key cannot be reverted, because ${change.problem}.`);
+  const hasEnded = Boolean(change["ttl-ended"]);
+  if (change.action === "none" && hasEnded) throw new Outdated("the TTL of this version has ended, so the key stays absent.");
   if (change.action === "none") throw new Outdated("the key already equals this version.");
   const [from, to] = [change["from-type"], change["to-type"]], verb = to === null ? "Delete" : from === null ? "Restore" : "Revert";
   return {
@@ -51,6 +53,7 @@ async function revertQuestion({ db, key }, v) {
       text: [`This returns the key${db > 0 ? ` in database ${db}` : ""} to revision ${v.revision} (${timeOf(v)}), unless the key changes first.`,
         from && to && from !== to && ` Its type changes from ${from} to ${to}.`,
         to && change["from-ttl"] !== change["to-ttl"] && ` TTL: ${ttlOf(change["from-ttl"])} now, ${ttlOf(change["to-ttl"])} afterward.`,
+        hasEnded && " The TTL of that version has ended, so the key is deleted.",
         change.warning && ` Warning: ${change.warning}.`],
       details: difference(change["from-value"], change["to-value"]),
     },
