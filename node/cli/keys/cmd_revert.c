@@ -1,12 +1,17 @@
 /* cmd_revert.c - `holdfast revert`: gives a key, or all keys of a prefix, the values of an earlier moment. */
 #include "node/cli/base/json.h"
+#include "node/cli/base/loss.h"
 #include "node/cli/base/operator.h"
 #include "node/cli/keys/condition.h"
 #include "node/cli/keys/difference.h"
 #include "node/cli/keys/fence.h"
 #include "node/cli/keys/version_call.h"
+#include "store/base/clock.h"
 #include "store/base/duration.h"
+#include "store/codec/level.h"
+#include "store/codec/version.h"
 #include <inttypes.h>
+#include <stdcountof.h>
 
 enum { DIFF_NEXT, DIFF_REVISION, DIFF_TIME, DIFF_CHANGES, N_DIFF_FIELDS };
 
@@ -33,8 +38,10 @@ static void print_lifetime(const struct resp_value *change)
     if (view_field(change, "to-type") != NULL && from_ms != to_ms)
         printf("TTL: %s now, %s afterward\n", from_ms > 0 ? duration_text(from_ms, false).text : "none",
                to_ms > 0 ? duration_text(to_ms, false).text : "none");
-    if (view_field(change, "warning") != NULL)
-        printf("warning: %s\n", view_text(change, "warning"));
+    if (view_int(change, "ttl-ended") != 0)
+        puts("the TTL of that version has ended");
+    if (view_field(change, VERSION_FIELD_REMARK) != NULL)
+        printf("note: %s\n", view_text(change, VERSION_FIELD_REMARK));
 }
 
 static enum ctl_exit print_change(const struct ctl *ctl, const struct resp_value *change)
@@ -60,6 +67,60 @@ static enum ctl_exit print_change(const struct ctl *ctl, const struct resp_value
     return CTL_OK;
 }
 
+/* ---- Feature level 6 ---- */
+
+/* The changes of a plan that a cluster below feature level 7 gets wrong without an error. */
+struct old_faults {
+    bool is_old_level; /* False if the level is not known. */
+    int64_t n_ended;   /* Keys that would return, although their TTL has ended. */
+    int64_t n_left;    /* Keys that would be left out, although they are not ephemeral. */
+};
+
+static enum ctl_exit read_version(const struct ctl *ctl, const struct resp_value *change, const char *moment, int64_t n,
+                                  struct resp_value **ret)
+{
+    struct bytes key = bytes_field(change, "key");
+    char number[24];
+    size_t number_len = (size_t)snprintf(number, sizeof number, "%" PRId64, n);
+    const char *const argv[] = {"VERSIONS", "GET", (const char *)key.base, moment, number};
+    const size_t lens[] = {strlen(argv[0]), strlen(argv[1]), key.len, strlen(moment), number_len};
+    int rc = client_call(ctl->client, false, countof(argv), argv, lens, ret);
+    return rc != 0 ? ctl_failed(ctl, rc) : (*ret)->type == RESP_ERROR ? ctl_reply(ret) : CTL_OK;
+}
+
+static enum ctl_exit count_old_faults(const struct ctl *ctl, const struct resp_value *change, struct old_faults *f)
+{
+    struct resp_value *v = nullptr;
+    enum ctl_exit status = CTL_OK;
+    int64_t to_ms = view_int(change, "to-ttl");
+    bool loses_ttl = to_ms == 0 && view_field(change, VERSION_FIELD_REMARK) != NULL;
+    bool takes_present_ttl = f->is_old_level && to_ms > 0 && to_ms == view_int(change, "from-ttl");
+    if (f->is_old_level && view_int(change, "left-alone") != 0) {
+        status = read_version(ctl, change, "AGO", 0, &v);
+        f->n_left += status == CTL_OK && view_int(v, "ephemeral") == 0;
+    } else if (strcmp(view_text(change, "action"), "set") == 0 && (loses_ttl || takes_present_ttl)) {
+        status = read_version(ctl, change, "REVISION", view_int(change, "to-revision"), &v);
+        int64_t ttl_ms = status == CTL_OK ? view_int(v, "ttl") : 0;
+        f->n_ended += ttl_ms > 0 && (loses_ttl || ttl_ms <= clock_wall_ms() - view_int(v, "time"));
+    }
+    resp_value_free(v);
+    return status;
+}
+
+static enum ctl_exit judge_old_faults(const struct ctl *ctl, const struct old_faults *f)
+{
+    if (f->n_left > 0 && loss_foresee(CTL_REFUSED, ctl->options, "skip",
+                                      "keys that would be left out, because no version would keep their present "
+                                      "values: %" PRId64,
+                                      f->n_left) != CTL_OK)
+        return CTL_REFUSED;
+    if (f->n_ended == 0)
+        return CTL_OK;
+    return loss_foresee(CTL_REFUSED, ctl->options, "accept-loss",
+                        "keys whose TTL has ended would return, because the cluster is below feature level 7: %" PRId64,
+                        f->n_ended);
+}
+
 /* ---- One key ---- */
 
 static enum ctl_exit report_key(const struct ctl *ctl, const struct resp_value *change)
@@ -72,9 +133,28 @@ static enum ctl_exit report_key(const struct ctl *ctl, const struct resp_value *
     }
     if (strcmp(action, "set") == 0)
         printf("reverted to revision %" PRId64 "\n", view_int(change, "to-revision"));
+    else if (view_int(change, "ttl-ended") != 0)
+        printf("%s, because the TTL of revision %" PRId64 " has ended\n", changes ? "deleted" : "the key stays absent",
+               view_int(change, "to-revision"));
     else
         puts(changes ? "deleted, because the key did not exist then" : "no difference");
-    return view_field(change, "warning") != NULL ? ctl_note("warning: %s", view_text(change, "warning")) : CTL_OK;
+    const char *remark = view_text(change, VERSION_FIELD_REMARK);
+    return view_field(change, VERSION_FIELD_REMARK) != NULL ? ctl_note("%s", remark) : CTL_OK;
+}
+
+/* Sends the request as a dry run. An error is left to the real request. */
+static enum ctl_exit check_key(const struct ctl *ctl, struct ctl_request *call, int64_t level)
+{
+    struct resp_value *change = nullptr;
+    struct old_faults faults = {.is_old_level = level != 0};
+    ctl_request_add(call, "DRYRUN");
+    client_call(ctl->client, false, call->argc, call->argv, call->lens, &change);
+    call->argc--;
+    enum ctl_exit status = CTL_OK;
+    if (change != nullptr && view_field(change, "action") != NULL)
+        status = count_old_faults(ctl, change, &faults);
+    resp_value_free(change);
+    return status == CTL_OK ? judge_old_faults(ctl, &faults) : status;
 }
 
 static enum ctl_exit revert_key(const struct ctl *ctl, struct condition condition, void *context)
@@ -142,20 +222,21 @@ static enum ctl_exit preview(const struct ctl *ctl, struct ctl_request *revert, 
     return ctl_note("keys to revert: %" PRId64, *ret_n_changes);
 }
 
-/* Counts the keys that would return without their TTL. A user may be allowed to revert without VERSIONS DIFF. */
-static enum ctl_exit count_ended_ttls(const struct ctl *ctl, struct ctl_request *revert, int64_t *n)
+/* A user may be allowed to revert without VERSIONS DIFF. */
+static enum ctl_exit check_prefix(const struct ctl *ctl, struct ctl_request *revert, int64_t level)
 {
     struct version_pages p = {
         NEW_READ(ctl, "VERSIONS DIFF %s %s %s", revert->argv[2], revert->argv[3], revert->argv[4]),
-        .cursor_word = "FROM", .ignores_errors = true};
+        .cursor_word = "FROM", .ignores_errors = true, .keeps_namespace = true};
+    struct old_faults faults = {.is_old_level = level != 0};
     enum ctl_exit status = CTL_OK;
     while (version_pages_next(&p, &status) && p.page->n == N_DIFF_FIELDS) {
         fix_time(revert, &p);
-        for (int64_t i = 0; i < p.items->n; i++)
-            *n += view_field(&p.items->parts[i], "warning") != NULL;
+        for (int64_t i = 0; status == CTL_OK && i < p.items->n; i++)
+            status = count_old_faults(ctl, &p.items->parts[i], &faults);
     }
     resp_value_free(p.page);
-    return status;
+    return status == CTL_OK ? judge_old_faults(ctl, &faults) : status;
 }
 
 static enum ctl_exit report_prefix(const struct ctl *ctl, const struct resp_value *reply)
@@ -171,24 +252,22 @@ static enum ctl_exit report_prefix(const struct ctl *ctl, const struct resp_valu
     return skipped == 0 ? CTL_OK : ctl_note("keys skipped: %lld; --dry-run names them", skipped);
 }
 
-static enum ctl_exit revert_prefix(const struct ctl *ctl, struct ctl_request *call)
+static enum ctl_exit revert_prefix(const struct ctl *ctl, struct ctl_request *call, int64_t level)
 {
     const struct command_line *o = ctl->options;
-    int64_t n_changes = 1, n_ended = 0;
+    int64_t n_changes = 1;
     enum ctl_exit status = option_given(o, "dry-run") || operator_asks(o) ? preview(ctl, call, &n_changes) : CTL_OK;
+    if (status == CTL_OK && level < LEVEL_SEVENTH)
+        status = check_prefix(ctl, call, level);
     if (status != CTL_OK || option_given(o, "dry-run"))
         return status;
     if (n_changes > 0 &&
         (status = operator_confirm(o, "Revert these keys?", option_text(o, "prefix")[0] == '\0', "reverted")) != CTL_OK)
         return status;
-    if (!operator_asks(o) && (status = count_ended_ttls(ctl, call, &n_ended)) != CTL_OK)
-        return status;
     ctl_request_add(call, "[SKIP $skip]");
     struct resp_value *reply;
     if ((status = version_call_send(call, &reply)) == CTL_OK)
         status = report_prefix(ctl, reply);
-    if (status == CTL_OK && n_ended > 0)
-        ctl_note("warning: keys that now never expire, because their earlier TTL had ended: %" PRId64, n_ended);
     resp_value_free(reply);
     return status;
 }
@@ -209,7 +288,11 @@ static enum ctl_exit cmd_revert(struct ctl *ctl)
                                               : NEW_WRITE(ctl, "VERSIONS REVERT $1");
     if (has_target && version_call_target(call, "to") != CTL_OK)
         return CTL_USAGE;
-    return prefix != NULL ? revert_prefix(ctl, call) : condition_write_by_version(ctl, revert_key, call);
+    int64_t level = version_call_level(ctl);
+    if (prefix != NULL)
+        return revert_prefix(ctl, call, level);
+    enum ctl_exit status = level < LEVEL_SEVENTH ? check_key(ctl, call, level) : CTL_OK;
+    return status == CTL_OK ? condition_write_by_version(ctl, revert_key, call) : status;
 }
 
 // clang-format off
@@ -221,17 +304,18 @@ const struct ctl_command revert_command = {
         {"prefix", "TEXT", .help = "Revert all keys that start with TEXT, atomically."},
         {"dry-run", .help = "Print the difference, but change nothing."},
         {"skip", .help = "With --prefix, leave out the keys that cannot be reverted, instead of failing."},
+        {"accept-loss", .help = "Below feature level 7, let a key return although its TTL has ended."},
         OPTION_YES, OPTIONS_IF_STATE, OPTION_IF_VALUE, OPTION_IF_TYPE("raw"),
         OPTION_FENCED, OPTION_DATABASE, OPTION_NAMESPACE),
     .help = {
         .summary = "Undo changes to a key, or to the keys of a prefix",
         .details = "The keys need a rule of 'holdfast versions keep'. A key that did not exist then is deleted. A "
-                   "revert adds a version, so a second revert undoes the first, unless a warning says otherwise. A "
+                   "revert adds a version, so a second revert undoes the first, unless a note says otherwise. A "
                    "revert is applied exactly once during a failover. Collections, erased values and ephemeral keys "
                    "cannot be restored.\n"
-                   "--dry-run also shows each change of a TTL. If the TTL of the earlier version has ended, the key "
-                   "returns without a TTL, and a warning says so. With --prefix, keys that a second revert could "
-                   "not bring back, such as ephemeral keys, are left alone and counted as skipped.\n"
+                   "A value returns with the deadline that it had, or to which it was renewed afterward. If that "
+                   "deadline has passed, the key is absent after the revert. --dry-run shows each change of a TTL. "
+                   "With --prefix, ephemeral keys are left alone and counted as skipped.\n"
                    MOMENT_HELP "\n"
                    "With --prefix on a terminal, the command prints the difference and asks for confirmation. In a "
                    "script it does not ask, but requires --yes if TEXT is empty.",

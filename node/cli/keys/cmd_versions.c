@@ -1,4 +1,5 @@
 /* cmd_versions.c - `holdfast versions`: the rules for keeping versions, and the lists of who changed what. */
+#include "node/cli/base/loss.h"
 #include "node/cli/base/operator.h"
 #include "node/cli/base/text.h"
 #include "node/cli/keys/version_call.h"
@@ -52,13 +53,28 @@ static enum ctl_exit confirm_limits(const struct ctl *ctl, const char *prefix)
     return operator_confirm(ctl->options, "Delete the versions beyond the new limits?", false, "changed");
 }
 
+/* A script that names lower limits means them. A default is no such choice. */
+static enum ctl_exit check_defaults(const struct ctl *ctl, const char *prefix)
+{
+    const struct version_limits old = version_call_limits(ctl, prefix);
+    bool lowers = (!option_given(ctl->options, "last") && old.last > VERSION_LAST_DEFAULT) ||
+                  (!option_given(ctl->options, "for") && old.for_ms > VERSION_FOR_MS_DEFAULT);
+    if (old.is_own || old.last <= 0 || !lowers || option_number(ctl->options, "last", 1) == 0 ||
+        !has_versions(ctl, prefix))
+        return CTL_OK;
+    return loss_foresee(CTL_REFUSED, ctl->options, "yes",
+                        "the default limits would delete versions of the prefix '%s', which has --last %lld --for %s "
+                        "now; give both options",
+                        prefix, (long long)old.last, duration_text(old.for_ms, false).text);
+}
+
 static const struct view_column rule_columns[] = {
     {"keys", .print = print_prefix}, {"last"}, {"for"}, {"since", .print = print_since}, {NULL}};
 
 static enum ctl_exit prepare_keep(const struct ctl *ctl)
 {
     action_expand_key(ctl);
-    return operator_asks(ctl->options) ? confirm_limits(ctl, ctl->argv[1]) : CTL_OK;
+    return operator_asks(ctl->options) ? confirm_limits(ctl, ctl->argv[1]) : check_defaults(ctl, ctl->argv[1]);
 }
 
 static enum ctl_exit print_rule(const struct ctl *ctl, struct resp_value *rule)
@@ -195,7 +211,7 @@ static const struct ctl_verb keep_verb = {
     .action = ACTION(.prepare = prepare_keep, .write = "VERSIONS KEEP $1 [LAST $last] [FOR $for]", .print = print_rule),
     .options = OPTIONS(
         {"last", "N", OPTION_INTEGER, 0, VERSION_LAST_MAX,
-         .help = "Keep at most N versions of each key (default: 100). 0 excludes PREFIX from a shorter rule."},
+         .help = "Keep the last N changes of each key (default: 100). 0 excludes PREFIX from a shorter rule."},
         {"for", "TIME", OPTION_DURATION, .is_valid = is_retention,
          .expected = "a duration of up to 3650d, such as 12h or 90d",
          .help = "Keep a version for TIME after it was replaced (default: 90d)."},
@@ -205,8 +221,9 @@ static const struct ctl_verb keep_verb = {
         .details = "Creates or changes a rule, and prints it with its full prefix. An omitted option keeps the value "
                    "of an existing rule. The rule with the longest prefix applies to a key, and an empty PREFIX "
                    "covers all keys. Without PREFIX, the command lists the rules.\n"
-                   "Lower limits delete versions, so the command then asks for confirmation on a terminal. Versions "
-                   "that only repeat the value before them are deleted first.",
+                   "Lower limits delete versions, so the command then asks for confirmation on a terminal. A script "
+                   "needs --yes if the default of an omitted option would delete versions. Writes that keep the "
+                   "value, such as EXPIRE, never displace a version with another value.",
         .examples = "holdfast versions keep flags: --last 50 --for 90d\n"
                     "holdfast versions keep"}};
 

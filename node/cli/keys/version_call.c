@@ -1,5 +1,6 @@
 /* version_call.c - the third word of a request is the key or prefix that it concerns. */
 #include "node/cli/keys/version_call.h"
+#include "node/client/fields.h"
 #include "node/client/leader_conn.h"
 #include "store/base/escape.h"
 #include <inttypes.h>
@@ -14,6 +15,16 @@ enum ctl_exit version_call_target(struct ctl_request *r, const char *option)
         return CTL_USAGE;
     ctl_request_add(r, "%s %" PRId64, words[moment.kind], moment.kind == MOMENT_TIME ? moment.time_ms : moment.number);
     return CTL_OK;
+}
+
+int64_t version_call_level(const struct ctl *ctl)
+{
+    struct resp_value *info = nullptr;
+    client_call(ctl->client, false, 2, (const char *const[]){"INFO", "holdfast"}, nullptr, &info);
+    bool is_text = info != nullptr && (info->type == RESP_BULK || info->type == RESP_VERBATIM);
+    int64_t level = is_text ? fields_int(info->bytes, "feature_level") : 0;
+    resp_value_free(info);
+    return level;
 }
 
 struct version_limits version_call_limits(const struct ctl *ctl, const char *name)
@@ -96,7 +107,7 @@ bool version_pages_next(struct version_pages *p, enum ctl_exit *status)
     p->items = p->page->type == RESP_ARRAY && p->page->n >= 2 ? &p->page->parts[p->page->n - 1] : NULL;
     if (p->items == NULL || p->items->type != RESP_ARRAY)
         *status = ctl_surprised();
-    for (int64_t i = 0; *status == CTL_OK && i < p->items->n; i++)
+    for (int64_t i = 0; *status == CTL_OK && !p->keeps_namespace && i < p->items->n; i++)
         namespace_strip_field(&p->items->parts[i], "key");
     return *status == CTL_OK;
 }

@@ -11,6 +11,9 @@ enum ctl_exit version_call_target(struct ctl_request *r, const char *option);
 /* ctl_request_ask(), which also prints the command to run next after the error NOVERSION. */
 enum ctl_exit version_call_send(const struct ctl_request *r, struct resp_value **ret);
 
+/* The cluster's feature level, or 0 if the user may not read it. */
+int64_t version_call_level(const struct ctl *ctl);
+
 struct version_limits {
     int64_t last; /* -1: no rule is known. */
     int64_t for_ms;
@@ -27,6 +30,7 @@ struct version_pages {
     int argc;                 /* Of the call without its cursor. */
     bool keeps_pages;         /* The caller frees every page. */
     bool ignores_errors;      /* An error reply ends the pages, and is not reported. */
+    bool keeps_namespace;     /* The keys of `items` keep their full names. */
     struct resp_value *page;  /* Begins with the cursor, and ends with `items`. */
     struct resp_value *items; /* An array of maps, whose keys have lost the namespace. */
 };

@@ -144,26 +144,41 @@ def test_a_plan_shows_lifetimes_and_what_it_leaves_alone(node: SharedNode, sh: S
     good = write(sh, "t:loses", "on")
     node.advance(3600)
     sh("set", "t:loses", "off", "--ttl", "1h")
+    sh("set", "t:ended", "off")
     node.call("VSET", "t:host", "up", "SESSION", node.call("SESSION", "OPEN", "TTL", 600000))
     revert = ("revert", "--prefix", "t:", "--to", good)
     plan = sh(*revert, "--dry-run", error="leaving alone 't:host': it is an ephemeral key")
-    expect("+on\nwarning: the TTL of that version has ended" in plan and " now, none afterward\n" in plan, "%s", plan)
-    sh("revert", "t:ended", "--to", good, error="never expires")
+    expect("-off\nthe TTL of that version has ended" in plan and " now, none afterward\n" in plan, "%s", plan)
+    for start in ("deleted", "the key stays absent"):
+        expect(sh("revert", "t:ended", "--to", good).startswith(start + ", because the TTL of revision"), start)
     same(sh(*revert, error="keys skipped: 1"), "reverted 1 key\n")
-    same(node.call("MGET", "t:ended", "t:loses", "t:host"), [b"on", b"on", b"up"])
+    same(node.call("MGET", "t:ended", "t:loses", "t:host"), [None, b"on", b"up"])
 
 
-def test_a_script_is_warned_of_keys_that_return_without_their_ttl(node: SharedNode, sh: Shell) -> None:
-    sh("versions", "keep", "t:")
-    sh("set", "t:ended", "on", "--ttl", "10m")
-    revert = ("revert", "--prefix", "t:", "--to", write(sh, "t:plain", "on"))
-    node.advance(3600)
-    sh("set", "t:plain", "off")
-    same(sh(*revert, error="never expire, because their earlier TTL had ended: 1"), "reverted 2 keys\n")
-    sh("set", "t:plain", "off")
-    node.call("ACL", "SETUSER", "blind", "on", ">password", "~*", "+@all", "-versions|diff")
-    sh.env.update(HOLDFAST_USER="blind", HOLDFAST_PASSWORD="password")
-    same(sh(*revert), "reverted 1 key\n")
+def test_a_revert_below_level_7_is_refused_where_it_would_be_wrong() -> None:
+    with Cluster(1, feature_level_max=6, manual_clock="yes") as c:
+        node = wait_level(c, 6)
+        for words in ("VERSIONS KEEP t:", "VERSIONS KEEP one: LAST 1", "SET t:ended on EX 60"):
+            node.call(*words.split())
+        good = node.call("VSET", "t:plain", "on")
+        node.call("MSET", "t:ended", "off", "t:plain", "off", "one:new", 1)
+        node.call("CLOCK", "ADVANCE", 70000)
+        for words in (["t:ended"], ["--prefix", "t:", "--to", good]):
+            for options in ([], ["--dry-run"]):
+                holdfast(c, "revert", *words, *options, status=REFUSED, says="whose TTL has ended would return")
+        holdfast(c, "revert", "--prefix", "one:", "--to", good, status=REFUSED, says="use --skip")
+        same(node.call("MGET", "t:ended", "t:plain"), [b"off", b"off"])
+        holdfast(c, "revert", "t:ended", "--accept-loss")
+        node.call("ACL", "SETUSER", "blind", "on", ">password", "~*", "+@all", "-versions|diff", "-info")
+        holdfast(c, "revert", "--prefix", "t:p", "--to", good, says="reverted 1 key",
+                 env=dict(HOLDFAST_USER="blind", HOLDFAST_PASSWORD="password"))
+
+
+def test_the_defaults_of_a_longer_rule_delete_no_versions_in_a_script(node: SharedNode, sh: Shell) -> None:
+    sh("versions", "keep", "t:", "--last", 500)
+    sh("set", "t:a:k", "on")
+    sh("versions", "keep", "t:a:", status=REFUSED, error="the default limits would delete versions")
+    sh("versions", "keep", "t:a:", "--last", 5)
 
 
 def test_every_write_names_its_client(node: SharedNode, sh: Shell) -> None:
