@@ -1,6 +1,5 @@
 /* loader.c - records wait in a file without a name, and go to the cluster as the arguments of one script, a few hundred
- * at a time, under a lock's token. A value too large for one request grows under another name and is renamed.
- * To fill a cluster they go to databases that are not in use, which then take their places (OP_STAGED). */
+ * at a time, under a lock's token. A value too large for one request grows under another name and is renamed. */
 #include "node/cli/import/loader_internal.h"
 #include "node/cli/fences/fenced_call.h"
 #include "node/client/fields.h"
@@ -275,7 +274,7 @@ static bool take_record(void *ctx, const struct record *r)
            draft_fail(l->job, &l->spool);
 }
 
-static bool read_back(struct loader *l, struct record *r)
+bool loader_read_back(struct loader *l, struct record *r)
 {
     int64_t head[5];
     r->pieces.len = 0;
@@ -310,6 +309,8 @@ static bool read_info(struct loader *l)
         return true;
     fields_copy(l->reply->bytes, "cluster_identity", identity, sizeof identity);
     l->identity = strtoull(identity, NULL, 16);
+    l->level = fields_int(l->reply->bytes, "feature_level");
+    l->change_bytes_max = fields_int(l->reply->bytes, "change_limit_bytes");
     return true;
 }
 
@@ -464,7 +465,7 @@ static bool write_until(struct loader *l, uint64_t end, bool may_use_script)
     for (; at->index < end; at->index++) {
         job_tell(l->job, "%" PRIu64 " of %" PRIu64 " keys written", at->index, l->n);
         *at = (struct loader_position){at->index, at->offset, l->sink->omissions.rows[OMIT_EXPIRED], l->n_expired};
-        if (!read_back(l, &l->sink->record) || !write_record(l, &l->sink->record, may_use_script))
+        if (!loader_read_back(l, &l->sink->record) || !write_record(l, &l->sink->record, may_use_script))
             return false;
         at->offset += (off_t)(SPOOL_HEAD_BYTES + l->sink->record.pieces.len);
     }
@@ -491,18 +492,28 @@ static bool write_request_again(struct loader *l)
     return rewind_to(l, l->unwritten) && write_until(l, end, false);
 }
 
-static bool write_all(struct loader *l)
+bool loader_write_one(struct loader *l, const struct record *r)
 {
+    return write_record(l, r, true) && flush(l);
+}
+
+bool loader_rewind(struct loader *l)
+{
+    return (fflush(l->spool.file) == 0 && fseek(l->spool.file, 0, SEEK_SET) == 0) || draft_fail(l->job, &l->spool);
+}
+
+bool loader_write_all(struct loader *l)
+{
+    if (!loader_rewind(l))
+        return false;
     while (!write_until(l, l->n, true))
         if (!write_request_again(l))
             return false;
     return true;
 }
 
-static bool take_lock(struct loader *l)
+bool loader_take_lock(struct loader *l)
 {
-    if (fflush(l->spool.file) != 0 || fseek(l->spool.file, 0, SEEK_SET) != 0)
-        return draft_fail(l->job, &l->spool);
     ADD(l, "LOCK", "ACQUIRE", LOADER_NAME, "-", "WAIT", LOCK_WAIT);
     if (!loader_ask(l, true, (unsigned)atoi(LOCK_WAIT)))
         return false;
@@ -515,7 +526,7 @@ static bool take_lock(struct loader *l)
     return loader_ask(l, true, 0) || loader_ignore_refusal(l);
 }
 
-static bool reset(struct loader *l, uint64_t revision)
+bool loader_reset_staged(struct loader *l, uint64_t revision)
 {
     l->request.len = 0;
     l->n_args = 0;
@@ -524,33 +535,58 @@ static bool reset(struct loader *l, uint64_t revision)
     return loader_ask(l, true, 0);
 }
 
-/* STAGED RESET also deletes staged keys, which a merge may not do. A merge must still work for a user who may
- * not run that command. */
+bool loader_count_keys(struct loader *l, bool are_staged, uint64_t *ret)
+{
+    ADD(l, "EVAL_RO", count_script, "0", are_staged ? "1" : "0");
+    if (!loader_ask(l, false, 0))
+        return false;
+    *ret = (uint64_t)l->reply->n;
+    return true;
+}
+
+/* The cluster checks the permission before the revision, which is invalid here. */
+static bool may_reset_staged(struct loader *l)
+{
+    ADD(l, "STAGED", "RESET", "-1");
+    loader_ask(l, false, 0);
+    return loader_ignore_refusal(l) && l->reply != NULL && leader_conn_reply_is(l->reply, "ERR");
+}
+
+/* STAGED RESET also deletes staged keys, which a merge may not do. A user who may not run that command can still load
+ * keys, unless they are known to be of another cluster. */
 static bool raise_revision(struct loader *l)
 {
+    uint64_t n_staged = 0;
     if (l->revision == 0 || l->n + l->jobs.n + l->versions.n_keys + l->versions.rules.len == 0)
         return true;
-    ADD(l, "EVAL_RO", count_script, "0", "1");
-    if (loader_ask(l, false, 0) && l->reply->n == 0 && reset(l, l->revision))
-        return true;
-    const char *why = l->job->fault != JOB_FINE ? l->job->why : "that deletes the keys of an interrupted restore";
+    bool is_allowed = loader_count_keys(l, true, &n_staged) &&
+                      (l->is_dry || n_staged > 0 ? may_reset_staged(l) : loader_reset_staged(l, l->revision));
     if (!loader_ignore_refusal(l))
         return false;
-    sink_warn(l->sink, "revision_not_raised",
-              "fencing tokens and job IDs may repeat those of the source, because the revision could not be raised "
-              "(%.300s); to raise it, send STAGED RESET %" PRIu64 " as an administrator",
-              why, l->revision);
-    return true;
+    if (is_allowed && n_staged == 0)
+        return true;
+    if (!is_allowed && l->jobs.n == 0 && (l->sink->is_export || l->identity == 0)) {
+        sink_note(l->sink, "revision_not_raised",
+                  "this user cannot raise the revision, which the keys do not need. If the clients of another cluster "
+                  "move here with their fencing tokens, an administrator first sends STAGED RESET %" PRIu64,
+                  l->revision);
+        return true;
+    }
+    return sink_foresee_loss(l->sink, JOB_REFUSED, "accept-loss", "revision_not_raised",
+                             "fencing tokens and job IDs may repeat those of the source, because %s",
+                             is_allowed ? "the revision cannot be raised while the keys of an interrupted restore are "
+                                          "staged (STAGED RESET deletes them)"
+                                        : "only an administrator can raise the revision");
 }
 
 bool loader_merge(struct loader *l)
 {
     for (unsigned i = 0; i < DATABASES; i++)
         l->places[i] = i;
-    if (!loader_jobs_end(l) || !(l->is_dry || take_lock(l)) || !loader_versions_plan(l))
+    if (!loader_jobs_end(l) || !(l->is_dry || loader_take_lock(l)) || !loader_versions_plan(l) || !raise_revision(l))
         return false;
-    bool ok =
-        l->is_dry || (raise_revision(l) && write_all(l) && loader_jobs_write(l, false) && loader_versions_write(l));
+    bool ok = l->is_dry || (loader_write_all(l) && loader_versions_write_rules(l) && loader_jobs_write(l, false) &&
+                            loader_versions_write(l));
     omissions_add_count(&l->sink->omissions, OMIT_EXISTS, ok ? loader_count_kept(l) : 0);
     return ok;
 }
@@ -558,121 +594,4 @@ bool loader_merge(struct loader *l)
 uint64_t loader_count_kept(const struct loader *l)
 {
     return l->is_dry ? 0 : l->n - l->n_written - l->n_expired;
-}
-
-/* ---- All at one instant ---- */
-
-static bool choose_places(struct loader *l)
-{
-    unsigned spare = DATABASES;
-    for (unsigned i = 0; i < DATABASES; i++) {
-        if (!l->uses[i])
-            continue;
-        while (--spare > 0 && l->uses[spare])
-            continue;
-        if (spare == 0)
-            return job_fail(l->job, JOB_REFUSED,
-                            "the backup uses too many databases for an atomic restore: use 'holdfast recover', or "
-                            "restore key by key with --prefix ''");
-        l->places[i] = spare;
-    }
-    return true;
-}
-
-static bool is_empty(struct loader *l)
-{
-    ADD(l, "EVAL_RO", count_script, "0", "0");
-    return loader_ask(l, false, 0) &&
-           (l->reply->n == 0 || job_fail(l->job, JOB_REFUSED,
-                                         "the cluster has %" PRId64
-                                         " key%s, but a full restore requires an empty cluster. Select the keys to add "
-                                         "with --prefix, --match or --database; --prefix '' selects all keys%s",
-                                         l->reply->n, l->reply->n == 1 ? "" : "s",
-                                         l->sink->put_user != NULL ? ", and --only-users none" : ""));
-}
-
-/* Clients may have chosen one of those databases: what they wrote is neither dropped nor moved unasked. */
-static bool has_staged_at_most(struct loader *l, uint64_t n)
-{
-    ADD(l, "EVAL_RO", count_script, "0", "1");
-    return loader_ask(l, false, 0) &&
-           ((uint64_t)l->reply->n <= n ||
-            job_fail(l->job, JOB_BUSY,
-                     "the staging databases, which are marked by the key " STAGED_KEY ", hold %" PRIu64
-                     " keys from an interrupted restore or from other clients: "
-                     "use --replace to delete all keys in those databases",
-                     (uint64_t)l->reply->n - n));
-}
-
-static bool stage(struct loader *l)
-{
-    struct record *r = &l->sink->record;
-    struct bytes source;
-    char target[12];
-    bool ok = true;
-    for (size_t at = 0; ok && pieces_next(&l->scripts, &at, &source);) {
-        ADD(l, "SCRIPT", "LOAD");
-        loader_add(l, source);
-        ok = loader_ask(l, true, 0);
-    }
-    for (unsigned i = 0; ok && i < DATABASES; i++) {
-        snprintf(target, sizeof target, "%u", i);
-        record_begin(r, l->places[i], bytes_of_text(STAGED_KEY), VALUE_RAW, 0);
-        pieces_add(&r->pieces, bytes_of_text(target));
-        ok = !l->uses[i] || write_record(l, r, true);
-    }
-    return ok && flush(l) && write_all(l);
-}
-
-static bool adopt(struct loader *l)
-{
-    int64_t staged = 0;
-    for (unsigned i = 0; i < DATABASES; i++)
-        staged += l->uses[i];
-    cleanup_set_message("the restore may be partial: if the cluster has the keys, run it again with --prefix '', and "
-                        "otherwise with --replace");
-    ADD(l, "GUARD", LOADER_NAME, l->token, "STAGED", "ADOPT");
-    return loader_ask(l, true, 0) &&
-           ((l->reply->type == RESP_INT && l->reply->n == staged) ||
-            job_fail(l->job, JOB_REFUSED,
-                     "other clients wrote keys during the restore: stop those clients, or merge the "
-                     "backup with --prefix ''"));
-}
-
-/* The cluster's own rules give every key a version, and one command can add only so many. */
-static bool write_without_staging(struct loader *l, struct loader_position start)
-{
-    sink_warn(l->sink, "restore_not_atomic",
-              "the cluster keeps versions of more restored keys than one command can record, so the keys appeared "
-              "gradually");
-    l->is_staging = false;
-    for (unsigned i = 0; i < DATABASES; i++)
-        l->places[i] = i;
-    return rewind_to(l, start) && reset(l, 0) && write_all(l);
-}
-
-bool loader_fill(struct loader *l)
-{
-    if (!choose_places(l) || !(l->is_dry || take_lock(l)) || !is_empty(l))
-        return false;
-    if (!loader_jobs_end(l) || (!l->replaces && !(has_staged_at_most(l, 0) && loader_jobs_check_empty(l))))
-        return false;
-    if (!loader_versions_plan(l))
-        return false;
-    if (l->is_dry)
-        return true;
-    l->is_staging = true;
-    cleanup_set_message("the restore is partial: its keys are staged, but not in place; run it again with --replace");
-    const struct loader_position start = {.expired = l->sink->omissions.rows[OMIT_EXPIRED]};
-    bool is_staged = reset(l, l->revision) && stage(l) && has_staged_at_most(l, l->n_written);
-    l->has_filled = is_staged && adopt(l);
-    l->n_written = l->has_filled ? l->n - l->n_expired : 0;
-    bool is_too_large = is_staged && l->reply != NULL && leader_conn_reply_is(l->reply, "TOOLARGE");
-    if (!l->has_filled && !is_too_large) {
-        if (l->job->fault == JOB_REFUSED)
-            reset(l, 0);
-        return false;
-    }
-    l->retry_options = " with --prefix ''";
-    return (l->has_filled || write_without_staging(l, start)) && loader_jobs_write(l, true) && loader_versions_write(l);
 }

@@ -86,6 +86,7 @@ struct loader {
     void *ctx;
     uint64_t revision;         /* The cluster continues from it, if it is higher. Set it before the source is read. */
     uint64_t identity;         /* Of the cluster, after loader_open(); 0: unknown. */
+    int64_t level;             /* Its feature level; 0: unknown. */
     uint64_t n, n_written;     /* Records. */
     uint64_t n_expired;        /* Records whose TTL ran out before they were written. */
     bool is_staging;           /* For a full restore. */
@@ -102,7 +103,7 @@ struct loader {
     struct buf scripts; /* Pieces. */
     bool uses[DATABASES];
     unsigned places[DATABASES]; /* Where the keys of each database are written. */
-    int64_t key_max, value_max, args_max, bytes_max;
+    int64_t key_max, value_max, args_max, bytes_max, change_bytes_max;
     char token[24];
     struct client *plain_clients[DATABASES];
     struct buf request; /* Pieces: */

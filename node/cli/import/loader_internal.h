@@ -38,6 +38,18 @@ bool loader_ask_unwrapped(struct loader *l);
 bool loader_ignore_refusal(struct loader *l);
 /* Returns the client without a session for that database, or NULL. */
 struct client *loader_client_of(struct loader *l, unsigned database);
+/* Goes back to the first record of the spool. */
+bool loader_rewind(struct loader *l);
+/* Reads the next record. Its database is the one in l->places. */
+bool loader_read_back(struct loader *l, struct record *r);
+/* The number of keys in the staged databases, or in the others. */
+bool loader_count_keys(struct loader *l, bool are_staged, uint64_t *ret);
+bool loader_take_lock(struct loader *l);
+/* These three need the lock. */
+bool loader_write_one(struct loader *l, const struct record *r);
+bool loader_write_all(struct loader *l);
+/* Empties the staged databases, and raises the cluster's revision to this one. */
+bool loader_reset_staged(struct loader *l, uint64_t revision);
 
 /* ---- loader_plain.c ---- */
 
@@ -63,6 +75,8 @@ bool loader_versions_take_rule(void *ctx, const struct version_rule *rule);
 bool loader_versions_take(void *ctx, const struct key_version *kv);
 /* The source has ended, and no key has been written yet. Chooses the rules to add. */
 bool loader_versions_plan(struct loader *l);
+/* Call it as soon as the keys are in place, because their changes are not recorded until then. */
+bool loader_versions_write_rules(struct loader *l);
 /* Call it after the keys and jobs, which must not find the quota used up by versions. */
 bool loader_versions_write(struct loader *l);
 void loader_versions_close(struct loader *l);

@@ -1,5 +1,5 @@
 /* loader_versions.c - version rules and versions on their way into a cluster. They follow the keys, so that the load
- * itself is not recorded as a change. What the cluster rejects is left out and counted, and never fails the load.
+ * itself is not recorded as a change. What the cluster rejects is left out and counted, and the load goes on.
  *
  * Every request can be repeated, so it is sent as a read, on a connection to its database. The spool holds the
  * arguments of one VERSIONS LOAD for each key, as a struct key_versions and pieces. */
@@ -10,6 +10,7 @@
 
 #define REVISION_LEAD_MAX (1000ull * REVISION_LEAP) /* Each recovery of the source may have added one leap. */
 #define BATCH_BYTES (1u << 20)
+#define REJECTED "some versions or version rules were rejected: "
 #define OUT_OF_ORDER "the versions of '%.*s' must be on consecutive lines, with ascending revisions and times"
 
 struct loader_rule {
@@ -155,8 +156,11 @@ bool loader_versions_take(void *ctx, const struct key_version *kv)
 
 static void note_rejection(struct loader *l, const char *why)
 {
-    if (l->versions.refusal != OMIT_VERSIONS_REJECTED)
-        sink_warn(l->sink, "versions_rejected", "some versions or version rules were rejected: %.600s", why);
+    bool is_first = l->versions.refusal != OMIT_VERSIONS_REJECTED;
+    if (is_first && l->sink->skips)
+        sink_note(l->sink, "versions_rejected", "accepted with --skip: " REJECTED "%.600s", why);
+    else if (is_first)
+        sink_report_loss(l->sink, JOB_REFUSED, "versions_rejected", REJECTED "%.600s", why);
     l->versions.refusal = OMIT_VERSIONS_REJECTED;
 }
 
@@ -201,6 +205,16 @@ static void plan_rule(struct loader *l, struct loader_rule *r)
                          l->sink->n_lines_missing == 0;
 }
 
+static bool accept_limits(struct loader *l)
+{
+    const struct omission_row *rows = l->sink->omissions.rows;
+    uint64_t n = rows[OMIT_VERSION_SIZE].n + rows[OMIT_VERSION_VALUE].n;
+    return n == 0 || sink_foresee_loss(l->sink, JOB_REFUSED, "skip", nullptr,
+                                       "versions that exceed max_value_bytes, max_request_bytes or max_args would be "
+                                       "lost, or lose their values: %" PRIu64,
+                                       n);
+}
+
 bool loader_versions_plan(struct loader *l)
 {
     struct loader_versions *v = &l->versions;
@@ -212,6 +226,8 @@ bool loader_versions_plan(struct loader *l)
         return true;
     ADD(l, "VERSIONS", "RULES");
     bool is_allowed = ask(l, 0);
+    if (is_allowed && !accept_limits(l))
+        return false;
     for (size_t i = 0; rule_at(l, i) != NULL; i++)
         plan_rule(l, rule_at(l, i));
     if (l->is_dry && !is_allowed)
@@ -234,7 +250,7 @@ static bool keep(struct loader *l, const struct loader_rule *r, bool moves_start
 }
 
 /* Longer prefixes go first: a shorter one would record the keys that they exclude, and hide them from a second run. */
-static void write_rules(struct loader *l)
+bool loader_versions_write_rules(struct loader *l)
 {
     struct loader_rule *r;
     for (size_t len = VERSION_PREFIX_BYTES_MAX + 1; len-- > 0;) {
@@ -247,6 +263,7 @@ static void write_rules(struct loader *l)
                 leave_out(l, l->versions.refusal, prefix_of(r), 1);
         }
     }
+    return l->job->fault == JOB_FINE;
 }
 
 static struct bytes piece_at(const struct loader *l, size_t at)
@@ -366,7 +383,6 @@ bool loader_versions_write(struct loader *l)
         return true;
     v->is_writing = true;
     cleanup_set_message(VERSIONS_ARE_PARTIAL, l->retry_options);
-    write_rules(l);
     if (!write_keys(l))
         return false;
     for (size_t i = 0; (r = rule_at(l, i)) != NULL; i++)

@@ -3,7 +3,7 @@ import json
 from pathlib import Path
 from typing import Any
 
-from cli import answer, holdfast
+from cli import answer, begin, holdfast
 from cluster import Cluster, expect
 from levels import wait_level
 from logins import says
@@ -128,10 +128,10 @@ def test_a_full_restore_after_flushall_keeps_the_own_versions() -> None:
         expect(not values(node, "cfg:old"), "erased versions are back")
 
 
-def test_a_full_restore_of_more_keys_than_one_command_can_record() -> None:
+def test_a_full_restore_of_more_keys_than_one_command_can_record_slow() -> None:
     n = 50500
-    with Cluster(1) as c:
-        node = wait_level(c)
+    with Cluster(1, feature_level_max=6) as c:
+        node = wait_level(c, 6)
         for start in range(0, n, 10100):
             node.call("MSET", *(word for i in range(start, start + 10100) for word in (f"cfg:{i}", i)))
         call(node, 3, "SET", "other", 1)
@@ -140,13 +140,41 @@ def test_a_full_restore_of_more_keys_than_one_command_can_record() -> None:
         node.call("QUEUE", "DELETE", "q", "FORCE")
         node.call("FLUSHALL")
         node.call("VERSIONS", "KEEP", "cfg:")
-        node.call("SET", "cfg:7", "own")
-        node.call("DEL", "cfg:7")
-        result = answer(c, "restore", "b.db")
-        expect(result["written"] == n + 1 and result["jobs"]["written"] == 1 and result["restore_not_atomic"], "%s",
-               result)
-        expect([call(node, database, "DBSIZE") for database in (0, 3, 14, 15)] == [n, 1, 0, 0], "the keys")
-        expect([v["value"] for v in versions(node, "cfg:7")] == [b"7", None, b"own"], "the cluster's own versions")
+        call(node, 15, "VERSIONS", "KEEP", "")
+        own = node.call("VSET", "cfg:4711", "own")
+        node.call("DEL", "cfg:4711")
+        for options in ([], ["--dry-run"]):
+            holdfast(c, "restore", "b.db", *options, status=5, says="restore key by key with --prefix ''")
+        node.call("CONFIG", "SET", "feature_level_max", 0)
+        wait_level(c)
+        sizes = set()
+        with begin(c, "restore", "b.db") as restore, node.wire() as w:
+            while restore.poll() is None:
+                sizes.add(w.call("DBSIZE"))
+        expect(restore.returncode == 0 and sizes <= {0, n}, "a reader saw %s keys", sizes)
+        expect([call(node, database, "DBSIZE") for database in (0, 3, 13, 14, 15)] == [n, 1, 0, 0, 0], "the keys")
+        expect([v["value"] for v in versions(node, "cfg:4711")] == [b"4711", None, b"own"], "the own versions")
+        lines = holdfast(c, "export", "--prefix", "cfg:4711").splitlines()
+        expect(sum('"swapdb"' in line for line in lines) == 11, "the export has %s", lines)
+        holdfast(c, "revert", "--prefix", "cfg:4711", "--to", own, says="reverted 11 keys")
+        expect(node.call("MGET", "cfg:4711", "cfg:47110") == [b"own", None], "the revert")
+
+
+def test_a_merge_is_refused_if_tokens_could_repeat() -> None:
+    with Cluster(1) as source, Cluster(1) as c:
+        backup, export, node = source.dir + "/b.db", source.dir + "/e.jsonl", wait_level(c)
+        wait_level(source).call("SET", "k", "v")
+        holdfast(source, "backup", backup)
+        holdfast(source, "export", export)
+        node.call("ACL", "SETUSER", "app", "on", ">pw", "~*", "&*", "+@all", "-staged")
+        login = dict(HOLDFAST_USER="app", HOLDFAST_PASSWORD="pw")
+        call(node, 15, "SET", "holdfast:staged", 0)
+        for options in ([], ["--dry-run"]):
+            holdfast(c, "restore", backup, "--prefix", "k", *options, env=login, status=5, says="only an administrator")
+            holdfast(c, "import", export, *options, status=5, says="keys of an interrupted restore")
+        expect(node.call("DBSIZE") == 0, "a key was written")
+        holdfast(c, "import", export, env=login, says="which the keys do not need")
+        holdfast(c, "restore", backup, "--prefix", "k", "--replace", "--accept-loss", env=login)
 
 
 def test_an_export_claims_no_past_that_a_stopped_rule_did_not_keep() -> None:
@@ -229,6 +257,7 @@ def test_the_newest_versions_that_fit_are_loaded() -> None:
                            *(dict(key=key, value=texts[-1]) for key, texts in histories.items()),
                            *(version(key, i + 1, text, first=i == 0) for key, texts in histories.items()
                              for i, text in enumerate(texts)))
+        holdfast(c, "import", path, "--prefix", "cfg:many", status=5, says="would be lost, or lose their values: 20")
         result = answer(c, "import", path, "--skip")
         expect(reasons(result) == dict(versions_over_limit=23, version_value_over_limit=2, versions_key_differs=2)
                and result["versions"] == dict(read=41, written=16), "%s", result)
@@ -246,7 +275,7 @@ def test_many_keys_and_a_rejected_one() -> None:
         node.call("SET", "cfg:300", "own")
         path = write_lines(c, RULE, *(dict(key=key, value=key) for key in keys),
                            *(version(key, 2**52 if key == "cfg:400" else 1, key) for key in keys))
-        result = answer(c, "import", path)
+        result = answer(c, "import", path, status=5)
         expect(left_out(result)["versions_key_differs"] == (1, ["cfg:300"]) and result["versions"]["written"] == 598
                and left_out(result)["versions_rejected"] == (1, ["cfg:400"]) and result["versions_rejected"], "%s",
                result)
