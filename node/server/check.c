@@ -194,10 +194,6 @@ static void print_env_file(const struct config *c)
         printf("  variables from: %s\n", path);
     else if (getenv("INVOCATION_ID") == NULL && access(path, F_OK) == 0)
         printf("  not checked:    %s, which this user cannot read\n", path);
-    if (c->sources.ignored_env_line != 0)
-        fprintf(stderr,
-                "holdfastd: warning: %s:%u has no effect: expected NAME=VALUE, without 'export' or a byte order mark\n",
-                path, c->sources.ignored_env_line);
 }
 
 static void print_scope(const struct config *c, const struct service_user *user)

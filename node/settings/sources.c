@@ -194,6 +194,19 @@ static int load_environment(struct config *config, char *const *environment, cha
     return 0;
 }
 
+/* The node would run without what such a line was meant to set. */
+static int check_env_lines(const struct env_file *file, const char *path, char error[CONFIG_ERROR_MAX])
+{
+    if (file->ignored_line != 0)
+        return config_fail(error, "%.300s:%u has no effect: expected NAME=VALUE, without 'export' or a byte order mark",
+                           path, file->ignored_line);
+    for (char *const *v = file->variables; *v != nullptr; v++)
+        if (config_setting_find(*v, strcspn(*v, "=")) != nullptr)
+            return config_fail(error, "%.300s sets %.*s, which has no effect without the prefix HOLDFAST_", path,
+                               (int)strcspn(*v, "="), *v);
+    return 0;
+}
+
 /* A node gets these variables from whatever starts it, so only --check reads the file. */
 static int load_env_file(struct config *config, char error[CONFIG_ERROR_MAX])
 {
@@ -208,7 +221,8 @@ static int load_env_file(struct config *config, char error[CONFIG_ERROR_MAX])
                                  errno == EILSEQ ? "the file is not UTF-8 text, which systemd requires"
                                                  : strerror(errno));
     config->sources.has_env_file = true;
-    config->sources.ignored_env_line = file.ignored_line;
+    if (check_env_lines(&file, path, error) != 0)
+        return -1;
     return load_environment(config, file.variables, why) == 0 ? 0 : config_fail(error, "%.100s: %.400s", path, why);
 }
 

@@ -219,8 +219,9 @@ def test_the_environment_file() -> None:
         said = with_file(b"; a\r\n\r\n #b=\r\nHOLDFAST_MAX_CLIENTS=lots\r\nHOLDFAST_MAX_CLIENTS=\"5\"", check, says="1 from variables")
         expect("warning" not in said, "the check said %s", said)
         with_file(b"\nHOLDFAST_DATA_DIR=\xc2\xa0/x\n", check, NO, "HOLDFAST_DATA_DIR: the invisible or typographic character U+00A0")
-        with_file(b"A='\n'\nexport HOLDFAST_MAX_CLIENTS=5\n", check, says="holdfast.env:3 has no effect")
-        with_file(b"\xef\xbb\xbfHOLDFAST_MAX_CLIENTS=5\n", check, says="holdfast.env:1 has no effect")
+        with_file(b"A='\n'\nexport HOLDFAST_MAX_CLIENTS=5\n", check, NO, "holdfast.env:3 has no effect")
+        with_file(b"\xef\xbb\xbfHOLDFAST_MAX_CLIENTS=5\n", check, NO, "holdfast.env:1 has no effect")
+        with_file(b"TLS_ONLY=yes\n", check, NO, "sets TLS_ONLY, which has no effect without the prefix")
         m.on("n1", "chmod 644 %s; " % SETTINGS + AS_USER % "--clear-groups" + check, says="which this user cannot read")
 
         m.run("holdfast setup create cluster n1")
