@@ -24,7 +24,8 @@ RUN groupadd --gid 7401 holdfast \
  && install -d -o holdfast -g holdfast -m 700 /var/lib/holdfast /backups /secrets \
  && rm -rf /var/lib/apt/lists/* /tmp/*.deb
 USER 7401:7401
-# With this address, the node starts only if it has a password, such as HOLDFAST_REQUIREPASS.
+# With this address, the node starts only if it has a password, such as HOLDFAST_REQUIREPASS. Its first start also needs
+# the file `bootstrap` in the data directory. The image must not have that file, because every new volume would get it.
 ENV HOLDFAST_DATA_DIR=/var/lib/holdfast/data HOLDFAST_LISTEN=0.0.0.0:7401 HOLDFAST_NODES=127.0.0.1:7401
 VOLUME /var/lib/holdfast
 EXPOSE 7401 7501 7501/udp 7601

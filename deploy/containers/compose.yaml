@@ -1,8 +1,10 @@
 # A three-node cluster on one machine. In this directory, run:
 #
 #   (umask 077; printf 'HOLDFAST_%s\n' PASSWORD=$(openssl rand -hex 16) JOIN_TOKEN=$(openssl rand -hex 16) >.env)
-#   docker compose run --build --rm --entrypoint holdfast holdfast-0 protect /secrets peer-secret
-#   docker compose up --wait && docker compose exec holdfast-0 holdfast status
+#   for v in backups secrets; do docker volume create holdfast_$v; done
+#   docker compose run --build --rm --entrypoint sh holdfast-0 -ec 'holdfast protect /secrets peer-secret
+#     cd /var/lib/holdfast; mkdir -p -m 700 data; touch data/bootstrap'
+#   docker compose up --wait
 #
 # docs/operating/containers.md covers TLS, backups and recovery, and states how this file has been tested.
 name: holdfast
@@ -59,5 +61,6 @@ volumes:
   data-0:
   data-1:
   data-2:
-  backups:
-  secrets:
+  # `docker compose down --volumes` keeps external volumes. A recovery needs only these two, and the file .env.
+  backups: {external: true, name: holdfast_backups}
+  secrets: {external: true, name: holdfast_secrets}

@@ -1,9 +1,9 @@
 # A cluster of three or more nodes with hourly backups, in any namespace. Clients connect to holdfast:7401.
 #
-# Follow docs/operating/containers.md to set the image and create the Secret. That page also covers scaling, TLS, users
-# and recovery, and states how this file has been tested.
+# Follow docs/operating/containers.md to set the image, create the Secret and permit the first start. That page also
+# covers scaling, TLS, users and recovery, and states how this file has been tested.
 #
-# `kubectl delete -f` with this file deletes the backups too.
+# `kubectl delete -f` with this file keeps the data, the Secret and the backups, whose claim is in backup-claim.yaml.
 apiVersion: v1
 kind: Service
 metadata:
@@ -170,15 +170,6 @@ spec:
         accessModes: [ReadWriteOnce]
         resources:
           requests: {storage: 10Gi}
----
-apiVersion: v1
-kind: PersistentVolumeClaim
-metadata:
-  name: holdfast-backups
-spec:
-  accessModes: [ReadWriteOnce]
-  resources:
-    requests: {storage: 50Gi} # 48 backups and the next one, of up to 1 GiB each.
 ---
 # The pods below have labels of their own, so that the Services and the disruption budget do not select them.
 apiVersion: batch/v1

@@ -7,6 +7,7 @@
 #include "node/settings/installed.h"
 #include "node/settings/secrets.h"
 #include "node/settings/warnings.h"
+#include "node/server/joining/bootstrap.h"
 #include "node/server/joining/join.h"
 #include "node/server/tls/exposure.h"
 #include "node/server/tls/trust.h"
@@ -165,9 +166,9 @@ static int check_as_service_user(const struct config *c, struct service_user *re
 
 /* ---- The check ---- */
 
-static int check_identity(struct config *c, char error[CONFIG_ERROR_MAX])
+static int check_identity(struct config *c, char error[CONFIG_ERROR_MAX], bool *ret_needs_permit)
 {
-    if (node_check_identity(c, error) == 0)
+    if (node_check_identity(c, error, ret_needs_permit) == 0)
         return 0;
     if (!c->sources.has_data_dir)
         snprintf(error + strlen(error), CONFIG_ERROR_MAX - strlen(error),
@@ -175,10 +176,10 @@ static int check_identity(struct config *c, char error[CONFIG_ERROR_MAX])
     return -1;
 }
 
-static int check_startup(struct config *c, char error[CONFIG_ERROR_MAX])
+static int check_startup(struct config *c, char error[CONFIG_ERROR_MAX], bool *ret_needs_permit)
 {
     if (secrets_within_reach(error) != 0 || trust_begin(c, error) != 0 || check_outputs(c, error) != 0 ||
-        (c->sources.has_data_dir && check_data_dir(c, error) != 0) || check_identity(c, error) != 0)
+        (c->sources.has_data_dir && check_data_dir(c, error) != 0) || check_identity(c, error, ret_needs_permit) != 0)
         return -1;
     enum address_verdict verdict = check_addresses(c, error);
     return verdict == ADDRESSES_USABLE || (verdict == ADDRESSES_IN_USE && may_be_running(c)) ? 0 : -1;
@@ -221,23 +222,36 @@ static bool has_closed_ports(const struct config *c)
     return exposure_check(c, peer_address);
 }
 
+/* Whatever starts a node with a settings file may add --data-dir, as the systemd unit does. */
+static bool knows_data_dir(const struct config *c)
+{
+    return c->sources.has_data_dir || c->sources.lacks_unit_data_dir || !c->sources.has_file;
+}
+
 int check_run(struct config *config)
 {
     char error[CONFIG_ERROR_MAX];
     struct service_user user = {0};
+    bool needs_permit = false;
     if (!config->sources.has_file && config->sources.n_variables + config->sources.n_flags == 0) {
         fputs("holdfastd: there are no settings to check; name the file, as in 'holdfastd --config "
               "/etc/holdfast/holdfast.conf --check'\n",
               stderr);
         return NODE_EXIT_USAGE;
     }
-    if (check_startup(config, error) != 0) {
+    if (check_startup(config, error, &needs_permit) != 0) {
         fprintf(stderr, "holdfastd: %s\n", error);
         return NODE_EXIT_USAGE;
     }
     if (!has_closed_ports(config)) {
         if (installed_stem(config) != 0 && getenv("CREDENTIALS_DIRECTORY") == nullptr)
             fputs("If the secrets are systemd credentials, run this check as root while the unit runs.\n", stderr);
+        return NODE_EXIT_USAGE;
+    }
+    if (needs_permit && knows_data_dir(config) && !bootstrap_is_allowed(config, error)) {
+        fprintf(stderr, "holdfastd: data_dir %s: %s\n", config->data_dir, error);
+        if (!config->sources.has_data_dir)
+            fputs("If the node uses another directory, add --data-dir to this check.\n", stderr);
         return NODE_EXIT_USAGE;
     }
     for (size_t i = 0; config_setting_at(i) != NULL; i++)

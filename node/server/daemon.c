@@ -264,7 +264,7 @@ bool daemon_restore_files(int *ret_status)
 
 static int serve(struct daemon *d)
 {
-    char error[256] = "";
+    char error[CONFIG_ERROR_MAX] = "";
     http_open(&d->config, error, &d->http); /* So early it may fail: it is tried again. */
     d->config.metrics_listens = d->http != NULL;
     whereabouts_await(&d->config);

@@ -89,14 +89,17 @@ static const struct config_setting settings[] = {
      "Join as a learner, which replicates the log but does not vote."},
     {"replace", GROUP_JOINING, SETTING_ID, false, FIELD(replace), 0, UINT32_MAX, "0",
      "Join in place of the member with this ID, which is then removed. 0 replaces no member."},
-    {"allow_bootstrap", GROUP_JOINING, SETTING_SWITCH, false, FIELD(allow_bootstrap), 0, 1, "yes",
-     "Let a node with an empty data_dir bootstrap a new cluster. Turn this off once the cluster exists, so that nodes "
-     "whose volumes are not mounted exit instead. Nodes can still join. A node of 'holdfast setup' always behaves as "
-     "if this were off. A file named 'bootstrap' in data_dir permits one bootstrap in either case."},
+    {"allow_bootstrap", GROUP_JOINING, SETTING_SWITCH, false, FIELD(allow_bootstrap), 0, 1, "",
+     "Let a node with an empty data_dir bootstrap a new cluster at any time. Nodes whose volumes are not mounted then "
+     "form an empty cluster, so use this only for disposable clusters. For a first start, create the file 'bootstrap' "
+     "in data_dir instead. That file permits one bootstrap within 24 hours, and the node removes it. A node needs "
+     "neither to join a cluster.",
+     "yes if all member and client addresses are loopback addresses, except after 'holdfast setup'"},
     {"auto_join", GROUP_JOINING, SETTING_SWITCH, false, FIELD(auto_join), 0, 1, "no",
      "Let a node with an empty data_dir choose how to start, for use in containers. If all nodes in 'members' are "
-     "empty, they bootstrap the cluster. Otherwise the node joins, and replaces any member that had its peer address. "
-     "Requires 'join', join_token and at least 3 members."},
+     "empty, they wait until one of them may bootstrap the cluster (see allow_bootstrap). Otherwise the node joins, "
+     "and "
+     "replaces any member that had its peer address. Requires 'join', join_token and at least 3 members."},
 
     {"requirepass", GROUP_AUTHENTICATION, SETTING_SECRET, true, FIELD(requirepass), 0, 1024, "",
      "The password of the user 'default' on this node. A cluster-wide password, set with ACL SETUSER or CONFIG SET, "

@@ -109,7 +109,8 @@ struct config {
     struct {
         bool has_file, has_data_dir;   /* A file was read; data_dir was set. */
         bool has_env_file;             /* --check has read the environment file of the systemd unit. */
-        unsigned ignored_env_line;     /* The first line of that file that systemd would ignore, or 0. */
+        bool lacks_unit_data_dir;      /* --check: data_dir is that of the systemd unit, and does not exist. */
+        bool has_allow_bootstrap;      /* Otherwise config_cross_check() derives it from the addresses. */
         unsigned n_variables, n_flags; /* Those that set a setting. */
         unsigned policy;               /* The policy_bit() of each setting that some source has set. */
     } sources;

@@ -1,6 +1,7 @@
 /* cross_check.c - checks the rules that involve several settings, and fills in defaults that depend on others. */
 #include "node/settings/config_internal.h"
 #include "node/settings/memory.h"
+#include <arpa/inet.h>
 #include <inttypes.h>
 #include <stdcountof.h>
 #include <stdio.h>
@@ -154,6 +155,39 @@ static int check_tls(const struct config *c, char error[CONFIG_ERROR_MAX])
     return 0;
 }
 
+/* Names are not looked up, because a machine's own name often resolves to a loopback address. */
+static bool is_loopback(const char *address)
+{
+    char host[256], port[16];
+    struct in_addr v4;
+    struct in6_addr v6;
+    if (!config_split_address(address, host, sizeof host, port, sizeof port))
+        return false;
+    if (inet_pton(AF_INET, host, &v4) == 1)
+        return ntohl(v4.s_addr) >> IN_CLASSA_NSHIFT == IN_LOOPBACKNET;
+    if (inet_pton(AF_INET6, host, &v6) == 1)
+        return IN6_IS_ADDR_LOOPBACK(&v6) || (IN6_IS_ADDR_V4MAPPED(&v6) && v6.s6_addr[12] == IN_LOOPBACKNET);
+    return strcasecmp(host, "localhost") == 0;
+}
+
+static bool has_only_loopback_addresses(const struct config *c)
+{
+    for (size_t i = 0; i < c->n_members; i++)
+        if (!is_loopback(c->members[i].address))
+            return false;
+    return is_loopback(c->listen) && is_loopback(c->advertise) && is_loopback(c->peer_listen) &&
+           (c->tls_listen[0] == '\0' || is_loopback(c->tls_listen));
+}
+
+/* Every version of `holdfast setup` names its cluster in this way (node/cli/setup/inventory.c). A setting would miss
+ * the nodes that are already installed. */
+static bool is_from_setup(const struct config *c)
+{
+    int len = 0;
+    sscanf(c->cluster_name, "holdfast-%*8[0-9a-f]%n", &len);
+    return len == sizeof "holdfast-01234567" - 1 && c->cluster_name[len] == '\0';
+}
+
 static void size_cache(struct config *config)
 {
     uint64_t mib = memory_available() / CACHE_PART_OF_MEMORY >> 20;
@@ -179,6 +213,8 @@ int config_cross_check(struct config *config, char error[CONFIG_ERROR_MAX])
         return config_fail(error, "listen is empty: set it to host:port, or remove the setting");
     if (config->advertise[0] == '\0')
         strcpy(config->advertise, config->listen);
+    if (!config->sources.has_allow_bootstrap)
+        config->allow_bootstrap = has_only_loopback_addresses(config) && !is_from_setup(config);
     if (strcmp(config->listen, config->peer_listen) == 0)
         return config_fail(error, "listen and peer_listen are both %.200s: use different ports", config->listen);
     if ((uint64_t)config->heartbeat_ms * HEARTBEATS_PER_ELECTION > config->election_timeout_ms)

@@ -1,5 +1,6 @@
 /* installed.c - the paths match those of the systemd units. */
 #include "node/settings/installed.h"
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -30,10 +31,12 @@ void installed_adopt_data_dir(struct config *c)
         return;
     const char *name = strrchr(c->file, '/') + 1;
     snprintf(path, sizeof path, STATE_PARENT "%.*s", (int)(c->file + installed_stem(c) - name), name);
-    if (eaccess(path, R_OK | W_OK | X_OK) != 0)
+    bool is_usable = eaccess(path, R_OK | W_OK | X_OK) == 0;
+    if (!is_usable && errno != ENOENT)
         return;
     snprintf(c->data_dir, sizeof c->data_dir, "%s", path);
-    c->sources.has_data_dir = true;
+    c->sources.has_data_dir = is_usable;
+    c->sources.lacks_unit_data_dir = !is_usable;
 }
 
 bool installed_adopt_credentials(const struct config *c)

@@ -27,6 +27,7 @@ static int set_from(struct config *config, const struct config_setting *setting,
     if (secrets_must_have_value(setting) && value[strspn(value, " \t\r\n")] == '\0')
         return config_fail(error, "%s: %s is empty: give it a value, or remove the setting", where, setting->name);
     config->sources.has_data_dir |= strcmp(setting->name, "data_dir") == 0;
+    config->sources.has_allow_bootstrap |= strcmp(setting->name, "allow_bootstrap") == 0;
     config->sources.policy |= policy_bit(setting);
     if (config_set(config, setting, value, why) == 0)
         return 0;

@@ -173,6 +173,8 @@ class Node:
         os.makedirs(self.dir, exist_ok=True)
         # A node in a private network needs no credentials. The last release ignores the variable, but would reject a flag.
         inherited = dict(os.environ) if self.host.startswith("127.") else dict(os.environ, HOLDFAST_PROTECTED_MODE="no")
+        if self.cluster.allows_bootstrap:
+            inherited["HOLDFAST_ALLOW_BOOTSTRAP"] = "yes"
         with open(self.log, "ab") as log:
             self.process = subprocess.Popen(self.arguments(**settings), stdin=subprocess.DEVNULL, stdout=log, stderr=log,
                                             env=dict(inherited, **self.cluster.environment, **self.environment), preexec_fn=die_with_parent)
@@ -254,6 +256,7 @@ class Joiner(Node):
 class Cluster:
     login: tuple[str, ...] = ()  # What the connections of wire() say after AUTH.
     base_settings = PATIENT  # The arguments of the constructor override these.
+    allows_bootstrap = True  # On any address. Otherwise the node's default applies.
 
     def __init__(self, n=3, environment=None, **settings):
         self.dir = tempfile.mkdtemp(prefix="holdfast-test-")

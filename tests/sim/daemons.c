@@ -224,6 +224,7 @@ static void add_defaults(struct environment *e, const struct sim_node *n)
     add_variable(e, "HOLDFAST_LISTEN=10.0.0.%d:%d", id, DAEMON_CLIENT_PORT);
     add_variable(e, "HOLDFAST_PEER_LISTEN=%s%d:%d", prefix, id, DAEMON_PEER_PORT);
     add_variable(e, "HOLDFAST_PROTECTED_MODE=no");
+    add_variable(e, "HOLDFAST_ALLOW_BOOTSTRAP=yes");
     add_variable(e, "HOLDFAST_SEGMENT_BYTES=64k");
     add_variable(e, "HOLDFAST_DISK_RESERVE_BYTES=64k");
     if (id > profile.n_nodes)

@@ -1,33 +1,17 @@
-/* bootstrap.c - a node of `holdfast setup` is recognized by the receipt of its installation (node/cli/setup/layout.c).
- * A setting would miss the nodes that version 0.3 installed. */
+/* bootstrap.c - see bootstrap.h. A permit expires because the node cannot always remove it: a volume that is mounted
+ * later hides the permit, which reappears on the day when that mount fails. */
 #include "node/server/joining/bootstrap.h"
+#include "store/base/clock.h"
+#include "store/base/escape.h"
 #include "store/base/file.h"
 #include <limits.h>
-#include <string.h>
+#include <stdio.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define PATH_BYTES (PATH_MAX + 64)
-#define SETUP_CLUSTER_PREFIX "holdfast-"
 
-/* If `path` is DIR/STEM[-N].TYPE, the receipt is DIR/.node[-N].installed. */
-static bool has_receipt_alongside(const char *path, const char *stem)
-{
-    char receipt[PATH_BYTES];
-    const char *name = basename(path);
-    if (strncmp(name, stem, strlen(stem)) != 0)
-        return false;
-    const char *instance = name + strlen(stem);
-    snprintf(receipt, sizeof receipt, "%.*s.node%.*s.installed", (int)(name - path), path, (int)strcspn(instance, "."),
-             instance);
-    return access(receipt, F_OK) == 0;
-}
-
-/* An installation prefix moves the settings file, and an operator may use another certificate. */
-static bool is_from_setup(const struct config *c)
-{
-    return strncmp(c->cluster_name, SETUP_CLUSTER_PREFIX, strlen(SETUP_CLUSTER_PREFIX)) == 0 &&
-           (has_receipt_alongside(c->file, "holdfast") || has_receipt_alongside(c->tls_cert_file, "node"));
-}
+static constexpr int PERMIT_LIFETIME_H = 24;
 
 static const char *permit_path(const struct config *c, char ret[PATH_BYTES])
 {
@@ -35,17 +19,37 @@ static const char *permit_path(const struct config *c, char ret[PATH_BYTES])
     return ret;
 }
 
-bool bootstrap_is_allowed(const struct config *c, char error[256])
+static void print_command(FILE *to, const char *data_dir, const char *permit)
+{
+    if (access(data_dir, F_OK) != 0) {
+        fputs("mkdir -p -m 700 ", to);
+        escape_print_shell_word(to, data_dir);
+        fputs(" && ", to);
+    }
+    fputs("touch ", to);
+    escape_print_shell_word(to, permit);
+}
+
+bool bootstrap_is_allowed(const struct config *c, char error[CONFIG_ERROR_MAX])
 {
     char path[PATH_BYTES];
-    if ((c->allow_bootstrap && !is_from_setup(c)) || access(permit_path(c, path), F_OK) == 0)
+    struct stat permit;
+    bool has_permit = stat(permit_path(c, path), &permit) == 0 && S_ISREG(permit.st_mode);
+    if (c->allow_bootstrap || (has_permit && permit.st_mtime > clock_wall_ms() / 1000 - PERMIT_LIFETIME_H * 3600))
         return true;
-    snprintf(error, 256,
-             "the data directory %.70s is empty or has no meta file, and %s. Is its volume mounted? If the data is "
-             "lost, see "
-             "docs/operating/runbook.md",
-             c->data_dir,
-             c->allow_bootstrap ? "a node of 'holdfast setup' bootstraps only once" : "allow_bootstrap is off");
+    FILE *message = fmemopen(error, CONFIG_ERROR_MAX, "w");
+    if (message == nullptr) {
+        snprintf(error, CONFIG_ERROR_MAX, "out of memory");
+        return false;
+    }
+    fputs("the data directory is empty or has no meta file", message);
+    if (has_permit)
+        fprintf(message, ", and its file '" BOOTSTRAP_PERMIT_FILE "' is older than %d hours", PERMIT_LIFETIME_H);
+    fputs(". Is its volume mounted? If the data is lost, see docs/operating/runbook.md. Only if this is the first "
+          "start of a new cluster, run: ",
+          message);
+    print_command(message, c->data_dir, path);
+    fclose(message);
     return false;
 }
 

@@ -32,6 +32,7 @@ int join_store(const char *data_dir, const struct join *join, char error[256]);
 int join_try_listening(const struct config *config, char error[256]);
 /* Ask the nodes of config->join until one takes us in, or all that answer refuse. Blocking, for as long as nobody
  * answers: a cluster may be down for a while, or come up later than we. What it waits for is logged. 0, or -1 with a
- * sentence; with auto_join also JOIN_FOUNDS: there is nothing to join, this node is one of the first. */
+ * sentence; with auto_join also JOIN_FOUNDS: this node is an initial member, and either a running member expects it,
+ * or all initial members are empty and this one may bootstrap (bootstrap.h). */
 #define JOIN_FOUNDS 1
 int join_ask(const struct config *config, struct join *ret, char error[256]);

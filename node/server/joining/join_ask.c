@@ -3,6 +3,7 @@
  * all that answered have refused, it is. A signal ends the process meanwhile: there is nothing yet to be finished. */
 #include "node/client/channel.h"
 #include "node/server/logging/log.h"
+#include "node/server/joining/bootstrap.h"
 #include "node/server/joining/join.h"
 #include "node/server/joining/roll_call.h"
 #include "node/resp/resp.h"
@@ -163,29 +164,35 @@ static enum asking ask_all(const struct config *c, struct join *ret, char why[25
 }
 
 /* What it waits for, when that is new, and now and then. */
-static void say_waiting(const char *why, char said[256], int64_t *said_ms)
+static void say_waiting(bool are_all_empty, const char *why, char said[CONFIG_ERROR_MAX], int64_t *said_ms)
 {
     int64_t now_ms = channel_now_ms();
     if (strcmp(why, said) == 0 && now_ms < *said_ms + JOIN_SAY_MS)
         return;
-    log_warning("cannot join yet: %s; retrying until a member accepts or rejects this node", why);
-    snprintf(said, 256, "%s", why);
+    if (are_all_empty)
+        log_warning("waiting, because no initial member has data: %s", why);
+    else
+        log_warning("cannot join yet: %s; retrying until a member accepts or rejects this node", why);
+    snprintf(said, CONFIG_ERROR_MAX, "%s", why);
     *said_ms = now_ms;
 }
 
+/* Without a permit, the node waits instead of exiting: a member with data may return, and an operator needs a running
+ * container to create the permit in. */
 int join_ask(const struct config *config, struct join *ret, char error[256])
 {
-    char why[256] = "no address", said[256] = "";
+    char why[CONFIG_ERROR_MAX] = "no address", said[CONFIG_ERROR_MAX] = "";
     int64_t said_ms = 0;
     enum asking asking;
     struct roll_call roll;
     roll_call_open(&roll, config);
     while ((asking = ask_all(config, ret, why)) == ASK_NOBODY || asking == ASK_LATER) {
-        if (asking == ASK_NOBODY && roll_call_all_empty(&roll, why)) {
+        bool are_all_empty = asking == ASK_NOBODY && roll_call_all_empty(&roll, why);
+        if (are_all_empty && bootstrap_is_allowed(config, why)) {
             asking = ASK_FOUNDS;
             break;
         }
-        say_waiting(why, said, &said_ms);
+        say_waiting(are_all_empty, why, said, &said_ms);
         poll(NULL, 0, JOIN_PAUSE_MS);
     }
     roll_call_close(&roll);

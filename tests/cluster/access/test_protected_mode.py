@@ -62,7 +62,7 @@ def test_startup_and_the_check_name_the_same_open_ports() -> None:
         ]
         for settings, open_ports in cases:
             for more in (["--check"], []) if open_ports else (["--check"],):
-                said = run(*node.arguments(**settings), *more, status=1 if open_ports else 0)
+                said = run(*node.arguments(**settings, allow_bootstrap="yes"), *more, status=1 if open_ports else 0)
                 expect(re.findall(r"can reach (\w+)", said) == open_ports, "%s %s: %s", settings, more, said)
         expect(not os.path.exists(node.dir), "a node that was refused has created its data directory")
 
@@ -75,7 +75,7 @@ def test_the_command_in_the_refusal_works_as_printed() -> None:
         settings = directory / "node.conf"
         settings.write_text(f"listen = {OTHER}:{PORT}\npeer_listen = {OTHER}:{PEER_PORT}")
         by_variables = dict(HOLDFAST_LISTEN=f"{OTHER}:{PORT}", HOLDFAST_PEER_LISTEN=f"{OTHER}:{PEER_PORT}",
-                            HOLDFAST_DATA_DIR=f"{directory}/not yet/data")
+                            HOLDFAST_DATA_DIR=f"{directory}/not yet/data", HOLDFAST_ALLOW_BOOTSTRAP="yes")
         for variables in (dict(HOLDFAST_CONFIG=str(settings)), by_variables):
             command, = re.findall(r"(?m)^  (.*)", run(HOLDFASTD, status=1, **variables))
             run("sh", "-ec", f"{command}; {command}; holdfastd --check", says="valid", PATH=PATH, **variables)
@@ -90,7 +90,7 @@ def test_the_check_sees_the_credentials_of_the_running_unit() -> None:
     with Machines() as m:
         for name, unit in (("holdfast", "holdfast"), ("holdfast-2", "holdfast@2")):
             check = f"holdfastd --config /etc/holdfast/{name}.conf --check"
-            m.run(f"printf '%s\\n' listen=:7401 peer_listen=:7501 >/etc/holdfast/{name}.conf")
+            m.run(f"printf '%s\\n' listen=:7401 peer_listen=:7501 allow_bootstrap=yes >/etc/holdfast/{name}.conf")
             m.run(f"chmod 644 /etc/holdfast/{name}.conf; {check}", 1, "systemd credentials")
             m.run(f"""mkdir -p /run/credentials/{unit}.service; cd /run/credentials/{unit}.service
                 openssl rand -hex 32 | tee requirepass >peer_secret; {check}""")
@@ -101,6 +101,7 @@ def test_a_package_upgrade_warns_of_a_node_that_would_not_start() -> None:
         shutil.copy(TOP + "/deploy/debian/holdfast.postinst", m.shared)
         upgrade = "chmod 644 /etc/holdfast/*.conf; sh holdfast.postinst configure 0.6.0"
         expect("NOT START" not in m.run(upgrade), "a warning for the packaged settings")
+        m.run("install -d -o holdfast /var/lib/holdfast; touch /var/lib/holdfast/bootstrap")
         said = m.run(f"echo listen=:7401 >>/etc/holdfast/holdfast.conf; {upgrade}", says="NOT START")
         m.run(re.search(r"(?m)^  (.*)", said)[1])
         expect("NOT START" not in m.run(upgrade), "a warning after the command that it names")

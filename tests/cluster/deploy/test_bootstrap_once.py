@@ -1,16 +1,84 @@
 """Nodes that start without their volumes do not create a second cluster."""
+import contextlib
 import os
+import re
+import socket
+import time
 
+from certs import run
 from cli import holdfast
-from cluster import Cluster, expect, wait_for
+from cluster import Cluster, Node, expect, wait_for
 from hosts.machines import Machines
 from recordings import unpack
 from recovery import kill_all
 
-EXIT_DATA_DIR = 2
+EXIT_DATA_DIR, EXIT_LISTEN = 2, 3
 REFUSED, INPUT = 5, 8
 UNMOUNT = "mv /var/lib/holdfast /var/lib/volume; install -d -o holdfast /var/lib/holdfast"
 MOUNT = "rm -r /var/lib/holdfast; mv /var/lib/volume /var/lib/holdfast"
+
+
+class Reachable(Cluster):
+    """Its nodes have the default for allow_bootstrap, and advertise an address on which no test connects."""
+    allows_bootstrap = False
+    base_settings = dict(Cluster.base_settings, advertise="n1:7401")
+
+
+def expect_refusal(node: Node, says: str = "volume mounted") -> str:
+    """Returns the command that the refusal names."""
+    command = run(*node.arguments(), "--check", status=1, says=says).partition("run: ")[2]
+    run(*node.arguments(), status=EXIT_DATA_DIR, says=says)
+    expect(not os.path.exists(node.dir + "/meta"), "%s has bootstrapped", node)
+    return command
+
+
+def test_nodes_without_their_volumes_exit() -> None:
+    with contextlib.closing(Reachable()) as c:
+        for n in c.nodes:
+            n.dir += " it's"
+            run("sh", "-ec", expect_refusal(n))
+            run(*n.arguments(), "--check")
+        c.start().wait_ready().call("SET", "k", "v")
+        expect(not any(os.path.exists(n.dir + "/bootstrap") for n in c.nodes), "a permit is left")
+        for n in c.nodes:  # While two, one and no other nodes run.
+            n.kill()
+            os.rename(n.dir, n.dir + ".volume")
+            expect_refusal(n)
+        for n in c.nodes:
+            n.dir += ".volume"
+        expect(c.start().wait_ready().call("GET", "k") == b"v", "the data is gone")
+
+
+def test_a_permit_that_a_volume_has_hidden_expires() -> None:
+    with contextlib.closing(Reachable(1)) as c:
+        node, = c.nodes
+        run("sh", "-ec", expect_refusal(node))
+        os.utime(node.dir + "/bootstrap", (time.time() - 25 * 3600,) * 2)
+        run("sh", "-ec", expect_refusal(node, "older than 24 hours"))
+        c.start()
+
+
+def test_a_first_start_that_fails_can_be_repeated() -> None:
+    with contextlib.closing(Reachable(1)) as c:
+        node, = c.nodes
+        run("sh", "-ec", expect_refusal(node))
+        for port in node.peer_port, node.port:
+            with socket.create_server((node.host, port)):
+                run(*node.arguments(), status=EXIT_LISTEN)
+        expect(c.start().wait_ready().call("SET", "k", "v") == "OK", "the node does not serve")
+
+
+def test_a_setup_node_on_loopback_bootstraps_once() -> None:
+    with Machines("n1") as m:
+        m.on("n1", "holdfast setup create cluster 127.0.0.1; holdfast setup install cluster/127*.bundle; holdfast setup stop")
+        m.on("n1", UNMOUNT + "; timeout 60 holdfastd --config /etc/holdfast/holdfast.conf", EXIT_DATA_DIR, "volume mounted")
+
+
+def test_the_check_of_the_packaged_file_predicts_the_refusal() -> None:
+    with Machines("n1") as m:
+        check = "HOLDFAST_ADVERTISE=n1:7401 holdfastd --config /etc/holdfast/holdfast.conf --check"
+        said = m.on("n1", check, 1, "touch /var/lib/holdfast/bootstrap")
+        m.on("n1", re.search("run: (.*)", said)[1] + "; " + check)
 
 
 def test_a_setup_node_bootstraps_once() -> None:

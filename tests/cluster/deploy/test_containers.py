@@ -20,6 +20,7 @@ OBJECTS = load(MANIFESTS + "/kubernetes.yaml")
 NODES = ["holdfast-0", "holdfast-1", "holdfast-2"]
 DATA = "/var/lib/holdfast/data"
 RECOVERY = "Most or all volumes are lost"
+CREATE_VOLUMES = "docker volume create holdfast_backups; docker volume create holdfast_secrets\n"
 OPS_PASSWORD = "the-password-of-ops"
 EXIT_DENIED, EXIT_OUTPUT = 5, 7
 
@@ -55,6 +56,13 @@ def backups_in(listing: str) -> list[str]:
     return sorted(set(re.findall(r"/backups/\S+\.db", listing)))
 
 
+def wait_for_a_permit(c: Engine) -> None:
+    """Each initial member has found all of them empty, and waits."""
+    for host in c.nodes[:3]:
+        c.until(lambda: "no initial member has data" in host.log_text().rpartition("joining the cluster")[2], "%s to wait" % host)
+        expect(host.container.execute("test", "-e", DATA + "/meta").returncode == 1, "%s has bootstrapped", host)
+
+
 def check_round_trip(c: Engine) -> None:
     """The commands that need a temporary directory, and those that must work without one."""
     cli(c, "set", "trip", "exported")
@@ -80,6 +88,8 @@ def test_a_stateful_set_bootstraps_scales_and_drains_without_the_default_user() 
             expect(c.pods[name].passes("livenessProbe") and not c.pods[name].is_ready(), "the probes of a node that waits")
         c.resolves_names = True
         c.publish_pods()
+        wait_for_a_permit(c)
+        c.shell("kubectl exec holdfast-0 -- " + re.search(r'run: (touch [^"]*)', c.nodes[0].log_text())[1])
         c.wait_ready(NODES)
         for host in c.nodes[:3]:
             expect("node %d of the initial members" % host.id in host.log_text(), "the ID of %s", host)
@@ -165,8 +175,9 @@ def recover_from_the_cron_job(c: Kubernetes, value: str) -> None:
     cli(c, "set", "k", value)
     c.follow("Back up the pods")
     wanted = "/backups/" + max(os.listdir(c.claims["holdfast-backups"]))
-    c.lose_volumes(*NODES)
-    c.wait_ready(NODES)  # As an empty cluster.
+    c.shell("kubectl delete -f kubernetes.yaml; for i in 0 1 2; do kubectl delete pvc data-holdfast-$i --wait=false; done\n"
+            "kubectl apply -f kubernetes.yaml")
+    wait_for_a_permit(c)
     expect(wanted in backups_in(c.follow("Fetch a backup", 0)), "the backup is not listed")
     c.follow("Fetch a backup", 1, backup=wanted)
     expect(TOOLS not in c.pods, "the pod with the backups still runs")
@@ -195,6 +206,14 @@ def recover_pods_twice(c: Kubernetes) -> None:
     c.shell("kubectl scale statefulset holdfast --replicas 4")
     c.until(lambda: cli(c, "member", "list").count("voter") == 4, "the fourth pod to vote")
     recover_from_a_pod(c, "holdfast-3", 2)  # The initial members are all empty then, and must not bootstrap.
+
+
+def test_a_repeated_first_start_permits_no_second_cluster() -> None:
+    with Kubernetes() as c:
+        start_pods(c)
+        c.lose_volumes(*NODES)
+        c.shell("kubectl() { [[ $* == *--wait* ]] || command kubectl \"$@\"; }\n" + c.blocks("Start the pods")[0])
+        wait_for_a_permit(c)
 
 
 def test_pods_recover_twice_slow() -> None:
@@ -266,7 +285,8 @@ def password_of(c: Compose) -> str:
 def test_two_empty_services_wait_for_the_third_and_stay_healthy_without_the_default_user() -> None:
     with Compose() as c:
         write(c.work + "/.env", b"HOLDFAST_PASSWORD=p\nHOLDFAST_JOIN_TOKEN=t\n")
-        c.shell("docker compose run --rm --entrypoint holdfast holdfast-0 protect /secrets peer-secret\n"
+        c.shell(CREATE_VOLUMES + "docker compose run --rm --entrypoint sh holdfast-0 -ec "
+                f"'holdfast protect /secrets peer-secret; mkdir {DATA}; touch {DATA}/bootstrap'\n"
                 "docker compose up --detach holdfast-0 holdfast-1")
         for host in c.nodes[:2]:  # Each has heard from the other, or the message would name that node.
             wait_for(lambda: "holdfast-2:7501 has not confirmed" in host.log_text(), 20, "the node to wait for the third")
@@ -278,18 +298,21 @@ def test_two_empty_services_wait_for_the_third_and_stay_healthy_without_the_defa
         c.until(lambda: all(map(c.is_healthy, c.nodes)), "health without the default user")
 
 
-def test_the_bare_image_starts_only_after_the_command_that_it_names() -> None:
+def test_the_bare_image_starts_only_after_the_commands_that_it_names() -> None:
     with Compose() as c:
         bare = Container(c.nodes[0], [], {}, [c.mount("data-0:/var/lib/holdfast")], True)
         refused = bare.execute("holdfastd")
         expect(refused.returncode == 1 and "HOLDFAST_REQUIREPASS" in refused.stderr, "%s", refused)
-        bare.output("sh", "-ec", re.search(r"(?m)^  (.*)", refused.stderr)[1] + "; holdfastd --check")
+        protect = re.search(r"(?m)^  (.*)", refused.stderr)[1]
+        permit = bare.execute("sh", "-ec", protect + "; holdfastd --check").stderr.partition("run: ")[2]
+        bare.output("sh", "-ec", f"{protect}; {permit} holdfastd --check")
 
 
 def test_open_services_adopt_a_peer_secret_as_the_changelog_says_slow() -> None:
     steps, = re.findall(r"(?s)```sh\n(docker compose run [^`]*PROTECTED_MODE.*?)```", read(TOP + "/CHANGELOG.md").decode())
     with Compose() as c:
         write(c.work + "/.env", b"HOLDFAST_PASSWORD=p\nHOLDFAST_JOIN_TOKEN=t\n")
+        c.shell(CREATE_VOLUMES)  # The last release's Compose file created them.
         c.publish({host: host.name for host in c.nodes})
         for host in c.nodes:  # As the last release ran them.
             old = c.container(host)
@@ -320,7 +343,8 @@ def recover_services_twice(c: Compose) -> None:
     for value in ("fifth", "sixth"):
         cli(c, "set", "k", value)
         c.follow("Back up the services")
-        c.lose_volumes(*NODES)
+        c.shell("docker compose down --volumes; docker compose up --detach")
+        wait_for_a_permit(c)
         newest = backups_in(c.follow("Recover the services", 0))[-1]
         c.follow("Recover the services", 1, 2, service=NODES[0], source=newest)
         expect(cli(c, "get", "k", at=NODES[2]) == value + "\n" and cli(c, "member", "list").count("voter") == 3, "the recovery from a backup")
@@ -350,7 +374,7 @@ def test_only_export_import_and_restore_need_a_temporary_directory() -> None:
     with Compose() as c:
         host = c.nodes[0]
         volume = c.mount("data-0:/var/lib/holdfast")
-        host.launch(Container(host, ["holdfastd", "--advertise=127.0.0.1:7401", "--protected-mode=no"], {}, [volume], True))
+        host.launch(Container(host, ["holdfastd", "--advertise=127.0.0.1:7401", "--protected-mode=no", "--allow-bootstrap"], {}, [volume], True))
         cli(c, "set", "k", "v")
         with host.wire(60) as w:  # A sort of these rows for FLUSHDB would spill into a temporary file.
             w.call("RPUSH", "long", *[b"x" * 1000] * 100)

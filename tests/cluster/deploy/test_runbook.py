@@ -166,7 +166,7 @@ class Plain(Site):
             if self.secrets:
                 self.copy_secrets(self.secrets, to=i)
                 machine.run("holdfast protect %s %s" % (CONF, self.secrets))
-            machine.run("systemctl enable --now --no-block holdfast")
+            machine.run(re.search(r".*/bootstrap\n", MANUAL["Start a cluster"])[0] + "systemctl enable --now --no-block holdfast")
 
     def copy_secrets(self, names, to):
         if to != 1:

@@ -18,7 +18,7 @@ def test_it_says_what_it_has_checked():
         said = run(HOLDFASTD, "--check", HOLDFAST_CONFIG=str(settings), HOLDFAST_MAX_CLIENTS="9")
         expect(str(settings) in said and "1 from variables" in said and "not checked; add --data-dir" in said, "%s", said)
         run(*c.nodes[0].arguments(), "--check", says="none; add --config FILE")
-        run(*c.nodes[0].arguments(listen="192.0.2.1:1", requirepass="p"), "--check", says="would wait for the address 192.0.2.1:1")
+        run(*c.nodes[0].arguments(listen="192.0.2.1:1", requirepass="p", allow_bootstrap="yes"), "--check", says="would wait for the address 192.0.2.1:1")
         expect(os.listdir(c.dir) == ["node.conf"], "the check has created files: %s", os.listdir(c.dir))
 
 

@@ -287,9 +287,12 @@ class Engine(SplitCluster):
             log.seek(0)
             return log.read()
 
+    def blocks(self, heading: str) -> list[str]:
+        section = re.search(r"^#+ %s\n(.*?)(?:^#|\Z)" % heading, read(os.path.join(TOP, PAGE)).decode(), re.MULTILINE | re.DOTALL)
+        return [block.code for block in manual_blocks.parse(PAGE, section[1]) if block.language == "sh"]
+
     def follow(self, heading: str, *chosen: int, **variables: object) -> str:
         """Runs the chosen blocks of a section of the page (default: all), with the variables that its text asks for."""
-        section = re.search(r"^#+ %s\n(.*?)(?:^#|\Z)" % heading, read(os.path.join(TOP, PAGE)).decode(), re.MULTILINE | re.DOTALL)
-        blocks = [block.code for block in manual_blocks.parse(PAGE, section[1]) if block.language == "sh"]
+        blocks = self.blocks(heading)
         self.shell_variables.update({name: str(value) for name, value in variables.items()})
         return self.shell("".join(blocks[i] for i in chosen or range(len(blocks))))

@@ -13,6 +13,10 @@ PROJECT = yaml.safe_load(read(MANIFESTS + "/compose.yaml"))
 SERVICES = PROJECT["services"]
 
 
+def is_external(volume: str) -> bool:
+    return (PROJECT["volumes"].get(volume) or {}).get("external", False)
+
+
 class Compose(Engine):
     program = "docker"
     names = list(SERVICES)
@@ -20,6 +24,7 @@ class Compose(Engine):
     def __init__(self) -> None:
         super().__init__()
         self.volumes: dict[str, str] = {}  # Directories by name.
+        self.created: set[str] = set()  # By `docker volume create`.
 
     def env_file(self, name: str) -> dict[str, str]:
         return dict(line.split("=", 1) for line in read(os.path.join(self.work, name)).decode().splitlines())
@@ -38,6 +43,7 @@ class Compose(Engine):
         """A new volume gets the owner and mode that its mount point has in the image."""
         name, _, target = text.rpartition(":")
         expect(not name or name in PROJECT["volumes"], "the volume %s is not declared", name)
+        expect(not is_external(name) or PROJECT["volumes"][name]["name"] in self.created, "the external volume %s does not exist", name)
         if not name or name not in self.volumes:
             is_users = target in USERS_DIRECTORIES
             self.volumes[name] = self.new_directory(0o700, UID, GID) if is_users else self.new_directory(0o1777 if target == "/tmp" else 0o755)
@@ -82,7 +88,16 @@ class Compose(Engine):
         expect(all([call.flag(name) for name in ("--stop", "--force", "--volumes")]), "the stand-in removes only running containers")
         self.do_stop(call)
 
+    def do_down(self, call: Call) -> None:
+        expect(call.flag("--volumes"), "the stand-in always removes the volumes")
+        self.do_stop(call)
+        for name in [name for name in self.volumes if not is_external(name)]:
+            shutil.rmtree(self.volumes.pop(name))
+
     def do_volume(self, call: Call) -> None:
+        if call.words[0] == "create":
+            self.created.add(call.operands()[1])
+            return
         expect(call.flag("--force") and call.operands()[0] == "rm" and call.words[1].startswith(PROJECT["name"] + "_"), "unknown volume command")
         path = self.volumes.pop(call.words[1].partition("_")[2])
         expect(not any(m.source == path for host in self.nodes if host.alive() for m in host.container.mounts), "the volume is in use")

@@ -176,27 +176,42 @@ class Kubernetes(Engine):
         return self.selected(dict([label.split("=")])) if label else names
 
     def do_apply(self, call: Call) -> None:
-        self.objects.update(load(os.path.join(self.work, call.value("-f"))))
+        for file in call.values("-f"):
+            self.objects.update(load(os.path.join(self.work, file)))
 
-    def do_create(self, call: Call) -> None:
+    def do_create(self, call: Call) -> int:
         if call.words[0] == "job":
             self.create_pod(JOB, self.objects[call.value("--from")]["spec"]["jobTemplate"]["spec"])
-            return
+            return 0
         data = dict(pair.split("=", 1) for pair in call.values("--from-literal"))
         for key, _, path in (pair.rpartition("=") for pair in call.values("--from-file")):
             data[key or os.path.basename(path)] = read(os.path.join(self.work, path)).decode()
         if call.flag("--from-env-file=/dev/stdin"):
             data.update(line.rstrip("\n").split("=", 1) for line in open(call.files[0], closefd=False))
         name = "%s/%s" % (call.words[0], call.operands()[-1])
-        expect(name not in self.objects, "%s already exists", name)
+        if name in self.objects:
+            return call.fail("%s already exists" % name)
         self.objects[name] = data
+        return 0
 
     def do_patch(self, call: Call) -> None:
         data = json.loads(call.value("-p"))["data"]
         self.objects["/".join(call.operands())].update(data)
 
+    def delete_objects(self, objects: dict[str, Yaml]) -> None:
+        """The claims of a StatefulSet outlive it."""
+        for name, spec in objects.items():
+            del self.objects[name]
+            if name.startswith("persistentvolumeclaim/"):
+                self.claims.pop(spec["metadata"]["name"], None)
+            elif name.startswith(("statefulset/", "deployment/")):
+                for pod in self.selected(spec["spec"]["selector"]["matchLabels"]):
+                    self.delete_pod(pod)
+
     def do_delete(self, call: Call) -> None:
-        if call.words[0] == "pod":
+        if file := call.value("-f"):
+            self.delete_objects(load(os.path.join(self.work, file)))
+        elif call.words[0] == "pod":
             for name in self.named_pods(call):
                 self.delete_pod(name)
         elif call.words[0] == "pvc":

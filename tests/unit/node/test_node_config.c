@@ -123,6 +123,35 @@ TEST(a_node_finds_itself_among_the_members)
     assert_true(l.config.node_id_is_guessed);
 }
 
+TEST(only_loopback_addresses_allow_a_bootstrap_by_default)
+{
+    static const struct {
+        const char *text;
+        bool allows;
+    } rows[] = {
+        {"", true},
+        {"members = 1=127.0.0.2:1,2=localhost:2,3=[::1]:3\n", true},
+        {"members = 1=127.0.0.1:1,2=n2:2\n", false},
+        {"members = 1=127.example.com:1\n", false},
+        {"peer_listen = 10.0.0.1:1\n", false},
+        {"listen = 0.0.0.0:1\nadvertise = localhost:1\n", false},
+        {"listen = [::]:1\n", false},
+        {"advertise = n1:1\n", false},
+        {"tls_cert_file = c\ntls_listen = n1:1\n", false},
+        {"metrics_listen = 0.0.0.0:1\n", true},
+        {"cluster_name = holdfast-6f8db106\n", false},
+        {"cluster_name = holdfast-dev\n", true},
+        {"allow_bootstrap = no\n", false},
+        {"allow_bootstrap = yes\nlisten = n1:1\n", true},
+    };
+    for (size_t i = 0; i < countof(rows); i++) {
+        load(rows[i].text, nullptr, nullptr);
+        assert_int_equal(l.rc, 0);
+        if (l.config.allow_bootstrap != rows[i].allows)
+            fail_msg("allow_bootstrap is wrong for: %s", rows[i].text);
+    }
+}
+
 TEST(mistakes_are_told_with_their_place)
 {
     static const struct {

@@ -60,6 +60,12 @@ static bool holds_founder(const struct node *n)
     return disk_exists(path);
 }
 
+/* With the setting join, join_ask() decides instead. */
+static bool needs_permit(const struct node *n)
+{
+    return !n->joined && n->config.join[0] == '\0' && !holds_founder(n);
+}
+
 int node_check_certificate(const struct node *n, char error[256])
 {
     return trust_check_node(n->config.node_id, error) == 0 ? 0 : NODE_EXIT_USAGE;
@@ -114,8 +120,6 @@ static int become_member(struct node *n, char error[256])
         return NODE_EXIT_LISTEN;
     log_info("joining the cluster through %s", n->config.join);
     int rc = ask_to_join(n, error);
-    if (rc == JOIN_FOUNDS && !bootstrap_is_allowed(&n->config, error))
-        return NODE_EXIT_DATA_DIR;
     if (rc == JOIN_FOUNDS) {
         log_info("bootstrapping a new cluster: this is node %llu of the initial members",
                  (unsigned long long)n->config.node_id);
@@ -201,7 +205,7 @@ static int peek_whose(const struct node *n, struct replica_whose *ret, char erro
     return replica_whose_from(bytes, ret, error) ? 1 : -1;
 }
 
-static int begin_or_go_on(struct node *n, char error[256])
+static int begin_or_go_on(struct node *n, char error[CONFIG_ERROR_MAX])
 {
     struct replica_whose past;
     int rc = make_cluster_id(n);
@@ -211,8 +215,7 @@ static int begin_or_go_on(struct node *n, char error[256])
     int found = n->only_checks ? peek_whose(n, &past, error) : replica_whose(n->io, &past);
     if (found != 0)
         return found > 0 ? go_on(n, &past, error) : NODE_EXIT_DATA_DIR;
-    bool may_join = n->only_checks && n->config.join[0] != '\0';
-    if (!may_join && !holds_founder(n) && !bootstrap_is_allowed(&n->config, error))
+    if (!n->only_checks && needs_permit(n) && !bootstrap_is_allowed(&n->config, error))
         return NODE_EXIT_DATA_DIR;
     if (!n->config.node_id_is_guessed || n->config.n_members <= 1)
         return 0;
@@ -236,7 +239,7 @@ int node_check_members(const struct node *n, char error[256])
     return 0;
 }
 
-int node_find_identity(struct node *n, char error[256])
+int node_find_identity(struct node *n, char error[CONFIG_ERROR_MAX])
 {
     char path[NODE_PATH_BYTES];
     node_path_in(n, JOIN_RECOVERING, path);
@@ -283,7 +286,7 @@ int node_find_identity(struct node *n, char error[256])
     return rc;
 }
 
-int node_check_identity(struct config *config, char error[256])
+int node_check_identity(struct config *config, char error[CONFIG_ERROR_MAX], bool *ret_needs_permit)
 {
     struct node *n = calloc(1, sizeof *n);
     snprintf(error, 256, "out of memory");
@@ -297,6 +300,8 @@ int node_check_identity(struct config *config, char error[256])
     if (rc == 0)
         rc = node_check_certificate(n, error);
     memcpy(config->peer_listen, n->config.peer_listen, sizeof config->peer_listen);
+    if (rc == 0)
+        *ret_needs_permit = needs_permit(n);
     free(n);
     return rc;
 }

@@ -4,7 +4,7 @@
 #include "raft/link/frames.h"
 
 /* Determines the node and the cluster of the data directory, and sets node_id in the settings. */
-int node_find_identity(struct node *n, char error[256]);
+int node_find_identity(struct node *n, char error[CONFIG_ERROR_MAX]);
 /* Checks that the certificate identifies this node. */
 int node_check_certificate(const struct node *n, char error[256]);
 /* After cluster_open(): checks for members in the settings that were never added. Such nodes would bootstrap a
@@ -12,8 +12,8 @@ int node_check_certificate(const struct node *n, char error[256]);
 int node_check_members(const struct node *n, char error[256]);
 /* Do the settings, the certificate and the data directory agree on which node this is? As node_open() decides it, but
  * without a change to the directory, which may be in use. Completes config->peer_listen, or empties it if only the Raft
- * log has it. 0, or an exit code and an error sentence. */
-int node_check_identity(struct config *config, char error[256]);
+ * log has it. The caller asks bootstrap_is_allowed() if *ret_needs_permit. 0, or an exit code and an error sentence. */
+int node_check_identity(struct config *config, char error[CONFIG_ERROR_MAX], bool *ret_needs_permit);
 
 /* After cluster_open(), before the links. */
 void node_choose_place(struct node *n);

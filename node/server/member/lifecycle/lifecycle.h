@@ -14,8 +14,8 @@ struct node_clients {
 
 /* Opens the store and the log, and starts the replica and the peer listener. daemon.c starts the RESP server
  * afterwards. Returns 0, or an exit status (exit.h) with a message. */
-int node_open(uv_loop_t *loop, const struct config *config, const struct node_clients *clients, char error[256],
-              struct node **ret);
+int node_open(uv_loop_t *loop, const struct config *config, const struct node_clients *clients,
+              char error[CONFIG_ERROR_MAX], struct node **ret);
 /* Transfers leadership if this node leads, waits for requests in flight until their deadline, and then calls
  * on_drained once. Meanwhile, new requests are rejected with REQUEST_STOPPING. */
 void node_drain(struct node *n, void (*on_drained)(void *ctx), void *ctx);

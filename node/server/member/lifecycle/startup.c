@@ -89,8 +89,8 @@ static struct node *allocate_node(void)
     return &block->node;
 }
 
-int node_open(uv_loop_t *loop, const struct config *config, const struct node_clients *clients, char error[256],
-              struct node **ret)
+int node_open(uv_loop_t *loop, const struct config *config, const struct node_clients *clients,
+              char error[CONFIG_ERROR_MAX], struct node **ret)
 {
     struct node *n = allocate_node();
     snprintf(error, 256, "out of memory");
