@@ -6,7 +6,6 @@
 #include "node/server/member/identity/identity.h"
 #include "node/settings/installed.h"
 #include "node/settings/secrets.h"
-#include "node/settings/warnings.h"
 #include "node/server/joining/bootstrap.h"
 #include "node/server/joining/join.h"
 #include "node/server/tls/exposure.h"
@@ -254,9 +253,6 @@ int check_run(struct config *config)
             fputs("If the node uses another directory, add --data-dir to this check.\n", stderr);
         return NODE_EXIT_USAGE;
     }
-    for (size_t i = 0; config_setting_at(i) != NULL; i++)
-        if (config_warning(config, config_setting_at(i), error))
-            fprintf(stderr, "holdfastd: warning: %s\n", error);
     int status = check_as_service_user(config, &user);
     if (status == 0)
         print_scope(config, &user);

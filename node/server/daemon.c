@@ -24,7 +24,6 @@
 #include "node/server/web/page.h"
 #include "node/server/reload.h"
 #include "node/settings/config.h"
-#include "node/settings/warnings.h"
 #include "node/server/supervisor.h"
 #include "node/server/tls/trust.h"
 #include "node/server/whereabouts.h"
@@ -192,10 +191,6 @@ static int start_log(const struct config *config)
     }
     log_set_json(config->log_json);
     int rc = log_begin(config->log_file, level);
-    char warning[CONFIG_ERROR_MAX];
-    for (size_t i = 0; rc == 0 && config_setting_at(i) != NULL; i++)
-        if (config_warning(config, config_setting_at(i), warning))
-            log_warning("%s", warning);
     if (rc == 0)
         return 0;
     fprintf(stderr, "holdfastd: log_file: cannot open %s: %s\n", config->log_file, strerror(-rc));

@@ -3,6 +3,7 @@
 #include "node/server/conn/conn_internal.h"
 #include "node/server/dispatch/reply.h"
 #include "node/server/logging/log.h"
+#include "node/settings/secret_text.h"
 #include "store/base/clock.h"
 #include <inttypes.h>
 #include <stdcountof.h>
@@ -73,8 +74,11 @@ void denials_note(struct conn *c, struct bytes user, const struct denial *d, con
     if (conn_now_ms(c) < all->warn_ms)
         return;
     all->warn_ms = conn_now_ms(c) + DENIALS_WARN_MS;
-    log_warning("client %s failed to authenticate: wrong password or token (failed attempts: %" PRIu64 "; see ACL LOG)",
-                c->facts.address, count);
+    const char *oddity = secret_oddity(server_config(c->server)->requirepass);
+    log_warning("client %s failed to authenticate: wrong password or token (failed attempts: %" PRIu64
+                "; see ACL LOG)%s%s",
+                c->facts.address, count, oddity != nullptr ? "; this node's requirepass " : "",
+                oddity != nullptr ? oddity : "");
 }
 
 void denials_note_reply(struct conn *c, struct bytes error)

@@ -219,7 +219,6 @@ def test_a_line_break_after_a_secret_does_not_count() -> None:
     with Locked(1, environment=variables) as c:
         node = c.nodes[0]
         expect("requirepass" not in node.log_text() and PASSWORD not in node.log_text(), "the log: %s", node.log_text())
-        run(*node.arguments(), "--check", warns="includes the quotes", HOLDFAST_REQUIREPASS='"quoted"')
         for sent in (PASSWORD, PASSWORD + "\n", "\ufeff" + PASSWORD + "\r"):
             with stranger(node) as w:
                 says(w, ("AUTH", sent), "OK")
