@@ -68,7 +68,7 @@ static enum ctl_exit report(const struct review *r, const struct credential *c, 
 {
     bool is_new = c->previous == NULL || strcmp(c->previous, c->text) != 0;
     if (r->is_forced || !is_new)
-        return ctl_note("warning: the node does not load the bundle's %s, because %s", c->label, cause);
+        return ctl_note("the node does not load the bundle's %s, because %s", c->label, cause);
     return ctl_say(CTL_INPUT,
                    "the node would not load the bundle's %s, because %s, and nothing was changed; set %s to %s, or use "
                    "--force if you provide the %s yourself",
@@ -129,7 +129,7 @@ static void warn_about_variables(const struct review *r)
     const struct layout *l = r->layout;
     for (size_t i = 0; i < countof(managed); i++)
         if (variable(&r->env, managed[i]) != NULL)
-            ctl_note("warning: %s sets %s to %s, which overrides the bundle", l->environment.text, managed[i],
+            ctl_note("%s sets %s to %s, which overrides the bundle", l->environment.text, managed[i],
                      variable(&r->env, managed[i]));
     env_lines_warn(l);
 }
@@ -141,8 +141,8 @@ static void warn_about_data_dir(const struct review *r)
     struct path wanted = overrides_effective(l, "data_dir");
     if ((r->keeps_settings || variable(&r->env, "data_dir") != NULL) && wanted.text[0] != '\0' &&
         !is_same_file(wanted.text, l->data_dir.text))
-        ctl_note("warning: %s sets data_dir to %s, which has no effect: the node uses %s", source_of(r, "data_dir"),
-                 wanted.text, l->data_dir.text);
+        ctl_note("%s sets data_dir to %s, which has no effect: the node uses %s", source_of(r, "data_dir"), wanted.text,
+                 l->data_dir.text);
 }
 
 enum ctl_exit overrides_check(const struct layout *l, const struct bundle *b, const struct bundle *previous,

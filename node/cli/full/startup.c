@@ -142,7 +142,7 @@ static void print_node(const struct startup *s, const char *state)
 static void print_silent(const struct startup *s)
 {
     if (s->untrusted.n > 0) {
-        ctl_note("warning: this node cannot open connections to %s, whose certificates come from another CA",
+        ctl_note("this node cannot open connections to %s, whose certificates come from another CA",
                  machines_client_addresses(&s->untrusted).text);
         puts("Next: install bundles with the same CA on all machines.");
     }
@@ -163,7 +163,7 @@ static enum ctl_exit report_done(struct startup *s)
     }
     print_node(s, s->wish.goal == STARTUP_VOTER ? "has joined the cluster as a voter" : "is serving clients");
     if (s->unenforced[0] != '\0')
-        ctl_note("warning: the node has inherited %s from the cluster, but cannot enforce it; %s", s->unenforced,
+        ctl_note("the node has inherited %s from the cluster, but cannot enforce it; %s", s->unenforced,
                  policies_advice(s->unenforced));
     printf("Web UI: https://%s\n", machine_address(s->bundle->node, PORT_WEB).text);
     probe_other_machines(s);

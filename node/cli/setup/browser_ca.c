@@ -99,11 +99,10 @@ static void warn_about_limits(const char *path, const struct domains *d, const s
     for (size_t i = 0; i < d->n; i++) {
         const char *name = without_wildcard(d->all[i].text);
         if (has_name_below(d, name))
-            ctl_note("warning: %s is valid for all subdomains of %s, because the cluster has a name among them", path,
-                     name);
+            ctl_note("%s is valid for all subdomains of %s, because the cluster has a name among them", path, name);
     }
     if (EVP_PKEY_is_a(ca->key, "ED25519") || EVP_PKEY_is_a(ca->key, "ED448"))
-        ctl_note("warning: browsers reject the nodes' certificates, because the CA has an EdDSA key; for the web "
+        ctl_note("browsers reject the nodes' certificates, because the CA has an EdDSA key; for the web "
                  "UI, use a CA with an ECDSA or RSA key");
 }
 

@@ -309,7 +309,7 @@ static void describe(const struct layout *l, const struct client_plan *p)
 {
     struct path own_lines = client_profile_own_lines(l->dir.text, &p->bundle, NULL);
     if (p->replaced_node != 0)
-        ctl_note("warning: this bundle comes from an old copy of the cluster's directory: it lists node %" PRId64
+        ctl_note("this bundle comes from an old copy of the cluster's directory: it lists node %" PRId64
                  ", which has been replaced",
                  p->replaced_node);
     if (p->is_outdated)

@@ -85,7 +85,7 @@ static enum ctl_exit verify(const struct ctl *ctl, const struct layout *l, const
         client_login_report(ctl, l);
         return CTL_OK;
     case LOGIN_UNREACHABLE:
-        return ctl_note("warning: the password and the CA were not verified, and a password rotation will not "
+        return ctl_note("the password and the CA were not verified, and a password rotation will not "
                         "know this host; install the bundle again when the cluster is reachable: %s",
                         v.why);
     case LOGIN_REJECTED:

@@ -199,7 +199,7 @@ static struct progress report(struct client *c, const char *host, const char *ad
         if (view_field(reply, "password-left-ms") != NULL)
             p.password_left_ms = view_int(reply, "password-left-ms");
     } else if (rc != CLIENT_EDENIED && (rc != 0 || !leader_conn_reply_is(reply, "ERR"))) {
-        ctl_note("warning: the cluster has not recorded which password this host has; install the bundle again "
+        ctl_note("the cluster has not recorded which password this host has; install the bundle again "
                  "later: %s",
                  rc != 0 ? client_message(c) : reply->bytes);
     }
@@ -212,7 +212,7 @@ static void print_progress(struct progress p, const char *user)
     struct path bundle =
         strcmp(user, BUNDLE_USER_DEFAULT) == 0 ? path_format(MACHINE_CLIENT_BUNDLE) : path_format("%s.bundle", user);
     if (p.password_left_ms >= 0)
-        ctl_note("warning: this host has the old password of the user %s, which the cluster rejects when the rotation "
+        ctl_note("this host has the old password of the user %s, which the cluster rejects when the rotation "
                  "ends, in %s at the latest; install the new %s, which 'holdfast user rotate' has written",
                  user, duration_text((p.password_left_ms + 999) / 1000 * 1000, false).text, bundle.text);
     else if (p.n_awaited > 0)

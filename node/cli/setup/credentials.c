@@ -149,10 +149,9 @@ static void warn_about_names(const struct layout *l, const struct bundle *b, con
     remove_names_of(&lost, previous->cert);
     remove_names_of(&lost, b->cert);
     if (lost.n > 0)
-        ctl_note(
-            "warning: the bundle's certificate lacks names that %s has; to add them, run 'holdfast setup renew DIR "
-            "--names %s'",
-            l->cert.text, path_quote(names_format(&lost).text).text);
+        ctl_note("the bundle's certificate lacks names that %s has; to add them, run 'holdfast setup renew DIR "
+                 "--names %s'",
+                 l->cert.text, path_quote(names_format(&lost).text).text);
 }
 
 static void warn_about_new_ca(const struct layout *l, const struct bundle *b)
@@ -160,7 +159,7 @@ static void warn_about_new_ca(const struct layout *l, const struct bundle *b)
     struct certificate authorities = {0}, fresh = {0};
     if (certificate_peek(&authorities, path_format("%s/" CLIENT_CA_FILE, l->dir.text).text) &&
         certificate_parse(&fresh, b->cert) && !certificate_is_issued_by(&fresh, &authorities))
-        ctl_note("warning: the bundle's certificate comes from a CA that this machine did not trust before; nodes "
+        ctl_note("the bundle's certificate comes from a CA that this machine did not trust before; nodes "
                  "and clients that lack that CA cannot open connections to this node until they get new bundles");
     certificate_release(&authorities);
     certificate_release(&fresh);

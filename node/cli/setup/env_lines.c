@@ -12,12 +12,11 @@ static void warn_about_file(const char *path)
     if (!env_file_read(&env, path))
         return;
     if (env.ignored_line != 0)
-        ctl_note("warning: %s:%u has no effect: expected NAME=VALUE, without 'export' or a byte order mark", path,
+        ctl_note("%s:%u has no effect: expected NAME=VALUE, without 'export' or a byte order mark", path,
                  env.ignored_line);
     for (char *const *v = env.variables; *v != NULL; v++)
         if (config_setting_find(*v, strcspn(*v, "=")) != NULL)
-            ctl_note("warning: %s sets %.*s, which has no effect without the prefix HOLDFAST_", path,
-                     (int)strcspn(*v, "="), *v);
+            ctl_note("%s sets %.*s, which has no effect without the prefix HOLDFAST_", path, (int)strcspn(*v, "="), *v);
 }
 
 void env_lines_warn(const struct layout *l)

@@ -50,12 +50,12 @@ static void describe_replacement(const struct live *l, const struct inventory *v
     if (old->linked == 0)
         printf("Node %" PRId64 " at %s is down. Installing %s %s.\n", old->id, old->peer_address, bundle.text, effect);
     else
-        ctl_note("warning: node %" PRId64 " at %s is a %s %s, and installing %s %s; if that is a mistake, run: "
+        ctl_note("node %" PRId64 " at %s is a %s %s, and installing %s %s; if that is a mistake, run: "
                  "holdfast setup undo %s %s",
                  old->id, old->peer_address, l->has_leader ? "healthy" : "running", old->role, bundle.text, effect,
                  path_quote(v->dir).text, path_quote(machine_name(m).text).text);
     if (l->has_leader && live_is_at(old, m) && !keeps_quorum_without(&l->members, old))
-        ctl_note("warning: the cluster would lose its quorum without node %" PRId64
+        ctl_note("the cluster would lose its quorum without node %" PRId64
                  ", so it will reject %s; start the other voters, or add one first",
                  old->id, bundle.text);
 }
@@ -70,7 +70,7 @@ static const struct member *describe_machine(const struct live *l, const struct 
         return holder;
     }
     if (later != NULL) {
-        ctl_note("warning: the directory is outdated: it has node %" PRId64 " at %s, which cannot join because the "
+        ctl_note("the directory is outdated: it has node %" PRId64 " at %s, which cannot join because the "
                  "cluster has node %" PRId64 " at %s; use the current copy of the directory, or else run 'holdfast "
                  "setup replace' or 'holdfast setup remove' for %s",
                  m->id, machine_address(m, PORT_PEER).text, later->id, later->peer_address, machine_name(m).text);
@@ -86,11 +86,11 @@ static const struct member *describe_machine(const struct live *l, const struct 
 
 static void describe_unlisted(const struct live *l, const struct member *m)
 {
-    ctl_note("warning: node %" PRId64 " at %s is still a member, but the directory does not list it; unless the "
+    ctl_note("node %" PRId64 " at %s is still a member, but the directory does not list it; unless the "
              "directory is outdated, run on another node: sudo holdfast member remove %" PRId64,
              m->id, m->peer_address, m->id);
     if (l->has_leader && !keeps_quorum_without(&l->members, m))
-        ctl_note("warning: the cluster would lose its quorum without node %" PRId64
+        ctl_note("the cluster would lose its quorum without node %" PRId64
                  "; keep it running until the other voters are up",
                  m->id);
 }
@@ -104,7 +104,7 @@ void forecast_print(const struct live *l, const struct inventory *v, const struc
         return;
     }
     if (!l->has_leader)
-        ctl_note("warning: the cluster has no quorum, so no node can join, move or leave; run 'holdfast status'");
+        ctl_note("the cluster has no quorum, so no node can join, move or leave; run 'holdfast status'");
     for (const struct machine *m = list->all; m < list->all + list->n; m++) {
         const struct member *holder = describe_machine(l, v, m, newcomer != NULL && newcomer->id == m->id);
         if (holder != NULL)

@@ -19,10 +19,9 @@ enum ctl_exit hand_edits_save_bundle(const struct inventory *v, const char *name
     bundle_release(&b);
     if (is_intact || !file_exists(path.text))
         return CTL_OK;
-    ctl_note(
-        "warning: %s was edited or is corrupt, and its changes are not used; bundles are made from the other files "
-        "of the directory",
-        path.text);
+    ctl_note("%s was edited or is corrupt, and its changes are not used; bundles are made from the other files "
+             "of the directory",
+             path.text);
     return file_save_copy(path.text);
 }
 
@@ -38,7 +37,7 @@ enum ctl_exit hand_edits_save_user_bundle(const struct inventory *v, const char 
     bundle_release(&b);
     if (!has_changed)
         return hand_edits_save_bundle(v, path_format(INVENTORY_USERS "/%s.bundle", user).text);
-    ctl_note("warning: %s has changed since the user's bundle was made; the new bundle has that password, but editing "
+    ctl_note("%s has changed since the user's bundle was made; the new bundle has that password, but editing "
              "the file does not change it in the cluster; check it with 'holdfast user show %s'",
              file.text, user);
     return file_save_copy(bundle.text);
@@ -61,10 +60,9 @@ static void warn_if(bool has_changed, const struct inventory *v, const char *nam
     if (!has_changed || names_have(reported, name))
         return;
     names_add(reported, name);
-    ctl_note(
-        "warning: %s has changed since the bundles of the existing nodes were made; run 'holdfast setup renew %s', "
-        "and install the new bundles",
-        inventory_path(v, name).text, path_quote(v->dir).text);
+    ctl_note("%s has changed since the bundles of the existing nodes were made; run 'holdfast setup renew %s', "
+             "and install the new bundles",
+             inventory_path(v, name).text, path_quote(v->dir).text);
 }
 
 void hand_edits_warn_about_bundles(const struct inventory *v)
@@ -140,10 +138,9 @@ enum ctl_exit hand_edits_save_certificate(const struct inventory *v, const struc
     if (is_readable && loss == NULL)
         return CTL_OK;
     if (is_readable)
-        ctl_note("warning: %s has %s; the new certificate keeps only its host names and IP addresses", cert.text, loss);
+        ctl_note("%s has %s; the new certificate keeps only its host names and IP addresses", cert.text, loss);
     else
-        ctl_note("warning: %s is missing or corrupt; the new certificate has only the names that all nodes share",
-                 cert.text);
+        ctl_note("%s is missing or corrupt; the new certificate has only the names that all nodes share", cert.text);
     struct path key = path_format("%s.key", stem.text);
     enum ctl_exit status = file_exists(cert.text) ? file_save_copy(cert.text) : CTL_OK;
     return status == CTL_OK && is_readable && file_exists(key.text) ? file_save_copy(key.text) : status;
@@ -183,7 +180,7 @@ enum ctl_exit hand_edits_write_roster(const struct roster *r, const char *path)
         copy_missing_fields(find_machine(json_object_get(old, "machines"), &r->machines.all[i]),
                             json_array_get(json_object_get(fresh, "machines"), i), copied);
     for (void *field = json_object_iter(copied); field != NULL; field = json_object_iter_next(copied, field))
-        ctl_note("warning: the field '%s' in %s is kept, but has no effect", json_object_iter_key(field), path);
+        ctl_note("the field '%s' in %s is kept, but has no effect", json_object_iter_key(field), path);
     if (json_object_size(copied) > 0)
         status = bundle_write_json(json_incref(fresh), path);
     json_decref(old);

@@ -128,7 +128,7 @@ static enum ctl_exit warn_if_exposed(const struct inventory *v, const char *user
 {
     if (!exposure_has(v->dir, user_record_file_hash(v, user).text))
         return CTL_OK;
-    return ctl_note("warning: the old machine can still log in as %s, because version 0.6 or earlier put that password "
+    return ctl_note("the old machine can still log in as %s, because version 0.6 or earlier put that password "
                     "on the nodes; to lock it out, run 'holdfast setup renew %s', install the nodes' bundles, and run "
                     "(with --now if the machine is in other hands): holdfast user rotate %s --dir %s",
                     user, path_quote(v->dir).text, user, path_quote(v->dir).text);
@@ -150,7 +150,7 @@ static void note_own_lines(const struct inventory *v, const struct bundle *b)
 {
     struct path lines = client_profile_own_lines(v->dir, b, INVENTORY_USERS "/");
     if (lines.text[0] != '\0')
-        ctl_note("note: your settings in %s (%s) apply to that profile only, and are in no bundle; add them to "
+        ctl_note("your settings in %s (%s) apply to that profile only, and are in no bundle; add them to "
                  "each host's " CLIENT_PROFILE_FILE ", where 'holdfast setup install' keeps them",
                  inventory_path(v, CLIENT_PROFILE_FILE).text, lines.text);
 }

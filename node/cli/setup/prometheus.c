@@ -84,7 +84,7 @@ static enum ctl_exit update_config(const char *path, const char *config, const s
     struct machines_text targets = format_targets(&r->machines);
     const char *mark = strstr(config, TARGETS_MARK), *list = mark != NULL ? find_targets(config, mark) : NULL;
     if (list == NULL)
-        return ctl_note("warning: %s was not updated, because it has no marked line of targets; the targets are [%s]; "
+        return ctl_note("%s was not updated, because it has no marked line of targets; the targets are [%s]; "
                         "delete the file to get a new one",
                         path, targets.text);
     char *text = NULL;
@@ -120,7 +120,7 @@ static enum ctl_exit update_token(const char *path, const char *config, const ch
     const char *mark = strstr(config, TOKEN_MARK "\n");
     const char *line = mark != NULL ? line_start(config, mark) : find_token_place(config);
     if (line == NULL)
-        return ctl_note("warning: %s lacks the token in the file " METRICS_TOKEN_FILE ", so the metrics name no users; "
+        return ctl_note("%s lacks the token in the file " METRICS_TOKEN_FILE ", so the metrics name no users; "
                         "add it to the job as 'authorization: {credentials: TOKEN}', or delete %s to get a new one",
                         path, CONFIG_FILE);
     char *text = NULL;

@@ -27,7 +27,7 @@ static void warn_if_shortened(const struct ctl *ctl, const struct certificate *c
     if (ASN1_TIME_to_tm(X509_get0_notAfter(ca->x509), &end) != 1 ||
         (timegm(&end) - time(NULL)) / DAY_S + 1 >= certificate_days(ctl))
         return;
-    ctl_note("warning: the CA expires on %s, and so do the new certificates; rotate the CA before then, as in "
+    ctl_note("the CA expires on %s, and so do the new certificates; rotate the CA before then, as in "
              "docs/operating/setup.md#renew-the-certificates",
              time_text_utc("%Y-%m-%d", timegm(&end) * 1000).text);
 }

@@ -47,7 +47,7 @@ static bool has_names(const struct ctl *ctl, const struct inventory *v, const st
         is_same = strcmp(names_format(&wanted[i]).text, names_format(&present).text) == 0;
     }
     if (is_same && option_given(ctl->options, "days"))
-        ctl_note("warning: --days was not compared, because %s has no record of the earlier command", v->dir);
+        ctl_note("--days was not compared, because %s has no record of the earlier command", v->dir);
     return is_same;
 }
 

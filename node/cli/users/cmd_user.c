@@ -19,7 +19,7 @@ static enum ctl_exit run_with_users(struct ctl *ctl, enum ctl_exit (*verb)(struc
     if (status != CTL_OK || (ctl->client = ctl_open(ctl, 0, 0, &status)) == NULL)
         return status;
     if (client_guesses_nodes(ctl->client))
-        ctl_note("note: found neither a cluster's directory nor a client profile, so trying " CLIENT_NODES_DEFAULT
+        ctl_note("found neither a cluster's directory nor a client profile, so trying " CLIENT_NODES_DEFAULT
                  "; name the directory with --dir DIR, or the nodes with --nodes");
     user_rotate_recover_login(&call);
     operator_sign(ctl->client);
@@ -266,8 +266,7 @@ static enum ctl_exit add(struct user_call *call)
     puts("Next: install the bundle on each host that runs programs as this user:");
     user_print_install("HOST", user_files_bundle(&call->files, call->name).text);
     if (account_find(call->users, BUNDLE_USER_DEFAULT, &anyone) && anyone.is_enabled && anyone.takes_any_password)
-        ctl_note(
-            "warning: clients still get in without a password, as the user default; see 'holdfast help user disable'");
+        ctl_note("clients still get in without a password, as the user default; see 'holdfast help user disable'");
     return CTL_OK;
 }
 

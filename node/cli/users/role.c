@@ -57,7 +57,7 @@ enum ctl_exit role_check_prefixes(const char *prefixes)
                            "such as 'billing:'",
                            (int)p.len, p.base);
         if (isalnum(p.base[p.len - 1]))
-            ctl_note("warning: the prefix '%.*s' also covers names such as '%.*s2:key'; the prefix of a namespace "
+            ctl_note("the prefix '%.*s' also covers names such as '%.*s2:key'; the prefix of a namespace "
                      "ends in a colon",
                      (int)p.len, p.base, (int)p.len, p.base);
     }

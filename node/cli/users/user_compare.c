@@ -81,7 +81,7 @@ static enum ctl_exit run_unrecorded(struct user_call *call, enum ctl_exit (*verb
     client_call(call->ctl->client, false, 3, (const char *const[]){"CONFIG", "GET", "cluster_name"}, NULL, &setting);
     enum ctl_exit status = verb(call);
     if (status == CTL_OK && user_files_names_setup_cluster(setting))
-        ctl_note("warning: a recovery may undo this change, because the cluster's directory has not recorded it; "
+        ctl_note("a recovery may undo this change, because the cluster's directory has not recorded it; "
                  "if you have that directory, run 'holdfast user list' there, and follow its advice");
     resp_value_free(setting);
     return status;
@@ -171,7 +171,7 @@ static void report_differences(const struct inventory *v, const struct resp_valu
         if (text.text[0] == '\0' || (only != NULL && strcmp(name, only) != 0))
             continue;
         if (r == NULL)
-            ctl_note("warning: the user %s %s", name, text.text);
+            ctl_note("the user %s %s", name, text.text);
         else if (++n <= NOTES_MAX)
             report_find(r, FINDING_NOTE, "the user %s %s", name, text.text);
     }

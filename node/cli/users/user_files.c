@@ -329,7 +329,7 @@ enum ctl_exit user_files_hand_over(const struct user_files *u, const char *name,
         return CTL_OK;
     struct path profile = client_profile_path(u->dir.text), password = user_files_password(u, successor);
     if (!bundle_allows_user(successor) || !file_exists(password.text))
-        return ctl_note("warning: %s still logs in as %s; set its user and password_file", profile.text, name);
+        return ctl_note("%s still logs in as %s; set its user and password_file", profile.text, name);
     const char *relative = password.text + strlen(inventory_path(&u->inventory, "").text);
     enum ctl_exit status = client_profile_set_login(u->dir.text, successor, relative);
     if (status == CTL_OK)

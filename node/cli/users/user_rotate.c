@@ -39,7 +39,7 @@ void user_rotate_warn_interrupted(struct user_call *call, const char *except)
         const struct account a = account_at(call->users, i);
         if (bundle_allows_user(a.name) && (except == NULL || strcmp(a.name, except) != 0) &&
             user_files_resume(&call->files, a.name) && account_has_password(&a, call->files.password))
-            ctl_note("warning: a command was interrupted, so the new password of %s is in %s.new and may be in no "
+            ctl_note("a command was interrupted, so the new password of %s is in %s.new and may be in no "
                      "bundle; to complete it, run: holdfast user rotate %s",
                      a.name, user_files_password(&call->files, a.name).text, a.name);
     }

@@ -287,9 +287,9 @@ def test_directory() -> None:
 def test_certificates_that_end_with_the_ca() -> None:
     with tempfile.TemporaryDirectory() as cluster:
         run(HOLDFAST, "cert", "authority", cluster, "--days", 20)
-        run(HOLDFAST, "setup", "create", cluster, "n1", says="warning: the CA expires on")
-        run(HOLDFAST, "setup", "renew", cluster, says="warning: the CA expires on")
-        expect("warning" not in run(HOLDFAST, "setup", "renew", cluster, "--days", 10), "a full term got a warning")
+        run(HOLDFAST, "setup", "create", cluster, "n1", says="the CA expires on")
+        run(HOLDFAST, "setup", "renew", cluster, says="the CA expires on")
+        expect("expires" not in run(HOLDFAST, "setup", "renew", cluster, "--days", 10), "a full term got a note")
 
 
 def test_outdated_bundles_and_lost_quorum_slow() -> None:
