@@ -7,6 +7,7 @@
 #include "node/cli/setup/forecast.h"
 #include "node/cli/setup/inventory_bundles.h"
 #include "node/cli/setup/journal.h"
+#include "node/cli/setup/prometheus.h"
 #include "node/cli/setup/publish.h"
 #include "node/cli/setup/repeat.h"
 #include "node/cli/setup/setup_recover.h"
@@ -88,14 +89,13 @@ static void print_tolerance(const struct inventory *v)
 }
 
 /* Records a change that has been written, and compares the result with the cluster. */
-static enum ctl_exit conclude(const struct ctl *ctl, const struct inventory *v, const struct change *c)
+static enum ctl_exit conclude(const struct ctl *ctl, const struct live *l, const struct inventory *v,
+                              const struct change *c)
 {
-    struct live l;
     enum ctl_exit status = journal_append(ctl, v, c);
-    live_ask(ctl, v, c->before.id != 0 ? &c->before : NULL, &l);
-    forecast_print(&l, v, c->after.id != c->before.id ? &c->after : NULL);
+    forecast_print(l, v);
     if (status == CTL_OK && c->after.id == 0)
-        status = withdrawal_run(ctl, &l, v);
+        status = withdrawal_run(ctl, l, v);
     if (c->before.id != 0 && c->after.id != c->before.id)
         inventory_warn_about_exposed(v);
     print_tolerance(v);
@@ -178,9 +178,15 @@ static enum ctl_exit parse_newcomer(const struct inventory *v, const char *text,
                                     struct machine *ret)
 {
     enum ctl_exit status = inventory_parse_new(v, text, leaving, ret);
-    ret->id = inventory_next_id(v);
     ret->instance = inventory_shares_host(v, ret) ? ret->port : 0;
     return status;
+}
+
+static enum ctl_exit check_new_address(const struct ctl *ctl, const struct live *l, const struct inventory *v,
+                                       const struct machine *m)
+{
+    enum ctl_exit status = forecast_check(ctl, l, v);
+    return status == CTL_OK ? prometheus_check(ctl, v, m) : status;
 }
 
 /* Appends the machine to the inventory, and makes its bundle. `former` is the machine that it replaces, or NULL. */
@@ -204,14 +210,15 @@ static enum ctl_exit add(struct ctl *ctl)
         forecast_run(ctl, &v);
         return status;
     }
-    if (status == CTL_OK)
-        status = parse_newcomer(&v, ctl->argv[2], NULL, &m);
-    if (status == CTL_OK)
-        status = enroll(ctl, &v, &m, NULL);
-    if (status != CTL_OK)
+    if (status != CTL_OK || (status = parse_newcomer(&v, ctl->argv[2], NULL, &m)) != CTL_OK)
+        return status;
+    struct live l;
+    live_ask(ctl, &v, nullptr, &l);
+    m.id = forecast_next_id(&l, &v);
+    if ((status = check_new_address(ctl, &l, &v, &m)) != CTL_OK || (status = enroll(ctl, &v, &m, NULL)) != CTL_OK)
         return status;
     printf("Made a bundle for the new node %" PRId64 " at %s.\n", m.id, machine_address(&m, PORT_CLIENT).text);
-    status = conclude(ctl, &v, &(struct change){.after = m});
+    status = conclude(ctl, &l, &v, &(struct change){.after = m});
     print_installs(&v, &m, 1);
     print_profile_update(&v);
     return status;
@@ -237,9 +244,11 @@ static enum ctl_exit run_replace(struct ctl *ctl)
         return status;
     struct machine old = *listed, m = old;
     bool moves = ctl->argc > 3 && !names_address(ctl->argv[3], &old);
-    m.id = inventory_next_id(&v);
     if (moves && parse_newcomer(&v, ctl->argv[3], NULL, &m) != CTL_OK)
         return CTL_USAGE;
+    struct live l;
+    live_ask(ctl, &v, nullptr, &l);
+    m.id = forecast_next_id(&l, &v);
     machine_succeed(&m, &old);
     const struct change change = {old, m, inventory_bootstraps(&v, &old)};
     inventory_remove(&v, listed);
@@ -248,7 +257,7 @@ static enum ctl_exit run_replace(struct ctl *ctl)
         return status;
     printf("Made a bundle for node %" PRId64 " at %s, which will replace node %" PRId64 ".\n", m.id,
            machine_address(&m, PORT_CLIENT).text, old.id);
-    status = conclude(ctl, &v, &change);
+    status = conclude(ctl, &l, &v, &change);
     print_installs(&v, &m, 1);
     if (moves)
         print_profile_update(&v);
@@ -263,18 +272,22 @@ static enum ctl_exit run_move(struct ctl *ctl)
     if (status != CTL_OK || (status = inventory_find(&v, ctl->argv[2], &listed)) != CTL_OK ||
         (status = inventory_parse_new(&v, ctl->argv[3], listed, &to)) != CTL_OK)
         return status;
+    struct live l;
+    live_ask(ctl, &v, &to, &l);
+    if ((status = check_new_address(ctl, &l, &v, &to)) != CTL_OK)
+        return status;
     struct machine old = *listed;
     strcpy(listed->host, to.host);
     listed->port = to.port;
     const struct change change = {old, *listed, inventory_bootstraps(&v, &old)};
-    status = publish_batch(ctl, &v, &(struct node_batch){listed, 1, .former = &old});
+    status = publish_batch(ctl, &v, &(struct node_batch){listed, 1, .former = &old, .is_routine = true});
     if (status == CTL_OK && strcmp(machine_bundle_name(&old).text, machine_bundle_name(listed).text) != 0)
         status = publish_delete_bundle(&v, &old);
     if (status != CTL_OK)
         return status;
     printf("Made a bundle for node %" PRId64 " at its new address %s.\n", old.id,
            machine_address(listed, PORT_CLIENT).text);
-    status = conclude(ctl, &v, &change);
+    status = conclude(ctl, &l, &v, &change);
     print_installs(&v, listed, 1);
     print_profile_update(&v);
     return status;
@@ -289,6 +302,8 @@ static enum ctl_exit run_remove(struct ctl *ctl)
         return status;
     if (v.roster.machines.n == 1)
         return ctl_say(CTL_INPUT, "%s is the last machine in %s, and cannot be removed", ctl->argv[2], v.dir);
+    struct live l;
+    live_ask(ctl, &v, nullptr, &l);
     struct machine old = *listed;
     const struct change change = {old, .bootstrapped = inventory_bootstraps(&v, &old)};
     inventory_remove(&v, listed);
@@ -296,7 +311,7 @@ static enum ctl_exit run_remove(struct ctl *ctl)
         return status;
     printf("Removed %s from the directory %s. This removes no member from the cluster.\n", machine_name(&old).text,
            v.dir);
-    status = conclude(ctl, &v, &change);
+    status = conclude(ctl, &l, &v, &change);
     printf("Next: if node %" PRId64 " is still a member, run on another node: sudo holdfast member remove %" PRId64
            "\n",
            old.id, old.id);
@@ -309,12 +324,15 @@ static enum ctl_exit run_renew(struct ctl *ctl)
     struct inventory v;
     const struct machines *list = &v.roster.machines;
     enum ctl_exit status = inventory_open(&v, ctl->argv[1]);
-    if (status == CTL_OK)
-        status = publish_batch(ctl, &v, &(struct node_batch){list->all, list->n});
     if (status != CTL_OK)
         return status;
+    struct live l;
+    live_ask(ctl, &v, nullptr, &l);
+    if ((status = forecast_check(ctl, &l, &v)) != CTL_OK ||
+        (status = publish_batch(ctl, &v, &(struct node_batch){list->all, list->n, .is_routine = true})) != CTL_OK)
+        return status;
     puts("Made bundles with new certificates. A node that keeps its ID and address loads them without a restart.");
-    forecast_run(ctl, &v);
+    forecast_print(&l, &v);
     print_installs(&v, list->all, list->n);
     print_client_installs(&v);
     return CTL_OK;
@@ -363,6 +381,7 @@ static enum ctl_exit run_stop(struct ctl *ctl)
     "between the names. HOST=NAME adds a name for one machine."
 #define ONE_NAMES_NOTE                                                                                                 \
     "Add further host names or IP addresses to this machine's certificate. LIST has commas between the names."
+#define OUTDATED_NOTE "Go on although the directory is outdated, or "
 #define INSTANCE_HELP "On a machine with several nodes, PORT selects the node by the port that it was installed with."
 
 static enum ctl_exit cmd_setup(struct ctl *ctl)
@@ -413,7 +432,8 @@ static const struct ctl_verb install_verb = {
 
 static const struct ctl_verb add_verb = {
     .name = "add", .usage = "DIR HOST", .args_min = 2, .args_max = 2, .run = run_add,
-    .options = OPTIONS(OPTION_DAYS, OPTION_NAMES(ONE_NAMES_NOTE), OPTION_DROP_NAMES, OPTIONS_REPEAT, OPTION_OFFLINE),
+    .options = OPTIONS(OPTION_DAYS, OPTION_NAMES(ONE_NAMES_NOTE), OPTION_DROP_NAMES, OPTIONS_REPEAT, OPTION_OFFLINE,
+        {"accept-loss", .help = OUTDATED_NOTE "your own targets in prometheus.yml lack the machine."}),
     .help = {
         .summary = "Make the bundle of an additional machine",
         .details = "The node joins when you install the bundle. Install several new bundles in the order in which "
@@ -435,7 +455,9 @@ static const struct ctl_verb replace_verb = {
 
 static const struct ctl_verb move_verb = {
     .name = "move", .usage = "DIR HOST NEW-HOST", .args_min = 3, .args_max = 3, .run = run_move,
-    .options = OPTIONS(OPTION_DAYS, OPTION_NAMES(ONE_NAMES_NOTE), OPTION_DROP_NAMES, OPTION_OFFLINE),
+    .options = OPTIONS(OPTION_DAYS, OPTION_NAMES(ONE_NAMES_NOTE), OPTION_DROP_NAMES, OPTION_OFFLINE,
+        {"accept-loss", .help = OUTDATED_NOTE "your own targets in prometheus.yml lack the address, or the new "
+                                "certificate lacks parts of one that you made."}),
     .help = {
         .summary = "Make a bundle that gives a node a new address",
         .details = "The node keeps its ID and its data. After installing the bundle, run 'holdfast member relocate'.",
@@ -456,7 +478,9 @@ static const struct ctl_verb remove_verb = {
 
 static const struct ctl_verb renew_verb = {
     .name = "renew", .usage = "DIR", .args_min = 1, .args_max = 1, .run = run_renew,
-    .options = OPTIONS(OPTION_DAYS, OPTION_NAMES(NAMES_NOTE), OPTION_DROP_NAMES, OPTION_OFFLINE),
+    .options = OPTIONS(OPTION_DAYS, OPTION_NAMES(NAMES_NOTE), OPTION_DROP_NAMES, OPTION_OFFLINE,
+        {"accept-loss", .help = OUTDATED_NOTE "the CA expires within 30 days, or a new certificate lacks parts of one "
+                                "that you made."}),
     .help = {
         .summary = "Make bundles with new certificates for all machines",
         .details = "Each certificate keeps its names.",
@@ -513,6 +537,6 @@ const struct ctl_command setup_command = {
                  "3\tThe node could not join, because the cluster is unavailable.\n"
                  "5\tThe cluster rejected the node, its certificate or the login, or a recovery would lose data.\n"
                  "7\tA file could not be written, or the node could not be started.\n"
-                 "8\tThe directory or the bundle is unusable, or does not fit this machine.\n"
+                 "8\tThe directory or the bundle is unusable or outdated, does not fit this machine, or would lose something.\n"
                  "9\tThe node was not ready within --timeout. It keeps running."}};
 // clang-format on

@@ -1,6 +1,7 @@
 /* forecast.c - follows the decisions of node/cli/full/admission.c. It covers all machines, not only the changed one,
  * because a bundle of an earlier command may still be waiting. */
 #include "node/cli/setup/forecast.h"
+#include "node/cli/base/loss.h"
 #include "node/cli/setup/inventory_bundles.h"
 #include <inttypes.h>
 #include <string.h>
@@ -20,11 +21,11 @@ static bool keeps_quorum_without(const struct members *list, const struct member
     return n_up > n_voters / 2;
 }
 
-/* Returns a member whose ID keeps a new node with the ID of `m` from joining, or NULL. */
-static const struct member *find_later_member(const struct members *list, const struct machine *m)
+/* Returns a member whose ID keeps a new node with this ID from joining, or NULL. */
+static const struct member *find_later_member(const struct members *list, int64_t id)
 {
     for (size_t i = list->n; i-- > 0;)
-        if (list->all[i].id >= m->id)
+        if (list->all[i].id >= id)
             return &list->all[i];
     return NULL;
 }
@@ -61,11 +62,10 @@ static void describe_replacement(const struct live *l, const struct inventory *v
 }
 
 /* Returns the member that the machine accounts for, or NULL. */
-static const struct member *describe_machine(const struct live *l, const struct inventory *v, const struct machine *m,
-                                             bool is_newcomer)
+static const struct member *describe_machine(const struct live *l, const struct inventory *v, const struct machine *m)
 {
-    const struct member *holder = live_find_holder(l, m), *later = find_later_member(&l->members, m);
-    if (holder != NULL && holder->id == m->id && !is_newcomer) {
+    const struct member *holder = live_find_holder(l, m), *later = find_later_member(&l->members, m->id);
+    if (holder != NULL && holder->id == m->id) {
         describe_member(v, m, holder);
         return holder;
     }
@@ -95,7 +95,7 @@ static void describe_unlisted(const struct live *l, const struct member *m)
                  m->id);
 }
 
-void forecast_print(const struct live *l, const struct inventory *v, const struct machine *newcomer)
+void forecast_print(const struct live *l, const struct inventory *v)
 {
     const struct machines *list = &v->roster.machines;
     bool is_listed[MEMBERS_MAX] = {false}, is_same = list->n == l->members.n;
@@ -106,7 +106,7 @@ void forecast_print(const struct live *l, const struct inventory *v, const struc
     if (!l->has_leader)
         ctl_note("the cluster has no quorum, so no node can join, move or leave; run 'holdfast status'");
     for (const struct machine *m = list->all; m < list->all + list->n; m++) {
-        const struct member *holder = describe_machine(l, v, m, newcomer != NULL && newcomer->id == m->id);
+        const struct member *holder = describe_machine(l, v, m);
         if (holder != NULL)
             is_listed[holder - l->members.all] = true;
         is_same &= holder != NULL && holder->id == m->id && live_is_at(holder, m);
@@ -122,5 +122,24 @@ void forecast_run(const struct ctl *ctl, const struct inventory *v)
 {
     struct live l;
     live_ask(ctl, v, NULL, &l);
-    forecast_print(&l, v, NULL);
+    forecast_print(&l, v);
+}
+
+int64_t forecast_next_id(const struct live *l, const struct inventory *v)
+{
+    int64_t id = inventory_next_id(v);
+    for (const struct member *m = l->members.all; m < l->members.all + l->members.n; m++)
+        id = m->id >= id ? m->id + 1 : id;
+    return id;
+}
+
+enum ctl_exit forecast_check(const struct ctl *ctl, const struct live *l, const struct inventory *v)
+{
+    const struct member *unknown = find_later_member(&l->members, inventory_next_id(v));
+    if (unknown == nullptr)
+        return CTL_OK;
+    return loss_foresee(CTL_INPUT, ctl->options, "accept-loss",
+                        "the directory is outdated, so its bundles would lack node %" PRId64
+                        " at %s; use the current copy of the directory",
+                        unknown->id, unknown->peer_address);
 }

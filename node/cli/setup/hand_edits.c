@@ -1,6 +1,7 @@
 /* hand_edits.c - the directory has no record of what `holdfast setup` wrote. An edit shows in a bundle's checksum, in a
  * difference between a bundle and its sources, or in a difference between an old file and its successor. */
 #include "node/cli/setup/hand_edits.h"
+#include "node/cli/base/loss.h"
 #include "node/cli/setup/client_files.h"
 #include "node/cli/setup/inventory_bundles.h"
 #include "node/settings/settings_file.h"
@@ -55,30 +56,25 @@ static bool has_other_password(const struct inventory *v, const struct bundle *b
            strcmp(bundle_hash_of(password).hex, b->password_hash.hex) != 0;
 }
 
-static void warn_if(bool has_changed, const struct inventory *v, const char *name, struct names *reported)
+static bool is_stale(const struct inventory *v, const struct machine *m)
 {
-    if (!has_changed || names_have(reported, name))
-        return;
-    names_add(reported, name);
-    ctl_note("%s has changed since the bundles of the existing nodes were made; run 'holdfast setup renew %s', "
-             "and install the new bundles",
-             inventory_path(v, name).text, path_quote(v->dir).text);
+    struct bundle b;
+    bool has_changed = bundle_peek(&b, inventory_path(v, machine_bundle_name(m).text).text) &&
+                       (differs(v, CLIENT_CA_FILE, b.ca) || has_other_password(v, &b) ||
+                        differs(v, path_format("node-%" PRId64 ".crt", m->id).text, b.cert));
+    bundle_release(&b);
+    return has_changed;
 }
 
-void hand_edits_warn_about_bundles(const struct inventory *v)
+void hand_edits_update_bundles(const struct inventory *v)
 {
-    struct names reported = {.n = 0};
-    for (size_t i = 0; i < v->roster.machines.n; i++) {
-        const struct machine *m = &v->roster.machines.all[i];
-        struct bundle b;
-        if (bundle_peek(&b, inventory_path(v, machine_bundle_name(m).text).text)) {
-            struct path cert = path_format("node-%" PRId64 ".crt", m->id);
-            warn_if(differs(v, CLIENT_CA_FILE, b.ca), v, CLIENT_CA_FILE, &reported);
-            warn_if(has_other_password(v, &b), v, CLIENT_PASSWORD_FILE, &reported);
-            warn_if(differs(v, cert.text, b.cert), v, cert.text, &reported);
-        }
-        bundle_release(&b);
-    }
+    bool has_changed = false;
+    for (size_t i = 0; i < v->roster.machines.n; i++)
+        has_changed |= is_stale(v, &v->roster.machines.all[i]);
+    if (has_changed && inventory_refresh_node_bundles(v) == CTL_OK)
+        puts("You have changed the CA, the password or a certificate, so all nodes have new bundles. Install them.");
+    else if (has_changed)
+        loss_report(CTL_INPUT, "some bundles lack your changes in %s; run 'holdfast setup renew'", v->dir);
 }
 
 /* ---- Certificates ---- */
@@ -109,16 +105,14 @@ static bool is_from_directory(const struct inventory *v, const struct certificat
     return is_issued;
 }
 
-/* Returns what `old` has and `fresh` lacks, or NULL. */
-static const char *find_loss(const struct inventory *v, const struct machine *m, const struct certificate *old,
-                             const struct certificate *fresh)
+/* Returns what `old` has and `fresh` lacks, or NULL. Another CA is no loss, and brings its own chain. */
+static const char *find_loss(const struct machine *m, const struct certificate *old, const struct certificate *fresh)
 {
     struct names names;
-    if (!is_from_directory(v, old))
-        return "an issuer that is not in " CLIENT_CA_FILE;
     if (!names_from_certificate(old->x509, &names))
         return "too many names, or a name that is neither a host name nor an IP address";
-    if (sk_X509_num(old->issuers) > 0 && sk_X509_num(old->issuers) > sk_X509_num(fresh->issuers))
+    if (X509_issuer_name_cmp(old->x509, fresh->x509) == 0 && sk_X509_num(old->issuers) > 0 &&
+        sk_X509_num(old->issuers) > sk_X509_num(fresh->issuers))
         return "a longer chain, which belongs into " CLIENT_CA_FILE;
     if (!has_usual_subject(old->x509, m))
         return "a subject of its own";
@@ -127,23 +121,37 @@ static const char *find_loss(const struct inventory *v, const struct machine *m,
     return has_more_extensions(old->x509, fresh->x509) ? "further extensions" : NULL;
 }
 
+struct path hand_edits_certificate_loss(const struct inventory *v, const struct machine *m,
+                                        const struct certificate *fresh)
+{
+    struct certificate old = {0};
+    struct path cert = path_format("%s.crt", node_names_stem(v, m).text);
+    bool is_known = node_names_certificate(v, m, &old);
+    const char *loss = is_known ? find_loss(m, &old, fresh) : nullptr;
+    certificate_release(&old);
+    if (!is_known)
+        return path_format("%s and the node's bundle are missing or corrupt, so the new certificate gets only the "
+                           "names that all nodes share",
+                           cert.text);
+    return loss != nullptr
+               ? path_format("%s has %s, but the new certificate keeps only its host names and IP addresses", cert.text,
+                             loss)
+               : (struct path){""};
+}
+
 enum ctl_exit hand_edits_save_certificate(const struct inventory *v, const struct machine *m,
                                           const struct certificate *fresh)
 {
     struct certificate old = {0};
     struct path stem = node_names_stem(v, m), cert = path_format("%s.crt", stem.text);
-    bool is_readable = certificate_peek(&old, cert.text);
-    const char *loss = is_readable ? find_loss(v, m, &old, fresh) : NULL;
-    certificate_release(&old);
-    if (is_readable && loss == NULL)
-        return CTL_OK;
-    if (is_readable)
-        ctl_note("%s has %s; the new certificate keeps only its host names and IP addresses", cert.text, loss);
-    else
-        ctl_note("%s is missing or corrupt; the new certificate has only the names that all nodes share", cert.text);
     struct path key = path_format("%s.key", stem.text);
-    enum ctl_exit status = file_exists(cert.text) ? file_save_copy(cert.text) : CTL_OK;
-    return status == CTL_OK && is_readable && file_exists(key.text) ? file_save_copy(key.text) : status;
+    bool is_plain =
+        certificate_peek(&old, cert.text) && is_from_directory(v, &old) && find_loss(m, &old, fresh) == NULL;
+    certificate_release(&old);
+    if (is_plain || !file_exists(cert.text))
+        return CTL_OK;
+    enum ctl_exit status = file_save_copy(cert.text);
+    return status == CTL_OK && file_exists(key.text) ? file_save_copy(key.text) : status;
 }
 
 /* ---- The list of machines ---- */

@@ -1,7 +1,6 @@
 /* node_names.c - the certificates in the directory are the only record of further names. A name therefore survives
  * whether --names has added it or the operator has issued the certificate by hand. */
 #include "node/cli/setup/node_names.h"
-#include "node/cli/setup/certificate.h"
 #include <inttypes.h>
 #include <string.h>
 
@@ -10,11 +9,22 @@ struct path node_names_stem(const struct inventory *v, const struct machine *m)
     return inventory_path(v, path_format("node-%" PRId64, m->id).text);
 }
 
+bool node_names_certificate(const struct inventory *v, const struct machine *m, struct certificate *ret)
+{
+    struct bundle b;
+    if (certificate_peek(ret, path_format("%s.crt", node_names_stem(v, m).text).text))
+        return true;
+    bool is_bundled = bundle_peek(&b, inventory_path(v, machine_bundle_name(m).text).text) && b.node != nullptr &&
+                      b.node->id == m->id && certificate_parse(ret, b.cert);
+    bundle_release(&b);
+    return is_bundled;
+}
+
 /* Leaves out the host. Returns false if the directory has no certificate for the node. */
 static bool read_further_names(const struct inventory *v, const struct machine *m, struct names *ret)
 {
     struct certificate c = {0};
-    bool exists = certificate_peek(&c, path_format("%s.crt", node_names_stem(v, m).text).text);
+    bool exists = node_names_certificate(v, m, &c);
     ret->n = 0;
     if (exists)
         names_from_certificate(c.x509, ret);

@@ -2,6 +2,7 @@
  * as copies on another machine. Comments mark the two lines that later commands rewrite.
  * The file has the token, and is still readable by all: its copy belongs to root, and Prometheus must read it. */
 #include "node/cli/setup/prometheus.h"
+#include "node/cli/base/loss.h"
 #include "node/cli/setup/client_files.h"
 #include "node/cli/setup/metrics_token.h"
 #include "store/base/text_file.h"
@@ -73,16 +74,17 @@ static const char *line_start(const char *config, const char *at)
 }
 
 /* Returns the start of the list on the marked line, or NULL. */
-static const char *find_targets(const char *config, const char *mark)
+static const char *find_targets(const char *config)
 {
-    const char *key = strstr(line_start(config, mark), TARGETS_KEY);
+    const char *mark = strstr(config, TARGETS_MARK);
+    const char *key = mark != NULL ? strstr(line_start(config, mark), TARGETS_KEY) : NULL;
     return key != NULL && key < mark ? key + strlen(TARGETS_KEY) : NULL;
 }
 
 static enum ctl_exit update_config(const char *path, const char *config, const struct roster *r)
 {
     struct machines_text targets = format_targets(&r->machines);
-    const char *mark = strstr(config, TARGETS_MARK), *list = mark != NULL ? find_targets(config, mark) : NULL;
+    const char *mark = strstr(config, TARGETS_MARK), *list = find_targets(config);
     if (list == NULL)
         return ctl_note("%s was not updated, because it has no marked line of targets; the targets are [%s]; "
                         "delete the file to get a new one",
@@ -156,6 +158,22 @@ static enum ctl_exit update_alerts(const char *path)
     if (file_differs(path, alert_rules))
         printf("Kept %s, which differs from the rules of this version. Delete it to get those rules.\n", path);
     return CTL_OK;
+}
+
+enum ctl_exit prometheus_check(const struct ctl *ctl, const struct inventory *v, const struct machine *m)
+{
+    struct path path = inventory_path(v, CONFIG_FILE);
+    struct machine_text target = machine_address(m, PORT_WEB);
+    char *config = file_read(path.text);
+    bool lacks = config != nullptr && strstr(config, TARGETS_KEY) != nullptr && find_targets(config) == nullptr &&
+                 strstr(config, target.text) == nullptr;
+    free(config);
+    if (!lacks)
+        return CTL_OK;
+    return loss_foresee(CTL_INPUT, ctl->options, "accept-loss",
+                        "%s would not be monitored, because %s has no marked line of targets; add that target, or "
+                        "delete the file to get a new one",
+                        target.text, path.text);
 }
 
 enum ctl_exit prometheus_update(const struct inventory *v)

@@ -1,6 +1,7 @@
 /* publish.c - all certificates are made before the first one is stored, so a name that the CA may not sign changes
  * nothing. */
 #include "node/cli/setup/publish.h"
+#include "node/cli/base/loss.h"
 #include "node/cli/setup/browser_ca.h"
 #include "node/cli/setup/hand_edits.h"
 #include "node/cli/setup/inventory_bundles.h"
@@ -8,28 +9,63 @@
 #include "raft/tls/context.h"
 #include "store/base/time_text.h"
 #include <inttypes.h>
+#include <openssl/x509v3.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #define DAY_S 86400
+constexpr int RENEWAL_DAYS_MIN = 30; /* With less, `holdfast status` at once asks for another renewal. */
 
 static int certificate_days(const struct ctl *ctl)
 {
     return (int)option_number(ctl->options, "days", CERTIFICATE_DAYS);
 }
 
-/* No certificate outlives its CA, so a renewal may gain little or no time. */
-static void warn_if_shortened(const struct ctl *ctl, const struct certificate *ca)
+static bool has_successor(const struct inventory *v, const struct certificate *ca)
+{
+    struct certificate all = {0};
+    bool is_later = false;
+    if (certificate_peek(&all, inventory_path(v, "ca.crt").text)) {
+        for (int i = -1; i < 0 || i < sk_X509_num(all.issuers); i++) {
+            X509 *x = i < 0 ? all.x509 : sk_X509_value(all.issuers, i);
+            is_later |= ASN1_TIME_compare(X509_get0_notAfter(x), X509_get0_notAfter(ca->x509)) > 0 &&
+                        X509_check_issued(x, ca->x509) != X509_V_OK;
+        }
+    }
+    certificate_release(&all);
+    return is_later;
+}
+
+/* No certificate outlives its CA, so a renewal may gain little or no time. The first step of a CA's rotation needs such
+ * a renewal. */
+static enum ctl_exit check_term(const struct ctl *ctl, const struct inventory *v, const struct node_batch *batch,
+                                const struct certificate *ca)
 {
     struct tm end;
-    if (ASN1_TIME_to_tm(X509_get0_notAfter(ca->x509), &end) != 1 ||
-        (timegm(&end) - time(NULL)) / DAY_S + 1 >= certificate_days(ctl))
-        return;
-    ctl_note("the CA expires on %s, and so do the new certificates; rotate the CA before then, as in "
-             "docs/operating/setup.md#renew-the-certificates",
-             time_text_utc("%Y-%m-%d", timegm(&end) * 1000).text);
+    if (ASN1_TIME_to_tm(X509_get0_notAfter(ca->x509), &end) != 1)
+        return CTL_OK;
+    int64_t days_left = (timegm(&end) - time(NULL)) / DAY_S + 1;
+    if (days_left >= certificate_days(ctl))
+        return CTL_OK;
+    struct path text =
+        path_format("the CA expires on %s, and so do the new certificates; rotate the CA before then, as "
+                    "in docs/operating/tls.md",
+                    time_text_utc("%Y-%m-%d", timegm(&end) * 1000).text);
+    if (batch->is_routine && batch->former == nullptr && days_left <= RENEWAL_DAYS_MIN && !has_successor(v, ca))
+        return loss_foresee(CTL_INPUT, ctl->options, "accept-loss", "%s", text.text);
+    return ctl_note("%s", text.text);
+}
+
+static enum ctl_exit check_successor(const struct ctl *ctl, const struct inventory *v, const struct node_batch *batch,
+                                     const struct machine *m, const struct certificate *c)
+{
+    struct path loss = hand_edits_certificate_loss(v, batch->former != NULL ? batch->former : m, c);
+    if (loss.text[0] == '\0')
+        return CTL_OK;
+    return batch->is_routine ? loss_foresee(CTL_INPUT, ctl->options, "accept-loss", "%s", loss.text)
+                             : ctl_note("%s", loss.text);
 }
 
 static bool make_certificate(const struct ctl *ctl, const struct machine *m, const struct names *names,
@@ -64,6 +100,8 @@ static enum ctl_exit issue(const struct ctl *ctl, const struct inventory *v, con
     enum ctl_exit status = CTL_OK;
     for (size_t i = 0; status == CTL_OK && i < batch->n; i++)
         status = make_certificate(ctl, &batch->machines[i], &names[i], ca, &made[i]) ? CTL_OK : CTL_INPUT;
+    for (size_t i = 0; status == CTL_OK && !batch->is_new && i < batch->n; i++)
+        status = check_successor(ctl, v, batch, &batch->machines[i], &made[i]);
     for (size_t i = 0; status == CTL_OK && i < batch->n; i++) {
         status = store_node(v, batch, &batch->machines[i], &made[i]);
         if (status == CTL_OK && (names[i].n > 1 || option_given(ctl->options, "drop-names")))
@@ -86,7 +124,7 @@ static enum ctl_exit save(const struct inventory *v, const struct certificate *c
     if (status == CTL_OK)
         status = inventory_save(v);
     if (status == CTL_OK)
-        hand_edits_warn_about_bundles(v);
+        hand_edits_update_bundles(v);
     return status;
 }
 
@@ -98,11 +136,11 @@ enum ctl_exit publish_batch(const struct ctl *ctl, const struct inventory *v, co
     if (status == CTL_OK && !certificate_load_authority(&ca, inventory_path(v, "ca").text))
         status = CTL_INPUT;
     if (status == CTL_OK)
+        status = check_term(ctl, v, batch, &ca);
+    if (status == CTL_OK)
         status = issue(ctl, v, batch, names, &ca);
-    if (status == CTL_OK) {
-        warn_if_shortened(ctl, &ca);
+    if (status == CTL_OK)
         status = save(v, &ca);
-    }
     certificate_release(&ca);
     return status;
 }

@@ -37,17 +37,31 @@ static bool has_text(const json_t *origin, const char *field, const char *text)
     return recorded != NULL && strcmp(recorded, text) == 0;
 }
 
-/* Without a record, the certificates show the names, but not the days that were asked for. */
-static bool has_names(const struct ctl *ctl, const struct inventory *v, const struct node_batch *batch)
+/* A certificate is valid from an hour before it was made, and ends with its CA at the latest. */
+static bool has_days(const struct inventory *v, const struct machine *m, int64_t wanted)
+{
+    struct certificate c = {0}, ca = {0};
+    int days = 0, seconds = 0;
+    bool is_same = node_names_certificate(v, m, &c) && certificate_peek(&ca, inventory_path(v, "ca.crt").text) &&
+                   ASN1_TIME_diff(&days, &seconds, X509_get0_notBefore(c.x509), X509_get0_notAfter(c.x509)) == 1 &&
+                   (days == wanted ||
+                    (days < wanted && ASN1_TIME_compare(X509_get0_notAfter(c.x509), X509_get0_notAfter(ca.x509)) == 0));
+    certificate_release(&c);
+    certificate_release(&ca);
+    return is_same;
+}
+
+/* Without a record, the certificates show what was asked for. */
+static bool has_certificates(const struct ctl *ctl, const struct inventory *v, const struct node_batch *batch)
 {
     struct names wanted[MACHINES_MAX], present;
     bool is_same = node_names_plan(ctl, v, batch, wanted) == CTL_OK;
     for (size_t i = 0; is_same && i < batch->n; i++) {
         node_names_read(v, &batch->machines[i], &present);
         is_same = strcmp(names_format(&wanted[i]).text, names_format(&present).text) == 0;
+        if (is_same && option_given(ctl->options, "days"))
+            is_same = has_days(v, &batch->machines[i], option_number(ctl->options, "days", 0));
     }
-    if (is_same && option_given(ctl->options, "days"))
-        ctl_note("--days was not compared, because %s has no record of the earlier command", v->dir);
     return is_same;
 }
 
@@ -55,11 +69,11 @@ static enum ctl_exit check_options(const struct ctl *ctl, const struct inventory
                                    const struct node_batch *batch, const char *what)
 {
     const char *recorded = json_string_value(json_object_get(origin, "options"));
-    if (recorded != NULL ? !has_text(origin, "options", journal_options(ctl).text) : !has_names(ctl, v, batch))
+    if (recorded != NULL ? !has_text(origin, "options", journal_options(ctl).text) : !has_certificates(ctl, v, batch))
         return ctl_say(CTL_INPUT,
                        "%s was made with '%s', not with '%s', and nothing was changed; 'holdfast setup renew' changes "
                        "the certificates",
-                       what, recorded != NULL ? recorded : "other names", journal_options(ctl).text);
+                       what, recorded != NULL ? recorded : "other names or days", journal_options(ctl).text);
     return repeat_report(what);
 }
 

@@ -151,7 +151,7 @@ static enum ctl_exit run_undo(struct ctl *ctl)
     status = c.is_recovery ? undo_recovery(ctl, &v, &l) : undo(ctl, &v, &l, &c, position);
     if (status != CTL_OK)
         return status;
-    forecast_print(&l, &v, NULL);
+    forecast_print(&l, &v);
     puts("If a host has installed any bundle since that change, install its current bundle again.");
     return withdrawal_run(ctl, &l, &v);
 }

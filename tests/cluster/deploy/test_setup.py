@@ -288,8 +288,12 @@ def test_certificates_that_end_with_the_ca() -> None:
     with tempfile.TemporaryDirectory() as cluster:
         run(HOLDFAST, "cert", "authority", cluster, "--days", 20)
         run(HOLDFAST, "setup", "create", cluster, "n1", says="the CA expires on")
-        run(HOLDFAST, "setup", "renew", cluster, says="the CA expires on")
+        run(HOLDFAST, "setup", "renew", cluster, status=INPUT, says="the CA expires on")
+        run(HOLDFAST, "setup", "renew", cluster, "--accept-loss", says="the CA expires on")
         expect("expires" not in run(HOLDFAST, "setup", "renew", cluster, "--days", 10), "a full term got a note")
+        run(HOLDFAST, "cert", "authority", cluster + "/next")
+        write(cluster + "/ca.crt", read(cluster + "/ca.crt") + read(cluster + "/next/ca.crt"))
+        run(HOLDFAST, "setup", "renew", cluster, says="the CA expires on")  # The first step of a rotation.
 
 
 def test_outdated_bundles_and_lost_quorum_slow() -> None:
@@ -530,7 +534,7 @@ def test_old_copy_of_the_directory_slow() -> None:
         m.run("holdfast setup renew old; holdfast setup renew old; holdfast setup renew old")  # Its serial is now the higher one.
         m.on("n1", "holdfast setup install old/n1.bundle", says="it lists node 3, which has been replaced")
         m.on("n1", "HOLDFAST_PASSWORD_FILE=cluster/password holdfast get greeting; grep n4:7401 /etc/holdfast/client.conf")
-        m.run("cp cluster/password old/; holdfast setup replace old n2")
+        m.run("cp cluster/password old/; holdfast setup replace old n2 --offline")
         m.on("n2", "holdfast setup install old/n2.bundle", REFUSED, "node 4 is a member at n4:7501")
         expect_healthy(m, "n1", [1, 2, 4])
 

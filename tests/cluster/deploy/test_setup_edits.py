@@ -41,6 +41,11 @@ class Directory(tempfile.TemporaryDirectory):
     def files(self):
         return {path.name: path.read_bytes() for path in self.path.iterdir()}
 
+    def expect_refusal(self, verb, *words, says):
+        before = self.files()
+        self.setup(verb, *words, status=INPUT, says=says)
+        expect(self.files() == before, "a refused %s changed the directory", verb)
+
     def expect_names(self, bundle, *names):
         Path(self.name, "bundled.crt").write_text(json.loads(self.text(bundle + ".bundle"))["cert"])
         shown = run("openssl", "x509", "-noout", "-ext", "subjectAltName", "-in", self.name + "/bundled.crt")
@@ -65,7 +70,7 @@ def test_further_names_survive_every_command():
 
         d.setup("create", "n1", "n2", "n3", "--names", "LB.example.org,n1=192.0.2.1")
         run(HOLDFAST, "cert", "node", d.path, 2, "n2", "lb.example.org", "fd00::2")
-        expect("warning" not in d.setup("renew"), "a certificate of 'holdfast cert' got a warning")
+        expect("Saved" not in d.setup("renew"), "a certificate of 'holdfast cert' counts as an edit")
         d.expect_names("n1", "n1", "lb.example.org", "192.0.2.1")
         d.expect_names("n2", "n2", "lb.example.org", "FD00:0:0:0:0:0:0:2")
         d.setup("move", "n1", "m1")
@@ -122,7 +127,9 @@ def test_edits_in_the_directory_are_kept_or_reported():
         other = Ca(d.name + "/other")
         d.edit("ca.crt", "END CERTIFICATE-----\n", "END CERTIFICATE-----\n" + Path(other.ca).read_text())
         said = d.setup("replace", "n2", "n4")
-        for words in ("'rack'", "ca.crt has changed", "Kept %s/alerts.yml" % d.path, "Copy it to Prometheus"):
+        expect(json.loads(d.text("fd00++3.bundle"))["ca"] == d.text("ca.crt"), "a bundle lacks the edit of ca.crt")
+        for words in ("'rack'", "n1.bundle was edited",
+                      "Kept %s/alerts.yml" % d.path, "Copy it to Prometheus"):
             expect(words in said, "%r is missing from %s", words, said)
         expect(d.targets() == ["n1:7601", "[fd00::3]:7601", "n4:7601"], "the targets are %s", d.targets())
 
@@ -132,8 +139,9 @@ def test_edits_in_the_directory_are_kept_or_reported():
         d.edit("node-3.crt", "END CERTIFICATE-----\n", "END CERTIFICATE-----\n" + Path(other.ca).read_text())
         os.remove(d.path / "node-4.crt")
         d.edit("prometheus.yml", "# holdfast setup updates", "#")
-        said = d.setup("renew")
-        for words in ("n1.bundle was edited", "a longer chain", "node-4.crt is missing", "prometheus.yml was not"):
+        d.expect_refusal("renew", says="a longer chain")
+        said = d.setup("renew", "--accept-loss")
+        for words in ("a longer chain", "prometheus.yml was not"):
             expect(words in said, "%r is missing from %s", words, said)
         d.expect_names("n1", "n1", "public")
         for name, words in (("n1.bundle.old", "mine"), ("cluster.json", "rack"), ("prometheus.yml", ": 5s"),
@@ -143,7 +151,7 @@ def test_edits_in_the_directory_are_kept_or_reported():
         unknown = Ca(d.name + "/unknown").node(1)
         for ending in (".crt", ".key"):
             shutil.copy(unknown + ending, d.path)
-        d.setup("renew", says="an issuer that is not in ca.crt")
+        d.setup("renew", says="node-1.crt.old")
         expect(d.text("node-1.key.old") == Path(unknown + ".key").read_text(), "the operator's key is lost")
 
         d.edit("cluster.json", '"id": 3', '"id": 1')
@@ -153,12 +161,42 @@ def test_edits_in_the_directory_are_kept_or_reported():
         d.setup("renew", status=INPUT, says="corrupt")
 
 
+def test_a_new_certificate_loses_nothing():
+    with Directory() as d:
+        d.setup("create", "n1", "n2", "--names", "n1=public")
+        os.remove(d.path / "node-1.crt")
+        d.setup("renew")
+        d.expect_names("n1", "n1", "public")
+
+        run("openssl", "req", "-x509", "-newkey", "ed25519", "-noenc", "-subj", "/CN=node-2", "-addext",
+            "subjectAltName=DNS:n2", "-out", d.path / "node-2.crt", "-keyout", d.path / "node-2.key")
+        d.expect_refusal("renew", says="another type of key")
+        d.expect_refusal("move", "n2", "m2", says="--accept-loss")
+        d.setup("replace", "n2", says="another type of key")
+
+        for name in "node-1.crt", "n1.bundle":
+            os.remove(d.path / name)
+        d.expect_refusal("renew", says="only the names that all nodes share")
+
+
+def test_own_targets_of_prometheus_must_have_a_new_machine():
+    with Directory() as d:
+        d.setup("create", "n1")
+        d.edit("prometheus.yml", "# holdfast setup updates", "#")
+        d.expect_refusal("add", "n2", says="n2:7601 would not be monitored")
+        d.expect_refusal("move", "n1", "n2", says="n2:7601 would not be monitored")
+        d.edit("prometheus.yml", '"n1:7601"', '"n1:7601", "n2:7601"')
+        d.setup("add", "n2")
+        d.setup("add", "n3", "--accept-loss")
+        d.setup("replace", "n1", "n4", says="prometheus.yml was not updated")
+
+
 def test_a_directory_of_a_release():
     for version in releases_from(3):
         with Directory() as d:
             unpack(version, "setup", d.name)
             shutil.copy(d.path / "node-1.crt", d.name + "/installed.crt")
-            expect("warning" not in d.setup("renew"), "an unchanged directory of %s got a warning", version)
+            expect("Saved" not in d.setup("renew"), "an unchanged directory of %s counts as edited", version)
             run("openssl", "verify", "-CAfile", d.path / "browser.crt", d.name + "/installed.crt")
             expect(d.targets() == ["n1:7601"], "the targets of %s are %s", version, d.targets())
 
@@ -167,7 +205,7 @@ def test_the_last_release_can_use_a_renewed_directory():
     old = release_build(LAST) + "/holdfast"
     with Directory() as d:
         run(old, "setup", "create", d.path, "n1", "10.0.0.2")
-        expect("warning" not in d.setup("renew"), "an unchanged directory got a warning")
+        expect("Saved" not in d.setup("renew"), "an unchanged directory counts as edited")
         expect(d.targets() == ["n1:7601", "10.0.0.2:7601"], "the targets are %s", d.targets())
         run(old, "setup", "add", d.path, "n3")
 
@@ -240,11 +278,11 @@ def test_a_changed_password_of_a_user_is_reported():
         d.setup("create", "n1")
         (d.path / "users").mkdir()
         (d.path / "users/shop.password").write_text("first\n")
-        expect("warning" not in d.setup("renew"), "a warning about a new user")
+        expect("has changed" not in d.setup("renew"), "a note about a new user")
         (d.path / "users/shop.password").write_text("mine\n")
         d.setup("renew", says="shop.password has changed")
         expect('"first"' in d.text("users/shop.bundle.old") and '"mine"' in d.text("users/shop.bundle"), "the bundles")
-        expect("warning" not in d.setup("renew"), "a second warning")
+        expect("has changed" not in d.setup("renew"), "a second note")
 
 
 def test_install_sets_a_leader_priority_and_a_new_bundle_keeps_it() -> None:

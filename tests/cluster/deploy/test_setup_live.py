@@ -118,12 +118,16 @@ def test_outdated_directory_and_installed_changes() -> None:
         s.start(2)
         old = shutil.copytree(s.dir, s.top / "old")
         said = s.setup("add", s.host(2), says="adds it as a voter")
-        expect("users/USER.bundle" in said and "warning" not in said, "%s", said)
+        expect("users/USER.bundle" in said and "outdated" not in said, "%s", said)
         s.install(2)
         s.expect_no_change("setup", "undo", s.dir, status=REFUSED, says="already installed")
-        s.tool("setup", "renew", old, says="but the directory does not list it")
-        s.tool("setup", "add", old, s.host(3), says="the directory is outdated: it has node 3")
-        s.tool("setup", "undo", old, says="Withdrew")
+        listed = (old / "cluster.json").read_text()
+        for verb, *words in ("renew",), ("add", s.host(3)), ("move", s.host(0), s.host(3)):
+            s.tool("setup", verb, old, *words, status=INPUT, says="would lack node 3")
+        expect((old / "cluster.json").read_text() == listed, "a refused command changed the directory")
+        s.tool("setup", "renew", old, "--accept-loss", says="but the directory does not list it")
+        s.tool("setup", "replace", old, s.host(1), says="bundle for node 4 ")
+        s.tool("setup", "undo", old, "--offline", says="Withdrew")
         (old / "password").write_text("former\n")
         s.tool("setup", "renew", old, says="rejects the login")
 
@@ -149,7 +153,7 @@ def test_quorum_and_unreachable_cluster() -> None:
         s.setup("undo")
         s.setup("remove", s.host(1), says="would lose its quorum without node 2")
         s.setup("undo")
-        expect("warning" not in s.setup("replace", s.host(2), says="is down. Installing"), "a right step got a warning")
+        expect("quorum" not in s.setup("replace", s.host(2), says="is down. Installing"), "a right step got a note")
         s.control("stop", 1)
         wait_for(lambda: "has no quorum" in s.setup("renew"), 10, "the leader to step down")
         s.control("stop", 0)
@@ -211,6 +215,9 @@ def test_create_and_add_can_be_repeated() -> None:
         (s.dir / "changes.json").unlink()  # As in a directory of version 0.4.
         s.expect_no_change(*create, s.host(2), "--if-not-exists", says="Unchanged:")
         s.expect_no_change(*add, "--names", "new", "--if-not-exists", status=INPUT, says="other names")
+        s.setup("renew", "--days", 9)
+        s.expect_no_change(*add, "--if-not-exists", says="Unchanged:")
+        s.expect_no_change(*add[:-1], 10, "--if-not-exists", status=INPUT, says="other names or days")
 
 
 def test_files_that_an_editor_has_saved() -> None:
