@@ -6,6 +6,7 @@
 #include "node/cli/setup/env_lines.h"
 #include "node/cli/setup/settings_edit.h"
 #include "node/settings/env_file.h"
+#include <inttypes.h>
 #include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
@@ -121,28 +122,44 @@ static enum ctl_exit check_credentials(const struct review *r, const struct bund
 
 /* ---- Other settings ---- */
 
-static void warn_about_variables(const struct review *r)
+/* The node works despite such a line, so the line does not delay a replacement or a recovery. */
+static enum ctl_exit report_ignored(struct path line, bool is_repair)
 {
-    static const char *const managed[] = {"node_id",     "members",        "cluster_name",    "listen",
-                                          "advertise",   "tls_only",       "peer_listen",     "peer_tls",
-                                          "metrics_tls", "metrics_listen", "requirepass_hash"};
-    const struct layout *l = r->layout;
-    for (size_t i = 0; i < countof(managed); i++)
-        if (variable(&r->env, managed[i]) != NULL)
-            ctl_note("%s sets %s to %s, which overrides the bundle", l->environment.text, managed[i],
-                     variable(&r->env, managed[i]));
-    env_lines_warn(l);
+    if (line.text[0] == '\0')
+        return CTL_OK;
+    return is_repair ? ctl_note("%s", line.text)
+                     : ctl_say(CTL_INPUT, "%s; nothing was changed, so correct or remove that line", line.text);
+}
+
+/* The operator may choose the addresses and the protocols, but not the node's identity or the password. */
+static enum ctl_exit check_variables(const struct review *r, const struct bundle *b)
+{
+    static const char *const chosen[] = {"members",     "listen",   "advertise",   "tls_only",
+                                         "peer_listen", "peer_tls", "metrics_tls", "metrics_listen"};
+    const struct path id = path_format("%" PRId64, b->node->id);
+    const struct settings_edit fixed[] = {
+        {"node_id", id.text}, {"cluster_name", b->roster.cluster}, {"requirepass_hash", b->password_hash.hex}};
+    const char *path = r->layout->environment.text;
+    for (const struct settings_edit *e = fixed; e < fixed + countof(fixed); e++)
+        if (variable(&r->env, e->name) != nullptr && strcmp(variable(&r->env, e->name), e->value) != 0)
+            return ctl_say(CTL_INPUT, "%s sets another %s than the bundle, and nothing was changed; remove that line",
+                           path, e->name);
+    for (size_t i = 0; i < countof(chosen); i++)
+        if (variable(&r->env, chosen[i]) != NULL)
+            ctl_note("%s sets %s to %s, which overrides the bundle", path, chosen[i], variable(&r->env, chosen[i]));
+    return CTL_OK;
 }
 
 /* The node is started with --data-dir. */
-static void warn_about_data_dir(const struct review *r)
+static struct path find_ignored_data_dir(const struct review *r)
 {
     const struct layout *l = r->layout;
     struct path wanted = overrides_effective(l, "data_dir");
-    if ((r->keeps_settings || variable(&r->env, "data_dir") != NULL) && wanted.text[0] != '\0' &&
-        !is_same_file(wanted.text, l->data_dir.text))
-        ctl_note("%s sets data_dir to %s, which has no effect: the node uses %s", source_of(r, "data_dir"), wanted.text,
-                 l->data_dir.text);
+    if ((!r->keeps_settings && variable(&r->env, "data_dir") == NULL) || wanted.text[0] == '\0' ||
+        is_same_file(wanted.text, l->data_dir.text))
+        return (struct path){""};
+    return path_format("%s sets data_dir to %s, which has no effect: the node uses %s", source_of(r, "data_dir"),
+                       wanted.text, l->data_dir.text);
 }
 
 enum ctl_exit overrides_check(const struct layout *l, const struct bundle *b, const struct bundle *previous,
@@ -150,7 +167,11 @@ enum ctl_exit overrides_check(const struct layout *l, const struct bundle *b, co
 {
     struct review r = {.layout = l, .keeps_settings = node_settings_match_cluster(l, b), .is_forced = is_forced};
     read_variables(l, &r.env);
-    warn_about_variables(&r);
-    warn_about_data_dir(&r);
-    return check_credentials(&r, b, previous != NULL ? previous : &(struct bundle){0});
+    bool is_repair = bundle_is_repair(b, previous);
+    enum ctl_exit status = check_variables(&r, b);
+    if (status == CTL_OK)
+        status = report_ignored(env_lines_find(l), is_repair);
+    if (status == CTL_OK)
+        status = report_ignored(find_ignored_data_dir(&r), is_repair);
+    return status == CTL_OK ? check_credentials(&r, b, previous != NULL ? previous : &(struct bundle){0}) : status;
 }

@@ -1,10 +1,12 @@
 /* startup.c - polls the node through its client port, so success also proves that the certificate works. */
 #include "node/cli/full/startup.h"
+#include "node/cli/base/loss.h"
 #include "node/client/fields.h"
 #include "node/cli/cluster/ask.h"
 #include "node/cli/cluster/members.h"
 #include "node/cli/full/admission.h"
 #include "node/cli/full/loaded.h"
+#include "node/cli/setup/credentials.h"
 #include "node/health/policies.h"
 #include "store/base/clock.h"
 #include <inttypes.h>
@@ -153,6 +155,17 @@ static void print_silent(const struct startup *s)
            "firewall.\n");
 }
 
+/* A failure would stop a script that replaces or recovers several nodes. `holdfast status` reports the policy later. */
+static void report_unenforced(const struct startup *s)
+{
+    struct path text = path_format("the node has inherited %s from the cluster, but cannot enforce it; %s",
+                                   s->unenforced, policies_advice(s->unenforced));
+    if (s->wish.goal == STARTUP_VOTER && !bundle_is_repair(s->bundle, nullptr))
+        loss_report(CTL_INPUT, "%s", text.text);
+    else
+        ctl_note("%s", text.text);
+}
+
 static enum ctl_exit report_done(struct startup *s)
 {
     struct path prefix = layout_command_prefix(s->service->layout);
@@ -163,8 +176,7 @@ static enum ctl_exit report_done(struct startup *s)
     }
     print_node(s, s->wish.goal == STARTUP_VOTER ? "has joined the cluster as a voter" : "is serving clients");
     if (s->unenforced[0] != '\0')
-        ctl_note("the node has inherited %s from the cluster, but cannot enforce it; %s", s->unenforced,
-                 policies_advice(s->unenforced));
+        report_unenforced(s);
     printf("Web UI: https://%s\n", machine_address(s->bundle->node, PORT_WEB).text);
     probe_other_machines(s);
     if (s->silent.n > 0)
@@ -192,7 +204,7 @@ static enum ctl_exit report_denial(const struct startup *s)
     print_node(s, "is running, but its state is unknown, because it rejected the login");
     printf("The reply was: %s\nNext: check that the node has peer_tls = require, and install its current bundle.\n",
            s->reason);
-    return s->wish.is_installing ? CTL_REFUSED : CTL_OK;
+    return CTL_REFUSED;
 }
 
 static enum ctl_exit report_exit(const struct startup *s)
@@ -227,6 +239,8 @@ enum ctl_exit startup_await(const struct ctl *ctl, const struct service *service
 {
     struct startup s = {.ctl = *ctl, .service = service, .bundle = b, .wish = wish};
     s.ctl.timeout_ms = PROBE_MS;
+    if (!wish.is_installing && !bundle_has_password(b) && credentials_use(service->layout, b, b) != CTL_OK)
+        return CTL_OUTPUT;
     fflush(stdout);
     for (uint64_t deadline_ms = clock_monotonic_ms() + ctl->timeout_ms;; poll(NULL, 0, POLL_MS)) {
         probe_readiness(&s);

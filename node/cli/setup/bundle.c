@@ -24,6 +24,11 @@ const char *bundle_user(const struct bundle *b)
     return b->user != NULL ? b->user : BUNDLE_USER_DEFAULT;
 }
 
+bool bundle_is_repair(const struct bundle *b, const struct bundle *previous)
+{
+    return b->node->predecessors[0] != 0 && (previous == nullptr || previous->node->id != b->node->id);
+}
+
 bool bundle_has_password(const struct bundle *b)
 {
     return b->password != nullptr && b->password[0] != '\0';

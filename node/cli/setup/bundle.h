@@ -42,6 +42,9 @@ struct bundle {
 
 const char *bundle_user(const struct bundle *b);
 bool bundle_has_password(const struct bundle *b);
+/* True if the bundle is for a replacement or a recovery that this machine has not installed yet. `previous` is the
+ * installed bundle of the same cluster, or NULL. */
+bool bundle_is_repair(const struct bundle *b, const struct bundle *previous);
 struct bundle_hash bundle_hash_of(const char *password);
 /* Users with bundles have names that can be part of a file name. */
 bool bundle_allows_user(const char *name);

@@ -112,21 +112,6 @@ enum ctl_exit credentials_use(const struct layout *l, const struct bundle *b, co
     return status;
 }
 
-enum ctl_exit credentials_check(const struct layout *l, const struct bundle *b, const struct bundle *previous)
-{
-    char why[TLS_WHY_MAX];
-    struct part parts[PARTS_N];
-    enum ctl_exit status = open_parts(l, b, previous, parts);
-    if (status == CTL_OK && !load(parts, b->node, why))
-        status = reject(parts, b->node, why);
-    for (size_t i = 0; i < PARTS_N; i++)
-        if (parts[i].fd >= 0)
-            close(parts[i].fd);
-    return status;
-}
-
-/* ---- Warnings ---- */
-
 static void remove_names_of(struct names *set, const char *pem)
 {
     struct certificate c = {0};
@@ -139,7 +124,7 @@ static void remove_names_of(struct names *set, const char *pem)
 }
 
 /* Names that the previous bundle also had were removed on purpose. */
-static void warn_about_names(const struct layout *l, const struct bundle *b, const struct bundle *previous)
+static enum ctl_exit check_names(const struct layout *l, const struct bundle *b, const struct bundle *previous)
 {
     struct certificate installed = {0};
     struct names lost = {.n = 0};
@@ -148,27 +133,38 @@ static void warn_about_names(const struct layout *l, const struct bundle *b, con
     certificate_release(&installed);
     remove_names_of(&lost, previous->cert);
     remove_names_of(&lost, b->cert);
-    if (lost.n > 0)
-        ctl_note("the bundle's certificate lacks names that %s has; to add them, run 'holdfast setup renew DIR "
-                 "--names %s'",
-                 l->cert.text, path_quote(names_format(&lost).text).text);
+    if (lost.n == 0)
+        return CTL_OK;
+    struct path text = path_format("the bundle's certificate lacks names that %s has; to add them, run 'holdfast setup "
+                                   "renew DIR --names %s'",
+                                   l->cert.text, path_quote(names_format(&lost).text).text);
+    if (bundle_is_repair(b, previous))
+        return ctl_note("%s", text.text);
+    return ctl_say(CTL_INPUT, "%s; to give them up, delete that file; nothing was changed", text.text);
 }
 
-static void warn_about_new_ca(const struct layout *l, const struct bundle *b)
+enum ctl_exit credentials_check(const struct layout *l, const struct bundle *b, const struct bundle *previous)
+{
+    char why[TLS_WHY_MAX];
+    struct part parts[PARTS_N];
+    enum ctl_exit status = open_parts(l, b, previous, parts);
+    if (status == CTL_OK && !load(parts, b->node, why))
+        status = reject(parts, b->node, why);
+    for (size_t i = 0; i < PARTS_N; i++)
+        if (parts[i].fd >= 0)
+            close(parts[i].fd);
+    bool replaces_certificate = previous != NULL && strcmp(previous->cert, b->cert) != 0;
+    return status == CTL_OK && replaces_certificate ? check_names(l, b, previous) : status;
+}
+
+void credentials_warn(const struct layout *l, const struct bundle *b, const struct bundle *previous)
 {
     struct certificate authorities = {0}, fresh = {0};
-    if (certificate_peek(&authorities, path_format("%s/" CLIENT_CA_FILE, l->dir.text).text) &&
+    if (previous != NULL && strcmp(previous->cert, b->cert) != 0 &&
+        certificate_peek(&authorities, path_format("%s/" CLIENT_CA_FILE, l->dir.text).text) &&
         certificate_parse(&fresh, b->cert) && !certificate_is_issued_by(&fresh, &authorities))
         ctl_note("the bundle's certificate comes from a CA that this machine did not trust before; nodes "
                  "and clients that lack that CA cannot open connections to this node until they get new bundles");
     certificate_release(&authorities);
     certificate_release(&fresh);
-}
-
-void credentials_warn(const struct layout *l, const struct bundle *b, const struct bundle *previous)
-{
-    if (previous == NULL || strcmp(previous->cert, b->cert) == 0)
-        return;
-    warn_about_names(l, b, previous);
-    warn_about_new_ca(l, b);
 }

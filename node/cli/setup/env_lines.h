@@ -2,5 +2,8 @@
 #pragma once
 #include "node/cli/setup/layout.h"
 
-/* Warns on standard error. Checks backup.env, and the node's environment file if the layout has a node. */
-void env_lines_warn(const struct layout *l);
+/* Describes the first such line of the node's file, or returns "". A line of backup.env is only a note, because no
+ * `setup` command uses that file. */
+struct path env_lines_find(const struct layout *l);
+/* Reports such a line as a loss, and then returns false. */
+bool env_lines_warn(const struct layout *l);

@@ -263,7 +263,9 @@ def test_edits_on_a_machine_are_kept_or_reported():
         n1.run(own % "n1 public")
         expect_unchanged(n1, INPUT, "Delete it to use the bundle's certificate")
         n1.run("cat own/node-1.key >/etc/holdfast/node.key; " + INSTALL, says="Kept your version")
-        n1.run("holdfast setup renew cluster; " + INSTALL, says="--names public")
+        n1.run("holdfast setup renew cluster")
+        expect_unchanged(n1, INPUT, "--names public")
+        n1.run("holdfast setup renew cluster --names public; " + INSTALL)
         n1.run("chmod 600 /etc/holdfast/node.key; holdfast setup renew cluster; " + INSTALL, says="and 600")
 
         n1.run("holdfast cert authority next; cp next/ca.* cluster/; holdfast setup renew cluster")

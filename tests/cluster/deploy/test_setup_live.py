@@ -268,11 +268,22 @@ def test_users_and_worker_hosts() -> None:
         s.expect_no_change(*worker, "--if-not-exists", status=REFUSED, says="disabled")
 
 
-def test_ignored_variables_are_reported() -> None:
+def test_lines_without_effect_fail() -> None:
     with site() as s:
         s.start(2)
-        with (s.top / f"m0/holdfast-{s.ports[0]}.env").open("a") as file:
-            file.write("export HOLDFAST_MAX_CLIENTS=77\nMAX_CLIENTS=77\n")
+        variables = s.top / f"m0/holdfast-{s.ports[0]}.env"
+        install = ("setup", "install", s.bundle(0), "--into", s.top / "m0")
+        for line, says in (("export HOLDFAST_MAX_CLIENTS=77", ".env:1 has no effect"),
+                           ("HOLDFAST_DATA_DIR=/elsewhere", "sets data_dir to /elsewhere"),
+                           ("HOLDFAST_REQUIREPASS_HASH=" + 64 * "a", "another requirepass_hash"),
+                           ("MAX_CLIENTS=77", "without the prefix HOLDFAST_")):
+            variables.write_text(line + "\n")
+            expect("Installed" not in s.tool(*install, status=INPUT, says=says), "%s was refused too late", line)
         for verb in "restart", "start":
-            said = s.control(verb, 0, says=".env:2 has no effect")
-            expect("without the prefix HOLDFAST_" in said, "%s", said)
+            s.control(verb, 0, status=INPUT, says="without the prefix HOLDFAST_")
+        s.install(0)
+
+        s.setup("replace", s.host(1), s.host(2))
+        (s.top / "m2").mkdir(0o700)
+        (s.top / f"m2/holdfast-{s.ports[2]}.env").write_text("HOLDFAST_SEGMENT_BYTES=1m\nMAX_CLIENTS=77\n")
+        s.tool("setup", "install", s.bundle(2), "--into", s.top / "m2", says="as a voter")

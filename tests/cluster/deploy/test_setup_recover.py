@@ -310,7 +310,7 @@ def test_new_machines_enforce_the_policy() -> None:
             'audit_file = /root/audit/events' 'tls_client_certs = yes' >>/root/node/holdfast.conf
             holdfast setup restart {INTO}""")
         m.run("holdfast setup add cluster n2")
-        install(m, "n2", says="has inherited audit_file from the cluster, but cannot enforce it")
+        install(m, "n2", status=8, says="has inherited audit_file from the cluster, but cannot enforce it")
         m.on("n2", "mkdir /root/audit")
         m.on("n3", "mkdir /root/audit")
         m.run("holdfast setup replace cluster n1 n3")
