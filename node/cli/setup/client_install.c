@@ -5,6 +5,7 @@
 #include "node/cli/setup/client_files.h"
 #include "node/cli/setup/client_login.h"
 #include "node/cli/setup/env_lines.h"
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -105,6 +106,11 @@ static enum ctl_exit install(const struct ctl *ctl, const struct layout *l, cons
     struct client_plan p;
     struct login_verdict v = {LOGIN_INVALID};
     enum ctl_exit status = client_plan_init(&p, l, b, option_given(ctl->options, "force"));
+    if (status == CTL_OK && p.replaced_node != 0)
+        status = ctl_say(CTL_INPUT,
+                         "this bundle comes from an old copy of the cluster's directory, and nothing was changed: "
+                         "it lists node %" PRId64 ", which has been replaced; install the current bundle",
+                         p.replaced_node);
     if (status == CTL_OK)
         status = try_bundle(ctl, l, &p, &v);
     if (status == CTL_OK)
@@ -121,11 +127,11 @@ enum ctl_exit client_install(const struct ctl *ctl, const struct bundle *b)
     enum ctl_exit status = layout_for_client(&l, option_text(ctl->options, "into"));
     if (status == CTL_OK)
         status = layout_open(&l);
+    /* An administrator's password would outlive the machine's node, whose certificate is such a login already. */
+    const struct bundle without_user = {.roster = b->roster, .ca = b->ca, .password = b->password};
     if (status == CTL_OK && b->user != nullptr && strcmp(b->user, BUNDLE_USER_DEFAULT) != 0 &&
         client_files_has_node_login(&l, b) && client_login_is_administrator(ctl, &l, b))
-        return ctl_note("the password of the administrator %s was not installed, because it would outlive this "
-                        "machine's node; the node's certificate is an administrator's login already",
-                        b->user);
+        b = &without_user;
     if (status == CTL_OK && !option_given(ctl->options, "force"))
         status = client_files_check(&l, b);
     if (status == CTL_OK)

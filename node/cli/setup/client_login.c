@@ -1,5 +1,6 @@
 /* client_login.c - a node that is cut off judges a login by its old copy of the users, so the nodes vote. */
 #include "node/cli/setup/client_login.h"
+#include "node/cli/base/loss.h"
 #include "node/cli/base/text.h"
 #include "node/cli/base/view.h"
 #include "node/cli/setup/client_files.h"
@@ -188,7 +189,7 @@ struct progress {
     int64_t password_left_ms; /* -1 unless this host has an old password. */
 };
 
-/* A cluster without a password records no hosts, which is not worth a warning. */
+/* A cluster without a password records no hosts, which is not worth a note. */
 static struct progress report(struct client *c, const char *host, const char *address)
 {
     struct resp_value *reply = NULL;
@@ -212,9 +213,10 @@ static void print_progress(struct progress p, const char *user)
     struct path bundle =
         strcmp(user, BUNDLE_USER_DEFAULT) == 0 ? path_format(MACHINE_CLIENT_BUNDLE) : path_format("%s.bundle", user);
     if (p.password_left_ms >= 0)
-        ctl_note("this host has the old password of the user %s, which the cluster rejects when the rotation "
-                 "ends, in %s at the latest; install the new %s, which 'holdfast user rotate' has written",
-                 user, duration_text((p.password_left_ms + 999) / 1000 * 1000, false).text, bundle.text);
+        loss_report(CTL_REFUSED,
+                    "this host has the old password of the user %s, which the cluster rejects when the rotation "
+                    "ends, in %s at the latest; install the new %s, which 'holdfast user rotate' has written",
+                    user, duration_text((p.password_left_ms + 999) / 1000 * 1000, false).text, bundle.text);
     else if (p.n_awaited > 0)
         puts("This host has the new password. 'holdfast user show' lists the hosts that still have the old one.");
 }

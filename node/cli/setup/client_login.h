@@ -19,6 +19,6 @@ struct login_verdict client_login_try_bundle(const struct ctl *ctl, const struct
 bool client_login_is_administrator(const struct ctl *ctl, const struct layout *l, const struct bundle *b);
 /* Tries the installed profile. Both functions ignore the logins in the environment. */
 struct login_verdict client_login_try_profile(const struct ctl *ctl, const struct layout *l);
-/* Reports which password the installed profile has. A failure is only a warning, and so is a password that a rotation
- * is replacing. */
+/* Reports which password the installed profile has. A failure is only a note. A password that a rotation is replacing
+ * is reported as a loss. */
 void client_login_report(const struct ctl *ctl, const struct layout *l);

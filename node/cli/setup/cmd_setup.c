@@ -535,7 +535,8 @@ const struct ctl_command setup_command = {
         .exits = "0\tThe command succeeded. A node may still be waiting for a quorum.\n"
                  "1\tThe node exited after it was started.\n"
                  "3\tThe node could not join, because the cluster is unavailable.\n"
-                 "5\tThe cluster rejected the node, its certificate or the login, or a recovery would lose data.\n"
+                 "5\tThe cluster rejected the node, its certificate or the login, a rotation is replacing the installed "
+                 "password, or a recovery would lose data.\n"
                  "7\tA file could not be written, or the node could not be started.\n"
                  "8\tThe directory or the bundle is unusable or outdated, does not fit this machine, or would lose something.\n"
                  "9\tThe node was not ready within --timeout. It keeps running."}};

@@ -190,7 +190,7 @@ def test_no_rotation_locks_out_silently_slow() -> None:
         m.run("holdfast user rotate t; holdfast user show t", says="in use by")
         for valid in "old", "cluster/users/t.password":
             m.run(f"holdfast user rotate t --now --password-file {valid}", REFUSED, "already has the password")
-        install(m, "w1", "stale", says="at the latest; install the new t.bundle")
+        install(m, "w1", "stale", status=REFUSED, says="at the latest; install the new t.bundle")
         install(m, "w1", "users/t")
         m.run("holdfast user rotate t --finish", REFUSED, "still waiting")
         install(m, "n1", "users/t", "--into /etc/holdfast/t")

@@ -287,3 +287,20 @@ def test_lines_without_effect_fail() -> None:
         (s.top / "m2").mkdir(0o700)
         (s.top / f"m2/holdfast-{s.ports[2]}.env").write_text("HOLDFAST_SEGMENT_BYTES=1m\nMAX_CLIENTS=77\n")
         s.tool("setup", "install", s.bundle(2), "--into", s.top / "m2", says="as a voter")
+
+
+def test_a_bundle_of_a_client_takes_effect_or_fails() -> None:
+    with site() as s:
+        s.start(2)
+        s.tool("user", "add", "ops", "--role", "admin", "--all-keys")
+        old = shutil.copytree(s.dir, s.top / "old")
+        s.setup("replace", s.host(1), s.host(2))
+        s.tool("setup", "install", s.dir / "users/ops.bundle", "--into", s.top / "m0", says="only the addresses")
+        expect(s.host(2) in (s.top / "m0/client.conf").read_text(), "the profile lacks the new address")
+        expect(not list(s.top.glob("m0/*password*")), "a node's machine has a password")
+
+        into = ("--into", s.top / "worker")
+        s.tool("setup", "install", s.dir / "client.bundle", *into)
+        for _ in range(3):  # Its serial is then the higher one.
+            s.tool("setup", "renew", old, "--offline")
+        s.tool("setup", "install", old / "client.bundle", *into, status=INPUT, says="an old copy")
