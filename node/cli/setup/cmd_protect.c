@@ -79,20 +79,34 @@ static enum ctl_exit adopt_secret(const char *path, struct file_access access)
     return status != CTL_OK ? status : ctl_note("kept the secret in %s", path);
 }
 
-static enum ctl_exit protect(const struct target *t, const struct secret *s)
+static struct path secret_path(const struct target *t, const struct secret *s)
 {
-    const struct path file = path_format("%s/%s", t->directory.text, s->file);
+    return path_format("%s/%s", t->directory.text, s->file);
+}
+
+static enum ctl_exit check(const struct target *t, const struct secret *s)
+{
+    const struct path file = secret_path(t, s);
     const struct settings_edit edits[] = {{s->setting, file.text}, {s->rivals[0]}, {s->rivals[1]}};
     size_t n_edits = s->rivals[0] != nullptr ? countof(edits) : 1;
-    bool has_settings = !S_ISDIR(t->stat.st_mode);
-    const char *conflict = has_settings ? settings_conflict(t->path.text, edits, n_edits) : nullptr;
+    const char *conflict = S_ISDIR(t->stat.st_mode) ? nullptr : settings_conflict(t->path.text, edits, n_edits);
     if (conflict != nullptr)
         return ctl_say(CTL_INPUT, "%s already sets %s; leave out '%s'", t->path.text, conflict, s->file);
+    char *text = file_read(file.text);
+    bool is_empty = text != nullptr && text[strspn(text, " \t\r\n")] == '\0';
+    free(text);
+    return is_empty ? ctl_say(CTL_INPUT, "%s is empty; copy the file of another node, or delete it", file.text)
+                    : CTL_OK;
+}
+
+static enum ctl_exit protect(const struct target *t, const struct secret *s)
+{
+    const struct path file = secret_path(t, s);
     enum ctl_exit status = (file_exists(file.text) ? adopt_secret : create_secret)(file.text, access_for_node(t));
     if (status != CTL_OK)
         return status;
-    if (has_settings)
-        return settings_apply(t->path.text, edits, 1,
+    if (!S_ISDIR(t->stat.st_mode))
+        return settings_apply(t->path.text, &(struct settings_edit){s->setting, file.text}, 1,
                               (struct file_access){t->stat.st_mode & 0777, t->stat.st_uid, t->stat.st_gid});
     printf("export %s=%s\n", s->variable, path_quote(file.text).text);
     return CTL_OK;
@@ -105,6 +119,8 @@ static enum ctl_exit cmd_protect(struct ctl *ctl)
         if (find_secret(ctl->argv[i]) == nullptr)
             return ctl_say(CTL_USAGE, "unknown secret '%s': expected password or peer-secret", ctl->argv[i]);
     enum ctl_exit status = find_target(ctl->argv[0], &target);
+    for (int i = 1; i < ctl->argc && status == CTL_OK; i++)
+        status = check(&target, find_secret(ctl->argv[i]));
     for (int i = 1; i < ctl->argc && status == CTL_OK; i++)
         status = protect(&target, find_secret(ctl->argv[i]));
     return status;
@@ -127,5 +143,5 @@ const struct ctl_command protect_command = {
         .examples = "eval \"$(holdfast protect secrets/ password peer-secret)\"",
         .exits = "0\tThe secrets exist.\n"
                  "7\tA file could not be written.\n"
-                 "8\tA file cannot be read, or the settings already have another secret."}};
+                 "8\tA file is empty or cannot be read, or the settings already have another secret."}};
 // clang-format on

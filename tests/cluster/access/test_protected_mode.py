@@ -84,6 +84,8 @@ def test_the_command_in_the_refusal_works_as_printed() -> None:
         expect(modes == {0o600}, "the modes are %s", modes)
         settings.write_text("requirepass = mine\n")
         run(HOLDFAST, "protect", settings, "password", status=8, says="already sets requirepass")
+        (directory / "peer-secret").write_text("")
+        run(HOLDFAST, "protect", directory, "password", "peer-secret", status=8, says="peer-secret is empty")
 
 
 def test_the_check_sees_the_credentials_of_the_running_unit() -> None:
