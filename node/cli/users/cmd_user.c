@@ -189,6 +189,7 @@ static enum ctl_exit change_user(struct user_call *call, const struct account *a
 {
     struct buf rules = {0};
     enum ctl_exit status = keeps_permissions ? CTL_OK : change_permissions(call, a, &rules);
+    call->sets_permissions = !keeps_permissions;
     read_quota(call->ctl->options, &rules);
     if (status == CTL_OK)
         status = set_user(call, &rules);
@@ -286,7 +287,10 @@ static enum ctl_exit switch_user(struct user_call *call, const char *rule)
 
 static enum ctl_exit enable(struct user_call *call)
 {
-    enum ctl_exit status = switch_user(call, "on");
+    struct account a;
+    enum ctl_exit status = account_find(call->users, call->name, &a) ? user_check_revocation(call, &a) : CTL_OK;
+    if (status == CTL_OK)
+        status = switch_user(call, "on");
     if (status == CTL_OK)
         printf("Enabled the user %s.\n", call->name);
     return status;
@@ -456,9 +460,14 @@ static const struct ctl_verb disable_verb = {
         .examples = "holdfast user disable ann"}};
 
 static const struct ctl_verb enable_verb = {
-    .name = "enable", .usage = "NAME", .args_min = 1, .args_max = 1, .run = run, .options = OPTIONS(OPTION_DIR),
+    .name = "enable", .usage = "NAME", .args_min = 1, .args_max = 1, .run = run,
+    .options = OPTIONS(OPTION_DIR, {"yes", .letter = 'y', .help = "Enable the user as it is, whatever the directory says."}),
     .help = {
         .summary = "Accept the logins of a disabled user again",
+        .details = "A user from a backup may have a password or permissions that were revoked since. The command "
+                   "therefore refuses if the cluster's directory has removed the user, or has another password or "
+                   "other permissions. 'holdfast user rotate --now' and 'holdfast user change' replace them. It also "
+                   "refuses if 'holdfast setup' made the cluster, and the directory is not found.",
         .omits_output = true,
         .examples = "holdfast user enable ann"}};
 

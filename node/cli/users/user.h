@@ -12,6 +12,7 @@ struct user_call {
     struct user_files files;
     struct resp_value *users; /* The reply of ACL LIST. */
     const char *name;         /* The verb's argument, or NULL. */
+    bool sets_permissions;    /* The verb replaces the user's permissions. */
 };
 
 enum ctl_exit user_list(struct user_call *call);

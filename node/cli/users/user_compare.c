@@ -1,9 +1,11 @@
 /* user_compare.c - a verb records only the user that it has changed. The others may have come back from a backup, and
  * must not replace their entries. */
 #include "node/cli/users/user_compare.h"
+#include "node/cli/base/loss.h"
 #include "node/cli/cluster/ask.h"
 #include "node/cli/setup/inventory_bundles.h"
 #include "node/cli/setup/user_record.h"
+#include "node/cli/users/role.h"
 #include "node/client/fields.h"
 #include "node/settings/settings_file.h"
 #include <libgen.h>
@@ -17,6 +19,96 @@ static bool accepts_file(const struct inventory *v, const struct account *a)
     return bundle_allows_user(a->name) &&
            settings_read_secret(inventory_password_path(v, a->name).text, password, sizeof password, why) &&
            account_has_password(a, password);
+}
+
+/* The result borrows from `line`. */
+static struct account recorded_account(const char *rules, struct buf *line)
+{
+    buf_append(line, "user - ", strlen("user - "));
+    buf_append(line, rules, strlen(rules));
+    return account_parse(buf_bytes(line));
+}
+
+/* ---- Revocations ---- */
+
+enum revocation { REVOKED_NOTHING, REVOKED_USER, REVOKED_PASSWORD, REVOKED_PERMISSIONS };
+
+/* The password of default may be that of the nodes' settings. */
+static bool has_other_password(const struct inventory *v, const struct account *a, const char *rules)
+{
+    if (user_record_file_hash(v, a->name).text[0] != '\0')
+        return a->takes_any_password ? strcmp(a->name, BUNDLE_USER_DEFAULT) != 0
+                                     : a->n_passwords > 1 || !accepts_file(v, a);
+    struct bytes rest = bytes_at(a->line.base, a->line.len - a->rules.len);
+    for (struct bytes word; rules != nullptr && role_next(&rest, ' ', &word);)
+        if ((word.base[0] == '#' || bytes_is_word(word, "nopass")) &&
+            memmem(rules, strlen(rules), word.base, word.len) == nullptr)
+            return true;
+    return false;
+}
+
+/* Finds what a disabled user has although the directory has given it up, as after the restore of a backup. */
+static enum revocation find_revocation(const struct inventory *v, const struct account *a, const json_t *entry)
+{
+    const char *rules = json_string_value(json_object_get(entry, "rules"));
+    bool had_file = json_string_length(json_object_get(entry, "file")) > 0;
+    struct buf line = {0};
+    if (a->is_enabled)
+        return REVOKED_NOTHING;
+    if ((had_file || json_is_null(json_object_get(entry, "rules"))) &&
+        user_record_file_hash(v, a->name).text[0] == '\0')
+        return REVOKED_USER;
+    if (has_other_password(v, a, rules))
+        return REVOKED_PASSWORD;
+    bool differs = rules != nullptr && !bytes_equal(recorded_account(rules, &line).rules, a->rules);
+    buf_release(&line);
+    return differs ? REVOKED_PERMISSIONS : REVOKED_NOTHING;
+}
+
+/* Continues the sentence "the user NAME". */
+static struct path describe_revocation(const struct inventory *v, const char *name, enum revocation what)
+{
+    struct path target = path_format("%s --dir %s", path_quote(name).text, path_quote(v->dir).text);
+    if (what == REVOKED_USER)
+        return path_format("was removed from the directory, and still has its old password; run 'holdfast user "
+                           "remove', or give it a new password with: holdfast user rotate --now %s",
+                           target.text);
+    if (what == REVOKED_PASSWORD)
+        return path_format("has another password than the directory, which may have been revoked; to replace it, run: "
+                           "holdfast user rotate --now %s",
+                           target.text);
+    return path_format("has other permissions than the directory has recorded, which may have been revoked; set the "
+                       "right ones with 'holdfast user change %s'",
+                       target.text);
+}
+
+static bool is_from_setup(const struct ctl *ctl)
+{
+    struct resp_value *setting = NULL;
+    client_call(ctl->client, false, 3, (const char *const[]){"CONFIG", "GET", "cluster_name"}, NULL, &setting);
+    bool is_named = user_files_names_setup_cluster(setting);
+    resp_value_free(setting);
+    return is_named;
+}
+
+enum ctl_exit user_check_revocation(const struct user_call *call, const struct account *a)
+{
+    const struct inventory *v = &call->files.inventory;
+    json_t *record = nullptr;
+    if (!call->files.has_inventory)
+        return a->is_enabled || !is_from_setup(call->ctl)
+                   ? CTL_OK
+                   : loss_foresee(CTL_REFUSED, call->ctl->options, "yes",
+                                  "%s may have a revoked password or permissions, which only the cluster's directory "
+                                  "can rule out; name the directory with --dir DIR",
+                                  a->name);
+    enum ctl_exit status = user_record_read(v, &record);
+    enum revocation what = find_revocation(v, a, json_object_get(record, a->name));
+    json_decref(record);
+    if (status != CTL_OK || what == REVOKED_NOTHING)
+        return status;
+    return loss_foresee(CTL_REFUSED, call->ctl->options, "yes", "the user %s %s", a->name,
+                        describe_revocation(v, a->name, what).text);
 }
 
 /* ---- Recording ---- */
@@ -48,6 +140,26 @@ static bool record_user(const struct inventory *v, const struct resp_value *befo
     return changes;
 }
 
+/* A verb that leaves the user disabled must not record what the directory has revoked, or `user enable` would accept it. */
+static bool record_own_user(const struct user_call *call, const struct resp_value *now, int64_t revision,
+                            json_t *record)
+{
+    const struct inventory *v = &call->files.inventory;
+    struct account a, before;
+    json_t *old = json_object_get(record, call->name);
+    bool stays =
+        account_find(call->users, call->name, &before) && !before.is_enabled && account_find(now, call->name, &a);
+    enum revocation what = stays ? find_revocation(v, &a, old) : REVOKED_NOTHING;
+    const char *rules = json_string_value(json_object_get(old, "rules"));
+    bool keeps_rules =
+        what != REVOKED_NOTHING && rules != nullptr && strchr(rules, ' ') != nullptr && !call->sets_permissions;
+    if (what == REVOKED_USER)
+        return false;
+    json_t *kept = keeps_rules ? json_sprintf("off%s", strchr(rules, ' ')) : nullptr;
+    bool changes = record_user(v, call->users, now, call->name, revision, record);
+    return (kept != nullptr && json_object_set_new(json_object_get(record, call->name), "rules", kept) == 0) || changes;
+}
+
 /* Also records the users of which an earlier version has left only a password file, if that password is current. */
 static enum ctl_exit record_change(struct user_call *call, int64_t revision)
 {
@@ -57,7 +169,7 @@ static enum ctl_exit record_change(struct user_call *call, int64_t revision)
     enum ctl_exit status = user_files_lock(&call->files);
     if (status == CTL_OK && (status = user_record_read(v, &record)) == CTL_OK)
         status = account_list(call->ctl, &now);
-    bool changes = status == CTL_OK && record_user(v, call->users, now, call->name, revision, record);
+    bool changes = status == CTL_OK && record_own_user(call, now, revision, record);
     for (int64_t i = 0; status == CTL_OK && i < now->n; i++) {
         const struct account a = account_at(now, i);
         if (json_object_get(json_object_get(record, a.name), "revision") == NULL && a.n_passwords == 1 &&
@@ -77,13 +189,11 @@ static enum ctl_exit record_change(struct user_call *call, int64_t revision)
 
 static enum ctl_exit run_unrecorded(struct user_call *call, enum ctl_exit (*verb)(struct user_call *call))
 {
-    struct resp_value *setting = NULL;
-    client_call(call->ctl->client, false, 3, (const char *const[]){"CONFIG", "GET", "cluster_name"}, NULL, &setting);
+    bool has_directory = is_from_setup(call->ctl);
     enum ctl_exit status = verb(call);
-    if (status == CTL_OK && user_files_names_setup_cluster(setting))
+    if (status == CTL_OK && has_directory)
         ctl_note("a recovery may undo this change, because the cluster's directory has not recorded it; "
                  "if you have that directory, run 'holdfast user list' there, and follow its advice");
-    resp_value_free(setting);
     return status;
 }
 
@@ -111,9 +221,7 @@ enum ctl_exit user_run_and_record(struct user_call *call, enum ctl_exit (*verb)(
 static bool has_recorded_rules(const struct account *a, const char *recorded)
 {
     struct buf line = {0};
-    buf_append(&line, "user - ", strlen("user - "));
-    buf_append(&line, recorded, strlen(recorded));
-    const struct account then = account_parse(buf_bytes(&line));
+    const struct account then = recorded_account(recorded, &line);
     bool is_same = then.is_enabled == a->is_enabled && then.quota == a->quota && bytes_equal(then.rules, a->rules);
     buf_release(&line);
     return is_same;
@@ -133,6 +241,8 @@ static struct path difference_of(const struct inventory *v, const struct resp_va
                                                        "anew, run: holdfast user remove %s",
                                                        target.text)
                                          : (struct path){""};
+    if (find_revocation(v, &a, entry) != REVOKED_NOTHING)
+        return describe_revocation(v, name, find_revocation(v, &a, entry));
     if (has_file && !a.takes_any_password && !accepts_file(v, &a))
         return path_format("has another password than the directory, and either one may have leaked; to replace both, "
                            "run: holdfast user rotate %s --now --dir %s",

@@ -5,7 +5,9 @@
 
 /* Runs a verb that changes the user call->name, and then records that user. */
 enum ctl_exit user_run_and_record(struct user_call *call, enum ctl_exit (*verb)(struct user_call *call));
-/* Warns on standard error about each difference of call->name, or of all users if that is NULL. */
+/* Refuses to enable a user with a password or permissions that the directory has given up, unless --yes is given. */
+[[nodiscard]] enum ctl_exit user_check_revocation(const struct user_call *call, const struct account *a);
+/* Prints a note about each difference of call->name, or of all users if that is NULL. */
 void user_warn_about_differences(const struct user_call *call);
 /* The same as notes of `holdfast status`, if its profile is that of a cluster's directory. */
 void user_note_differences(const struct ctl *ctl, struct report *r);

@@ -158,6 +158,11 @@ static enum ctl_exit rotate(struct user_call *call, const struct account *a, con
         return status;
     if (grace_ms > 0 && !is_resumed && awaits_hosts(recorded))
         return reject_second(call, recorded);
+    if (grace_ms > 0 && !is_resumed && !a->is_enabled)
+        return ctl_say(CTL_REFUSED,
+                       "%s is disabled, so its old password may have been revoked, and nothing was changed; reject "
+                       "that password with --now, or enable the user first",
+                       a->name);
     if (grace_ms > 0 && a->takes_any_password)
         return ctl_say(CTL_REFUSED,
                        "%s has no password yet, so a password locks out its clients at once; give them the "
@@ -184,6 +189,8 @@ static enum ctl_exit rotate(struct user_call *call, const struct account *a, con
         status = user_files_publish(&call->files, call->ctl, a->name);
     if (status == CTL_OK)
         print_result(call, a->n_passwords > (is_resumed ? 1 : 0) ? grace_ms : 0);
+    if (status == CTL_OK && !a->is_enabled)
+        printf("The user is disabled. First run: holdfast user enable %s\n", a->name);
     resp_value_free(reply);
     buf_release(&hosts);
     return status;

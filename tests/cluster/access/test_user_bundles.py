@@ -240,7 +240,7 @@ def test_advice_without_the_user_default_slow() -> None:
         m.run("holdfast user add ops --role admin --all-keys; holdfast user disable default --user ops")
         install(m, "n1", "users/ops", "--into /root/ops")
 
-        expect("warning" not in m.run("holdfast user rotate ops --now"), "a rotation counts as an edit")
+        expect("has changed" not in m.run("holdfast user rotate ops --now"), "a rotation counts as an edit")
         as_ops = "HOLDFAST_PROFILE=/root/ops/client.conf holdfast"
         for command in "get k", "status", "ping":
             said = m.on("n1", f"{as_ops} {command}", REFUSED, "install the current bundle of the user ops")

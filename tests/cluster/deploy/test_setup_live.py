@@ -1,6 +1,7 @@
 """`holdfast setup` compares its directory with the cluster, takes changes back, and can be repeated."""
 import contextlib
 import json
+import re
 import shutil
 import subprocess
 import sys
@@ -304,3 +305,37 @@ def test_a_bundle_of_a_client_takes_effect_or_fails() -> None:
         for _ in range(3):  # Its serial is then the higher one.
             s.tool("setup", "renew", old, "--offline")
         s.tool("setup", "install", old / "client.bundle", *into, status=INPUT, says="an old copy")
+
+
+def test_enable_brings_nothing_revoked_back() -> None:
+    with site() as s:
+        s.start(2)
+        names = "gone", "leaked", "narrow", "same"
+        for name in names:
+            s.tool("user", "add", name, "--prefix", "a:")
+        backup = dict(re.findall(r'user (\S+) on ([^"\n]*)', s.tool("call", "ACL", "LIST")))
+        s.tool("user", "remove", "gone")
+        s.tool("user", "rotate", "leaked", "--now")
+        s.tool("user", "change", "narrow", "--role", "reader")
+        for name in names:
+            s.tool("call", "ACL", "SETUSER", name, "reset", "off", *backup[name].split())
+
+        listed = s.tool("user", "list")
+        for name, says in ("gone", "was removed"), ("leaked", "has another password"), ("narrow", "has other perm"):
+            expect(f"{name} {says}" in listed, "the list lacks %s: %s", name, listed)
+            s.tool("user", "disable", name)
+            s.tool("user", "rotate", name, status=REFUSED, says="--now")
+            s.tool("user", "enable", name, status=REFUSED, says=says)
+            s.tool("user", "rotate", name, "--now", says="holdfast user enable " + name)
+        s.tool("user", "enable", "narrow", status=REFUSED, says="holdfast user change narrow")
+        s.tool("user", "change", "narrow", "--role", "reader")
+        for name in names:
+            s.tool("user", "enable", name)
+        expect("the user" not in s.tool("user", "list"), "the cluster still differs from the directory")
+
+        s.tool("user", "disable", "same")
+        on_node = {"HOLDFAST_PROFILE": str(s.top / "m0/client.conf")}
+        run(HOLDFAST, "user", "enable", "same", status=REFUSED, says="--dir DIR", **on_node)
+        run(HOLDFAST, "user", "enable", "same", "--yes", **on_node)
+        for verb, *words in ("remove",), ("disable",), ("enable",), ("rotate", "--now"), ("change", "--all-keys"):
+            s.tool("user", verb, "nobody", *words, status=1, says="there is no user")
