@@ -437,7 +437,7 @@ static const struct ctl_verb rotate_verb = {
          .help = "Accept the old password for at most TIME (default: 24 h)."},
         {"now", .only_one = ONE_END, .help = "Reject the old password at once, for example because it has leaked."},
         {"finish", .only_one = ONE_END, .help = "Make no new password, but end the current rotation."},
-        {"force", .help = "End the current rotation even if clients still use the old password."},
+        {"force", .help = "End the current rotation even if hosts or clients still have the old password."},
         OPTIONS_PASSWORD, OPTION_DIR),
     .help = {
         .summary = "Give a user a new password and bundle",

@@ -89,19 +89,23 @@ static bool awaits_hosts(const struct resp_value *recorded)
     return false;
 }
 
-static enum ctl_exit reject_second(const struct user_call *call, const struct resp_value *recorded)
+static enum ctl_exit demand_no_hosts(const struct user_call *call, const struct resp_value *recorded)
 {
+    if (!awaits_hosts(recorded) || option_given(call->ctl->options, "force"))
+        return CTL_OK;
     user_print_hosts(recorded);
     return ctl_say(CTL_REFUSED,
-                   "the previous rotation of %s is still waiting for hosts, and nothing was changed; install "
-                   "its bundle on them, or end it with --finish, or reject all current passwords with --now",
+                   "the current rotation of %s is still waiting for these hosts, and nothing was changed; install "
+                   "its bundle on them, or add --force to cut them off",
                    call->name);
 }
 
-static enum ctl_exit retire_if_unused(const struct user_call *call)
+static enum ctl_exit retire_if_unused(const struct user_call *call, const struct resp_value *recorded)
 {
     struct resp_value *reply = nullptr;
-    enum ctl_exit status = old_clients_demand_none(call->ctl, call->name);
+    enum ctl_exit status = demand_no_hosts(call, recorded);
+    if (status == CTL_OK)
+        status = old_clients_demand_none(call->ctl, call->name);
     if (status == CTL_OK)
         status = ctl_ask(call->ctl, true, 3, (const char *const[]){"ACL", "RETIRE", call->name}, nullptr, &reply);
     resp_value_free(reply);
@@ -156,8 +160,6 @@ static enum ctl_exit rotate(struct user_call *call, const struct account *a, con
     enum ctl_exit status = choose_password(call, a, &is_resumed);
     if (status != CTL_OK)
         return status;
-    if (grace_ms > 0 && !is_resumed && awaits_hosts(recorded))
-        return reject_second(call, recorded);
     if (grace_ms > 0 && !is_resumed && !a->is_enabled)
         return ctl_say(CTL_REFUSED,
                        "%s is disabled, so its old password may have been revoked, and nothing was changed; reject "
@@ -172,7 +174,7 @@ static enum ctl_exit rotate(struct user_call *call, const struct account *a, con
     struct buf hosts = {0};
     struct resp_value *reply = NULL;
     if (grace_ms > 0 && !is_resumed && is_rotating(recorded))
-        status = retire_if_unused(call);
+        status = retire_if_unused(call, recorded);
     if (status == CTL_OK && grace_ms > 0)
         status = add_unseen_host(call, &hosts);
     if (status == CTL_OK)
@@ -203,7 +205,7 @@ static enum ctl_exit finish(const struct user_call *call, const struct account *
     if (!is_rotating(recorded) && a->n_passwords > 1)
         return ctl_say(CTL_NO, "%s has %zu passwords that were added by hand; a rotation replaces them all", a->name,
                        a->n_passwords);
-    enum ctl_exit status = is_rotating(recorded) ? retire_if_unused(call) : CTL_OK;
+    enum ctl_exit status = is_rotating(recorded) ? retire_if_unused(call, recorded) : CTL_OK;
     if (status == CTL_OK)
         puts(is_rotating(recorded) ? "The cluster now rejects the old password." : "No rotation is in progress.");
     return status;

@@ -279,6 +279,7 @@ def test_no_installation_ends_a_rotation_at_level_6() -> None:
         wait_level(c, 6)
         rotate_under_redis_clients(c)
         holdfast(c, "user", "rotate", "team", "--into", "users", env=ADMIN)
+        holdfast(c, "setup", "install", "users/team.bundle", "--into", "host")
         holdfast(c, "user", "rotate", "team", "--finish", env=ADMIN, says="now rejects")
 
 

@@ -339,3 +339,15 @@ def test_enable_brings_nothing_revoked_back() -> None:
         run(HOLDFAST, "user", "enable", "same", "--yes", **on_node)
         for verb, *words in ("remove",), ("disable",), ("enable",), ("rotate", "--now"), ("change", "--all-keys"):
             s.tool("user", verb, "nobody", *words, status=1, says="there is no user")
+
+
+def test_a_rotation_leaves_no_host_behind() -> None:
+    with site() as s:
+        s.start(2)
+        s.tool("user", "add", "a", "--prefix", "a:")
+        install = ("setup", "install", shutil.copy(s.dir / "users/a.bundle", s.top), "--into", s.top / "worker")
+        s.tool(*install)
+        s.tool("user", "rotate", "a")
+        s.tool("user", "rotate", "a", "--finish", status=REFUSED, says="these hosts")
+        s.tool(*install, status=REFUSED, says="has the old password")
+        s.tool("user", "rotate", "a", "--finish", "--force", says="now rejects")
