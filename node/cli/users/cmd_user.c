@@ -311,7 +311,8 @@ static enum ctl_exit disable(struct user_call *call)
                n, n == 1 ? "" : "s", path_quote(call->name).text);
     if (strcmp(call->name, BUNDLE_USER_DEFAULT) != 0)
         usage_note_schedules(call->ctl, call->name, true);
-    return user_files_hand_over(&call->files, call->name, caller.text);
+    user_files_hand_over(&call->files, call->name, caller.text);
+    return CTL_OK;
 }
 
 static enum ctl_exit remove_user(struct user_call *call)
@@ -337,8 +338,8 @@ static enum ctl_exit remove_user(struct user_call *call)
     printf("Removed the user %s%s. Its keys and jobs remain.\n", call->name,
            user_files_delete(&call->files, call->name) ? " and its bundle" : "");
     usage_note_schedules(call->ctl, call->name, true);
-    status = user_files_hand_over(&call->files, call->name, caller.text);
-    if (status == CTL_OK && n > 0 && (status = usage_await_no_sessions(call->ctl, call->name)) == CTL_OK)
+    user_files_hand_over(&call->files, call->name, caller.text);
+    if (n > 0 && (status = usage_await_no_sessions(call->ctl, call->name)) == CTL_OK)
         printf("Ended its %" PRId64 " session%s.\n" USAGE_LOCKS_WARNING "\n", n, n == 1 ? "" : "s");
     usage_note_locks(call->ctl, (const char *)a.rules.base);
     return status;

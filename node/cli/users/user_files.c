@@ -1,5 +1,6 @@
 /* user_files.c - without a cluster's directory, a bundle gets the nodes and the CA that this command's client uses. */
 #include "node/cli/users/user_files.h"
+#include "node/cli/base/loss.h"
 #include "node/cli/setup/client_profile.h"
 #include "node/cli/setup/inventory_bundles.h"
 #include "node/client/fields.h"
@@ -323,18 +324,18 @@ bool user_files_delete(const struct user_files *u, const char *name)
     return unlink(user_files_bundle(u, name).text) == 0 || had_password;
 }
 
-enum ctl_exit user_files_hand_over(const struct user_files *u, const char *name, const char *successor)
+void user_files_hand_over(const struct user_files *u, const char *name, const char *successor)
 {
     if (!u->has_inventory || strcmp(client_profile_user(u->dir.text).text, name) != 0)
-        return CTL_OK;
-    struct path profile = client_profile_path(u->dir.text), password = user_files_password(u, successor);
-    if (!bundle_allows_user(successor) || !file_exists(password.text))
-        return ctl_note("%s still logs in as %s; set its user and password_file", profile.text, name);
-    const char *relative = password.text + strlen(inventory_path(&u->inventory, "").text);
-    enum ctl_exit status = client_profile_set_login(u->dir.text, successor, relative);
-    if (status == CTL_OK)
+        return;
+    struct path profile = client_profile_path(u->dir.text), file = user_files_password(u, successor);
+    const char *password = file.text + strlen(inventory_path(&u->inventory, "").text);
+    if (!bundle_allows_user(successor) || !file_exists(file.text))
+        password = is_set("HOLDFAST_PASSWORD_FILE") ? realpath(getenv("HOLDFAST_PASSWORD_FILE"), file.text) : nullptr;
+    if (password != nullptr && client_profile_set_login(u->dir.text, successor, password) == CTL_OK)
         printf("The profile %s now logs in as %s.\n", profile.text, successor);
-    return status;
+    else
+        loss_report(CTL_INPUT, "%s still logs in as %s; set its user and password_file", profile.text, name);
 }
 
 void user_files_print(const struct user_files *u, const char *name)

@@ -38,8 +38,9 @@ void user_files_discard(const struct user_files *u, const char *name);
 [[nodiscard]] enum ctl_exit user_files_publish(struct user_files *u, const struct ctl *ctl, const char *name);
 /* Deletes the user's files from the cluster's directory. Returns true if there were any. */
 bool user_files_delete(const struct user_files *u, const char *name);
-/* If the profile of the cluster's directory logs in as `name`, makes it log in as `successor`. */
-enum ctl_exit user_files_hand_over(const struct user_files *u, const char *name, const char *successor);
+/* If the profile of the cluster's directory logs in as `name`, makes it log in as `successor`. A failure is
+ * reported as a loss. */
+void user_files_hand_over(const struct user_files *u, const char *name, const char *successor);
 void user_files_print(const struct user_files *u, const char *name);
 /* Does this reply to CONFIG GET cluster_name, which may be NULL, show a cluster that `holdfast setup` created? */
 bool user_files_names_setup_cluster(const struct resp_value *setting);

@@ -351,3 +351,16 @@ def test_a_rotation_leaves_no_host_behind() -> None:
         s.tool("user", "rotate", "a", "--finish", status=REFUSED, says="these hosts")
         s.tool(*install, status=REFUSED, says="has the old password")
         s.tool("user", "rotate", "a", "--finish", "--force", says="now rejects")
+
+
+def test_the_profile_gets_a_login_that_works() -> None:
+    with site() as s:
+        s.start(2)
+        for name in "one", "two":
+            s.tool("call", "ACL", "SETUSER", name, "on", ">secret", "~*", "&*", "+@all")
+        (s.top / "secret").write_text("secret\n")
+        disable = (HOLDFAST, "user", "disable", "--dir", s.dir)
+        run(*disable, "default", "--user", "one", HOLDFAST_PASSWORD_FILE=str(s.top / "secret"))
+        s.tool("call", "ACL", "WHOAMI", says="one")
+        run(*disable, "one", "--user", "two", status=INPUT, says="still logs in as one", HOLDFAST_PASSWORD="secret")
+        expect(json.loads((s.dir / "users.json").read_text())["users"]["one"]["rules"].startswith("off"), "no record")
