@@ -1,7 +1,7 @@
 /* losses.c - ops trust the links between rows, so a structure with a lost row must go as a whole:
  *
  *   a part of a large value      its key and its other parts
- *   a session, lock or waiter    all locks, waiters and ephemeral keys, which a recovery would end anyway
+ *   a session, lock or waiter    all locks, waiters and ephemeral keys
  *
  * lost_jobs.c handles the rows of queues, workflows and schedules. */
 #include "store/salvage/losses.h"
@@ -161,10 +161,20 @@ static int add_empty_session(sqlite3 *db, struct bytes id, const struct meta *m)
     return rc;
 }
 
-static int discard_locks_and_waiters(const struct losses *l, sqlite3 *db, const struct meta *m)
+/* The recovery cannot hold a discarded lock for its old holder. Only its grace period is left. */
+static int note_lock(void *losses, const struct scanned *s)
+{
+    struct loss *loss = losses_add(losses, LOSS_DISCARDED, SPACE_LOCKS, bytes_at(s->row.key, s->row.key_len));
+    if (loss == nullptr)
+        return STORE_ENOMEM;
+    loss->why = "it is free after the grace period, even if its lease is longer, so stop its holder";
+    return 0;
+}
+
+static int discard_locks_and_waiters(struct losses *l, sqlite3 *db, const struct meta *m)
 {
     static_assert(ROW_EPHEMERAL == 128, "as in the condition below");
-    int rc = 0;
+    int rc = scan_rows(&(struct scan){.db = db, .space = SPACE_LOCKS, .each = note_lock, .ctx = l});
     for (enum space space = 0; rc == 0 && space < SPACE_N; space++)
         if (space == SPACE_LOCKS || space == SPACE_WAITS || space_has_keys(space))
             rc = delete_rows(db, space, space_has_keys(space) ? "type & 128" : NULL, (struct bytes){0});

@@ -7,6 +7,7 @@ enum loss_fate {
     LOSS_DISCARDED,  /* It cannot exist without a lost row. */
     LOSS_UNVERIFIED, /* It was restored from an earlier state, and may have changed since. */
     LOSS_UNNAMED,    /* So many more rows are lost, and their names too. With a count of 0, the number is unknown. */
+    LOSS_PAUSED,     /* A schedule is intact, but must not run for its user. */
     LOSS_CORRECTED,  /* No loss: it had one wrong bit, which its digest has revealed. */
 };
 
@@ -19,6 +20,7 @@ struct loss {
     uint8_t *name;    /* The row's key, or the name of a queue, workflow or schedule, or QUEUE:ID of a job. */
     size_t name_len;
     uint64_t count;
+    const char *why; /* A clause that explains the fate, or NULL. */
 };
 
 /* Zero-initialize. */

@@ -266,10 +266,12 @@ static void copy_schedule(struct rebuild *r, struct bytes name)
     r->to.caller = (struct caller){};
     if (r->from.level < LEVEL_SEVENTH)
         return;
-    if (is_user_lost)
-        report(r, LOSS_UNVERIFIED, "schedule", name);
-    if (is_user_lost || schedule_stop_for(&r->from, &s, user_name_bytes(&user)) == STOP_USER_REMOVED)
-        schedule_pause(&r->to, &s, PAUSE_BY_COMMAND);
+    if (!is_user_lost && schedule_stop_for(&r->from, &s, user_name_bytes(&user)) != STOP_USER_REMOVED)
+        return;
+    schedule_pause(&r->to, &s, PAUSE_BY_COMMAND);
+    struct loss *paused = report(r, LOSS_PAUSED, "schedule", name);
+    if (paused != nullptr)
+        paused->why = is_user_lost ? "the name of its user is lost" : "its user was removed";
 }
 
 /* `kind` is 0 for a row that is not a record. */

@@ -6,11 +6,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-static const char *const fates[] = {[LOSS_LOST] = "lost",
-                                    [LOSS_DISCARDED] = "discarded",
-                                    [LOSS_UNVERIFIED] = "unverified",
-                                    [LOSS_UNNAMED] = "unnamed",
-                                    [LOSS_CORRECTED] = "corrected"};
+static const char *const fates[] = {
+    [LOSS_LOST] = "lost",       [LOSS_DISCARDED] = "discarded", [LOSS_UNVERIFIED] = "unverified",
+    [LOSS_UNNAMED] = "unnamed", [LOSS_PAUSED] = "paused",       [LOSS_CORRECTED] = "corrected"};
 
 static void print_loss(const struct loss *loss)
 {
@@ -29,6 +27,8 @@ static void print_loss(const struct loss *loss)
     }
     if (loss->database >= 0)
         printf(" in database %d", loss->database);
+    if (loss->why != nullptr)
+        printf(": %s", loss->why);
     putchar('\n');
 }
 
@@ -62,13 +62,13 @@ static json_t *losses_json(const struct losses *l)
 {
     json_t *list = json_array();
     for (const struct loss *loss = l->all; loss < l->all + l->n; loss++)
-        json_array_append_new(list, json_pack("{s:s, s:s, s:o, s:o, s:I}", "fate", fates[loss->fate], "kind",
+        json_array_append_new(list, json_pack("{s:s, s:s, s:o, s:o, s:I, s:s?}", "fate", fates[loss->fate], "kind",
                                               loss->kind, "database",
                                               loss->database >= 0 ? json_integer(loss->database) : json_null(), "name",
                                               loss->fate != LOSS_UNNAMED || loss->name_len > 0
                                                   ? ctl_json_bytes((const char *)loss->name, loss->name_len)
                                                   : json_null(),
-                                              "count", (json_int_t)loss->count));
+                                              "count", (json_int_t)loss->count, "why", loss->why));
     return list;
 }
 
