@@ -1,6 +1,7 @@
 /* setup_recover.c - every machine gets a new node ID, so no ID depends on the age of the recovered data, and a
  * machine's receipt shows whether it has carried out the order. node/cli/full/install_recovery.c does that. */
 #include "node/cli/setup/setup_recover.h"
+#include "node/cli/base/loss.h"
 #include "node/cli/cluster/ask.h"
 #include "node/cli/setup/certificate.h"
 #include "node/cli/setup/client_profile.h"
@@ -10,6 +11,7 @@
 #include "node/cli/setup/publish.h"
 #include "node/client/fields.h"
 #include "store/base/clock.h"
+#include "store/base/minmax.h"
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
@@ -83,21 +85,43 @@ static enum ctl_exit check_lost(const struct machines *list, const struct ask *a
     return CTL_OK;
 }
 
-static enum ctl_exit check_latest(const struct ask *asks, size_t n, const struct ask *own)
+static bool is_readable(const struct ask *ask)
+{
+    return number_of(ask, "last_index") >= 0;
+}
+
+static enum ctl_exit check_latest(const struct ctl *ctl, const struct ask *asks, size_t n, const struct ask *own,
+                                  bool is_installing)
 {
     const struct ask *latest = own;
     for (const struct ask *a = asks; a < asks + n; a++)
         if (is_ahead(a, latest))
             latest = a;
-        else if (a != own && is_running(a) && (number_of(own, "last_index") < 0 || number_of(a, "last_index") < 0))
-            ctl_note("warning: cannot tell whether the node at %s has later writes than that at %s", a->address,
-                     own->address);
-    if (latest == own)
-        return CTL_OK;
-    return ctl_say(CTL_REFUSED,
-                   "the node at %s has later writes than that at %s, and nothing was recovered; name it in 'holdfast "
-                   "setup recover' instead, or give up those writes with --accept-loss",
-                   latest->address, own->address);
+    if (latest != own)
+        return ctl_say(
+            CTL_REFUSED,
+            "the node at %s has later writes than that at %s, and nothing was recovered; name it in 'holdfast "
+            "setup recover' instead, or give up those writes with --accept-loss",
+            latest->address, own->address);
+    /* `setup recover` changes no data, and the machine's certificate may log in where the directory's password cannot. */
+    for (const struct ask *a = asks; is_installing && a < asks + n; a++)
+        if (a != own && is_running(a) && !is_readable(a) && !is_ahead(own, a))
+            return loss_foresee(
+                CTL_REFUSED, ctl->options, "accept-loss",
+                "the node at %s is running, but does not report its log, and may have later writes. Stop "
+                "it, and name a copy of its data directory in 'holdfast setup recover'",
+                a->address);
+    return CTL_OK;
+}
+
+/* A follower learns late that an entry is committed. Its whole log therefore counts, unless check_latest() could
+ * compare it with the source's. */
+static int64_t expected_index(const struct ask *asks, size_t n, const struct ask *own)
+{
+    int64_t index = 0;
+    for (const struct ask *a = asks; a < asks + n; a++)
+        index = MAX(index, number_of(a, is_readable(own) ? "commit_index" : "last_index"));
+    return index;
 }
 
 bool setup_recover_accepts_loss(const struct ctl *ctl, const json_t *order)
@@ -123,11 +147,8 @@ enum ctl_exit setup_recover_check(const struct ctl *ctl, const struct roster *r,
         enum ctl_exit status = check_lost(list, asks, is_installing, &retry);
         if (status == CTL_OK && !retry && json_array_size(json_object_get(order, "copies")) == 0 &&
             !setup_recover_accepts_loss(ctl, order))
-            status = check_latest(asks, list->n, &asks[source - list->all]);
-        *ret_committed = 0;
-        for (size_t i = 0; i < list->n; i++)
-            if (number_of(&asks[i], "commit_index") > *ret_committed)
-                *ret_committed = number_of(&asks[i], "commit_index");
+            status = check_latest(ctl, asks, list->n, &asks[source - list->all], is_installing);
+        *ret_committed = expected_index(asks, list->n, &asks[source - list->all]);
         ask_release(asks, list->n);
         if (status != CTL_OK || !retry)
             return status;
@@ -242,13 +263,11 @@ const struct ctl_verb setup_recover_verb = {
                    "HOST's node, and recovers from that node's data and from each COPY, which is the absolute path of "
                    "a backup or a data directory on HOST. It prints which writes may be missing, moves the old data "
                    "aside, and pauses all queues and schedules. The new cluster stops the nodes of the old one.\n"
-                   "The new node starts when the longest session TTL of the recovered holders of locks and jobs has "
-                   "passed, and the longest lease of an owner, and after at least 10 s. If that exceeds its --timeout, "
-                   "'setup install' exits with status 9. Repeat it later, or stop the old clients and add --force.\n"
+                   "Old locks stay held, as 'holdfast help recover apply' describes.\n"
                    "Before the node starts, it gets each user that is newer in DIR than in the data. If the data is a "
-                   "backup, users that DIR does not have are disabled, and a password rotation ends.\n"
+                   "backup, a user that DIR does not confirm stays disabled, and a password rotation ends.\n"
                    "Both commands fail with status 5 if a node serves clients or most nodes are running, or if there "
-                   "is no COPY and another running node has later writes than HOST. 'setup install' also fails "
+                   "is no COPY and another running node has later writes than HOST, or may have. 'setup install' also fails "
                    "with status 5 if the recovery is known to lose data. It then lists the loss, and leaves the node "
                    "stopped and its data unchanged. --accept-loss gives up these writes and this data.\n"
                    "Installing a bundle again does not recover again, unless HOST has been wiped and no other node "
