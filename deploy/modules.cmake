@@ -209,7 +209,7 @@ module(node/cli/fences node/resp node/client)
 # offline recovery: choosing the best source, building a new data directory
 module(node/cli/recover store/text store/codec store/rows store/files store/dump store/salvage store raft/io raft/log
   raft node/settings node/server/joining node/server/guards node/server/member/identity node/server/commands
-  node/cli/transfer lib_uv)
+  node/cli/transfer lib_uv lib_ssl)
 
 # import and export of keys and jobs: backups, JSON, Redis, etcd, Consul and Sloth Runner
 module(node/cli/import store/text store/codec store/dump node/resp node/values node/settings node/client

@@ -257,6 +257,13 @@ int copy_hand_over(const char *path, const uint8_t *cluster_id, uint64_t highest
     return change(path, sql, error);
 }
 
+int copy_set_highest_id(const char *path, uint64_t highest_id, char error[256])
+{
+    char sql[80];
+    snprintf(sql, sizeof sql, "UPDATE origins SET node = %lld", (long long)highest_id);
+    return change(path, sql, error);
+}
+
 int64_t copy_made_ms(const char *path, const struct copy_info *info)
 {
     struct stat st;

@@ -51,3 +51,5 @@ int copy_stamp(const char *path, int64_t made_s, const char *policy, uint64_t hi
 /* or the state of another cluster, none of whose nodes has written yet. It gives no node ID up to highest_id again, so
  * that the certificate of no former member can join. */
 int copy_hand_over(const char *path, const uint8_t *cluster_id, uint64_t highest_id, char error[256]);
+/* Replaces that ID, before any node has run on the file. */
+int copy_set_highest_id(const char *path, uint64_t highest_id, char error[256]);

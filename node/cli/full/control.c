@@ -69,9 +69,6 @@ static enum ctl_exit check_has_data(const struct layout *l, const struct bundle 
 {
     struct data_dir data;
     enum ctl_exit status = data_dir_inspect(l, &data);
-    if (status == CTL_OK && data.is_recovered)
-        ctl_note("warning: only 'holdfast setup install' gives recovered data the users of the cluster's "
-                 "directory; check them with 'holdfast user list'");
     if (status != CTL_OK || data.has_data || b->bootstraps)
         return status;
     ctl_say(CTL_INPUT,

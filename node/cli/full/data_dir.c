@@ -3,6 +3,7 @@
 #include "node/cli/full/data_dir.h"
 #include "node/cli/full/recovered_users.h"
 #include "node/cli/recover/handoff.h"
+#include "node/cli/recover/old_users.h"
 #include "node/server/joining/bootstrap.h"
 #include "node/server/member/identity/predecessors.h"
 #include "node/settings/policy.h"
@@ -165,12 +166,16 @@ enum ctl_exit data_dir_set_aside(const struct layout *l)
 /* The file `join` marks recovered data as complete, so it comes last. */
 enum ctl_exit data_dir_adopt(const struct layout *l, const char *draft)
 {
-    static const char *const names[] = {STORE_FILE, PREDECESSORS_FILE, HANDOFF_FILE, INHERITED_FILE, JOIN_FILE};
+    static const char *const names[] = {STORE_FILE,     PREDECESSORS_FILE,       HANDOFF_FILE,
+                                        INHERITED_FILE, OLD_USERS_PASSWORD_FILE, JOIN_FILE};
     const size_t n = countof(names);
     bool ok = act_as_user(l);
     for (size_t i = 0; ok && i < n; i++) {
         struct path to = path_format("%s/%s", l->data_dir.text, names[i]);
-        ok = link(path_format("%s/%s", draft, names[i]).text, to.text) == 0 && file_sync_parent(to.text);
+        if (link(path_format("%s/%s", draft, names[i]).text, to.text) == 0)
+            ok = file_sync_parent(to.text);
+        else
+            ok = errno == ENOENT && strcmp(names[i], OLD_USERS_PASSWORD_FILE) == 0;
     }
     int error = errno;
     for (size_t i = n; ok && i-- > 0;)

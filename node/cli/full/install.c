@@ -220,12 +220,10 @@ static enum ctl_exit recover(struct install *in)
     return status == CTL_OK ? data_dir_inspect(&in->layout, &in->data) : status;
 }
 
-static enum ctl_exit complete_recovery(const struct install *in, bool waits)
+static enum ctl_exit complete_recovery(const struct install *in)
 {
     enum ctl_exit status = data_dir_prepare(&in->layout);
-    if (status == CTL_OK)
-        status = data_dir_apply_users(&in->layout, in->bundle);
-    return status == CTL_OK && waits ? install_recovery_await_locks(in->ctl, &in->layout) : status;
+    return status == CTL_OK ? data_dir_apply_users(&in->layout, in->bundle) : status;
 }
 
 /* ---- Write ---- */
@@ -370,12 +368,10 @@ static enum ctl_exit apply(struct install *in)
 {
     credentials_warn(&in->layout, in->bundle, in->previous);
     enum ctl_exit status = admit(in);
-    /* The first attempt may need --force for another reason, so only a repeated one can skip the wait. */
-    bool waits = has_open_order(in) && !(in->is_forced && in->keeps_data);
     if (status == CTL_OK && has_open_order(in) && !in->keeps_data)
         status = recover(in);
     if (status == CTL_OK && in->keeps_data && in->data.is_recovered && !in->data.is_locked)
-        status = complete_recovery(in, waits);
+        status = complete_recovery(in);
     if (status == CTL_OK)
         status = write_node(in, !only_refreshes(in));
     fflush(stdout);

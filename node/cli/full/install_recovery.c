@@ -2,12 +2,9 @@
  * the data directory has all files, so an interrupted installation can be repeated. */
 #include "node/cli/full/install_recovery.h"
 #include "node/cli/full/data_dir.h"
-#include "node/cli/recover/handoff.h"
 #include "node/cli/setup/setup_recover.h"
 #include "node/cli/spawn/spawn.h"
-#include "store/base/clock.h"
 #include <inttypes.h>
-#include <poll.h>
 #include <stdlib.h>
 #include <sys/wait.h>
 
@@ -30,8 +27,8 @@ static enum ctl_exit recover_into(const struct ctl *ctl, const char *draft, cons
     const char *omitted = json_string_value(json_object_get(b->recovery, "omit_command"));
     struct machines_text members = members_of(b);
     struct path expected = path_format("--expect-index=%" PRId64, committed);
-    const char *fixed[FIXED_ARGUMENTS_MAX] = {"holdfast", "recover",   "apply",      "--into",      draft,
-                                              "--paused", "--members", members.text, "--supersede", expected.text};
+    const char *fixed[FIXED_ARGUMENTS_MAX] = {"holdfast",  "recover",    "apply",       "--into",     draft,
+                                              "--members", members.text, "--supersede", expected.text};
     const char **argv = calloc(FIXED_ARGUMENTS_MAX + json_array_size(copies), sizeof *argv);
     size_t n = 0;
     if (argv == NULL)
@@ -40,7 +37,8 @@ static enum ctl_exit recover_into(const struct ctl *ctl, const char *draft, cons
         argv[n] = fixed[n];
     if (json_is_true(json_object_get(b->recovery, "forget_users")))
         argv[n++] = "--forget-users";
-    argv[n++] = setup_recover_accepts_loss(ctl, b->recovery) ? "--accept-loss" : "--reject-loss";
+    if (setup_recover_accepts_loss(ctl, b->recovery))
+        argv[n++] = "--accept-loss";
     if (omitted != NULL) {
         argv[n++] = "--omit-command";
         argv[n++] = omitted;
@@ -88,22 +86,4 @@ enum ctl_exit install_recovery_run(const struct ctl *ctl, const struct service *
     if (status == CTL_OK && data.has_data)
         status = data_dir_set_aside(l);
     return status == CTL_OK ? data_dir_adopt(l, draft.text) : status;
-}
-
-enum ctl_exit install_recovery_await_locks(const struct ctl *ctl, const struct layout *l)
-{
-    const struct handoff h = handoff_read(l->data_dir.text);
-    int64_t left_ms = h.locks_free_ms - clock_wall_ms(), left_s = (left_ms + 999) / 1000;
-    if (left_ms <= 0)
-        return CTL_OK;
-    if (left_ms > ctl->timeout_ms || left_ms > INT_MAX)
-        return ctl_say(CTL_TIMED_OUT,
-                       "the data is recovered, but the node was not started, because old clients may rely on their "
-                       "locks for another %" PRId64
-                       " s, until %s; repeat this command then, or stop those clients and add --force",
-                       left_s, h.until);
-    printf("Waiting %" PRId64 " s, until %s.\n", left_s, h.until);
-    fflush(stdout);
-    poll(NULL, 0, (int)left_ms);
-    return CTL_OK;
 }

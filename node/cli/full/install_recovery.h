@@ -10,5 +10,3 @@
  * that ends before the index `committed` counts as a loss. */
 enum ctl_exit install_recovery_run(const struct ctl *ctl, const struct service *s, const struct bundle *b,
                                    int64_t committed);
-/* Waits until the sessions and leases of the old holders have expired. Fails at once if that exceeds the timeout. */
-enum ctl_exit install_recovery_await_locks(const struct ctl *ctl, const struct layout *l);

@@ -1,18 +1,25 @@
-/* handoff.h - the file in which a recovery leaves `setup install` what the recovered state does not show. */
+/* handoff.h - the file in which a recovery leaves `setup install` what it has changed as a precaution. The cluster's
+ * directory may show that the precaution was not needed. */
 #pragma once
-#include <stdint.h>
+#include "store/store.h"
 
 #define HANDOFF_FILE "recovered"
-#define HANDOFF_UNTIL_SESSIONS "the sessions of the old lock holders have expired"
-#define HANDOFF_UNTIL_LEASE "the lease of lock '%s' has expired"
 
+/* Zero-initialize. */
 struct handoff {
-    bool has_old_users;    /* The users come from a backup or an earlier state, and not from a survivor. */
-    int64_t locks_free_ms; /* The Unix time by which the sessions and leases of the old holders have expired. */
-    char until[320];       /* What ends last, for messages. */
+    bool has_old_users;     /* The users come from a backup or an earlier state, and not from a survivor. */
+    uint64_t highest_id;    /* Of any node that the copies know. 0: the recovery has skipped no IDs. */
+    uint64_t users_version; /* store_users_version(), */
+    struct buf users;       /* and the users, for handoff_next_user(). Empty: the recovery has changed no user. */
 };
 
-/* Returns false and sets errno on failure. */
-bool handoff_write(const char *dir, struct handoff h);
-/* Without the file, as after a recovery by version 0.4, the users count as old. */
-struct handoff handoff_read(const char *dir);
+/* Sets the last two fields. False: out of memory. */
+[[nodiscard]] bool handoff_record_users(struct handoff *h, struct store *s);
+/* Takes the first user off `users`. Both results are followed by a zero byte. */
+bool handoff_next_user(struct bytes *users, struct bytes *ret_name, struct user *ret);
+
+/* Both return false and set errno on failure. Without the file, as after a recovery by version 0.4, the users count as
+ * old. */
+[[nodiscard]] bool handoff_write(const char *dir, const struct handoff *h);
+[[nodiscard]] bool handoff_read(const char *dir, struct handoff *ret);
+void handoff_release(struct handoff *h);

@@ -9,6 +9,7 @@
 #include "store/base/clock.h"
 #include "store/base/entropy.h"
 #include "store/base/file.h"
+#include "store/base/minmax.h"
 #include "store/base/text_file.h"
 #include "store/codec/revision.h"
 #include "store/dump/clean_copy.h"
@@ -26,9 +27,11 @@
 #define CLEAN_FILE "clean.db"
 #define SERVICE_USER "holdfast"
 #define PATH_BYTES (PATH_MAX + 300)
+constexpr uint64_t SKIPPED_IDS = 100;
 
 /* What a rebuild writes. Each may have a draft, whose name ends with ".new". */
-static const char *const made_files[] = {STORE_FILE, JOIN_FILE, PREDECESSORS_FILE, HANDOFF_FILE, INHERITED_FILE, NULL};
+static const char *const made_files[] = {
+    STORE_FILE, JOIN_FILE, PREDECESSORS_FILE, HANDOFF_FILE, INHERITED_FILE, OLD_USERS_PASSWORD_FILE, NULL};
 
 static bool failed(struct rebuild *b, const char *what, const char *path)
 {
@@ -213,6 +216,7 @@ static bool refound(struct rebuild *b, struct store *s)
     if (member_list_encode(members, b->join.n_members, b->error, &conf) != 0)
         return false;
     b->sessions = store_sessions(s);
+    b->old_level = store_level(s);
     const struct remains *source = plan_source(b->plan);
     int64_t made_ms = copy_made_ms(source->has_state ? source->state_path : source->path, &source->copy);
     const struct refound r = {.revision = revision_after_restore(store_revision(s), made_ms, clock_wall_ms()),
@@ -222,9 +226,20 @@ static bool refound(struct rebuild *b, struct store *s)
                               .may_lack_writes = !b->plan->is_complete};
     int rc = store_refound(s, &r, &b->holds);
     blob_unref(conf);
-    if (rc == 0)
-        store_each_user(s, b->has_user, b->ctx);
-    return store_ok(b, s, rc == 0 ? store_flush_now(s) : rc);
+    return store_ok(b, s, rc);
+}
+
+/* A machine may have joined after the state's time, and been removed again. Its certificate would let it join a
+ * cluster for which its ID is still free. */
+static bool revoke_old_logins(struct rebuild *b, struct store *s)
+{
+    if (!b->handoff.has_old_users)
+        return true;
+    b->handoff.highest_id = MAX(b->highest_id, store_origin_highest(s));
+    b->highest_id = b->handoff.highest_id + SKIPPED_IDS;
+    snprintf(b->error, sizeof b->error, "out of memory");
+    return handoff_record_users(&b->handoff, s) &&
+           old_users_disable(s, buf_bytes(&b->handoff.users), b->error, b->password);
 }
 
 static bool make_state(struct rebuild *b, const char *work)
@@ -235,13 +250,14 @@ static bool make_state(struct rebuild *b, const char *work)
                                     .checkpoint_bytes = REBUILD_CACHE_BYTES,
                                     .script_host = &scripts_host};
     struct store *s = NULL;
-    bool ok = copy_state(b) && store_open(&o, b->error, &s) == 0 && replay(b, s) && refound(b, s);
+    bool ok = copy_state(b) && store_open(&o, b->error, &s) == 0 && replay(b, s) && refound(b, s) &&
+              revoke_old_logins(b, s) && store_ok(b, s, store_flush_now(s));
     store_abandon(s);
     return ok;
 }
 
 /* A clone has no policy, so that a rehearsal does not write to the audit file of the real cluster. */
-static void read_policy(struct rebuild *b)
+void rebuild_read_policy(struct rebuild *b)
 {
     char path[PATH_BYTES];
     const struct remains *source = plan_source(b->plan);
@@ -252,6 +268,16 @@ static void read_policy(struct rebuild *b)
     else if (!text_file_read_state(path_in(source->path, POLICY_FILE, path), b->policy, sizeof b->policy) &&
              errno != ENOENT)
         snprintf(b->policy_trouble, sizeof b->policy_trouble, "%.160s: %s", path, strerror(errno));
+}
+
+static bool write_password(struct rebuild *b)
+{
+    char path[PATH_BYTES], line[sizeof b->password + 1];
+    path_in(b->into, OLD_USERS_PASSWORD_FILE, path);
+    if (b->password[0] == '\0') /* An interrupted recovery may have left the file. */
+        return remove_file(b, b->into, OLD_USERS_PASSWORD_FILE);
+    snprintf(line, sizeof line, "%s\n", b->password);
+    return file_replace(path, bytes_of_text(line), 0600) || failed(b, "cannot write", path);
 }
 
 static bool put_in_place(struct rebuild *b)
@@ -270,12 +296,11 @@ static bool put_in_place(struct rebuild *b)
     b->jobs = info.jobs;
     if (chmod(made, 0600) != 0 || rename(made, path_in(b->into, STORE_FILE, path)) != 0)
         return failed(b, "cannot write", path);
-    if (!handoff_write(b->into, b->handoff))
+    if (!handoff_write(b->into, &b->handoff))
         return failed(b, "cannot write", path_in(b->into, HANDOFF_FILE, path));
-    read_policy(b);
     if (!file_replace(path_in(b->into, INHERITED_FILE, path), bytes_of_text(b->policy), 0600))
         return failed(b, "cannot write", path);
-    return join_store(b->into, &b->join, b->error) == 0 && each_name(b, b->into, give_to_owner);
+    return write_password(b) && join_store(b->into, &b->join, b->error) == 0 && each_name(b, b->into, give_to_owner);
 }
 
 /* ---- All of it ---- */

@@ -2,6 +2,7 @@
 #pragma once
 #include "node/server/joining/join.h"
 #include "node/cli/recover/handoff.h"
+#include "node/cli/recover/old_users.h"
 #include "node/cli/recover/plan.h"
 #include "node/cli/recover/skips.h"
 #include "node/cli/recover/successor.h"
@@ -12,26 +13,27 @@ struct rebuild {
     const struct plan *plan;
     const char *into;    /* Empty, not there, or left by a rebuild that was broken off. */
     struct join join;    /* node_id is the only voter, the other members are learners. cluster_id is filled in. */
-    uint64_t highest_id; /* Of any node of the old cluster. */
+    uint64_t highest_id; /* Of any node of the old cluster. With old users, some more IDs are skipped. */
     enum successor_kind successor;
     struct skips skips;
     struct apply_mark *mark; /* For the store. */
     bool forgets_users;
-    bool pauses;                                                        /* All queues and schedules. */
-    void (*was_paused)(void *ctx, bool is_schedule, struct bytes name); /* As in struct refound. */
-    void (*has_user)(void *ctx, struct bytes name, const struct user *u);
-    struct handoff handoff; /* locks_free_ms and `until` are filled in. */
+    struct handoff handoff; /* The caller sets has_old_users, and releases it. */
     void (*progress)(void *ctx, uint64_t index);
     void *ctx;
 
     uint64_t keys, sessions; /* That it has; that were ended. */
     struct refound_holds holds;
     struct copy_jobs jobs;
-    char policy[POLICY_TEXT_MAX]; /* What the node inherits, */
-    char policy_trouble[256];     /* or why that could not be read. */
+    unsigned old_level;
+    char password[OLD_USERS_PASSWORD_CHARS + 1]; /* The new one of the user default, or "". */
+    char policy[POLICY_TEXT_MAX];                /* What the node inherits, */
+    char policy_trouble[256];                    /* or why that could not be read. */
     char error[256];
     char disk_failure[256]; /* The first sync or read that failed, or "". */
 };
 
+/* Fills in the policy, or its trouble. Call it before rebuild_run(). It writes nothing. */
+void rebuild_read_policy(struct rebuild *b);
 /* False, with a sentence: nothing of it is left in the directory. */
 bool rebuild_run(struct rebuild *b);

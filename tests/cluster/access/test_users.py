@@ -112,14 +112,15 @@ def test_users_outlive_restarts_and_recovery():
             restart(node, how)
             expect(node.call("ACL", "LIST") == users and node.call("DBSIZE") == 1, "users after %s", how)
         holdfast(c, "backup", "b.db", env={"HOLDFAST_USER": "root", "HOLDFAST_PASSWORD": "hush-root"})
-        for more, c.login, reply in (([], c.login, "NOAUTH"), (["--forget-users"], (), "v")):
+        for more, reply in (([], "NOAUTH"), (["--forget-users"], "v")):
             node.kill()
             shutil.rmtree(node.dir)
             holdfast(c, "recover", "apply", "b.db", "--into", node.dir, "--members", c.members(), *more)
+            c.login = () if more else (read(node.dir + "/default.password").decode().strip(),)
             node.start()
             c.wait_ready()
             says(stranger(node), "GET k", reply)
-            holdfast(c, "check", env={"HOLDFAST_USER": (c.login or ["default"])[0], "HOLDFAST_PASSWORD": "hush-root"})
+            holdfast(c, "check", env={"HOLDFAST_PASSWORD": "".join(c.login)})
 
 
 def test_the_audit_file():

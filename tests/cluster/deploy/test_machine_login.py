@@ -106,6 +106,19 @@ def test_a_removed_machine_stays_out_after_a_recovery_and_without_a_password():
             wait_for(lambda: ":7401" not in m.on("n1", "ss -Hlnt"), 20, "the node to exit")
 
 
+def test_a_machine_that_came_and_went_after_the_backup_stays_out():
+    with Machines("n1", "n2") as m:
+        start_cluster(m, "n1")
+        m.on("n1", "holdfast backup /root/b.db")
+        m.run("holdfast setup add cluster n2")
+        install(m, "n2")
+        m.on("n2", "holdfast setup stop")
+        m.on("n1", """holdfast setup stop; holdfast recover apply /root/b.db --into /root/new --members 1=n1:7501
+            holdfastd --config /etc/holdfast/holdfast.conf --data-dir /root/new &>own.log &""")
+        m.on("n1", "holdfast --nodes n1 --timeout 60 get greeting", says="hello")
+        m.on("n2", redis(NODE, "n1", "member join x n2:7501 id 2"), 1, "token")
+
+
 def test_the_leader_rejects_a_write_that_was_admitted_before_the_removal():
     with Machines("n1", "n2", "n3") as m:
         start_cluster(m, "n1", "n2", "n3")

@@ -51,6 +51,7 @@ def blocks_on(machines, text):
 class Site(PackagedSite):
     marks = ()  # The marks of the blocks that apply.
     replacement = change_of_addresses = ""  # The recipes.
+    last_skipped_id = 0
 
     def start(self):
         super().start()
@@ -230,7 +231,7 @@ def one_node(site, lost=3):
     before = site.ids()
     site.lose(lost)
     advice_names(site, "One node is lost", on=order[0])
-    unused = max(before.values()) + 1
+    unused = max(*before.values(), site.last_skipped_id) + 1
     site.take_steps(site.replacement, order=order, words={"certs 4": "certs %d" % unused, "node-4": "node-%d" % unused})
     expect(site.ids() == {**before, lost: unused}, "the members are %s", site.ids())
 
@@ -253,11 +254,14 @@ def backups(site):
 def all_nodes(site):
     site.holdfast("queue put mail x")
     backups(site)
+    if not isinstance(site, Setup):
+        site.last_skipped_id = max(*site.ids().values(), site.last_skipped_id) + 100
     site.lose(*NUMBERS)
     site.machines[1].run("rmdir " + DATA)  # As on a machine where no node has run.
     advice_names(site, "All nodes are lost")
     site.follow("All nodes are lost")
     expect(json.loads(site.holdfast("-o json queue list"))["paused"], "the queue is not paused")
+    site.holdfast("lock break holdfast:recovery", status=None)  # Only saves time.
     site.follow("Resume jobs after a recovery")
     expect(not json.loads(site.holdfast("-o json queue list"))["paused"], "the queue is still paused")
 
@@ -396,7 +400,8 @@ def go_back(kind, times=1):
         expect({n["version"] for n in nodes} == {LAST + ".0"}, "the nodes did not go back: %s", nodes)
         site.machines[1].run("mv /srv/before-upgrade.db /srv/backup.db")
         site.lose(*NUMBERS)
-        site.follow("All nodes are lost")
+        shutil.copy(release_build(LAST) + "/holdfast", site.shared + "/old/holdfast")
+        site.follow("All nodes are lost", words={"holdfast recover": "/srv/old/holdfast recover"})
 
 
 # ---- The tests ----
@@ -482,7 +487,7 @@ def test_other_operating_pages_on_a_secured_cluster_slow():
         n1.run(redis % "new" + "ACL SETUSER default off; echo secret >/srv/ops")
         before = dict(site.variables)
         site.variables.update(HOLDFAST_USER="ops", HOLDFAST_PASSWORD_FILE="/srv/ops")
-        for incident in (one_node, most_nodes, all_nodes, Site.reload):
+        for incident in (one_node, most_nodes, Site.reload):
             incident(site)
         site.variables = before  # Nobody can log in.
         site.lose(2, 3)

@@ -7,7 +7,7 @@ from pathlib import Path
 from cluster import expect, wait_for
 from hosts.machines import Machines
 
-UNAVAILABLE, REFUSED, INPUT, TIMED_OUT = 3, 5, 8, 9
+REFUSED, INPUT = 5, 8
 INTO = "--into /root/node"
 ADMIN = "HOLDFAST_PROFILE=cluster/client.conf holdfast "
 
@@ -17,10 +17,9 @@ def install(m: Machines, host: str, options: str = "", status: int = 0, says: st
 
 
 def recover(m: Machines, host: str, says: str = "") -> str:
-    """Installs the bundle with the order, and skips the wait for old lock holders. Returns the report."""
-    said = install(m, host, "--force --timeout 1s", TIMED_OUT, says)
-    expect("May be missing" in said and "old clients may rely on their locks" in said, "the report is %s", said)
-    expect("May be missing" not in install(m, host, "--force", says="is serving clients"), "it recovered twice")
+    """Installs the bundle with the order. Returns the report."""
+    said = install(m, host, "--force", says=says)
+    expect("May be missing" in said and "is serving clients" in said, "the report is %s", said)
     return said
 
 
@@ -140,7 +139,7 @@ def test_two_survivors_of_five_slow() -> None:
             m.on(host, "holdfast setup start " + INTO)
         m.run("HOLDFAST_PASSWORD_FILE=leaked holdfast setup recover cluster n1", REFUSED, "n2:7401 has later writes")
         m.run("holdfast setup recover cluster n2")
-        install(m, "n2", says="until the sessions of the old lock holders have expired")
+        install(m, "n2", says="no lock is granted")
         for host in "n5", "n1", "n4", "n3":
             install(m, host, says="as a voter")
         expect_voters(m, 5)
@@ -153,7 +152,7 @@ def test_recover_apply_and_a_directory_of_version_0_4() -> None:
         start_cluster(m, "n1")
         change_users_after_a_backup(m)
         stop(m, "n1")
-        said = m.on("n1", by_hand, says="old passwords and permissions:")
+        said = m.on("n1", by_hand, says="These users are disabled")
         expect("fired" in said and "install this machine's" in said and "holdfastd" not in said, "it said %s", said)
         install(m, "n1", says="fired: removed")
         expect_logins(m, "default shop hired", "default:leaked-default shop:leaked fired:fired idle")
@@ -171,9 +170,9 @@ def test_recover_apply_and_a_directory_of_version_0_4() -> None:
         stop(m, "n1")
         m.run("holdfast setup recover cluster n1 $PWD/backup.db --only-copies")
         recover(m, "n1", says="hired: NOT CREATED")
-        expect_logins(m, "default shop", "default:leaked-default shop:leaked fired:fired")
-        m.run(ADMIN + "status", says="record them with: holdfast user enable shop")
+        expect_logins(m, "default", "shop default:leaked-default fired:fired")
         m.run("holdfast user enable shop")
+        expect_logins(m, "shop", "shop:leaked")
         recorded = json.loads(Path(m.shared, "cluster/users.json").read_text(encoding="utf-8"))["users"]
         expect(sorted(recorded) == ["default", "demoted", "idle", "shop"], "the record has %s", recorded)
 
@@ -187,8 +186,7 @@ def test_a_known_loss_stops_the_installation() -> None:
         m.run("holdfast setup recover cluster n1")
         install(m, "n1", "--force", REFUSED, "key 'shop:precious'")
         m.on("n1", "cd /root/node/data; cksum * | cmp - ~/before")
-        install(m, "n1", "--accept-loss --timeout 1s", TIMED_OUT, "key 'shop:precious'")
-        install(m, "n1", "--force", says="is serving clients")
+        install(m, "n1", "--accept-loss", says="key 'shop:precious'")
         expect_voters(m, 1)
 
 
@@ -196,7 +194,7 @@ def test_later_writes_of_a_running_node_are_a_loss() -> None:
     with Machines("n1", "n2", "n3") as m:
         start_cluster(m, "n1", "n2", "n3")
         stop(m, "n1")
-        m.run(f"{ADMIN} set a 1; {ADMIN} set b 1")  # With the second write, n2 learns that the first is committed.
+        m.run(ADMIN + "set a 1")
         stop(m, "n3")
         m.run("holdfast setup recover cluster n1")
         install(m, "n1", status=REFUSED, says="according to another node")
@@ -221,9 +219,24 @@ def test_neither_advice_nor_a_recovery_brings_a_credential_back() -> None:
         m.run(ADMIN + f"call CONFIG SET requirepass by-hand; HOLDFAST_PASSWORD_FILE=hand {ADMIN} backup backup.db")
         lose(m, "n1")
         m.run("holdfast setup recover cluster n1 $PWD/backup.db")
-        install(m, "n1", "--timeout 1s", TIMED_OUT, "default: kept, but REJECTS")
-        install(m, "n1", "--force", says="is serving clients")
-        expect_logins(m, "default:hand", "default:leaked/default")
+        recover(m, "n1", says="the new password in /root/node/data/default.password")
+        m.on("n1", "cp /root/node/data/default.password new")
+        expect_logins(m, "default:new shop narrow", "default:hand default:leaked/default off")
+
+
+def test_a_backup_that_is_newer_than_the_directory_revives_nothing() -> None:
+    with Machines("n1") as m:
+        start_cluster(m, "n1")
+        m.run("""for user in off narrow changed; do holdfast user add $user --prefix shop:; done; echo by-hand >hand
+            holdfast user rotate default --now""")
+        for change in "off off", "narrow -set", "changed resetpass '>by-hand'":
+            acl(m, "SETUSER " + change)
+        m.run(ADMIN + "backup backup.db")
+        lose(m, "n1")
+        m.run("holdfast setup recover cluster n1 $PWD/backup.db")
+        recover(m, "n1", says="narrow: DISABLED, because it differs")
+        expect_logins(m, "default shop", "off narrow changed changed:hand")
+        m.on("n1", "test ! -e /root/node/data/default.password")
 
 
 def forget_record(m: Machines) -> None:
@@ -266,18 +279,7 @@ def test_a_recovery_is_not_undone_by_half() -> None:
         expect(Path(m.shared, "cluster/cluster.json").read_bytes() == before, "the directory has changed")
 
 
-def test_the_wait_covers_the_lease_of_an_owner() -> None:
-    with Machines("n1") as m:
-        start_cluster(m, "n1")
-        m.run(ADMIN + "lock acquire shop:lock --owner o --ttl 365d; " + ADMIN + "backup backup.db")
-        lose(m, "n1")
-        m.run("holdfast setup recover cluster n1 $PWD/backup.db")
-        for _ in range(2):
-            install(m, "n1", status=TIMED_OUT, says="until the lease of lock 'shop:lock' has expired")
-        install(m, "n1", "--force", says="is serving clients")
-
-
-def test_the_wait_covers_the_longest_lock_and_an_order_expires() -> None:
+def test_old_locks_stay_held_and_an_order_expires() -> None:
     with Machines("n1") as m:
         start_cluster(m, "n1")
         m.run(ADMIN + "lock shop:lock --ttl 1h -- holdfast backup backup.db")
@@ -292,7 +294,8 @@ def test_the_wait_covers_the_longest_lock_and_an_order_expires() -> None:
         bundle.write_text(json.dumps({**fields, "checksum": digest.hexdigest()[:32]}), encoding="utf-8")
         install(m, "n1", status=INPUT, says="older than 24 hours")
         bundle.write_text(intact, encoding="utf-8")
-        install(m, "n1", status=TIMED_OUT, says="locks for another 3")
+        recover(m, "n1", says="for up to 1h")
+        m.run(ADMIN + "lock info shop:lock", says="recovery")
 
 
 def test_new_machines_enforce_the_policy() -> None:
@@ -322,7 +325,6 @@ def test_new_machines_enforce_the_policy() -> None:
         lose(m, "n1", "n2", "n3")
         m.variables.clear()
         m.run("holdfast setup recover cluster n2 $PWD/backup.db")
-        install(m, "n2", "--force --timeout 1s", TIMED_OUT, "tls_client_certs = yes")
-        install(m, "n2", "--force", says="is serving clients")
+        recover(m, "n2", says="tls_client_certs = yes")
         m.variables.update(certificate)
         expect_policy("n2")

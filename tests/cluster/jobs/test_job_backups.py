@@ -113,7 +113,7 @@ def test_timers_run_after_a_recovery():
         holdfast(c, "backup", path)
         last_s = int(time.time())
         kill_all(c)
-        (new,), _ = recovered(c, path)
+        (new,), _ = recovered(c, path, ends_waits=True)
         expect(new.call("QUEUE", "TAKE", "q", new.call("SESSION", "OPEN", "TTL", 600000), "WAIT", 20000, timeout=30), "the delayed job")
         wait_for(lambda: (fields(new.call("SCHEDULE", "GET", "tick"))["last-at"] or 0) > 1000 * last_s, 20, "a later slot")
         slots = [int(fields(job)["id"].split(b"@")[1]) for job in new.call("QUEUE", "JOBS", "ticks", "STATE", "waiting")[1]]
@@ -168,7 +168,7 @@ def test_restore_and_recover(node):
         check_copy(node, before, token)
 
         kill_all(source)
-        (new,), _ = recovered(source, path)
+        (new,), _ = recovered(source, path, ends_waits=True)
         check_copy(new, before, token)
 
 
@@ -294,7 +294,7 @@ def test_defined_runs_continue_in_a_copy():
                 holdfast(target, *command)
                 check_defined_runs_continue(target, before)
         kill_all(source)
-        (new,), _ = recovered(source, backup)
+        (new,), _ = recovered(source, backup, ends_waits=True)
         check_defined_runs_continue(new, before)
 
 
@@ -375,7 +375,7 @@ def test_locks_undo_maps_bugs_and_deadlines_continue_in_a_copy():
         holdfast(source, "import", export, "--replace")
         check_runs_with_locks_continue(source)
         kill_all(source)
-        (new,), _ = recovered(source, backup)
+        (new,), _ = recovered(source, backup, ends_waits=True)
         check_runs_with_locks_continue(new)
 
 

@@ -182,7 +182,7 @@ def test_export_restore_and_recover_keep_the_new_state(node) -> None:
             check_copy(node, history)
         holdfast(node, "check")
         kill_all(source)
-        (new,), _ = recovered(source, backup)
+        (new,), _ = recovered(source, backup, ends_waits=True)
         check_copy(new, history)
 
 

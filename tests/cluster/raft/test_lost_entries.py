@@ -62,7 +62,8 @@ def test_loss_is_reported_and_survives_restarts() -> None:
         kill_all(c)
         damage(damaged, flip)
         for _ in range(2):
-            expect(not answer(c, "recover", "plan", damaged.dir, stale.dir)["complete"], "recover trusts the log")
+            expect(not answer(c, "recover", "plan", damaged.dir, stale.dir, status=None)["complete"],
+                   "recover trusts the log")
             wait_incomplete(damaged.start())
             expect("lost fsynced entries" in damaged.info()["readyz"], "the node is ready")
             for command in ("status", "check"):
@@ -80,7 +81,8 @@ def test_recover_does_not_trust_a_log_whose_end_is_unknown() -> None:
             kill_all(c)
             damage(damaged, truncate)
             Path(damaged.dir, name).unlink()
-            expect(not answer(c, "recover", "plan", damaged.dir, stale.dir)["complete"], "trusted without %s", name)
+            expect(not answer(c, "recover", "plan", damaged.dir, stale.dir, status=None)["complete"],
+                   "trusted without %s", name)
             expect(answer(c, "recover", "plan", leader.dir, damaged.dir, stale.dir)["complete"], "two logs are intact")
 
 
@@ -107,7 +109,8 @@ def test_recover_joins_logs_that_are_each_corrupt() -> None:
             damage(node, lambda n, key=key: flip_key(n, key))  # type: ignore[misc]
         directories = [n.dir for n in c.nodes]
         expect(answer(c, "recover", "plan", *directories)["complete"], "the logs were not joined")
-        holdfast(c, "recover", "plan", directories[0], says=f"It had reached index {last}, but no copy has an intact")
+        holdfast(c, "recover", "plan", directories[0], status=5,
+                 says=f"It had reached index {last}, but no copy has an intact")
         for node in c.nodes:
             wait_incomplete(node.start())
         kill_all(c)
@@ -124,5 +127,5 @@ def test_single_node_exits_and_can_be_recovered() -> None:
         node.kill()
         damage(node, zero)
         expect(node.start().wait_exit() == EXIT_DATA_DIR and "#the-log-is-corrupt" in node.log_text(), "no clear error")
-        (successor,), plan = recovered(c, node.dir)
+        (successor,), plan = recovered(c, node.dir, "--accept-loss")
         expect(plan["known_loss"] and 0 < successor.call("DBSIZE") < WRITES, "%s", plan)

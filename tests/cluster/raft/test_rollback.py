@@ -29,5 +29,6 @@ def test_recover_reports_the_writes_of_the_other_history():
         expect(true_node.wait_exit() == 2 and "history conflict" in true_node.log_text(), "%s", true_node.log_text())
         for node in reverted:
             node.kill()
-        cli.holdfast(c, "recover", "plan", *(node.dir for node in c.nodes), says="the acknowledged writes that only")
+        cli.holdfast(c, "recover", "plan", *(node.dir for node in c.nodes), status=5,
+                     says="the acknowledged writes that only")
         cli.holdfast(c, "recover", "plan", true_node.dir)

@@ -117,7 +117,7 @@ def test_an_earlier_state_leaves_the_original_running() -> None:
         c.wait_same_state()
         third.kill()
         until = str(answer(c, "recover", "plan", third.dir)["index"])
-        holdfast(c, "recover", "apply", third.dir, "--until", until, "--into", "before")
+        holdfast(c, "recover", "apply", third.dir, "--until", until, "--into", "before", "--accept-loss")
         third.start(data_dir=c.dir + "/before")
         wait_for(lambda: all("another cluster" in n.info()["unlinked_3"] for n in (first, second)), 20,
                  "handshakes with the earlier state at a member's address")

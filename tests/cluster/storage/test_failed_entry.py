@@ -87,7 +87,9 @@ def test_a_minority_applies_the_entry_and_continues() -> None:
         healthy.kill(signal.SIGTERM)
         c.end_processes()
         for new_id, sources, value in ((7, c.nodes, b"x"), (8, others, None)):
-            (new,), _ = recovered(c, *(n.dir for n in sources), "--omit-command", index + ":2", ids=(new_id,))
+            words = *(n.dir for n in sources), "--omit-command", index + ":2"
+            holdfast(c, "recover", "plan", *words, status=5 if value else 0, says="keeps that command" if value else "")
+            (new,), _ = recovered(c, *words, "--accept-loss", ids=(new_id,))
             expect(new.call("MGET", "before", "bug:kill", "after", "later") == [b"1", value, b"1", b"1"],
                    "a write is lost")
             new.kill()

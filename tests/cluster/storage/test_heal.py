@@ -223,7 +223,7 @@ def test_other_state_than_most():
         expect_all(c, node)
 
 
-def test_recover_warns_about_different_states() -> None:
+def test_recover_rejects_different_states() -> None:
     with Cluster(1) as c:
         node, copy = c.nodes[0], os.path.join(c.dir, "copy")
         wait_level(c)
@@ -234,4 +234,4 @@ def test_recover_warns_about_different_states() -> None:
             node.start(data_dir=directory)
             c.wait_ready().call("SET", "k", directory)
             stop(node)
-        cli.holdfast(c, "recover", "plan", node.dir, copy, says="differ at index")
+        cli.holdfast(c, "recover", "plan", node.dir, copy, status=5, says="differ at index")

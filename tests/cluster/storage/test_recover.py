@@ -5,7 +5,6 @@ import shutil
 import signal
 import subprocess
 import tarfile
-import time
 
 from cli import answer, begin, holdfast
 from cluster import Cluster, expect, wait_for
@@ -88,9 +87,9 @@ def test_a_rehearsal_beside_production():
             holdfast(c, "backup", "b.db")
         node.call("EVAL", "for i = 1, 500 do redis.call('INCR', 'later') end", 0)
         token = node.call("LOCK", "ACQUIRE", "other", session)
-        (first,), said = recovered(c, "b.db")
+        (first,), said = recovered(c, "b.db", ends_waits=True)
         expect("after this copy" in said["missing"] and first.call("SESSION", "LIST") == [], "sessions end")
-        expect(first.call("LOCK", "LIST") == [], "an owner's lock has come back")
+        expect(first.call("LOCK", "INFO", "rollout") == first.call("LOCK", "INFO", "unused"), "an old lock is held")
         expect(first.call("LOCK", "ACQUIRE", "deploy", first.call("SESSION", "OPEN")) > token, "fencing tokens went back")
         first.call("RPUSH", "jobs", "a")
         expect(first.call("LPOP", "jobs") == b"a" and node.call("INCR", "later") == 501, "both go on")
@@ -106,9 +105,10 @@ def count(node, n):
 
 
 def expect_loss(c, *copies, says):
-    holdfast(c, "recover", "plan", *copies, says="needs --accept-loss")
-    holdfast(c, "recover", "apply", *copies, "--into", "never", "--members", "1=127.0.0.1:1", "--reject-loss",
-             status=EXIT_REFUSED, says=says)
+    holdfast(c, "recover", "plan", *copies, status=EXIT_REFUSED, says=says)
+    expect(answer(c, "recover", "plan", *copies, status=EXIT_REFUSED)["known_loss"], "the JSON shows no loss")
+    holdfast(c, "recover", "plan", *copies, "--accept-loss", says=says)
+    holdfast(c, "recover", "apply", *copies, "--into", "never", "--members", "1=127.0.0.1:1", status=EXIT_REFUSED, says=says)
     expect(not os.path.exists(c.dir + "/never"), "a stopped recovery created its directory")
 
 
@@ -123,7 +123,7 @@ def test_any_sign_of_later_writes_stops_a_recovery():
         write(c.dir + "/new.db", read(c.dir + "/new.db").replace(b"intact", b"broken"))
         expect_loss(c, "old.db", "new.db", says="according to new.db")
         holdfast(c, "recover", "apply", "old.db", "new.db", "--into", "lossy", "--members", "1=127.0.0.1:1",
-                 says="warning: the recovered data is incomplete")
+                 "--accept-loss", says="according to new.db")
         for path in glob.glob(node.dir + "/state.db*") + glob.glob(node.dir + "/log-*"):
             os.unlink(path)
         expect_loss(c, "old.db", node.dir, says="according to " + node.dir)
@@ -172,8 +172,7 @@ def last_index(node):
 
 def counter_at(c, index, *copies):
     into = "%s/at-%d" % (c.dir, index)
-    said = holdfast(c, "recover", "apply", *copies, "--until", index, "--into", into)
-    expect("warning" not in said, "%s", said)
+    holdfast(c, "recover", "apply", *copies, "--until", index, "--into", into)
     return holdfast(c, "export", "--backup", into + "/state.db", "--prefix", "counter", stderr=subprocess.DEVNULL)
 
 
@@ -222,7 +221,7 @@ def test_until_and_entries_that_were_never_committed():
             w.send("SET", "counter", "never")
             wait_for(lambda: int(old.info()["durable_index"]) > before, 10, "an entry that cannot commit")
             old.kill()
-        holdfast(c, "recover", "plan", old.dir, "b.db", "--until", before + 1, says="warning: the copies do not show")
+        holdfast(c, "recover", "plan", old.dir, "b.db", "--until", before + 1, status=EXIT_REFUSED, says="do not show")
         for n in others:
             n.start()
         c.wait_ready().call("SET", "counter", "committed")
@@ -248,15 +247,12 @@ def test_a_directory_of_the_released_version():
         expect(all(alike(first.call(*ask), want) for _, ask, want in ROWS), "rows are lost")
 
 
-def test_the_wait_for_old_holders_covers_leases_and_running_jobs(node):
-    def expect_wait(seconds, until):
-        backup = "backup-%d.db" % seconds
+def test_the_holds_cover_leases_and_running_jobs(node):
+    def expect_holds(held_s, grace_s):
+        backup = "backup-%d-%d.db" % (held_s, grace_s)
         holdfast(node, "backup", backup)
-        apply = ("recover", "apply", backup, "--members", "1=127.0.0.1:7501", "--into")
-        holdfast(node, *apply, "text-%d" % seconds, says=until)
-        began = time.time()
-        free = answer(node, *apply, "json-%d" % seconds)["made"]["locks_free_ms"] / 1000
-        expect(began - 1 <= free - seconds <= time.time() + 1, "the wait is %d s, not %d s", free - began, seconds)
+        made = answer(node, "recover", "apply", backup, "--members", "1=127.0.0.1:7501", "--into", backup + ".new")["made"]
+        expect([round(made[field], -4) for field in ("held_ms", "grace_ms")] == [held_s * 1000, grace_s * 1000], "%s", made)
 
     def request(lock, owner, seconds):
         return ("LOCK", "REQUEST", lock, session, "OWNER", owner, "TTL", seconds * 1000)
@@ -264,17 +260,17 @@ def test_the_wait_for_old_holders_covers_leases_and_running_jobs(node):
     session, worker = (node.call("SESSION", "OPEN", "TTL", ms) for ms in (250_000, 400_000))
     node.call(*request("a", "o", 300))
     node.advance(200)  # The copy may lack a later extension.
-    expect_wait(300, "the lease of lock 'a'")
+    expect_holds(300, 10)
     node.call("QUEUE", "PUT", "q", "x")
     expect(node.call("QUEUE", "TAKE", "q", worker), "no job was taken")
-    expect_wait(400, "the sessions of the old lock holders")
+    expect_holds(400, 400)
     node.call(*request("b", "o", 500))
     node.call("LOCK", "EXTEND", "b", "OWNER", "o", "TTL", 1000)  # It does not shorten the lease.
-    expect_wait(500, "the lease of lock 'b'")
+    expect_holds(500, 400)
     with begin(node, "lock", "acquire", "a", "--owner", "other", "--ttl", "3650d", "--wait", "1h") as waiter:
         try:
             wait_for(lambda: node.call("LOCK", "INFO", "a")[-1], 20, "the owner to wait")
-            expect_wait(3650 * 86400, "the lease of lock 'a'")
+            expect_holds(3650 * 86400, 400)
         finally:
             waiter.terminate()
 

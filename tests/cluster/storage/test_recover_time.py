@@ -83,7 +83,8 @@ def test_times_across_failovers_and_outages() -> None:
         copies = [n.dir for n in c.nodes]
         for ms, value in marks:
             expect(value_at(c, ms, *copies[:2]) == value, "the value at %d is not %s", ms, value)
-        expect(value_at(c, marks[0][0], copies[2]) == "first", "one directory does not suffice")
+        holdfast(c, "recover", "plan", copies[2], "--until", text(marks[0][0]), status=5, says="first after that time")
+        expect(value_at(c, marks[0][0], copies[2], "--accept-loss") == "first", "one directory does not suffice")
         holdfast(c, "recover", "plan", *copies, "--until", text(marks[0][0]), says="Reachable times: 2")
         expect_rejected(c, marks[-1][0], copies[2], says="other nodes may have later writes")
 

@@ -1,5 +1,6 @@
 """No restore, import or recovery reuses a number, exceeds the attempts of a job, or runs jobs despite --paused."""
 import os
+import re
 import subprocess
 from typing import Any, Iterator
 
@@ -7,6 +8,7 @@ from cli import holdfast
 from cluster import BUILD, Cluster, Node, expect
 from levels import NEWEST_LEVEL, wait_level
 from recordings import unpack
+from recovery import GRACE_LOCK, end_waits
 
 WAYS = (("restore", "b.db"), ("restore", "b.db", "--prefix", ""), ("import", "b.jsonl"), ("recover", "b.db"))
 SMALL = dict(segment_bytes="64k")
@@ -42,14 +44,18 @@ def save(c: Cluster) -> None:
 
 
 def copies(source: Cluster, ways: tuple[tuple[str, ...], ...], *options: str,
-           level: int = NEWEST_LEVEL) -> Iterator[tuple[Node, str]]:
+           level: int = NEWEST_LEVEL, resumes: bool = True) -> Iterator[tuple[Node, str]]:
     """For each way, the node of a new cluster with the source's saved data, and the output of the command."""
     for verb, name, *rest in ways:
         c, path, said = Cluster(1, feature_level_max=level, **SMALL), os.path.join(source.dir, name), ""
         if verb == "recover":
             said = holdfast(c, verb, "apply", path, "--into", c.nodes[0].dir, "--members", c.members(), *options)
         with c:
-            yield wait_level(c, level), said or holdfast(c, verb, path, *rest, *options)
+            node = wait_level(c, NEWEST_LEVEL if said else level)
+            said = said or holdfast(c, verb, path, *rest, *options)
+            if resumes:
+                end_waits(node)
+            yield node, said
 
 
 def test_every_way_continues_after_the_one_before() -> None:
@@ -121,13 +127,15 @@ def test_an_active_attempt_counts_and_paused_queues_wait() -> None:
         node.call("QUEUE", "PAUSE", "-it's off")
         node.call("SCHEDULE", "SET", "yearly", "0 0 1 1 *", "reports")
         save(c)
-        for node, said in copies(c, WAYS, "--paused"):
+        for node, said in copies(c, WAYS, "--paused", resumes=False):
             session = node.call("SESSION", "OPEN", "TTL", 600000)
             expect(node.call("QUEUE", "TAKE", "q", session) is None and
                    fields(node, "SCHEDULE", "GET", "yearly")["paused"], "not paused")
             holdfast(node.cluster, "queue", "resume", "--all", "q", status=2)
             holdfast(node.cluster, "queue", "resume", "--all", "--except", "misspelled", status=1)
-            subprocess.run(["bash", "-ec", said.split("then run:")[1]], check=True, capture_output=True,
+            holdfast(node.cluster, "lock", "break", GRACE_LOCK, status=None)
+            advice = "\n".join(re.findall(r"(?m)^  holdfast .*resume.*", said))
+            subprocess.run(["bash", "-ec", advice], check=True, capture_output=True,
                            env=dict(os.environ, HOLDFAST_NODES=node.address(), PATH=BUILD + ":" + os.environ["PATH"]))
             job = fields(node, "QUEUE", "TAKE", "q", session)
             expect((job["id"], job["attempt"]) == (b"2", 2) and

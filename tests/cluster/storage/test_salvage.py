@@ -115,12 +115,13 @@ def test_rows_that_are_intact_nowhere_are_named() -> None:
         corrupt_key(copies[2], b"text")
         corrupt_row(copies[2], "session_rows", "1")
         corrupt_row(copies[2], "job_rows", "instr(value, ?) > 0", b"lost-payload")
-        apply = "recover", "apply", copies[2], "--into", "never", "--reject-loss"
+        apply = "recover", "apply", copies[2], "--into", "never"
         holdfast(c, *apply, "--forget-users", status=EXIT_REFUSED, says="lost        job 'mail:large'")
         stopped = json.loads(holdfast(c, *apply, "-o", "json", status=EXIT_REFUSED, stderr=DEVNULL))
         expect(stopped["known_loss"] and not stopped["made"] and not Path(c.dir, "never").exists(), "%s", stopped)
         (first,), plan = recovered(c, copies[2], "--accept-loss")
-        named = {("lost", "key", "text"), ("discarded", "key", "wide"), ("lost", "job", "mail:large")}
+        named = {("lost", "key", "text"), ("discarded", "key", "wide"), ("lost", "job", "mail:large"),
+                 ("discarded", "lock", "deploy")}
         expect(not plan["complete"] and named < losses_of(plan), "%s", plan["salvaged"])
         expect(holdings(first) == {k: v for k, v in data.items() if k not in ((0, b"text"), (0, b"wide"))}, "the rest")
         expect(first.call("QUEUE", "GET", "mail", "auto-1") is not None, "the intact job")
@@ -131,7 +132,7 @@ def test_rows_that_are_intact_nowhere_are_named() -> None:
         corrupt_row(copies[2], "more_keys", "key = ?", b"default")
         for path in Path(copies[2]).glob("log-*"):
             path.unlink()
-        plan = answer(c, "recover", "plan", copies[2], "backup.db")
+        plan = answer(c, "recover", "plan", copies[2], "backup.db", status=EXIT_REFUSED)
         expect({name for _, kind, name in losses_of(plan) if kind == "key"} == {"hot0"}, "%s", plan["salvaged"])
         holdfast(c, "recover", "apply", copies[2], "--into", "open", "--members", "1=127.0.0.1:1", status=EXIT_INPUT,
                  says="--forget-users")
@@ -141,7 +142,7 @@ def test_forget_users_accepts_the_loss_of_a_user() -> None:
     with Cluster(1, segment_bytes="64k") as c:
         only = copies_of_three_times(c)[0][2]
         corrupt_row(only, "more_keys", "key = ?", b"app")
-        holdfast(c, "recover", "apply", only, "--into", "new", "--reject-loss", status=EXIT_REFUSED, says="user 'app'")
+        holdfast(c, "recover", "apply", only, "--into", "new", status=EXIT_REFUSED, says="user 'app'")
         holdfast(c, "recover", "apply", only, "--into", "new", "--reject-loss", "--forget-users")
 
 
@@ -169,7 +170,7 @@ def test_a_salvage_starts_no_schedule_of_a_dismissed_user() -> None:
     def schedules_after_the_loss_of(text: bytes, target: int) -> tuple[dict[str, Any], Any]:
         copy = shutil.copytree(node.dir, f"{c.dir}/copy{target}")
         corrupt_row(copy, "job_rows", "instr(value, ?) > 0", text)
-        (first,), plan = recovered(c, copy, "--accept-loss", ids=(target,))
+        (first,), plan = recovered(c, copy, "--accept-loss", ids=(target,), ends_waits=True)
         found = {user: fields(first.call("SCHEDULE", "GET", f"of-{user}")) for user in users}
         return {user: (s.get("user"), s["next-at"] is not None) for user, s in found.items()}, losses_of(plan)
 
@@ -190,8 +191,9 @@ def test_a_salvage_starts_no_schedule_of_a_dismissed_user() -> None:
         for path in Path(node.dir).glob("log-*"):
             path.unlink()
 
-        schedules, _ = schedules_after_the_loss_of(b"lost-payload", 7)
+        schedules, losses = schedules_after_the_loss_of(b"lost-payload", 7)
         expect(schedules == {user: (user.encode(), user == "active") for user in users}, "%s", schedules)
+        expect({name for fate, _, name in losses if fate == "paused"} == {"of-renewed"}, "%s", losses)
         schedules, losses = schedules_after_the_loss_of(b"qmail", 8)  # This row has the names with their users.
         expect(set(schedules.values()) == {(None, False)}, "%s", schedules)
-        expect({("unverified", "schedule", f"of-{user}") for user in users} <= losses, "%s", losses)
+        expect({("paused", "schedule", f"of-{user}") for user in users} <= losses, "%s", losses)
