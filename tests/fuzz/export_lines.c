@@ -46,10 +46,22 @@ static void ignore_progress(void *ctx, const char *text)
     (void)ctx, (void)text;
 }
 
+static bool refuse_loss(struct job *job, enum job_fault fault, const char *, const char *message)
+{
+    return job_fail(job, fault, "%s", message);
+}
+
+static void ignore_note(struct job *, const char *)
+{
+}
+
+static const struct sink_reporter reporter = {.foresee_loss = refuse_loss, .note = ignore_note};
+
 static void lines_begin(struct lines *l)
 {
     *l = (struct lines){.job = {.progress = ignore_progress},
                         .sink = {.job = &l->job, .database = -1, .put = put_record, .put_item = put_item}};
+    l->sink.reporter = &reporter;
     l->sink.put_rule = put_rule;
     l->sink.put_version = put_version;
     l->sink.ctx = &l->out;
@@ -69,7 +81,7 @@ static void check_round_trip(struct lines *first)
     struct lines second;
     lines_end(first);
     lines_begin(&second);
-    bool ok = source_read_json(&source, bytes_at(first->text, first->len), &second.sink);
+    bool ok = source_read_json(&source, bytes_at(first->text, first->len), nullptr, &second.sink);
     lines_end(&second);
     ok = ok && strcmp(first->text, second.text) == 0;
     if (!ok)
@@ -83,7 +95,7 @@ bool export_lines_check_json(struct bytes text)
 {
     struct lines l;
     lines_begin(&l);
-    bool ok = source_read_json(&source, text, &l.sink);
+    bool ok = source_read_json(&source, text, nullptr, &l.sink);
     fuzz_must(ok == (l.job.why[0] == '\0'), "there is a message exactly if the import fails");
     check_round_trip(&l);
     return ok;

@@ -184,10 +184,6 @@ static bool import(struct carry *c, struct loader *l)
     summary_print_warnings(&c->sink);
     if (!c->sink.is_export)
         l->revision = 0; /* No Holdfast cluster has issued tokens for this data. */
-    if (c->sink.may_lack_values && l->replaces)
-        return job_fail(c->sink.job, JOB_INPUT,
-                        MAY_LACK_VALUES
-                        ", so --replace could erase values. If they are empty in etcd, add --empty-values");
     if (!l->is_dry)
         operator_audit(l->client, "import", login_end != NULL ? login_end + 1 : source.name);
     return loader_merge(l);
@@ -389,10 +385,8 @@ const struct ctl_command import_command = {
         OPTION_SKIP,
         OPTION_ACCEPT_LOSS,
         {"empty-values",
-         .help = "Confirm that all values in the etcd output are empty, which looks like --keys-only. --replace "
-                 "needs this."},
-        {"partial", .help = "Accept an export from which you have removed lines. Without this option, an export that "
-                            "lacks its last line is rejected as truncated."},
+         .help = "Confirm that all values in the etcd output are empty, which looks like --keys-only."},
+        {"partial", .help = "Accept an export that lacks lines, for example because you have removed them."},
         {"shard", .help = "Accept the RDB or AOF files of one node of a Redis Cluster."},
         OPTION_ALLOW_EMPTY,
         OPTION_DRY_RUN,

@@ -90,8 +90,6 @@ static json_t *loaded_json(const struct loader *l)
         json_object_set(json, "left_out", left_out);
     if (l->sink->has_source_been_written)
         json_object_set_new(json, "source_changed", json_true());
-    if (l->sink->may_lack_values)
-        json_object_set_new(json, "all_values_empty", json_true());
     for (size_t i = 0; i < l->sink->n_warnings; i++)
         json_object_set_new(json, l->sink->warnings[i].code, json_true());
     for (size_t i = 0; i < l->sink->n_codes; i++)
@@ -111,9 +109,6 @@ static void print_loaded(const struct loader *l)
     if (count_kept_jobs(l) > 0)
         printf("existing " JOB_KINDS " kept: %" PRIu64 " (use --replace to overwrite them)\n", count_kept_jobs(l));
     summary_print_omissions(stdout, "left out:\n", &l->sink->omissions);
-    if (l->sink->n_lines_missing > 0)
-        printf("INCOMPLETE: the source lacks %" PRIu64 " line%s of the export\n", l->sink->n_lines_missing,
-               l->sink->n_lines_missing == 1 ? "" : "s");
 }
 
 void summary_print_warnings(struct sink *s)
@@ -134,8 +129,6 @@ enum ctl_exit summary_print_loaded(const struct ctl *ctl, const struct loader *l
         ctl_note("warning: the source executed writes while it was read, and the copy may lack some of them; "
                  "stop its writers, then import with --replace");
     summary_print_warnings(l->sink);
-    if (s->may_lack_values)
-        ctl_note("warning: " MAY_LACK_VALUES "; if you used that option, import the full output with --replace");
     if (l->users.n_written > 0)
         ctl_note("note: a backup has no bundles, and those of another cluster do not work here; to get bundles, "
                  "copy the users' password files into DIR/users/ and run 'holdfast setup renew DIR', or run "

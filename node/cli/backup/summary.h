@@ -3,8 +3,6 @@
 #include "node/cli/base/ctl.h"
 #include "node/cli/import/loader.h"
 
-#define MAY_LACK_VALUES "all values in the etcd output are empty, as they also are with 'etcdctl get --keys-only'"
-
 /* Prints nothing, not even the heading, if nothing was left out. */
 void summary_print_omissions(FILE *to, const char *heading, const struct omissions *o);
 /* For a loader that has succeeded. Returns the exit status. */

@@ -5,6 +5,7 @@
 #define MARK "\t \t "
 #define MARK_LEN (sizeof MARK - 1)
 #define DIGITS_MAX 48
+static_assert(EXPORT_MARK_BYTES_MAX == MARK_LEN + DIGITS_MAX + 1);
 
 static bool close_line(const struct export_writer *w, bool is_last)
 {
@@ -31,19 +32,16 @@ bool export_writer_end(struct export_writer *w, bool is_complete)
     return close_line(w, is_complete) && fflush(w->file) == 0;
 }
 
-void export_marks_add(struct export_marks *m, struct bytes line)
+void export_marks_read(struct export_marks *m, struct bytes after)
 {
-    size_t end = line.len - 1, at = end;
+    size_t at = MARK_LEN;
     uint64_t n = 0;
-    m->n_lines++;
-    while (at > 0 && (line.base[at - 1] == ' ' || line.base[at - 1] == '\t'))
-        at--;
-    bool is_indentation = at == 0 || line.base[at - 1] == '\n';
-    if (is_indentation || end - at > MARK_LEN + DIGITS_MAX ||
-        !bytes_have_prefix(bytes_at(line.base + at, end - at), bytes_of_text(MARK)))
+    if (!bytes_begin(after, MARK))
         return;
-    for (at += MARK_LEN; at < end; at++)
-        n = 2 * n + (line.base[at] == '\t');
+    for (; at < after.len && (after.base[at] == ' ' || after.base[at] == '\t'); at++)
+        n = 2 * n + (after.base[at] == '\t');
+    if (at == after.len || after.base[at] != '}')
+        return;
     m->n_first += n == 0;
     m->n_last += n > 0;
     m->n_lines_written += n;

@@ -28,5 +28,7 @@ struct export_marks {
     uint64_t n_lines, n_lines_written; /* In the file, and according to its last marks. */
 };
 
-/* Counts a line, given as the text of a valid JSON document. */
-void export_marks_add(struct export_marks *m, struct bytes line);
+constexpr size_t EXPORT_MARK_BYTES_MAX = 53; /* With the closing brace. */
+
+/* Counts the mark, if any, in the EXPORT_MARK_BYTES_MAX bytes after the value of a field. The caller counts n_lines. */
+void export_marks_read(struct export_marks *m, struct bytes after);

@@ -1,26 +1,36 @@
 /* json_in.c - one JSON document after another, however they are spread over lines. What people write by hand is taken,
- * too: numbers, booleans, arrays and objects without a type. */
+ * too: numbers, booleans, arrays and objects without a type. The fields of an object, the elements of a top-level array
+ * and etcd's pairs are parsed one at a time, so the input can have any size. */
 #include "node/values/value_text.h"
 #include "node/cli/import/export_marks.h"
+#include "node/cli/import/json_input.h"
 #include "node/cli/import/json_items.h"
 #include "node/cli/import/json_out.h"
 #include "node/cli/import/json_versions.h"
 #include "node/cli/import/sources.h"
 #include "store/text/score.h"
-#include <ctype.h>
 #include <inttypes.h>
 #include <jansson.h>
 #include <openssl/evp.h>
 
-#define JSON_FLAGS (JSON_DISABLE_EOF_CHECK | JSON_ALLOW_NUL | JSON_REJECT_DUPLICATES)
+/* These end JSON of another kind early. No record comes close to them. */
+constexpr size_t FIELDS_MAX = 100;
+constexpr size_t FIELD_NAME_BYTES_MAX = 1024;
+constexpr size_t NESTED_BYTES_MAX = 1 << 20; /* For an array or object, except for a key's value and for hex. */
+
+#define FORMATS "JSON, as from 'holdfast export', 'etcdctl get -w json' or 'consul kv export'"
 
 struct reading {
     const struct source *source;
     struct sink *sink;
+    struct json_input input;
     size_t line; /* Where the document begins. */
     struct buf scratch;
     struct json_items items;
     struct export_marks marks;
+    size_t n_etcd_pairs;    /* In this document, */
+    bool has_etcd_value;    /* and whether any has a value. */
+    bool may_lack_values;   /* Some document of etcd had only empty values. */
     bool has_etcd;          /* Some document was etcd's. */
     bool has_consul_scopes; /* Some key of Consul was outside the default namespace. */
 };
@@ -394,6 +404,8 @@ static bool read_etcd_pair(struct reading *r, json_t *pair)
 {
     struct bytes bytes;
     bool is_leased = etcd_number(pair, "lease") != 0;
+    r->n_etcd_pairs++;
+    r->has_etcd_value |= json_object_get(pair, "value") != nullptr;
     if (json_unpack(pair, "{s:s, s?s}", "key", &(const char *){NULL}, "value", &(const char *){NULL}) != 0)
         return refuse(r, "an entry in etcd's kvs array has no key");
     if (!from_base64(r, json_object_get(pair, "key"), &bytes))
@@ -407,46 +419,52 @@ static bool read_etcd_pair(struct reading *r, json_t *pair)
     return put_base64(r, json_object_get(pair, "value"));
 }
 
-/* etcdctl omits empty values, so their output is byte for byte that of --keys-only. Only the user knows which it is. */
-static bool check_etcd_complete(const struct reading *r, const json_t *json)
+/* Reads the array `kvs`, whose bracket has been taken. Lease IDs can be too large for Jansson's integers. */
+static bool read_etcd_pairs(struct reading *r)
 {
-    const json_t *pairs = json_object_get(json, "kvs");
-    size_t n = json_array_size(pairs);
-    bool has_values = n == 0 || r->source->has_empty_values;
-    char why[200];
-    for (size_t i = 0; i < n; i++)
-        has_values |= json_object_get(json_array_get(pairs, i), "value") != NULL;
-    if (json_is_true(json_object_get(json, "more")) || etcd_number(json, "count") > (double)n) {
-        snprintf(why, sizeof why,
-                 "the etcd output has only %zu of %.0f keys: run etcdctl without --limit and --count-only", n,
-                 etcd_number(json, "count"));
-        return refuse(r, why);
-    }
-    r->sink->may_lack_values |= !has_values;
-    return true;
+    struct json_input *in = &r->input;
+    if (json_input_take(in, ']'))
+        return true;
+    do {
+        json_t *pair = json_input_value(in, JSON_DECODE_INT_AS_REAL, JSON_VALUE_BYTES_MAX);
+        bool ok = pair != nullptr && read_etcd_pair(r, pair);
+        json_decref(pair);
+        if (!ok)
+            return false;
+    } while (json_input_take(in, ','));
+    return json_input_take(in, ']') || json_input_reject(in, "',' or ']'");
 }
 
-static bool read_etcd(struct reading *r, const json_t *json)
+/* `json` has the other fields of the document. */
+static bool end_etcd(struct reading *r, const json_t *json)
 {
-    const json_t *pairs = json_object_get(json, "kvs");
+    char why[200];
     r->has_etcd = true;
-    bool ok = check_etcd_complete(r, json);
-    for (size_t i = 0; ok && i < json_array_size(pairs); i++)
-        ok = read_etcd_pair(r, json_array_get(pairs, i));
-    return ok;
+    r->may_lack_values |= r->n_etcd_pairs > 0 && !r->has_etcd_value;
+    if (!json_is_true(json_object_get(json, "more")) && etcd_number(json, "count") <= (double)r->n_etcd_pairs)
+        return true;
+    snprintf(why, sizeof why, "the etcd output has only %zu of %.0f keys: run etcdctl without --limit and --count-only",
+             r->n_etcd_pairs, etcd_number(json, "count"));
+    return refuse(r, why);
+}
+
+/* etcdctl omits empty values, so their output is byte for byte that of --keys-only. Only the user knows which it is. */
+static bool check_etcd_values(const struct reading *r)
+{
+    return !r->may_lack_values ||
+           sink_foresee_loss(
+               r->sink, JOB_INPUT, "empty-values", "all_values_empty",
+               "all values in the etcd output are empty, as they also are with 'etcdctl get --keys-only'");
 }
 
 /* ---- Consul's ---- */
 
 /* `consul kv export` prints an array in which every object has these fields. Only Consul Enterprise has the last two. */
-static bool is_consuls(const json_t *json)
+static bool is_consuls(json_t *json)
 {
     const char *text;
-    for (size_t i = 0; i < json_array_size(json); i++)
-        if (json_unpack(json_array_get(json, i), "{s:s, s:F, s:s, s?s, s?s !}", "key", &text, "flags", &(double){0},
-                        "value", &text, "namespace", &text, "partition", &text) != 0)
-            return false;
-    return json_array_size(json) > 0;
+    return json_unpack(json, "{s:s, s:F, s:s, s?s, s?s !}", "key", &text, "flags", &(double){0}, "value", &text,
+                       "namespace", &text, "partition", &text) == 0;
 }
 
 static const char *consul_scope(const json_t *pair, const char *field)
@@ -469,7 +487,7 @@ static bool name_consul_key(struct reading *r, const json_t *pair, struct bytes 
         }
     }
     if (name->len > 0 && !r->has_consul_scopes)
-        sink_warn(r->sink, "consul_namespaces", "keys outside Consul's default namespace get a prefix, such as '%.*s'",
+        sink_note(r->sink, "consul_namespaces", "keys outside Consul's default namespace get a prefix, such as '%.*s'",
                   RECORD_SHOWN(buf_bytes(name)));
     r->has_consul_scopes |= name->len > 0;
     buf_append(name, json_string_value(key), json_string_length(key));
@@ -492,83 +510,135 @@ static bool read_consul_pair(struct reading *r, json_t *pair)
 
 /* ---- Documents ---- */
 
-static bool read_document(struct reading *r, json_t *json)
+static bool is_nested(struct json_input *in)
 {
-    if (json_is_object(json))
-        return is_etcds(json) ? read_etcd(r, json) : read_record(r, json);
-    bool ok = true, is_consul = is_consuls(json);
-    for (size_t i = 0; ok && i < json_array_size(json); i++)
-        ok = (is_consul ? read_consul_pair : read_record)(r, json_array_get(json, i));
+    constexpr size_t hex_head_bytes = 100; /* Allows for indentation. */
+    int first = json_input_peek(in);
+    if (first != '{')
+        return first == '[';
+    const struct bytes head = json_input_ahead(in, hex_head_bytes);
+    return memmem(head.base, head.len, "\"hex\"", strlen("\"hex\"")) == nullptr;
+}
+
+/* etcd's pairs are passed on at once, and leave an empty array.
+ * etcd's IDs and Consul's flags have 64 bits without a sign, which are too many for Jansson's integers. */
+static json_t *parse_field_value(struct reading *r, const char *name)
+{
+    struct json_input *in = &r->input;
+    if (strcmp(name, "kvs") == 0 && json_input_take(in, '['))
+        return read_etcd_pairs(r) ? json_array() : nullptr;
+    bool is_unsigned = strcmp(name, "header") == 0 || strcmp(name, "flags") == 0;
+    bool is_small = strcmp(name, "value") != 0 && is_nested(in);
+    json_t *value = json_input_value(in, is_unsigned ? JSON_DECODE_INT_AS_REAL : 0,
+                                     is_small ? NESTED_BYTES_MAX : JSON_VALUE_BYTES_MAX);
+    if (value == nullptr && is_small)
+        job_add_advice(in->job, "expected " FORMATS);
+    return value;
+}
+
+static bool add_field(struct reading *r, json_t *object, const json_t *json_name)
+{
+    const char *name = json_string_value(json_name);
+    char why[200];
+    if (strlen(name) != json_string_length(json_name))
+        return refuse(r, "the name of a field has a zero byte");
+    if (json_object_size(object) == FIELDS_MAX)
+        return refuse(r, "an object has too many fields; expected " FORMATS);
+    if (json_object_get(object, name) != nullptr) {
+        snprintf(why, sizeof why, "duplicate field '%.100s'", name);
+        return refuse(r, why);
+    }
+    json_t *value = parse_field_value(r, name);
+    return value != nullptr && (json_object_set_new_nocheck(object, name, value) == 0 || refuse(r, "out of memory"));
+}
+
+static bool parse_field(struct reading *r, json_t *object)
+{
+    struct json_input *in = &r->input;
+    if (json_input_peek(in) != '"')
+        return json_input_reject(in, "the name of a field in double quotes");
+    json_t *name = json_input_value(in, 0, FIELD_NAME_BYTES_MAX);
+    bool ok =
+        name != nullptr && (json_input_take(in, ':') || json_input_reject(in, "':'")) && add_field(r, object, name);
+    json_decref(name);
     return ok;
 }
 
-/* etcd's IDs and Consul's flags have 64 bits without a sign, which are too many for Jansson's integers. */
-static json_t *parse(const char *text, size_t len, json_error_t *error)
+/* The opening brace has been taken. */
+static bool parse_object(struct reading *r, json_t *object)
 {
-    json_error_t again;
-    json_t *json = json_loadb(text, len, JSON_FLAGS, error);
-    if (json != NULL || json_error_code(error) != json_error_numeric_overflow)
-        return json;
-    json = json_loadb(text, len, JSON_FLAGS | JSON_DECODE_INT_AS_REAL, &again);
-    if (json == NULL || is_etcds(json) || is_consuls(json)) {
-        *error = again;
-        return json;
-    }
-    json_decref(json);
-    return NULL;
+    struct json_input *in = &r->input;
+    if (json_input_take(in, '}'))
+        return true;
+    do {
+        if (!parse_field(r, object))
+            return false;
+        export_marks_read(&r->marks, json_input_ahead(in, EXPORT_MARK_BYTES_MAX));
+    } while (json_input_take(in, ','));
+    return json_input_take(in, '}') || json_input_reject(in, "',' or '}'");
 }
 
-/* How many bytes it took; 0: it has failed. */
-static size_t read_next(struct reading *r, const char *text, size_t len)
+static bool read_object(struct reading *r, bool is_in_array)
 {
-    json_error_t error;
-    json_t *json = parse(text, len < INT_MAX ? len : INT_MAX, &error);
-    r->line += json == NULL && error.line > 0 ? (size_t)error.line - 1 : 0;
-    bool ok = json != NULL ? read_document(r, json) : refuse(r, error.text);
-    if (json == NULL && json_error_code(&error) == json_error_premature_end_of_input)
-        job_add_advice(r->sink->job, "the input is truncated");
-    else if (json == NULL && text[0] != '{' && text[0] != '[')
-        job_add_advice(r->sink->job,
-                       "expected JSON, as from 'holdfast export', 'etcdctl get -w json' or 'consul kv export'");
+    if (!json_input_take(&r->input, '{'))
+        return json_input_reject(&r->input, FORMATS);
+    r->line = r->input.line;
+    r->n_etcd_pairs = 0;
+    r->has_etcd_value = false;
+    r->marks.n_lines++;
+    json_t *json = json_object();
+    bool ok = parse_object(r, json);
+    if (ok && !is_in_array && is_etcds(json))
+        ok = end_etcd(r, json);
+    else if (ok)
+        ok = is_in_array && is_consuls(json) ? read_consul_pair(r, json) : read_record(r, json);
     json_decref(json);
-    if (ok)
-        export_marks_add(&r->marks, bytes_at(text, (size_t)error.position));
-    return ok ? (size_t)error.position : 0;
+    return ok;
 }
 
-/* Only a filter removes lines and keeps the last one. Such files have always been imported. */
+static bool read_document(struct reading *r)
+{
+    struct json_input *in = &r->input;
+    if (!json_input_take(in, '['))
+        return read_object(r, false);
+    if (json_input_take(in, ']'))
+        return true;
+    do {
+        if (!read_object(r, true))
+            return false;
+    } while (json_input_take(in, ','));
+    return json_input_take(in, ']') || json_input_reject(in, "',' or ']'");
+}
+
 static bool check_complete(const struct reading *r)
 {
     const struct export_marks *m = &r->marks;
-    if (r->source->is_partial)
-        return true;
-    if (m->n_first > m->n_last)
-        return job_fail(r->sink->job, JOB_INPUT,
-                        "%s is truncated: the last line of the export is missing (lines read: %" PRIu64
-                        "). Copy or export the file again, or use --partial if you removed lines on purpose",
-                        r->source->name, m->n_lines);
-    r->sink->n_lines_missing = m->n_lines < m->n_lines_written ? m->n_lines_written - m->n_lines : 0;
-    if (r->sink->n_lines_missing > 0)
-        sink_warn(r->sink, "lines_missing",
-                  "%.400s has only %" PRIu64 " of the %" PRIu64
-                  " lines that were exported; use --partial if you removed lines on purpose",
-                  r->source->name, m->n_lines, m->n_lines_written);
-    return true;
+    struct sink *s = r->sink;
+    if (m->n_first > m->n_last) {
+        s->n_lines_missing = 1;
+        return sink_foresee_loss(s, JOB_INPUT, "partial", "lines_missing",
+                                 "%s is truncated: the last line of the export is missing (lines read: %" PRIu64 ")",
+                                 r->source->name, m->n_lines);
+    }
+    s->n_lines_missing = m->n_lines < m->n_lines_written ? m->n_lines_written - m->n_lines : 0;
+    return s->n_lines_missing == 0 ||
+           sink_foresee_loss(s, JOB_INPUT, "partial", "lines_missing",
+                             "%s is incomplete: it has only %" PRIu64 " of the %" PRIu64 " lines that were exported",
+                             r->source->name, m->n_lines, m->n_lines_written);
 }
 
-bool source_read_json(const struct source *source, struct bytes text, struct sink *s)
+bool source_read_json(const struct source *source, struct bytes head, FILE *rest, struct sink *s)
 {
-    struct reading r = {.source = source, .sink = s, .line = 1};
-    size_t used = 1;
-    for (size_t at = 0; used > 0 && at < text.len;) {
-        used = isspace(text.base[at]) ? 1 : read_next(&r, (const char *)text.base + at, text.len - at);
-        for (size_t end = at + used; at < end; at++)
-            r.line += text.base[at] == '\n';
-    }
+    struct reading r = {.source = source, .sink = s, .input = {.job = s->job, .name = source->name, .file = rest}};
+    bool ok = json_input_open(&r.input, head);
+    s->is_empty_file = ok && json_input_peek(&r.input) == EOF;
+    while (ok && json_input_peek(&r.input) != EOF)
+        ok = read_document(&r);
+    json_input_close(&r.input);
     buf_release(&r.scratch);
     json_items_release(&r.items);
-    s->is_empty_file = text.len == 0;
     /* Empty input has no kind. It is usually from a command that has failed. */
-    return used > 0 && check_complete(&r) &&
-           (text.len == 0 || source_check_options(source, r.has_etcd ? SOURCE_ETCD : SOURCE_JSON, s->job));
+    return ok && s->job->fault == JOB_FINE &&
+           (s->is_empty_file || source_check_options(source, r.has_etcd ? SOURCE_ETCD : SOURCE_JSON, s->job)) &&
+           check_complete(&r) && check_etcd_values(&r);
 }

@@ -49,10 +49,9 @@ struct sink {
     struct omissions omissions;
     char first_skip[400];         /* The reason for the first call of sink_skip(). */
     bool has_source_been_written; /* A running Redis server executed writes while it was read. */
-    bool may_lack_values;         /* All values of an etcd output are empty, as they are with --keys-only. */
     bool is_export;               /* The source has records in the format of `holdfast export`. */
     bool is_empty_file;
-    uint64_t n_lines_missing; /* According to the marks of an export. */
+    uint64_t n_lines_missing; /* At least so many, according to the marks of an export. */
     struct sink_warning warnings[SINK_WARNINGS_MAX];
     size_t n_warnings, n_warnings_printed;
     const char *codes[SINK_CODES_MAX]; /* Of the losses and notes so far, each once. */

@@ -3,6 +3,7 @@
 #include "node/client/channel.h"
 #include "store/base/file.h"
 #include "store/base/text_file.h"
+#include <ctype.h>
 #include <stdcountof.h>
 #include <stdio.h>
 #include <sys/stat.h>
@@ -22,9 +23,25 @@ static bool has_at(struct bytes head, size_t offset, const char *magic)
     return head.len >= offset + strlen(magic) && memcmp(head.base + offset, magic, strlen(magic)) == 0;
 }
 
+static bool begins_with_number(struct bytes head, const char *before, const char *after)
+{
+    size_t end = strlen(before);
+    while (end < head.len && isdigit(head.base[end]))
+        end++;
+    return has_at(head, 0, before) && end > strlen(before) && has_at(head, end, after);
+}
+
+/* Such data is copied before Redis reads it, so text that merely begins with the same character must not pass. */
 static bool is_redis_data(struct bytes head)
 {
-    return has_at(head, 0, "REDIS") || has_at(head, 0, "VALKEY") || has_at(head, 0, "*") || has_at(head, 0, "#TS:");
+    return begins_with_number(head, "REDIS", "") || begins_with_number(head, "VALKEY", "") ||
+           begins_with_number(head, "*", "\r\n$") || begins_with_number(head, "#TS:", "\r\n");
+}
+
+static bool is_manifest(struct bytes head)
+{
+    return (has_at(head, 0, "file ") || has_at(head, 0, TEXT_FILE_MARK "file ")) &&
+           memmem(head.base, head.len, " seq ", strlen(" seq ")) != nullptr;
 }
 
 static bool check_unpacked(const char *name, struct bytes head, struct job *j)
@@ -151,21 +168,6 @@ bool source_count_backup(const char *path, struct job *j, struct contents *ret)
 
 /* ---- Any file ---- */
 
-static bool begins(const struct buf *text, const char *with)
-{
-    return has_at(buf_bytes(text), 0, with);
-}
-
-static bool read_text(const struct source *source, FILE *file, struct buf *text, struct sink *s)
-{
-    char why[TEXT_FILE_WHY_MAX];
-    if (ferror(file) || !file_read_stream(file, SIZE_MAX, text))
-        return job_fail_errno(s->job, JOB_INPUT, source->name);
-    if (!text_file_decode(text, why))
-        return job_fail(s->job, JOB_INPUT, "%s: %s", source->name, why);
-    return source_read_json(source, buf_bytes(text), s);
-}
-
 static bool read_file(const struct source *source, FILE *file, struct buf *text, struct sink *s)
 {
     struct stat st = {0};
@@ -176,7 +178,7 @@ static bool read_file(const struct source *source, FILE *file, struct buf *text,
     const struct source_file opened = {.file = file,
                                        .head = buf_bytes(text),
                                        .is_directory = S_ISDIR(st.st_mode) && file != stdin,
-                                       .is_manifest = begins(text, "file ") || begins(text, TEXT_FILE_MARK "file "),
+                                       .is_manifest = is_manifest(buf_bytes(text)),
                                        .has_path = file != stdin && (S_ISREG(st.st_mode) || S_ISDIR(st.st_mode))};
     if (opened.is_directory || opened.is_manifest || is_redis_data(opened.head))
         return source_read_redis_files(source, &opened, s);
@@ -184,9 +186,9 @@ static bool read_file(const struct source *source, FILE *file, struct buf *text,
         return job_fail(s->job, JOB_INPUT,
                         "%s is an etcd snapshot: import the output of \"etcdctl get --prefix '' -w json\" instead",
                         source->name);
-    if (begins(text, SQLITE_MAGIC))
+    if (has_at(opened.head, 0, SQLITE_MAGIC))
         return source_read_sloth(source, &opened, s);
-    return check_unpacked(source->name, opened.head, s->job) && read_text(source, file, text, s);
+    return check_unpacked(source->name, opened.head, s->job) && source_read_json(source, opened.head, file, s);
 }
 
 bool source_check_options(const struct source *source, enum source_kind kind, struct job *j)

@@ -34,8 +34,9 @@ bool source_check_backup(const char *path, struct job *j);
 bool source_read_backup(const char *path, struct sink *s);
 /* Fills in the jobs and users of a backup, without reading them. */
 bool source_count_backup(const char *path, struct job *j, struct contents *ret);
-/* JSON Lines, an array of such objects, or the output of `etcdctl get -w json` or `consul kv export`. */
-bool source_read_json(const struct source *source, struct bytes text, struct sink *s);
+/* JSON Lines, an array of such objects, or the output of `etcdctl get -w json` or `consul kv export`.
+ * The input is `head`, followed by `rest` unless that is nullptr. */
+bool source_read_json(const struct source *source, struct bytes head, FILE *rest, struct sink *s);
 /* A running Redis server, or the whole Redis Cluster that it belongs to. */
 bool source_read_redis(const struct source *source, struct sink *s);
 /* An RDB file, an AOF, or the directory or manifest of a multi-part AOF. */
