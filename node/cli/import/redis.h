@@ -1,6 +1,6 @@
 /* redis.h - what the readers of Redis and Valkey share. False means that the job has failed. */
 #pragma once
-#include "node/values/key_slot.h"
+#include "node/cli/import/redis_shard.h"
 #include "node/cli/import/sources.h"
 #include "node/cli/transfer/dialog.h"
 #include <limits.h>
@@ -42,12 +42,6 @@ bool redis_check_replica(const struct redis_login *login, struct dialog *d, cons
                          struct sink *s);
 
 /* ---- redis_scan.c ---- */
-
-/* The hash slots in which a server has keys. */
-struct redis_slots {
-    bool is_used[KEY_SLOTS];
-    bool has_other_databases; /* Than database 0. */
-};
 
 /* Reads all selected keys of one server. `slots` may be NULL. */
 bool redis_scan(struct dialog *d, struct sink *s, struct redis_slots *slots);

@@ -1,6 +1,6 @@
 /* redis_files.c - an AOF can hold any command, and the RDB format changes with each release, so only Redis reads both
  * correctly. A temporary server loads a copy, and is scanned like any other. The files of one node of a Redis Cluster
- * have only a part of the data, and are recognized by three signs. */
+ * have only a part of the data, and are recognized by their directory, their header or their keys. */
 #include "node/client/fields.h"
 #include "node/cli/import/redis.h"
 #include <assert.h>
@@ -11,13 +11,6 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-/* Keys of a single server are spread over all slots. CRC-16 is far from random on numbered names, so these thresholds
- * are higher than chance alone would require. Each is a number of slots in use. */
-#define SLOTS_FOR_EVEN_SHARE 25 /* All lie in one master's share of an evenly divided cluster. */
-#define SLOTS_FOR_WIDE_GAP 40   /* They leave a gap of 60% of the slots. */
-#define SLOTS_FOR_ANY_GAP 1000  /* They leave a gap of 10%. */
-#define EVEN_MASTERS_MIN 3
-
 static bool reject_shard(const struct redis_copy *c, const char *sign)
 {
     return job_fail(c->job, JOB_INPUT,
@@ -27,29 +20,25 @@ static bool reject_shard(const struct redis_copy *c, const char *sign)
                     c->source, sign);
 }
 
-static bool has_cluster_config(const char *directory)
+/* Also finds the file from which a shell has redirected standard input. */
+static bool find_path(const char *source, const struct source_file *f, char ret[PATH_MAX])
 {
-    char path[PATH_MAX + 32], *line = NULL;
-    size_t size = 0;
-    bool is_shard = false;
-    snprintf(path, sizeof path, "%s/nodes.conf", directory);
-    FILE *file = fopen(path, "re");
-    while (file != NULL && getline(&line, &size, file) > 0)
-        is_shard |= strstr(line, " myself,") != NULL && strstr(line, " 0-16383") == NULL;
-    free(line);
-    if (file != NULL)
-        fclose(file);
-    return is_shard;
+    char link[32];
+    snprintf(link, sizeof link, "/proc/self/fd/%d", fileno(f->file));
+    return realpath(f->has_path ? source : link, ret) != nullptr;
 }
 
-/* A server keeps nodes.conf in the directory that has dump.rdb and appendonlydir. */
-static bool is_in_cluster_directory(const char *source, const struct source_file *f)
+/* A server keeps its cluster-config-file in the directory that has dump.rdb and appendonlydir. */
+static bool check_directory(const struct redis_copy *c, const struct source_file *f)
 {
-    char path[PATH_MAX];
-    if (!f->has_path || realpath(source, path) == NULL)
-        return false;
+    char path[PATH_MAX], name[256], sign[300];
+    if (!find_path(c->source, f, path))
+        return true;
     char *directory = dirname(path);
-    return has_cluster_config(f->is_manifest ? dirname(directory) : directory);
+    if (!redis_directory_is_shard(f->is_manifest ? dirname(directory) : directory, name))
+        return true;
+    snprintf(sign, sizeof sign, "its directory has a %s", name);
+    return reject_shard(c, sign);
 }
 
 static bool is_written_after(int directory_fd, const char *name, const struct stat *dump)
@@ -89,34 +78,6 @@ static void warn_of_newer_aof(const char *source, const struct source_file *f, s
                   source);
 }
 
-/* Slots form a ring here, because the unused ones can lie on both sides of a node's range. */
-static int longest_gap(const struct redis_slots *slots)
-{
-    int gap = 0, longest = 0;
-    for (int i = 0; i < 2 * KEY_SLOTS; i++) {
-        gap = slots->is_used[i % KEY_SLOTS] ? 0 : gap + 1;
-        longest = gap > longest ? gap : longest;
-    }
-    return longest;
-}
-
-static bool has_shard_slots(const struct redis_slots *slots)
-{
-    int n_used = 0, first = 0, last = 0, gap = longest_gap(slots);
-    for (int i = 0; i < KEY_SLOTS; i++) {
-        first = n_used == 0 ? i : first;
-        last = slots->is_used[i] ? i : last;
-        n_used += slots->is_used[i];
-    }
-    if (slots->has_other_databases || n_used < SLOTS_FOR_EVEN_SHARE)
-        return false;
-    for (int masters = EVEN_MASTERS_MIN; masters * (last - first) < KEY_SLOTS; masters++)
-        if (first * masters / KEY_SLOTS == last * masters / KEY_SLOTS)
-            return true;
-    return (n_used >= SLOTS_FOR_WIDE_GAP && gap >= KEY_SLOTS * 6 / 10) ||
-           (n_used >= SLOTS_FOR_ANY_GAP && gap >= KEY_SLOTS / 10);
-}
-
 /* Nothing else writes to the temporary server, so a key that is gone has expired. The server counts those keys, but
  * does not say which they were. */
 static bool count_expired(struct dialog *d, struct sink *s)
@@ -147,8 +108,8 @@ static bool read_copy(const struct source *source, struct redis_copy *c, struct 
     s->has_source_been_written = false;
     dialog_close(&d);
     redis_process_stop(pid);
-    return ok &&
-           (source->is_shard || !has_shard_slots(&slots) || reject_shard(c, "its keys lie in a narrow range of slots"));
+    return ok && (source->is_shard || !redis_slots_are_shard(&slots) ||
+                  reject_shard(c, "its keys lie in a narrow range of slots"));
 }
 
 bool source_read_redis_files(const struct source *source, const struct source_file *file, struct sink *s)
@@ -156,8 +117,8 @@ bool source_read_redis_files(const struct source *source, const struct source_fi
     struct redis_copy c = {.job = s->job, .source = source->name};
     if (!source_check_options(source, SOURCE_REDIS_FILES, s->job))
         return false;
-    if (!source->is_shard && is_in_cluster_directory(source->name, file))
-        return reject_shard(&c, "its directory has a nodes.conf");
+    if (!source->is_shard && !check_directory(&c, file))
+        return false;
     warn_of_newer_aof(source->name, file, s);
     bool ok = redis_copy_open(&c, file) &&
               (source->is_shard || !c.has_slot_info || reject_shard(&c, "it lists the sizes of slots")) &&

@@ -107,7 +107,7 @@ static bool select_keys(struct scan *scan, const struct resp_value *page, struct
         struct bytes key = redis_bytes(&page->parts[i]);
         scan->n_listed++;
         if (scan->slots != NULL)
-            scan->slots->is_used[key_slot(key)] = true;
+            redis_slots_add(scan->slots, key);
         if (!sink_select(s, database, key))
             continue;
         enum key_set_result result = key_set_add(&s->seen, database, key, bytes_of_text(""), 0);
