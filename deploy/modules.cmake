@@ -238,8 +238,8 @@ module(node/cli/users store/codec raft/tls node/resp node/settings node/client n
 module(node/cli/sql store/text store/codec store/dump node/cli/transfer node/cli/import node/cli/base lib_sqlite)
 
 # `backup`, `restore`, `export`, `import` and `sql`; the options of `recover`
-module(node/cli/backup store/text store/codec store/rows store/files node/client node/health node/cli/transfer
-  node/cli/import node/cli/base node/cli/cluster node/cli/sql store/dump lib_sqlite lib_sockets)
+module(node/cli/backup store/text store/codec store/rows store/files node/settings node/client node/health
+  node/cli/transfer node/cli/import node/cli/base node/cli/cluster node/cli/sql store/dump lib_sqlite lib_sockets)
 
 # `queue`, `workflow` and `schedule`
 module(node/cli/jobs store/text store/codec node/resp node/values node/client node/cli/bridge node/cli/import

@@ -232,14 +232,21 @@ static void dump_lock_request(struct dump *d, struct bytes name, const struct lo
     d->goes_on = d->calls->lock_request(d->calls->ctx, &request);
 }
 
+static bool is_held_by_recovery(struct op_context *cx, struct lock *l)
+{
+    struct lock_record r;
+    return lock_first_holder(cx, l, &r) && (r.flags & RECORD_OF_RECOVERY) != 0;
+}
+
 static int dump_lock(struct dump *d, struct bytes name)
 {
     struct op_context *cx = &d->context;
     struct lock l;
     struct lock_record r;
-    if (d->calls->lock != NULL)
+    bool is_loaded = lock_load(cx, name, &l);
+    if (d->calls->lock != NULL && !(is_loaded && is_held_by_recovery(cx, &l)))
         d->calls->lock(d->calls->ctx, name);
-    if (d->calls->lock_request != NULL && lock_load(cx, name, &l)) {
+    if (d->calls->lock_request != NULL && is_loaded) {
         for (bool more = lock_first_holder(cx, &l, &r); more && d->goes_on; more = lock_next(cx, &l, &r))
             dump_lock_request(d, name, &r);
         for (bool more = lock_first_waiter(cx, &l, &r); more && d->goes_on; more = lock_next(cx, &l, &r))

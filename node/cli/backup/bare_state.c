@@ -1,11 +1,13 @@
 /* bare_state.c - see bare_state.h. */
 #include "node/cli/backup/bare_state.h"
+#include "node/settings/policy.h"
 #include "store/base/hex.h"
 #include "store/rows/state_file.h"
 #include <dirent.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 static int is_log_or_run(const struct dirent *entry)
 {
@@ -24,13 +26,28 @@ static bool has_log_or_runs(const char *dir)
     return n != 0;
 }
 
+/* False: the file does not have the name of a state file. */
+static bool find_directory(const char *path, char ret[PATH_MAX])
+{
+    if (realpath(path, ret) == NULL || strcmp(basename(ret), STORE_FILE) != 0)
+        return false;
+    strrchr(ret, '/')[1] = '\0';
+    return true;
+}
+
+bool bare_state_is_in_place(const char *path)
+{
+    char dir[PATH_MAX], inherited[PATH_MAX + sizeof INHERITED_FILE];
+    if (!find_directory(path, dir))
+        return false;
+    snprintf(inherited, sizeof inherited, "%s" INHERITED_FILE, dir);
+    return has_log_or_runs(dir) || access(inherited, F_OK) == 0;
+}
+
 bool bare_state_is_current(const struct server_code *server, const char *path, char error[256])
 {
     char dir[PATH_MAX];
-    if (realpath(path, dir) == NULL || strcmp(basename(dir), STORE_FILE) != 0)
-        return true;
-    strrchr(dir, '/')[1] = '\0';
-    if (!has_log_or_runs(dir))
+    if (!find_directory(path, dir) || !has_log_or_runs(dir))
         return true;
     if (server != NULL)
         return server->state_file_is_current(dir, error);

@@ -109,19 +109,17 @@ static void name_in(const char *folder, char path[PATH_BYTES])
     snprintf(path, PATH_BYTES, "%s/%s", folder, time_text_utc(NAME_FORMAT, time(NULL) * 1000).text);
 }
 
-/* `holdfast backup list` has always written a file named "list". */
-static void note_if_verb(struct errand *e, const char *target)
+/* `holdfast backup list` would otherwise write a file named "list", and exit with status 0. */
+static bool looks_like_verb(const char *target)
 {
-    static const char *const verbs[] = {"list", "ls",      "status", "show",  "info",   "check",  "create", "save",
-                                        "now",  "restore", "run",    "start", "latest", "delete", "remove", "prune"};
-    for (size_t i = 0; i < countof(verbs); i++) {
-        if (strcasecmp(target, verbs[i]) != 0)
-            continue;
-        progress_end(&e->progress);
-        ctl_note("warning: '%s' is not a subcommand, so a NEW BACKUP was written to the file ./%s", target, target);
-        ctl_note("to inspect a backup, use 'holdfast backup verify FILE'; 'holdfast status' reports a missing "
-                 "or old backup");
-    }
+    static const char *const verbs[] = {"list",    "ls",       "status", "show",     "info",  "check",   "create",
+                                        "save",    "now",      "run",    "restore",  "start", "latest",  "delete",
+                                        "remove",  "rm",       "prune",  "validate", "test",  "inspect", "enable",
+                                        "disable", "schedule", "stop",   "cancel"};
+    for (size_t i = 0; i < countof(verbs); i++)
+        if (strcasecmp(target, verbs[i]) == 0)
+            return true;
+    return false;
 }
 
 /* A node of version 0.6 sends a copy of its pages, which includes deleted data. */
@@ -159,8 +157,6 @@ static void back_up(struct errand *e, const char *target, bool is_folder)
     cleanup_set_message("the backup is complete%s",
                         option_given(e->ctl.options, "keep") ? ", but older ones may not have been removed" : "");
     tell_nodes(e);
-    if (!is_folder)
-        note_if_verb(e, target);
     show(e, path);
     if (e->job.fault == JOB_FINE && option_given(e->ctl.options, "keep"))
         prune(e, target, path);
@@ -189,6 +185,11 @@ static enum ctl_exit cmd_backup(struct ctl *ctl)
     bool is_folder = stat(target, &st) == 0 && S_ISDIR(st.st_mode);
     if (option_given(ctl->options, "keep") && !is_folder)
         return ctl_say(CTL_USAGE, "--keep requires a directory, but %s is not an existing directory", target);
+    if (!is_folder && looks_like_verb(target))
+        return ctl_say(CTL_USAGE,
+                       "'%s' is not a subcommand of 'holdfast backup': use 'holdfast backup verify FILE' to inspect a "
+                       "backup, 'holdfast status' for its age, or './%s' to write a backup with that name",
+                       target, target);
     if (strcmp(target, "-") == 0 || target[0] == '\0')
         return ctl_say(CTL_USAGE,
                        "a backup must be written to a file so that it can be verified; give a file or directory name");
@@ -207,13 +208,14 @@ static enum ctl_exit cmd_backup(struct ctl *ctl)
 // clang-format off
 static const struct ctl_verb verify_verb = {
     .name = "verify", .usage = "FILE...", .args_min = 1, .args_max = INT_MAX, .run = verify,
+    .options = OPTIONS({"accept-loss", .help = "Accept a copy of a node's state.db, which may lack recent writes."}),
     .help = {
         .summary = "Verify every page and row of a backup",
         .details = "The command does not need a cluster.",
         .is_offline = true,
         .examples = "holdfast backup verify backup.db",
         .exits = "0\tEvery FILE is intact.\n"
-                 "8\tA FILE is unreadable or corrupt."}};
+                 "8\tA FILE is unreadable, corrupt, or not a backup."}};
 
 const struct ctl_command backup_command = {
     .name = "backup", .usage = "FILE\nDIR [--keep N]", .group = GROUP_BACKUP, .run = cmd_backup, .args_min = 1,

@@ -81,7 +81,7 @@ static bool write_lines(struct carry *c, const char *backup)
     bool ok = draft_open_temporary(c->sink.job, &copy) && errand_fetch(&c->errand, &copy) &&
               source_read_backup(copy.path, &c->sink);
     if (ok && extract_is(copy.path))
-        sink_warn(&c->sink, "limited_user", "the export has only what this user may read");
+        sink_note(&c->sink, nullptr, "the export has only what this user may read");
     draft_close(&copy);
     return ok;
 }
@@ -143,22 +143,24 @@ static enum ctl_exit cmd_export(struct ctl *ctl)
 {
     if (option_given(ctl->options, "sqlite"))
         return export_sqlite(ctl);
+    bool to_file = ctl->argc > 0 && strcmp(ctl->argv[0], "-") != 0 && strcmp(ctl->argv[0], "/dev/stdout") != 0;
+    if (to_file && is_named_like_sqlite(ctl->argv[0]))
+        return ctl_say(
+            CTL_USAGE,
+            "an export is JSON Lines, but %s is named like a SQLite database: use a name such as keys.jsonl, "
+            "'holdfast export --sqlite FILE' for a database, or 'holdfast backup FILE' for a backup",
+            ctl->argv[0]);
     struct carry c = {.out.file = stdout, .out_name = "standard output"};
     enum ctl_exit status = errand_start(&c.errand, ctl, 0, &c.sink);
     if (status != CTL_OK)
         return status;
     const char *backup = option_text(ctl->options, "backup");
-    bool to_file = ctl->argc > 0 && strcmp(ctl->argv[0], "-") != 0 && strcmp(ctl->argv[0], "/dev/stdout") != 0;
     bool ok = to_file ? export_to(&c, ctl->argv[0], backup) : export_to_stdout(&c, backup);
     status = end(&c);
     char contents[CONTENTS_TEXT_BYTES];
     if (ok && to_file)
         printf("exported %s to %s\n", contents_text(&c.sink.read, contents), ctl->argv[0]);
     fflush(stdout);
-    if (ok && to_file && is_named_like_sqlite(ctl->argv[0]))
-        ctl_note("warning: %s contains JSON Lines; for a SQLite database, use 'holdfast export --sqlite FILE'",
-                 ctl->argv[0]);
-    summary_print_warnings(&c.sink);
     if (ok)
         summary_print_omissions(stderr, "left out:\n", &c.sink.omissions);
     return status;
@@ -302,8 +304,6 @@ static enum ctl_exit cmd_restore(struct ctl *ctl)
 #define OPTION_REPLACE {"replace", .help = "Overwrite what already exists under the same name."}
 #define OPTION_SKIP \
     {"skip", .help = "Leave out and report the keys that cannot be copied intact, instead of failing."}
-#define OPTION_ACCEPT_LOSS \
-    {"accept-loss", .help = "Go on although the result may be stale or incomplete. The refusal says what is at risk."}
 #define OPTION_ALLOW_EMPTY {"allow-empty", .help = "Exit with status 0 if the source has nothing to load."}
 #define OPTION_NO_VERSIONS {"no-versions", .help = "Leave out the version rules and the versions of keys."}
 #define OPTION_SOURCE_DATABASE \
@@ -351,6 +351,7 @@ const struct ctl_command export_command = {
         {"backup", "FILE", .help = "Read the keys from a backup instead of the cluster."},
         {"sqlite", "FILE", .help = "Write a SQLite database with the tables of 'holdfast sql', instead of JSON Lines. "
                                    "It cannot be imported."},
+        OPTION_ACCEPT_LOSS,
         OPTION_NO_VERSIONS,
         OPTION_SOURCE_DATABASE),
     .help = {

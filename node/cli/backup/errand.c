@@ -197,13 +197,14 @@ bool errand_verify(struct errand *e, const char *path)
                         path);
     if (!bare_state_is_current(e->ctl.server, path, error) || copy_look(path, true, error, &e->info) != 0)
         return job_fail(&e->job, JOB_INPUT, "%s: %s", path, error);
-    if (e->info.made_s == 0) {
-        progress_end(&e->progress);
-        ctl_note("warning: %s was not made by 'holdfast backup' and may lack recent writes. If the node's data "
-                 "directory still exists, use 'holdfast recover' on it",
-                 path);
-    }
-    return true;
+    if (e->info.made_s != 0 || bare_state_is_in_place(path))
+        return true;
+    progress_end(&e->progress);
+    return loss_foresee(CTL_INPUT, e->ctl.options, "accept-loss",
+                        "%s was not made by 'holdfast backup', and may lack recent writes: if the node's data "
+                        "directory still exists, use 'holdfast recover' on it",
+                        path) == CTL_OK ||
+           job_fail_reported(&e->job, JOB_INPUT);
 }
 
 enum ctl_exit errand_end(struct errand *e)

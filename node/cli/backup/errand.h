@@ -25,10 +25,15 @@ enum ctl_exit errand_start(struct errand *e, const struct ctl *ctl, unsigned ses
 struct client *errand_open_database(const struct errand *e, unsigned database);
 /* From a follower if one can, else from the leader. Fills from and info. */
 bool errand_fetch(struct errand *e, struct draft *into);
-/* Check all of a backup that is there. Fills info. */
+/* Check all of a backup that is there. Fills info. The command must have OPTION_ACCEPT_LOSS. */
 bool errand_verify(struct errand *e, const char *path);
 /* Tells why it failed, if it did. */
 enum ctl_exit errand_end(struct errand *e);
+
+// clang-format off
+#define OPTION_ACCEPT_LOSS \
+    {"accept-loss", .help = "Go on although the result may be stale or incomplete. The refusal says what is at risk."}
+// clang-format on
 
 #define BULK_TIMEOUT_MS 30000
 #define BULK_TIMEOUT_NOTE "Wait at most TIME for each step (default: 30 s)."

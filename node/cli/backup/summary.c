@@ -88,8 +88,6 @@ static json_t *loaded_json(const struct loader *l)
             json_pack("{s:I, s:I}", "read", (json_int_t)read.n[kind], "written", (json_int_t)written.n[kind]));
     if (json_array_size(left_out) > 0)
         json_object_set(json, "left_out", left_out);
-    if (l->sink->has_source_been_written)
-        json_object_set_new(json, "source_changed", json_true());
     for (size_t i = 0; i < l->sink->n_warnings; i++)
         json_object_set_new(json, l->sink->warnings[i].code, json_true());
     for (size_t i = 0; i < l->sink->n_codes; i++)
@@ -125,12 +123,9 @@ enum ctl_exit summary_print_loaded(const struct ctl *ctl, const struct loader *l
         status = ctl_print_json(loaded_json(l));
     else
         print_loaded(l);
-    if (s->has_source_been_written)
-        ctl_note("warning: the source executed writes while it was read, and the copy may lack some of them; "
-                 "stop its writers, then import with --replace");
     summary_print_warnings(l->sink);
     if (l->users.n_written > 0)
-        ctl_note("note: a backup has no bundles, and those of another cluster do not work here; to get bundles, "
+        ctl_note("a backup has no bundles, and those of another cluster do not work here; to get bundles, "
                  "copy the users' password files into DIR/users/ and run 'holdfast setup renew DIR', or run "
                  "'holdfast user rotate NAME'");
     if (l->n > 0 || l->jobs.n > 0 || s->read.n[CONTENT_USERS] > 0)

@@ -37,7 +37,7 @@ bool redis_read_cluster(const struct redis_login *login, struct dialog *seed, st
 
 /* Fails for a replica that is disconnected from its master, or is synchronizing. `info` is the INFO of `d`. */
 bool redis_check_link(struct dialog *d, const struct resp_value *info);
-/* Waits until a replica has the writes that its master has now. Warns if the master cannot be asked. */
+/* Waits until a replica has the writes that its master has now. It is a loss if the master cannot be asked. */
 bool redis_check_replica(const struct redis_login *login, struct dialog *d, const struct resp_value *info,
                          struct sink *s);
 

@@ -66,16 +66,17 @@ static bool has_newer_aof(const char *directory, const struct stat *dump)
 }
 
 /* A server with an AOF loads that instead of dump.rdb, which can be of any age. */
-static void warn_of_newer_aof(const char *source, const struct source_file *f, struct sink *s)
+static bool check_no_newer_aof(const char *source, const struct source_file *f, struct sink *s)
 {
     char path[PATH_MAX];
     struct stat dump;
-    if (f->has_path && !f->is_directory && !f->is_manifest && fstat(fileno(f->file), &dump) == 0 &&
-        realpath(source, path) != NULL && has_newer_aof(dirname(path), &dump))
-        sink_warn(s, "newer_aof",
-                  "%.400s may lack recent writes, because the AOF in the same directory is newer: to get them, import "
-                  "appendonlydir or appendonly.aof with --replace",
-                  source);
+    if (f->is_directory || f->is_manifest || fstat(fileno(f->file), &dump) != 0 || !S_ISREG(dump.st_mode) ||
+        !find_path(source, f, path) || !has_newer_aof(dirname(path), &dump))
+        return true;
+    return sink_foresee_loss(s, JOB_INPUT, "accept-loss", "newer_aof",
+                             "%s may lack recent writes, because the AOF in the same directory is newer: import "
+                             "appendonlydir or appendonly.aof instead",
+                             source);
 }
 
 /* Nothing else writes to the temporary server, so a key that is gone has expired. The server counts those keys, but
@@ -119,8 +120,7 @@ bool source_read_redis_files(const struct source *source, const struct source_fi
         return false;
     if (!source->is_shard && !check_directory(&c, file))
         return false;
-    warn_of_newer_aof(source->name, file, s);
-    bool ok = redis_copy_open(&c, file) &&
+    bool ok = check_no_newer_aof(source->name, file, s) && redis_copy_open(&c, file) &&
               (source->is_shard || !c.has_slot_info || reject_shard(&c, "it lists the sizes of slots")) &&
               read_copy(source, &c, s);
     redis_copy_close(&c);

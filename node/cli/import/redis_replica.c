@@ -99,7 +99,7 @@ static bool await_offset(struct dialog *d, int64_t master_offset, unsigned timeo
     }
 }
 
-/* A master behind a firewall is no reason to reject a replica that still receives its pings. */
+/* A master behind a firewall can be accepted if the replica still receives its pings. */
 static bool accept_unverified(struct dialog *d, const struct resp_value *info, const char *why, struct sink *s)
 {
     int64_t silence_s = 0;
@@ -109,10 +109,10 @@ static bool accept_unverified(struct dialog *d, const struct resp_value *info, c
                         "%s is a replica that has received nothing from its master for %" PRId64 " s, so it may lack "
                         "data (%s). If the master is lost, promote the replica with REPLICAOF NO ONE",
                         d->name, silence_s, why);
-    sink_warn(s, "replica_unverified",
-              "%s is a replica, and may lack recent writes: its offset cannot be compared with its master's (%.300s)",
-              d->name, why);
-    return true;
+    return sink_foresee_loss(s, JOB_INPUT, "accept-loss", "replica_unverified",
+                             "%s is a replica that may lack recent writes, because its offset cannot be compared with "
+                             "its master's (%.300s): import from the master",
+                             d->name, why);
 }
 
 bool redis_check_replica(const struct redis_login *login, struct dialog *d, const struct resp_value *info,

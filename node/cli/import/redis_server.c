@@ -170,13 +170,12 @@ static bool reject_sentinel(struct dialog *d, const struct resp_value *info)
 
 static bool read_holdfast(struct dialog *d, struct sink *s)
 {
-    sink_warn(
-        s, "source_is_holdfast",
-        "%s is a Holdfast node, and was read as a Redis server: queues, workflows and schedules are left out, "
-        "typed values become plain strings, and ephemeral keys become permanent. For an exact copy, use 'holdfast "
-        "export'",
-        d->name);
-    return redis_scan(d, s, NULL);
+    return sink_foresee_loss(s, JOB_INPUT, "accept-loss", "source_is_holdfast",
+                             "%s is a Holdfast node, and a copy over the Redis protocol lacks its queues, workflows, "
+                             "schedules and versions, makes typed values plain strings, and makes ephemeral keys "
+                             "permanent: use 'holdfast export' instead",
+                             d->name) &&
+           redis_scan(d, s, NULL);
 }
 
 /* A Holdfast node can present itself as a Redis Cluster or as a replica, but every node returns all current keys. */

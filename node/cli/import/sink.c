@@ -142,7 +142,7 @@ static bool put_narrowed_rules(struct sink *s)
             return false;
     }
     if (s->match != NULL && s->read.n[CONTENT_RULES] > 0 && strcmp(s->match + strcspn(s->match, "*?["), "*") != 0)
-        sink_warn(s, "version_rules_wider",
+        sink_note(s, "version_rules_wider",
                   "version rules apply to prefixes, so they also cover keys that --match does not select; "
                   "--no-versions leaves them out");
     return true;
@@ -262,6 +262,11 @@ bool sink_end(struct sink *s)
     key_set_release(&s->seen);
     if (!s->skips && s->first_skip[0] != '\0')
         return job_fail(s->job, JOB_INPUT, "%s; use --skip to omit such keys", s->first_skip);
+    if (s->has_source_been_written &&
+        !sink_foresee_loss(s, JOB_INPUT, "accept-loss", "source_changed",
+                           "the source executed writes while it was read, so the copy may lack some of them: stop its "
+                           "writers first"))
+        return false;
     return put_narrowed_rules(s);
 }
 

@@ -97,6 +97,6 @@ sink_foresee_loss(struct sink *s, enum job_fault fault, const char *option, cons
                                                     const char *format, ...);
 /* The result is right and complete for a script that never reads the message. */
 [[gnu::format(printf, 3, 4)]] void sink_note(struct sink *s, const char *code, const char *format, ...);
-/* The source has ended. Fails if keys were skipped without permission. */
+/* The source has ended. Fails if keys were skipped or the source has changed, unless that is accepted. */
 bool sink_end(struct sink *s);
 void sink_release(struct sink *s);
