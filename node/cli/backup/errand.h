@@ -33,6 +33,9 @@ enum ctl_exit errand_end(struct errand *e);
 // clang-format off
 #define OPTION_ACCEPT_LOSS \
     {"accept-loss", .help = "Go on although the result may be stale or incomplete. The refusal says what is at risk."}
+#define OPTION_NO_VERSIONS {"no-versions", .help = "Leave out the version rules and the versions of keys."}
+#define OPTION_SOURCE_DATABASE \
+    {"database", "N", .letter = 'd', .help = "Select only the keys of database N (default: all databases)."}
 // clang-format on
 
 #define BULK_TIMEOUT_MS 30000
