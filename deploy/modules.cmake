@@ -227,8 +227,8 @@ module(node/cli/cluster store/text store/codec raft/tls node/resp node/client no
   lib_jansson lib_sockets)
 
 # `setup` and `cert`: certificates, bundles and the client profile
-module(node/cli/setup raft/io raft/tls node/resp node/settings node/client node/cli/transfer node/cli/base
-  node/cli/cluster lib_ssl lib_jansson lib_sockets)
+module(node/cli/setup store/codec raft/io raft/tls node/resp node/settings node/client node/cli/transfer
+  node/cli/base node/cli/cluster lib_ssl lib_jansson lib_sockets)
 
 # `user`: roles, users' bundles and password rotation
 module(node/cli/users store/codec raft/tls node/resp node/settings node/client node/health node/cli/base node/cli/cluster
@@ -239,7 +239,8 @@ module(node/cli/sql store/text store/codec store/dump node/cli/transfer node/cli
 
 # `backup`, `restore`, `export`, `import` and `sql`; the options of `recover`
 module(node/cli/backup store/text store/codec store/rows store/files node/settings node/client node/health
-  node/cli/transfer node/cli/import node/cli/base node/cli/cluster node/cli/sql store/dump lib_sqlite lib_sockets)
+  node/cli/transfer node/cli/import node/cli/base node/cli/cluster node/cli/setup node/cli/sql store/dump
+  lib_sqlite lib_sockets)
 
 # `queue`, `workflow` and `schedule`
 module(node/cli/jobs store/text store/codec node/resp node/values node/client node/cli/bridge node/cli/import

@@ -5,6 +5,7 @@
 #include "node/cli/base/operator.h"
 #include "node/cli/import/loader.h"
 #include "node/cli/import/sources.h"
+#include "node/cli/setup/user_confirm.h"
 #include "node/cli/transfer/cleanup.h"
 #include "store/base/clock.h"
 #include "store/codec/revision.h"
@@ -16,12 +17,14 @@
 struct carry {
     struct errand errand;
     struct sink sink;
+    json_t *recorded_users; /* Those of the cluster's directory, or nullptr. */
     struct paused paused;
 };
 
 static enum ctl_exit end(struct carry *c)
 {
     sink_release(&c->sink);
+    json_decref(c->recorded_users);
     return errand_end(&c->errand);
 }
 
@@ -53,6 +56,19 @@ static bool wants_users(const struct command_line *o)
     return option_given(o, "users") || option_given(o, "only-users");
 }
 
+static bool on_user(void *ctx, struct bytes name, struct bytes text)
+{
+    const struct carry *c = ctx;
+    return user_record_confirms(json_object_getn(c->recorded_users, (const char *)name.base, name.len), text);
+}
+
+static bool want_users(struct carry *c, struct loader *l, int64_t backup_age_ms)
+{
+    l->users.is_confirmed = on_user;
+    return loader_users_open(l, backup_age_ms) && (user_record_find(&c->errand.ctl, &c->recorded_users) == CTL_OK ||
+                                                   job_fail_reported(c->sink.job, JOB_INPUT));
+}
+
 static bool restore(struct carry *c, struct loader *l)
 {
     struct errand *e = &c->errand;
@@ -75,7 +91,7 @@ static bool restore(struct carry *c, struct loader *l)
         l->revision = revision_after_partial_restore(e->info.state.revision, made_ms, clock_wall_ms());
     if (!is_partial)
         loader_want_scripts(l);
-    if ((wants_users(o) && !loader_users_open(l, clock_wall_ms() - made_ms)) || !source_read_backup(path, &c->sink))
+    if ((wants_users(o) && !want_users(c, l, clock_wall_ms() - made_ms)) || !source_read_backup(path, &c->sink))
         return false;
     if (!l->is_dry)
         operator_audit(l->client, "restore", path);
@@ -116,8 +132,8 @@ static enum ctl_exit load(struct ctl *ctl, bool (*how)(struct carry *c, struct l
     status = end(&c);
     if (ok)
         status = summary_print_loaded(ctl, &l);
-    summary_warn_about_users(&l);
-    buf_release(&l.users.names);
+    summary_print_disabled_users(&l);
+    buf_release(&l.users.disabled);
     if (ok && l.pauses && l.jobs.n_written > 0)
         paused_advise(&c.paused);
     paused_release(&c.paused);
@@ -186,9 +202,13 @@ const struct ctl_command restore_command = {
                    "Queues, workflows and schedules are restored after the keys, each atomically. --prefix and "
                    "--match select them by name, and --database leaves them out. A full restore requires a cluster "
                    "that has none, unless you use --replace.\n"
-                   "Users are restored only with --users or --only-users. Existing users are kept unless you use "
-                   "--replace. --prefix selects the users that are limited to keys with that prefix. The user "
-                   "'default' and the user that runs the command are never changed.",
+                   "Users are restored only with --users or --only-users. They come back disabled, unless the "
+                   "cluster's directory has recorded them with the same passwords and permissions. The command looks "
+                   "for that directory alongside HOLDFAST_PROFILE, in the working directory and in ./cluster. The "
+                   "output names the command that enables each user.\n"
+                   "Existing users are kept. With --replace, an existing user that differs from the backup is "
+                   "overwritten and disabled. --prefix selects the users that are limited to keys with that prefix. "
+                   "The user 'default' and the user that runs the command are never changed.",
         .timeout = BULK_TIMEOUT_NOTE,
         .examples = "holdfast restore backup.db --prefix config --replace\n"
                     "holdfast restore backup.db --prefix config --users --dry-run",

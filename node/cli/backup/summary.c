@@ -2,6 +2,8 @@
 #include "node/cli/backup/summary.h"
 #include "node/cli/base/json.h"
 #include "node/cli/base/text.h"
+#include "node/cli/import/json_out.h"
+#include "node/cli/setup/file.h"
 #include <inttypes.h>
 
 #define ALLOW_EMPTY "; if you expect that, use --allow-empty"
@@ -49,16 +51,33 @@ static struct contents count_written(const struct loader *l)
                               [CONTENT_VERSIONS] = l->versions.n_written}};
 }
 
-void summary_warn_about_users(const struct loader *l)
+static struct path enable_command(struct bytes name)
 {
-    if (l->users.names.len == 0)
+    const struct path word = path_quote(path_format("%.*s", (int)name.len, name.base).text);
+    return path_format("holdfast user enable %s%s", name.base[0] == '-' ? "-- " : "", word.text);
+}
+
+void summary_print_disabled_users(const struct loader *l)
+{
+    struct bytes name;
+    if (l->users.disabled.len == 0)
         return;
     fflush(stdout);
-    fputs("These users have come back with their old passwords and permissions:", stderr);
-    text_print(stderr, l->users.names.text, l->users.names.len, TEXT_UNLIMITED);
-    fputs("\nRepeat later removals and password changes now. Where the cluster's directory is, 'holdfast user list' "
-          "shows the differences.\n",
-          stderr);
+    fprintf(stderr,
+            "These users %s disabled, because their passwords or permissions may have been\n"
+            "revoked since the backup. Check each with 'holdfast user show NAME', then run:\n",
+            l->is_dry ? "would be" : "are");
+    for (size_t at = 0; pieces_next(&l->users.disabled, &at, &name);)
+        fprintf(stderr, "  %s\n", enable_command(name).text);
+}
+
+static json_t *disabled_users_json(const struct loader *l)
+{
+    json_t *names = json_array();
+    struct bytes name;
+    for (size_t at = 0; pieces_next(&l->users.disabled, &at, &name);)
+        json_array_append_new(names, json_out_bytes(name));
+    return names;
 }
 
 static uint64_t count_kept_jobs(const struct loader *l)
@@ -86,6 +105,8 @@ static json_t *loaded_json(const struct loader *l)
         json_object_set_new(
             json, kind == CONTENT_RULES ? "version_rules" : "versions",
             json_pack("{s:I, s:I}", "read", (json_int_t)read.n[kind], "written", (json_int_t)written.n[kind]));
+    if (l->sink->put_user != NULL)
+        json_object_set_new(json, "disabled_users", disabled_users_json(l));
     if (json_array_size(left_out) > 0)
         json_object_set(json, "left_out", left_out);
     for (size_t i = 0; i < l->sink->n_warnings; i++)
@@ -124,7 +145,7 @@ enum ctl_exit summary_print_loaded(const struct ctl *ctl, const struct loader *l
     else
         print_loaded(l);
     summary_print_warnings(l->sink);
-    if (l->users.n_written > 0)
+    if (l->users.n_written > 0 && !l->is_dry)
         ctl_note("a backup has no bundles, and those of another cluster do not work here; to get bundles, "
                  "copy the users' password files into DIR/users/ and run 'holdfast setup renew DIR', or run "
                  "'holdfast user rotate NAME'");

@@ -9,5 +9,5 @@ void summary_print_omissions(FILE *to, const char *heading, const struct omissio
 enum ctl_exit summary_print_loaded(const struct ctl *ctl, const struct loader *l);
 /* Prints the warnings that have not been printed yet, so that those about the source can precede the first write. */
 void summary_print_warnings(struct sink *s);
-/* Lists the restored users on standard error, even after a failure. */
-void summary_warn_about_users(const struct loader *l);
+/* Prints the command that enables each such user on standard error. Call it also after a failure. */
+void summary_print_disabled_users(const struct loader *l);

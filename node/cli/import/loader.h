@@ -25,12 +25,15 @@ struct loader_jobs {
 };
 
 struct loader_users {
-    uint64_t n_written;
-    struct buf names; /* Of the written users, each after a blank. The caller releases it. */
-    bool has_begun;   /* All keys and jobs are written, and a user has been sent. */
+    /* Does the cluster's directory have exactly this user? Set it before the source is read. It gets the loader's ctx. */
+    bool (*is_confirmed)(void *ctx, struct bytes name, struct bytes text);
+    /* In a dry run, these three describe what would be written. */
+    uint64_t n_written, n_replaced;
+    struct buf disabled; /* Pieces: the written users that the backup has enabled. The caller releases it. */
+    bool has_begun;      /* All keys and jobs are written, and a user has been sent. */
 
     char own_name[USER_NAME_BYTES_MAX + 1];
-    struct resp_value *existing; /* The reply to ACL USERS. */
+    struct resp_value *existing; /* The reply to ACL LIST. */
     uint64_t n_new;
     int64_t backup_age_ms;
     struct buf pending; /* Pieces: see loader_users.c. */

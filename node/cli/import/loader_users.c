@@ -4,12 +4,17 @@
  * Two users are never written: the one that this command has logged in as, and `default`, whose password belongs to the
  * settings of the cluster's nodes. So a restore cannot lock out its own connection or its operator.
  *
+ * A backup may have a user that was removed since, or a password or permission that was revoked. So a user is written
+ * disabled, unless the cluster's directory confirms it. For a user that the cluster has, the cluster is the better
+ * witness: an identical user stays as it is, and any other one is replaced by a disabled one.
+ *
  * A password rotation keeps its deadline, so that an old backup does not revive an old password. If the deadline has
  * not passed, the user needs three commands, and is disabled until the old passwords have that deadline again.
- * A pending user is therefore four pieces: the name, the first rules, the arguments of ACL ROTATE, and the last rules.
- * The last two are usually empty. */
+ * A pending user is therefore five pieces: the name, a closing rule that is empty or "off", the first rules, the
+ * arguments of ACL ROTATE, and the last rules. The last two are usually empty. */
 #include "node/cli/import/loader_internal.h"
 #include "node/cli/transfer/cleanup.h"
+#include "store/codec/user_same.h"
 #include <inttypes.h>
 
 /* ---- Selecting ---- */
@@ -25,11 +30,15 @@ static bool is_limited_to(struct bytes text, const char *prefix)
     return has_keys;
 }
 
-static bool has_user(const struct loader *l, struct bytes name)
+/* Sets *ret to the user's line of ACL LIST, without "user NAME ". */
+static bool find_existing(const struct loader *l, struct bytes name, struct bytes *ret)
 {
-    for (int64_t i = 0; i < l->users.existing->n; i++)
-        if (bytes_equal(name, bytes_at(l->users.existing->parts[i].bytes, l->users.existing->parts[i].len)))
+    for (int64_t i = 0; i < l->users.existing->n; i++) {
+        struct bytes word;
+        *ret = bytes_at(l->users.existing->parts[i].bytes, l->users.existing->parts[i].len);
+        if (user_next_word(ret, &word) && user_next_word(ret, &word) && bytes_equal(word, name))
             return true;
+    }
     return false;
 }
 
@@ -50,26 +59,53 @@ static void add_joined(struct buf *pieces, struct bytes a, struct bytes b, struc
     buf_release(&words);
 }
 
-static void add_pending(struct loader *l, const struct dump_user *user)
+/* The text of a user, on both sides of the old passwords of a rotation. */
+struct split_user {
+    struct bytes before, old, after;
+};
+
+static struct split_user split(const struct dump_user *user)
+{
+    const struct bytes text = user->text, old = user->old_hashes.len > 0 ? user->old_hashes : bytes_at(text.base, 0);
+    const struct bytes before = bytes_at(text.base, (size_t)(old.base - text.base));
+    return (struct split_user){before, old, bytes_at(old.base + old.len, text.len - before.len - old.len)};
+}
+
+static int64_t rotation_left_ms(const struct loader *l, const struct dump_user *user)
+{
+    return user->old_hashes.len > 0 ? user->rotation_left_ms - l->users.backup_age_ms : 0;
+}
+
+/* The text that the user has today, if nobody has changed it since the backup. */
+static struct bytes current_text(const struct loader *l, const struct dump_user *user, uint8_t room[USER_BYTES_MAX])
+{
+    const struct split_user s = split(user);
+    if (rotation_left_ms(l, user) > 0 || user->text.len > USER_BYTES_MAX)
+        return user->text;
+    memcpy(room, s.before.base, s.before.len);
+    memcpy(room + s.before.len, s.after.base, s.after.len);
+    return bytes_at(room, s.before.len + s.after.len);
+}
+
+static void add_pending(struct loader *l, const struct dump_user *user, bool disables)
 {
     struct buf *pending = &l->users.pending;
-    const struct bytes none = bytes_of_text(""), text = user->text, rights = user_parse(text).rights;
-    const struct bytes old = user->old_hashes.len > 0 ? user->old_hashes : bytes_at(text.base, 0);
-    const struct bytes before = bytes_at(text.base, (size_t)(old.base - text.base));
-    const struct bytes after = bytes_at(old.base + old.len, text.len - before.len - old.len);
-    int64_t left_ms = user->rotation_left_ms - l->users.backup_age_ms;
+    const struct bytes none = bytes_of_text(""), rights = user_parse(user->text).rights;
+    const struct split_user s = split(user);
+    int64_t left_ms = rotation_left_ms(l, user);
     char grace[LOADER_NUMBER_BYTES];
     pieces_add(pending, user->name);
-    if (old.len > 0 && left_ms > 0) {
+    pieces_add(pending, bytes_of_text(disables ? "off" : ""));
+    if (left_ms > 0) {
         snprintf(grace, sizeof grace, " %" PRId64 " ", left_ms);
-        add_joined(pending, old, rights, none);
-        add_joined(pending, bytes_at(after.base, 1 + USER_HASH_CHARS), bytes_of_text(grace), user->awaited_hosts);
-        add_joined(pending, before, bytes_at(after.base, after.len - rights.len), none);
+        add_joined(pending, s.old, rights, none);
+        add_joined(pending, bytes_at(s.after.base, 1 + USER_HASH_CHARS), bytes_of_text(grace), user->awaited_hosts);
+        add_joined(pending, s.before, bytes_at(s.after.base, s.after.len - rights.len), none);
         return;
     }
-    if (old.len > 0)
+    if (s.old.len > 0)
         leave_out(l, OMIT_OLD_PASSWORD, user->name);
-    add_joined(pending, before, after, none);
+    add_joined(pending, s.before, s.after, none);
     pieces_add(pending, none);
     pieces_add(pending, none);
 }
@@ -84,14 +120,22 @@ static bool take_user(void *ctx, const struct dump_user *user)
     l->sink->read.n[CONTENT_USERS]++;
     if (bytes_equal(user->name, bytes_of_text(u->own_name)))
         return leave_out(l, OMIT_OWN_USER, user->name);
-    bool exists = has_user(l, user->name);
+    uint8_t room[USER_BYTES_MAX];
+    struct bytes existing, text = current_text(l, user, room);
+    bool exists = find_existing(l, user->name, &existing);
     if (exists && !l->replaces)
         return leave_out(l, OMIT_USER_EXISTS, user->name);
+    if (exists && user_is_same(text, existing))
+        return leave_out(l, OMIT_USER_SAME, user->name);
     if (!exists && (uint64_t)l->users.existing->n + ++u->n_new > USERS_MAX)
         return job_fail(l->job, JOB_REFUSED, "the cluster would have too many users (limit: %d)", USERS_MAX);
     if (user->has_recorded_hosts && !exists)
         leave_out(l, OMIT_USER_HOSTS, user->name);
-    add_pending(l, user);
+    /* The directory records a rotation when it begins, and not when its time runs out. */
+    bool is_confirmed =
+        !exists && (u->is_confirmed(l->ctx, user->name, text) || u->is_confirmed(l->ctx, user->name, user->text));
+    u->n_replaced += exists;
+    add_pending(l, user, user_parse(text).on && !is_confirmed);
     return !u->pending.failed || job_fail(l->job, JOB_OUTPUT, "out of memory");
 }
 
@@ -103,11 +147,11 @@ bool loader_users_open(struct loader *l, int64_t backup_age_ms)
     if (!loader_ask(l, false, 0))
         return false;
     snprintf(u->own_name, sizeof u->own_name, "%.*s", (int)l->reply->len, l->reply->bytes);
-    ADD(l, "ACL", "USERS");
+    ADD(l, "ACL", "LIST");
     if (!loader_ask(l, false, 0))
         return l->job->fault == JOB_REFUSED && job_add_advice(l->job, "only an administrator can restore users");
     if (l->reply->type != RESP_ARRAY)
-        return job_fail(l->job, JOB_REFUSED, "%s: unexpected reply to ACL USERS", client_node(l->client));
+        return job_fail(l->job, JOB_REFUSED, "%s: unexpected reply to ACL LIST", client_node(l->client));
     u->existing = l->reply;
     l->reply = NULL;
     l->sink->put_user = take_user;
@@ -116,46 +160,56 @@ bool loader_users_open(struct loader *l, int64_t backup_age_ms)
 
 /* ---- Writing ---- */
 
-static bool send_acl(struct loader *l, const char *verb, struct bytes name, bool resets, struct bytes words)
+struct pending_user {
+    struct bytes name, closing, first, rotation, last;
+};
+
+static bool next_pending(const struct loader *l, size_t *at, struct pending_user *ret)
+{
+    const struct buf *p = &l->users.pending;
+    return pieces_next(p, at, &ret->name) && pieces_next(p, at, &ret->closing) && pieces_next(p, at, &ret->first) &&
+           pieces_next(p, at, &ret->rotation) && pieces_next(p, at, &ret->last);
+}
+
+static bool send_acl(struct loader *l, const char *verb, const struct pending_user *user, bool resets,
+                     struct bytes words)
 {
     ADD(l, "ACL", verb);
-    loader_add(l, name);
+    loader_add(l, user->name);
     if (resets)
         ADD(l, "reset");
     for (struct bytes word; user_next_word(&words, &word);)
         loader_add(l, word);
+    if (user->closing.len > 0 && strcmp(verb, "SETUSER") == 0)
+        loader_add(l, user->closing);
     return loader_ask_unwrapped(l);
 }
 
-static bool write_user(struct loader *l, struct bytes name, size_t *at)
+static bool write_user(struct loader *l, const struct pending_user *user)
 {
-    struct bytes first, rotation, last;
     char message[USER_NAME_BYTES_MAX + 100];
-    pieces_next(&l->users.pending, at, &first);
-    pieces_next(&l->users.pending, at, &rotation);
-    pieces_next(&l->users.pending, at, &last);
-    snprintf(message, sizeof message, "the user '%.*s' %s", (int)name.len, name.base,
-             rotation.len > 0 ? "may be disabled, and then needs --replace" : "may not have been restored");
+    l->users.has_begun = true;
+    job_tell(l->job, "%" PRIu64 " users written", l->users.n_written);
+    snprintf(message, sizeof message, "the user '%.*s' %s", (int)user->name.len, user->name.base,
+             user->rotation.len > 0 ? "may be incomplete, and then needs --replace" : "may not have been restored");
     cleanup_set_message("%s; " USERS_ARE_PARTIAL, message, l->users.n_written);
-    return (send_acl(l, "SETUSER", name, true, first) &&
-            (rotation.len == 0 ||
-             (send_acl(l, "ROTATE", name, false, rotation) && send_acl(l, "SETUSER", name, false, last)))) ||
+    return (send_acl(l, "SETUSER", user, true, user->first) &&
+            (user->rotation.len == 0 || (send_acl(l, "ROTATE", user, false, user->rotation) &&
+                                         send_acl(l, "SETUSER", user, false, user->last)))) ||
            job_add_advice(l->job, message);
 }
 
 bool loader_users_write(struct loader *l)
 {
     struct loader_users *u = &l->users;
-    struct bytes name;
-    for (size_t at = 0; !l->is_dry && pieces_next(&u->pending, &at, &name); u->n_written++) {
-        u->has_begun = true;
-        job_tell(l->job, "%" PRIu64 " users written", u->n_written);
-        if (!write_user(l, name, &at))
+    struct pending_user user;
+    for (size_t at = 0; next_pending(l, &at, &user); u->n_written++) {
+        if (!l->is_dry && !write_user(l, &user))
             return false;
-        buf_append(&u->names, " ", 1);
-        buf_append(&u->names, name.base, name.len);
+        if (user.closing.len > 0)
+            pieces_add(&u->disabled, user.name);
     }
-    return true;
+    return !u->disabled.failed || job_fail(l->job, JOB_OUTPUT, "out of memory");
 }
 
 void loader_users_close(struct loader *l)

@@ -28,6 +28,7 @@ static const struct {
     [OMIT_SCRIPTS] = {"script", "loaded scripts (only a full restore loads them)"},
     [OMIT_USERS] = {"user", "users (add them from a backup with 'holdfast restore FILE --only-users')"},
     [OMIT_USER_EXISTS] = {"user_exists", "users that already exist (use --replace to overwrite them)"},
+    [OMIT_USER_SAME] = {"user_unchanged", "users that are already as in the backup"},
     [OMIT_USER_PREFIX] = {"user_outside_prefix", "users that are not limited to the prefix"},
     [OMIT_OWN_USER] = {"own_user", "the user that runs this command, which stays unchanged"},
     [OMIT_DEFAULT_USER] = {"default_user", "the password and rules of the default user, which stays unchanged"},
