@@ -3,7 +3,7 @@
 #include "node/cli/backup/paused.h"
 #include "node/cli/backup/summary.h"
 #include "node/cli/base/operator.h"
-#include "node/cli/import/loader.h"
+#include "node/cli/import/key_preview.h"
 #include "node/cli/import/sources.h"
 #include "node/cli/setup/user_confirm.h"
 #include "node/cli/transfer/cleanup.h"
@@ -17,13 +17,16 @@
 struct carry {
     struct errand errand;
     struct sink sink;
-    json_t *recorded_users; /* Those of the cluster's directory, or nullptr. */
+    struct key_preview preview;
+    bool (*put)(void *ctx, const struct record *r); /* The loader's, in a dry run. */
+    json_t *recorded_users;                         /* Those of the cluster's directory, or nullptr. */
     struct paused paused;
 };
 
 static enum ctl_exit end(struct carry *c)
 {
     sink_release(&c->sink);
+    key_preview_release(&c->preview);
     json_decref(c->recorded_users);
     return errand_end(&c->errand);
 }
@@ -110,6 +113,27 @@ static struct client *on_connect(void *ctx, unsigned database)
     return errand_open_database(&c->errand, database);
 }
 
+/* The loader does not take a record that exceeds a limit. */
+static bool put_and_preview(void *loader, const struct record *r)
+{
+    struct loader *l = loader;
+    struct carry *c = l->ctx;
+    uint64_t n = l->n;
+    return c->put(l, r) && (l->n == n || key_preview_add(&c->preview, r));
+}
+
+static bool rehearse(struct carry *c, struct loader *l, bool (*how)(struct carry *c, struct loader *l))
+{
+    c->preview.loader = l;
+    c->put = c->sink.put;
+    c->sink.put = put_and_preview;
+    if (!how(c, l) || !key_preview_flush(&c->preview))
+        return false;
+    if (!l->replaces)
+        c->sink.omissions.rows[OMIT_EXISTS] = c->preview.existing;
+    return true;
+}
+
 static enum ctl_exit load(struct ctl *ctl, bool (*how)(struct carry *c, struct loader *l))
 {
     struct carry c = {0};
@@ -127,11 +151,11 @@ static enum ctl_exit load(struct ctl *ctl, bool (*how)(struct carry *c, struct l
                        .takes_versions = !option_given(ctl->options, "no-versions"),
                        .is_dry = option_given(ctl->options, "dry-run")};
     cleanup_set_message("no key was written");
-    bool ok = loader_open(&l, &c.sink) && how(&c, &l);
+    bool ok = loader_open(&l, &c.sink) && (l.is_dry ? rehearse(&c, &l, how) : how(&c, &l));
     loader_close(&l);
     status = end(&c);
     if (ok)
-        status = summary_print_loaded(ctl, &l);
+        status = summary_print_loaded(ctl, &l, &c.preview.existing);
     summary_print_disabled_users(&l);
     buf_release(&l.users.disabled);
     if (ok && l.pauses && l.jobs.n_written > 0)
@@ -215,7 +239,8 @@ const struct ctl_command restore_command = {
         .exits = "0\tThe keys were restored.\n"
                  "1\tThe backup has no matching key (see --allow-empty), or all were left out.\n"
                  "4\tThe restore was interrupted. Run the same command again.\n"
-                 "8\tFILE is unreadable or corrupt."}};
+                 "5\tThe cluster is not empty, or refuses the restore.\n"
+                 "8\tFILE is unreadable, corrupt, or not a backup."}};
 
 const struct ctl_command import_command = {
     .name = "import", .usage = "SOURCE", .group = GROUP_BACKUP, .run = cmd_import, .args_min = 1, .args_max = 1,
@@ -241,8 +266,10 @@ const struct ctl_command import_command = {
                    "atomically, to the same database number as in the source. Existing keys are kept unless you use "
                    "--replace. The same holds for each queue, workflow and schedule of an export. Its version rules "
                    "and versions are added as by 'holdfast restore'. TTLs keep running during the import.\n"
-                   "A key that cannot be copied intact stops the import unless you use --skip. The output lists "
-                   "what was left out, with counts and examples. SOURCE is one of:\n"
+                   "A key that cannot be copied intact stops the import unless you use --skip. So does a Redis source "
+                   "that may lack writes, unless you use --accept-loss. The output lists what was left out, with "
+                   "counts and examples. --dry-run shows what would be written, replaced and kept, and fails where "
+                   "the import would be refused. SOURCE is one of:\n"
                    "FILE, -\tJSON Lines in the format of 'holdfast export', in which only 'key' and 'value' are "
                    "required, or the output of 'etcdctl get --prefix \"\" -w json' or 'consul kv export'. A '-' "
                    "reads standard input.\n"
@@ -262,5 +289,6 @@ const struct ctl_command import_command = {
                  "1\tThe source has no matching key (see --allow-empty), or all were left out.\n"
                  "2\tAn option does not apply to this source, or conflicts with its URL.\n"
                  "4\tThe import was interrupted. Run the same command again.\n"
-                 "8\tSOURCE is unreadable, invalid or incomplete."}};
+                 "5\tThe cluster refuses the import.\n"
+                 "8\tSOURCE is unreadable, invalid or incomplete, or may lack writes."}};
 // clang-format on

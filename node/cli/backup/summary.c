@@ -8,20 +8,25 @@
 
 #define ALLOW_EMPTY "; if you expect that, use --allow-empty"
 
+static void print_row(FILE *to, const char *what, const struct omission_row *row)
+{
+    fprintf(to, "%s: %" PRIu64, what, row->n);
+    for (size_t i = 0; i < row->n_examples; i++) {
+        fputs(i > 0 ? ", '" : ", such as '", to);
+        text_print(to, row->examples[i], row->lens[i], TEXT_UNLIMITED);
+        fputc('\'', to);
+    }
+    fputc('\n', to);
+}
+
 void summary_print_omissions(FILE *to, const char *heading, const struct omissions *o)
 {
     for (enum omission reason = 0; reason < OMISSIONS; reason++) {
-        const struct omission_row *row = &o->rows[reason];
-        if (row->n == 0)
+        if (o->rows[reason].n == 0)
             continue;
-        fprintf(to, "%s  %s: %" PRIu64, heading, omission_text(reason), row->n);
+        fprintf(to, "%s  ", heading);
         heading = "";
-        for (size_t i = 0; i < row->n_examples; i++) {
-            fputs(i > 0 ? ", '" : ", such as '", to);
-            text_print(to, row->examples[i], row->lens[i], TEXT_UNLIMITED);
-            fputc('\'', to);
-        }
-        fputc('\n', to);
+        print_row(to, omission_text(reason), &o->rows[reason]);
     }
 }
 
@@ -39,9 +44,11 @@ static struct contents count_read(const struct loader *l)
     return read;
 }
 
+/* In a dry run, what would be written. */
 static struct contents count_written(const struct loader *l)
 {
-    return (struct contents){{[CONTENT_KEYS] = l->n_written,
+    uint64_t n_keys = l->is_dry ? l->n - l->sink->omissions.rows[OMIT_EXISTS].n : l->n_written;
+    return (struct contents){{[CONTENT_KEYS] = n_keys,
                               [CONTENT_QUEUES] = l->jobs.n_heads_written[ITEM_QUEUE],
                               [CONTENT_JOBS] = l->jobs.n_jobs_written,
                               [CONTENT_WORKFLOWS] = l->jobs.n_heads_written[ITEM_WORKFLOW],
@@ -90,14 +97,25 @@ static bool has_versions(const struct sink *s)
     return s->read.n[CONTENT_RULES] + s->read.n[CONTENT_VERSIONS] > 0;
 }
 
-static json_t *loaded_json(const struct loader *l)
+static json_t *dry_run_json(const struct loader *l, uint64_t n_existing)
+{
+    const struct contents written = count_written(l);
+    return json_pack("{s:o, s:{s:I, s:I}, s:{s:I, s:I}}", "write", contents_json(&written), "replace", "keys",
+                     (json_int_t)(l->replaces ? n_existing : 0), "users", (json_int_t)l->users.n_replaced, "keep",
+                     "keys", (json_int_t)(l->replaces ? 0 : n_existing), "users",
+                     (json_int_t)(l->sink->read.n[CONTENT_USERS] - l->users.n_written));
+}
+
+/* The fields `written` count real writes, so they are 0 in a dry run. */
+static json_t *loaded_json(const struct loader *l, uint64_t n_existing)
 {
     const struct omissions *o = &l->sink->omissions;
-    const struct contents read = count_read(l), written = count_written(l);
+    const struct contents read = count_read(l), written = l->is_dry ? (struct contents){} : count_written(l);
     json_t *json = counts_json(l->n, l->n_written, loader_count_kept(l)), *left_out = omissions_json(o);
     json_object_set_new(json, "skipped", json_integer((json_int_t)omissions_skipped(o)));
     if (l->jobs.n > 0)
-        json_object_set_new(json, "jobs", counts_json(l->jobs.n, l->jobs.n_written, count_kept_jobs(l)));
+        json_object_set_new(json, "jobs",
+                            counts_json(l->jobs.n, l->is_dry ? 0 : l->jobs.n_written, count_kept_jobs(l)));
     if (l->jobs.n > 0 || l->sink->put_user != NULL)
         json_object_set_new(json, "counts",
                             json_pack("{s:o, s:o}", "read", contents_json(&read), "written", contents_json(&written)));
@@ -105,6 +123,8 @@ static json_t *loaded_json(const struct loader *l)
         json_object_set_new(
             json, kind == CONTENT_RULES ? "version_rules" : "versions",
             json_pack("{s:I, s:I}", "read", (json_int_t)read.n[kind], "written", (json_int_t)written.n[kind]));
+    if (l->is_dry)
+        json_object_set_new(json, "dry_run", dry_run_json(l, n_existing));
     if (l->sink->put_user != NULL)
         json_object_set_new(json, "disabled_users", disabled_users_json(l));
     if (json_array_size(left_out) > 0)
@@ -117,17 +137,30 @@ static json_t *loaded_json(const struct loader *l)
     return json;
 }
 
-static void print_loaded(const struct loader *l)
+/* Whether a version is kept depends on the keys and rules after the write, so a dry run cannot count those. */
+static void print_count(const struct loader *l, enum content kind)
 {
-    const struct contents read = count_read(l), written = count_written(l);
+    printf("%s read: %" PRIu64, content_name(kind), count_read(l).n[kind]);
+    if (!l->is_dry || kind < CONTENT_RULES)
+        printf(", %s: %" PRIu64, l->is_dry ? "would write" : "written", count_written(l).n[kind]);
+    putchar('\n');
+}
+
+static void print_loaded(const struct loader *l, const struct omission_row *existing)
+{
     for (enum content kind = CONTENT_KEYS; kind < CONTENTS; kind++)
-        if (read.n[kind] > 0 || (kind == CONTENT_KEYS && !l->sink->wants_only_users) ||
+        if (count_read(l).n[kind] > 0 || (kind == CONTENT_KEYS && !l->sink->wants_only_users) ||
             (kind == CONTENT_USERS && l->sink->put_user != NULL))
-            printf("%s read: %" PRIu64 ", written: %" PRIu64 "%s\n", content_name(kind), read.n[kind], written.n[kind],
-                   l->is_dry ? " (dry run)" : "");
+            print_count(l, kind);
+    if (l->replaces && existing->n > 0)
+        print_row(stdout, "existing keys that would be replaced", existing);
+    if (l->users.n_replaced > 0)
+        printf("existing users %sreplaced: %" PRIu64 "\n", l->is_dry ? "that would be " : "", l->users.n_replaced);
     if (count_kept_jobs(l) > 0)
         printf("existing " JOB_KINDS " kept: %" PRIu64 " (use --replace to overwrite them)\n", count_kept_jobs(l));
-    summary_print_omissions(stdout, "left out:\n", &l->sink->omissions);
+    summary_print_omissions(stdout, l->is_dry ? "would leave out:\n" : "left out:\n", &l->sink->omissions);
+    if (l->is_dry)
+        puts("dry run: nothing was written");
 }
 
 void summary_print_warnings(struct sink *s)
@@ -136,14 +169,14 @@ void summary_print_warnings(struct sink *s)
         ctl_note("warning: %s", s->warnings[s->n_warnings_printed++].text);
 }
 
-enum ctl_exit summary_print_loaded(const struct ctl *ctl, const struct loader *l)
+enum ctl_exit summary_print_loaded(const struct ctl *ctl, const struct loader *l, const struct omission_row *existing)
 {
     const struct sink *s = l->sink;
     enum ctl_exit status = CTL_OK;
     if (ctl->options->json)
-        status = ctl_print_json(loaded_json(l));
+        status = ctl_print_json(loaded_json(l, existing->n));
     else
-        print_loaded(l);
+        print_loaded(l, existing);
     summary_print_warnings(l->sink);
     if (l->users.n_written > 0 && !l->is_dry)
         ctl_note("a backup has no bundles, and those of another cluster do not work here; to get bundles, "

@@ -5,8 +5,9 @@
 
 /* Prints nothing, not even the heading, if nothing was left out. */
 void summary_print_omissions(FILE *to, const char *heading, const struct omissions *o);
-/* For a loader that has succeeded. Returns the exit status. */
-enum ctl_exit summary_print_loaded(const struct ctl *ctl, const struct loader *l);
+/* For a loader that has succeeded. `existing` has the keys that a dry run has found in the cluster. Returns the exit
+ * status. */
+enum ctl_exit summary_print_loaded(const struct ctl *ctl, const struct loader *l, const struct omission_row *existing);
 /* Prints the warnings that have not been printed yet, so that those about the source can precede the first write. */
 void summary_print_warnings(struct sink *s);
 /* Prints the command that enables each such user on standard error. Call it also after a failure. */

@@ -50,9 +50,8 @@ void omissions_add_count(struct omissions *o, enum omission reason, uint64_t n)
     o->rows[reason].n += n;
 }
 
-void omissions_add_example(struct omissions *o, enum omission reason, struct bytes name)
+void omission_row_add_example(struct omission_row *row, struct bytes name)
 {
-    struct omission_row *row = &o->rows[reason];
     size_t len = name.len < OMISSION_EXAMPLE_BYTES_MAX ? name.len : OMISSION_EXAMPLE_BYTES_MAX;
     if (row->n_examples == OMISSION_EXAMPLES_MAX)
         return;
@@ -62,6 +61,11 @@ void omissions_add_example(struct omissions *o, enum omission reason, struct byt
     if (len > 0)
         memcpy(row->examples[row->n_examples], name.base, len);
     row->lens[row->n_examples++] = len;
+}
+
+void omissions_add_example(struct omissions *o, enum omission reason, struct bytes name)
+{
+    omission_row_add_example(&o->rows[reason], name);
 }
 
 void omissions_add(struct omissions *o, enum omission reason, struct bytes name)

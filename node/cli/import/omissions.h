@@ -65,6 +65,7 @@ struct omissions {
 void omissions_add(struct omissions *o, enum omission reason, struct bytes name);
 void omissions_add_count(struct omissions *o, enum omission reason, uint64_t n);
 void omissions_add_example(struct omissions *o, enum omission reason, struct bytes name);
+void omission_row_add_example(struct omission_row *row, struct bytes name);
 /* The number of keys that --skip leaves out, and of rate limits and circuit breakers. */
 uint64_t omissions_skipped(const struct omissions *o);
 
