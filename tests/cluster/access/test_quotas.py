@@ -92,6 +92,7 @@ def test_a_backup_restores_the_quota() -> None:
         new_user(old, old.nodes[0], "a", "~a:* +@all -@admin quota:1kb").call("SET", "a:k", "x" * 2000)
         run(old, "backup", f"{old.dir}/backup.db")
         run(new, "restore", f"{old.dir}/backup.db", "--users")
+        run(new, "user", "enable", "a")
         a = stranger(new.nodes[0])
         a.call("AUTH", "a", "hush-a")
         says(a, ("SET", "a:more", 1), "MISCONF quota exceeded: the data of user 'a' takes 2067 bytes")

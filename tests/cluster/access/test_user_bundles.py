@@ -218,7 +218,7 @@ def test_no_rotation_locks_out_silently_slow() -> None:
         m.reinstall("n1")
         start_cluster(m, "n1")
         m.run("HOLDFAST_PROFILE=cluster/client.conf holdfast restore b.db --only-users", says="setup renew DIR")
-        m.run("cp -r lost/users cluster/; holdfast setup renew cluster")
+        m.run("cp -r lost/users cluster/; holdfast setup renew cluster; holdfast user enable t")
         install(m, "w1", "users/t", "--force", says="accepts the login")
 
 

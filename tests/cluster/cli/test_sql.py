@@ -252,7 +252,7 @@ def test_export_and_backups(node: SharedNode) -> None:
     holdfast(node, "export", "--sqlite", backup, status=7, says="was not written by --sqlite")
     holdfast(node, "export", "--sqlite", exported, "--backup", "missing", status=8)
     holdfast(node, "sql", "SELECT 1", "--backup", exported, status=8, says="open it with sqlite3")
-    holdfast(node, "export", "lines.sqlite", says="use 'holdfast export --sqlite")
+    holdfast(node, "export", "lines.sqlite", status=2, says="'holdfast export --sqlite FILE'")
     holdfast(node, "export", "--sqlite", "-", status=2)
     expect(os.path.exists(exported) and not os.path.exists(exported + ".part"), "a failed export has changed files")
     expect(rows(node, "SELECT count(*) FROM keys", "--backup", backup) == [(2,)], "the backup")

@@ -94,7 +94,7 @@ def test_the_time_of_a_backup_reaches_a_node_that_was_down():
         cli.holdfast(c, "status", "--wait", "1m", says="- the cluster has never been backed up; ")
         absent = c.followers()[0]
         absent.kill()
-        cli.holdfast(c, "backup", "status", says="a NEW BACKUP was written to the file ./status")
+        cli.holdfast(c, "backup", "b.db")
         absent.start()
         expect("backed up" not in cli.holdfast(c, "status", "--wait", "1m"), "the note has stayed")
         made = wait_for(lambda: int(absent.info()["last_backup_time"]), 20, "the node to learn of the backup")

@@ -6,7 +6,7 @@ import shutil
 import subprocess
 
 from cli import answer, begin, holdfast
-from cluster import Cluster, expect
+from cluster import Cluster, expect, free_ports
 from redis_source import left_out, server
 from stock import holdings, read, stock, write
 
@@ -131,9 +131,10 @@ def test_from_etcd(node):
 
 def test_etcd_keys_whose_values_are_all_empty(node):
     path = write(os.path.join(node.dir, "etcd.json"), b'{"header":{},"kvs":[{"key":"L2E=","version":1}],"count":1}')
-    holdfast(node, "import", path, says="warning: all values in the etcd output are empty")
+    holdfast(node, "import", path, status=8, says="all values in the etcd output are empty")
+    holdfast(node, "import", path, "--empty-values")
     expect(node.call("GETSET", "/a", "precious") == b"", "the value")
-    holdfast(node, "import", path, "--replace", status=8, says="add --empty-values")
+    holdfast(node, "import", path, "--replace", status=8, says="use --empty-values")
     expect(node.call("GET", "/a") == b"precious", "the output of --keys-only erased a value")
     said = holdfast(node, "import", path, "--replace", "--empty-values")
     expect(node.call("GET", "/a") == b"" and "warning" not in said, "the confirmed import: %s", said)
@@ -169,7 +170,7 @@ def test_duplicates_and_empty_collections(node):
     expect(left_out(result) == dict(duplicate=(1, ["a"]), empty=(1, ["e"])), "%s", result)
     expect(result["written"] == 2004 and node.call("GET", "a") == b"3", "with --replace, the last value is kept: %s", result)
     jobs = write(path, b'{"key":"a","value":1} {"record":"queue","name":"q"} {"record":"job","queue":"q","id":"1","state":"waiting","payload":""}')
-    expect(left_out(answer(node, "import", jobs, "--database", 0, "--dry-run")) == dict(jobs=(1, ["q"])), "the queue")
+    expect(left_out(answer(node, "import", jobs, "--database", 0, "--dry-run"))["jobs"] == (1, ["q"]), "the queue")
 
 
 def test_from_redis(node):
@@ -220,3 +221,38 @@ def test_allow_empty(node):
     leased = b'{"header":{},"kvs":[{"key":"L2w=","version":1,"value":"eHl6","lease":7}],"count":1}'
     path = write(os.path.join(node.dir, "leased.json"), leased)
     holdfast(node, "import", path, "--skip", "--allow-empty", status=1, says="all matching keys were left out")
+
+
+def test_a_dry_run_shows_what_the_import_does(node):
+    rows = [dict(key="k%d" % i, value=i) for i in range(600)]
+    rows += [dict(key="k1", value=1, database=2), dict(key="k2", value=2)]
+    path = write(os.path.join(node.dir, "in"), json.dumps(rows).encode())
+    for options, written, says in (([], 599, "would leave out:\n  keys that already exist"),
+                                   (["--replace"], 602, "existing keys that would be replaced: 3, such as 'k1'")):
+        node.call("FLUSHALL")
+        node.call("MSET", "k1", "old", "k500", "old")
+        said = holdfast(node, "import", path, "--dry-run", *options, says=says)
+        plan = answer(node, "import", path, "--dry-run", *options)["dry_run"]
+        expect("would write: %d" % written in said and node.call("DBSIZE") == 2, "%s", said)
+        result = answer(node, "import", path, *options)
+        expect((plan["write"]["keys"], plan["keep"]["keys"]) == (result["written"], result["kept"]), "%s", plan)
+
+
+def test_names_that_suggest_another_command(node):
+    for words, says in ((("backup", "list"), "'./list'"), (("export", "all.db"), "holdfast backup FILE")):
+        holdfast(node, *words, status=2, says=says)
+        expect(not os.path.exists(os.path.join(node.dir, words[1])), "%s wrote a file", words)
+    holdfast(node, "backup", "./list")
+
+
+def test_a_copy_of_a_state_file_is_not_a_backup(node):
+    node.call("SET", "k", "v")
+    holdfast(node, "backup", "b.db")
+    holdfast(node, "recover", "apply", "b.db", "--into", "recovered", "--members", "1=127.0.0.1:%d" % free_ports(1)[0])
+    shutil.copy(os.path.join(node.dir, "recovered", "state.db"), os.path.join(node.dir, "copy.db"))
+    for words in (["restore", "--prefix", ""], ["restore", "--dry-run", "--prefix", ""], ["export", "--backup"],
+                  ["backup", "verify"]):
+        holdfast(node, *words, "copy.db", status=8, says="may lack recent writes")
+        holdfast(node, *words, "copy.db", "--accept-loss")
+        said = holdfast(node, *words, "recovered/state.db")
+        expect("may lack" not in said and "locks" not in said, "%s", said)

@@ -1,4 +1,5 @@
 """An import from Redis copies all of the data unaltered, or says what is missing."""
+import binascii
 import contextlib
 import os
 import re
@@ -10,7 +11,7 @@ import time
 from cli import answer, holdfast
 from cluster import Cluster, expect, free_ports, wait_for
 from redis_source import dump_of, left_out, proxy, server
-from stock import read, write
+from stock import holdings, read, write
 from wire import ReplyError
 
 KEYS = [b"key:%d" % i for i in range(90)]
@@ -19,6 +20,17 @@ RANGES = [(0, 5460), (5461, 10922), (10923, 16383)]
 
 def keys_of(c):
     return sorted(c.nodes[0].call("KEYS", "*"))
+
+
+def expect_loss(node, code, *words):
+    """The import is refused before it writes, also in a dry run, and goes on with --accept-loss."""
+    before = holdings(node)
+    for options in ([], ["--dry-run"]):
+        holdfast(node, "import", *words, *options, status=8, says="use --accept-loss")
+    expect(holdings(node) == before, "a refused import has written")
+    result = answer(node, "import", *words, "--accept-loss")
+    expect(result[code], "%s", result)
+    return result
 
 
 def cluster_node(stack, c, program):
@@ -86,6 +98,41 @@ def test_a_whole_cluster_from_one_address():
         expect(keys_of(c) == [], "a failed import wrote keys")
 
 
+def aof_of(keys):
+    return b"".join(b"*3\r\n$3\r\nSET\r\n$%d\r\n%s\r\n$1\r\nv\r\n" % (len(key), key) for key in keys)
+
+
+def test_the_aof_of_a_master_with_few_keys(node):
+    with server(node.dir, "--cluster-enabled", "yes", "--cluster-port", *free_ports(1), "--appendonly", "yes",
+                "--appendfsync", "always", "--cluster-config-file", "nodes-6379.conf",
+                "--cluster-require-full-coverage", "no") as r:
+        r.call("CLUSTER", "ADDSLOTSRANGE", *RANGES[0])
+        wait_for(lambda: r.call("SET", "key:0", 1), 20, "the slots")
+        parts = os.path.join(r.dir, "appendonlydir")
+        holdfast(node, "import", parts, status=8, says="has a nodes-6379.conf")
+        single = shutil.copy(os.path.join(parts, "appendonly.aof.1.incr.aof"), os.path.join(r.dir, "appendonly.aof"))
+        with open(single, "rb") as stdin:
+            holdfast(node, "import", "-", stdin=stdin, status=8, says="has a nodes-6379.conf")
+        r.pipeline([("SET", key, 1) for key in KEYS[:30]])
+        copy = shutil.copytree(parts, os.path.join(node.dir, "appendonlydir"))
+        holdfast(node, "import", copy, status=8, says="narrow range of slots")
+    expect(node.call("DBSIZE") == 0, "a refused import has written")
+    holdfast(node, "import", copy, "--shard")
+
+
+def test_the_slots_of_the_keys_show_a_shard(node):
+    def share(n, *ranges):
+        keys = [b"user:%d" % i for i in range(n)]
+        return [key for key in keys if any(a <= binascii.crc_hqx(key, 0) % 16384 <= b for a, b in ranges)]
+
+    path = os.path.join(node.dir, "in.aof")
+    for keys in (share(30, RANGES[1]), share(60, (0, 8191)), share(600, (0, 1364), (5461, 6826), (10923, 12287))):
+        holdfast(node, "import", write(path, aof_of(keys)), status=8, says="narrow range of slots")
+    for pattern, n in ((b"{app}:%d", 500), (b"{user%d}:name", 9), (b"user:%d", 10), (b"user:%d:name", 30),
+                       (b"k%d", 300)):
+        holdfast(node, "import", write(path, aof_of(pattern % i for i in range(n))), "--dry-run")
+
+
 def test_a_cluster_whose_certificate_has_only_a_host_name():
     with Cluster(1) as c:
         key, certificate = os.path.join(c.dir, "redis.key"), os.path.join(c.dir, "redis.crt")
@@ -139,7 +186,7 @@ def test_a_replica_that_lags(node):
 
         master.call("CONFIG", "SET", "requirepass", "pw")
         with without_master(10) as port:
-            expect(answer(node, "import", "redis://127.0.0.1:%d" % port)["replica_unverified"], "no warning")
+            expect_loss(node, "replica_unverified", "redis://127.0.0.1:%d" % port)
         with without_master(40) as port:
             holdfast(node, "import", "redis://127.0.0.1:%d" % port, status=8, says="nothing from its master for 40 s")
 
@@ -167,15 +214,15 @@ def test_what_is_left_out_is_named():
             holdfast(c, "import", source, option, status=2, says=option.split("=")[0] + " applies only to")
 
 
-def test_warnings_about_sources_that_may_lack_data(node):
+def test_sources_that_may_lack_data_are_refused(node):
     with server(node.dir, "--appendonly", "yes", "--appendfsync", "always") as r:
         r.call("XADD", "k", "*", "a", 1)
         dump = dump_of(r)
         expect("newer_aof" not in answer(node, "import", dump), "a warning about a current dump")
         os.utime(dump, (1, 1))
-        expect(answer(node, "import", dump)["newer_aof"], "no warning about an old dump")
+        expect_loss(node, "newer_aof", dump)
         expect("newer_aof" not in answer(node, "import", os.path.join(r.dir, "appendonlydir")), "a warning about the AOF itself")
-        expect(answer(node, "import", "redis://" + node.addresses())["source_is_holdfast"], "no warning about a Holdfast node")
+        expect_loss(node, "source_is_holdfast", "redis://" + node.addresses())
 
         def save_and_write(words):
             if words[:2] == [b"XINFO", b"STREAM"]:
@@ -186,8 +233,8 @@ def test_warnings_about_sources_that_may_lack_data(node):
             return None
 
         with proxy(r.port, save_and_write) as port:
-            result = answer(node, "import", "redis://127.0.0.1:%d" % port, "--replace")
-        expect(result["source_changed"] and left_out(result) == dict(producer_ids=(1, ["k"])), "%s", result)
+            result = expect_loss(node, "source_changed", "redis://127.0.0.1:%d" % port, "--replace")
+        expect(left_out(result) == dict(producer_ids=(1, ["k"])), "%s", result)
 
 
 def test_a_user_with_only_the_commands_of_version_0_2(node):
@@ -241,7 +288,7 @@ def test_keys_that_change_during_the_scan(node):
             return [b"0", r.call("KEYS", "*") + [b"twice"]] if words[0] == b"SCAN" else None
 
         with proxy(r.port, change) as port:
-            result = answer(node, "import", "redis://127.0.0.1:%d" % port)
+            result = answer(node, "import", "redis://127.0.0.1:%d" % port, "--accept-loss")
         expect(not changes and left_out(result) == dict(deleted=(3, ["emptied", "gone", "stream"])) and result["source_changed"], "%s", result)
         with node.wire() as w:
             expect(w.call("LRANGE", "queue", 0, -1) == r.call("LRANGE", "queue", 0, -1), "the list has a value that it never had")

@@ -204,7 +204,7 @@ def test_a_selection_narrows_the_rules() -> None:
         expect(exported("--no-versions") == exported("--prefix", "plain", "-d", 0) == [], "nothing of versions")
 
         holdfast(c, "restore", backup, "--prefix", "cfg:typo", status=1)
-        holdfast(c, "restore", backup, "--prefix", "cfg:", "--dry-run", says="version rules read: 2, written: 0")
+        holdfast(c, "restore", backup, "--prefix", "cfg:", "--dry-run", says="version rules read: 2\n")
         holdfast(c, "restore", backup, "--prefix", "cfg:n", "--no-versions", says="(--no-versions): 2")
         expect(rules(node) == {}, "%s", rules(node))
         holdfast(c, "restore", backup, "--prefix", "cfg:go", says="versions read: 2, written: 2")

@@ -56,7 +56,7 @@ def test_is_no_backup_while_the_log_is_ahead():
         holdfast(c, "backup", "verify", state_of(node))
 
 
-def test_copy_that_is_no_backup_gets_a_warning():
+def test_copy_that_is_no_backup_is_refused():
     with Cluster(1) as c:
         node, backup, copy = c.nodes[0], os.path.join(c.dir, "backup.db"), os.path.join(c.dir, "copy.db")
         node.call("SET", "k", "v")
@@ -68,7 +68,7 @@ def test_copy_that_is_no_backup_gets_a_warning():
         for path in (backup, copy):
             node.call("DEL", "k")
             for args in (("backup", "verify", path), ("restore", path)):
-                expect(("may lack recent writes" in holdfast(c, *args)) == (path == copy), "the warning of %s", args)
+                holdfast(c, *args, status=8 if path == copy else 0, says="may lack recent writes" * (path == copy))
 
 
 def expect_rows(c, node, tag):

@@ -56,15 +56,13 @@ def test_an_export_that_is_saved_again_or_filtered_is_imported(node):
                     b"".join(rewritten)):
         said = load(node, content, "--replace", says="jobs read: 100, written: 100")
         expect("warning" not in said and node.call("GET", "b").decode() == "caf\u00e9", "%s", said)
-    for kept in (lines[1:], lines[:50] + lines[51:]):
-        said = load(node, b"".join(kept), says="warning: standard input has only 102 of the 103 lines")
-        expect("INCOMPLETE: the source lacks 1 line of" in said, "the result looks complete: %s", said)
-        expect("warning" not in load(node, b"".join(kept), "--partial"), "a warning despite --partial")
-    expect(answer(node, "import", write(os.path.join(node.dir, "in"), b"".join(lines[1:])))["lines_missing"],
-           "the JSON output")
-    node.call("ACL", "SETUSER", "reader", "on", ">secret", "%R~*", "+@all")
-    load(node, b"".join(lines[1:]), "--replace", env={"HOLDFAST_USER": "reader", "HOLDFAST_PASSWORD": "secret"},
-         status=5, says="has only 102")  # The warning precedes the first write.
+    node.call("FLUSHALL")
+    for kept in (lines[1:], lines[:1] + lines[2:], lines[:50] + lines[51:]):
+        for options in ([], ["--dry-run"], ["--replace", "--skip", "--accept-loss"]):
+            load(node, b"".join(kept), *options, status=8, says="has only 102 of the 103 lines")
+    expect(node.call("DBSIZE") == 0, "an incomplete export was written")
+    result = answer(node, "import", write(os.path.join(node.dir, "in"), b"".join(lines[1:])), "--partial")
+    expect(result["lines_missing"] and result["written"] == 1, "%s", result)
 
 
 def test_other_sources_that_are_cut_are_rejected(node):
