@@ -329,9 +329,10 @@ void user_files_hand_over(const struct user_files *u, const char *name, const ch
     if (!u->has_inventory || strcmp(client_profile_user(u->dir.text).text, name) != 0)
         return;
     struct path profile = client_profile_path(u->dir.text), file = user_files_password(u, successor);
+    const char *given = getenv("HOLDFAST_PASSWORD_FILE");
     const char *password = file.text + strlen(inventory_path(&u->inventory, "").text);
     if (!bundle_allows_user(successor) || !file_exists(file.text))
-        password = is_set("HOLDFAST_PASSWORD_FILE") ? realpath(getenv("HOLDFAST_PASSWORD_FILE"), file.text) : nullptr;
+        password = given != nullptr ? realpath(given, file.text) : nullptr;
     if (password != nullptr && client_profile_set_login(u->dir.text, successor, password) == CTL_OK)
         printf("The profile %s now logs in as %s.\n", profile.text, successor);
     else
