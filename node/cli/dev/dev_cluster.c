@@ -203,7 +203,7 @@ static void warn_of_full_disk(struct dev_cluster *c)
     for (int i = 0; i < c->size && !is_full; i++)
         is_full = local_node_is_short_of_disk(&c->nodes[i]);
     if (is_full)
-        ctl_note("warning: the disk of %s is nearly full, so writes fail with MISCONF; free some space, or start a "
+        ctl_note("the disk of %s is nearly full, so writes fail with MISCONF; free some space, or start a "
                  "cluster in a directory on another disk",
                  c->directory);
 }
