@@ -103,6 +103,13 @@ static int check_inputs(const struct config *c, char error[CONFIG_ERROR_MAX])
     return 0;
 }
 
+static bool has_run_here(const struct config *c)
+{
+    char path[PATH_BYTES];
+    snprintf(path, sizeof path, "%s/meta", c->data_dir);
+    return c->sources.has_data_dir && access(path, F_OK) == 0;
+}
+
 /* Could a node be running with these settings? Taking the lock could disturb one that is just starting, so this is
  * asked only if one of its ports is in use. */
 static bool may_be_running(const struct config *c)
@@ -158,7 +165,7 @@ static int check_as_service_user(const struct config *c, struct service_user *re
         *ret_user = u;
         return 0;
     }
-    fprintf(stderr, "holdfastd: %sas user %s, who %s: %s\n", u.is_certain ? "" : "warning: ", u.name,
+    fprintf(stderr, "holdfastd: %sas user %s, who %s: %s\n", u.is_certain ? "" : "note: ", u.name,
             u.is_certain ? "runs the node" : "owns the data directory", error);
     return u.is_certain ? NODE_EXIT_USAGE : 0;
 }
@@ -180,7 +187,7 @@ static int check_startup(struct config *c, char error[CONFIG_ERROR_MAX], bool *r
     if (secrets_within_reach(error) != 0 || trust_begin(c, error) != 0 || check_outputs(c, error) != 0 ||
         (c->sources.has_data_dir && check_data_dir(c, error) != 0) || check_identity(c, error, ret_needs_permit) != 0)
         return -1;
-    enum address_verdict verdict = check_addresses(c, error);
+    enum address_verdict verdict = check_addresses(c, !has_run_here(c), error);
     return verdict == ADDRESSES_USABLE || (verdict == ADDRESSES_IN_USE && may_be_running(c)) ? 0 : -1;
 }
 

@@ -15,7 +15,7 @@ struct listener {
     char host[NI_MAXHOST], port[NI_MAXSERV]; /* Numeric; empty if the address does not resolve. */
 };
 
-static enum address_verdict check_one(struct listener *l, char error[CONFIG_ERROR_MAX])
+static enum address_verdict check_one(struct listener *l, bool may_be_elsewhere, char error[CONFIG_ERROR_MAX])
 {
     char host[256], port[16];
     union endpoint found;
@@ -28,10 +28,11 @@ static enum address_verdict check_one(struct listener *l, char error[CONFIG_ERRO
                     NI_NUMERICHOST | NI_NUMERICSERV);
     }
     const char *why = rc != 0 ? resolver_strerror(rc) : strerror(cause);
-    if (cause == EADDRNOTAVAIL && l->is_awaited)
-        fprintf(stderr, "holdfastd: warning: %s: on this machine, the node would wait for the address %s: %s\n",
+    bool may_be_absent = cause == EADDRNOTAVAIL && l->is_awaited && may_be_elsewhere;
+    if (may_be_absent)
+        fprintf(stderr, "holdfastd: note: %s: on this machine, the node would wait for the address %s: %s\n",
                 l->setting, l->address, why);
-    if (cause == 0 || (cause == EADDRNOTAVAIL && l->is_awaited))
+    if (cause == 0 || may_be_absent)
         return ADDRESSES_USABLE;
     snprintf(error, CONFIG_ERROR_MAX, "%s: cannot listen on %.200s: %s", l->setting, l->address, why);
     return cause == EADDRINUSE ? ADDRESSES_IN_USE : ADDRESSES_UNUSABLE;
@@ -51,7 +52,7 @@ static bool collide(const struct listener *a, const struct listener *b)
            (covers(a->host, b->host) || covers(b->host, a->host));
 }
 
-enum address_verdict check_addresses(const struct config *config, char error[CONFIG_ERROR_MAX])
+enum address_verdict check_addresses(const struct config *config, bool may_be_elsewhere, char error[CONFIG_ERROR_MAX])
 {
     struct listener all[] = {{"listen", config->listen, true},
                              {"peer_listen", config->peer_listen, true},
@@ -59,7 +60,7 @@ enum address_verdict check_addresses(const struct config *config, char error[CON
                              {"tls_listen", config->tls_listen, false}};
     enum address_verdict worst = ADDRESSES_USABLE;
     for (size_t i = 0; i < countof(all) && worst != ADDRESSES_UNUSABLE; i++) {
-        enum address_verdict verdict = check_one(&all[i], error);
+        enum address_verdict verdict = check_one(&all[i], may_be_elsewhere, error);
         worst = verdict > worst ? verdict : worst;
         for (size_t k = 0; k < i; k++) {
             if (!collide(&all[k], &all[i]))

@@ -8,5 +8,6 @@ enum address_verdict {
     ADDRESSES_UNUSABLE,
 };
 
-/* Sets `error` unless the addresses are usable. Prints a warning for an address that startup would wait for. */
-enum address_verdict check_addresses(const struct config *config, char error[CONFIG_ERROR_MAX]);
+/* Sets `error` unless the addresses are usable. If the settings may be meant for another machine, an address that
+ * startup would wait for counts as usable, and gets a note. */
+enum address_verdict check_addresses(const struct config *config, bool may_be_elsewhere, char error[CONFIG_ERROR_MAX]);

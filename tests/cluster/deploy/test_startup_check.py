@@ -51,6 +51,7 @@ def test_it_reads_the_directory_of_a_running_node():
         start = node.info()["start"]
         run(*node.arguments(), "--check", says=node.dir)
         run(*node.arguments(learner="yes"), "--check")
+        run(*node.arguments(listen="192.0.2.1:1", requirepass="p"), "--check", status=1, says="cannot listen on 192.0.2.1:1")
         run(*node.arguments(cluster_name="other"), "--check", status=1, says="belongs to cluster 'holdfast'")
         run(*node.arguments(node_id=2, members=None), "--check", status=1, says="belongs to node 1")
         expect(node.call("SET", "k", 1) == "OK" and node.info()["start"] == start, "the node was disturbed")
