@@ -2,8 +2,8 @@
 #
 #   (umask 077; printf 'HOLDFAST_%s\n' PASSWORD=$(openssl rand -hex 16) JOIN_TOKEN=$(openssl rand -hex 16) >.env)
 #   for v in backups secrets; do docker volume create holdfast_$v; done
-#   docker compose run --build --rm --entrypoint sh holdfast-0 -ec 'holdfast protect /secrets peer-secret
-#     cd /var/lib/holdfast; mkdir -p -m 700 data; touch data/bootstrap'
+#   docker compose run --build --rm --entrypoint sh holdfast-0 -ec 'cd /var/lib/holdfast
+#     holdfast protect /secrets peer-secret; mkdir -p -m 700 data; touch data/bootstrap'
 #   docker compose up --wait
 #
 # docs/operating/containers.md covers TLS, backups and recovery, and states how this file has been tested.
