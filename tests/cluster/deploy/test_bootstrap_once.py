@@ -70,8 +70,9 @@ def test_a_first_start_that_fails_can_be_repeated() -> None:
 
 def test_a_setup_node_on_loopback_bootstraps_once() -> None:
     with Machines("n1") as m:
-        m.on("n1", "holdfast setup create cluster 127.0.0.1; holdfast setup install cluster/127*.bundle; holdfast setup stop")
-        m.on("n1", UNMOUNT + "; timeout 60 holdfastd --config /etc/holdfast/holdfast.conf", EXIT_DATA_DIR, "volume mounted")
+        m.run("holdfast setup create cluster 127.0.0.1")
+        m.on("n1", "holdfast setup install cluster/127*.bundle; holdfast setup stop; " + UNMOUNT)
+        m.on("n1", "timeout 60 holdfastd --config /etc/holdfast/holdfast.conf", EXIT_DATA_DIR, "volume mounted")
 
 
 def test_the_check_of_the_packaged_file_predicts_the_refusal() -> None:
