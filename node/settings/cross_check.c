@@ -1,7 +1,6 @@
 /* cross_check.c - checks the rules that involve several settings, and fills in defaults that depend on others. */
 #include "node/settings/config_internal.h"
 #include "node/settings/memory.h"
-#include <arpa/inet.h>
 #include <inttypes.h>
 #include <stdcountof.h>
 #include <stdio.h>
@@ -159,15 +158,11 @@ static int check_tls(const struct config *c, char error[CONFIG_ERROR_MAX])
 static bool is_loopback(const char *address)
 {
     char host[256], port[16];
-    struct in_addr v4;
-    struct in6_addr v6;
     if (!config_split_address(address, host, sizeof host, port, sizeof port))
         return false;
-    if (inet_pton(AF_INET, host, &v4) == 1)
-        return ntohl(v4.s_addr) >> IN_CLASSA_NSHIFT == IN_LOOPBACKNET;
-    if (inet_pton(AF_INET6, host, &v6) == 1)
-        return IN6_IS_ADDR_LOOPBACK(&v6) || (IN6_IS_ADDR_V4MAPPED(&v6) && v6.s6_addr[12] == IN_LOOPBACKNET);
-    return strcasecmp(host, "localhost") == 0;
+    const char *v4 = strncasecmp(host, "::ffff:", strlen("::ffff:")) == 0 ? host + strlen("::ffff:") : host;
+    bool is_v4_loopback = strncmp(v4, "127.", strlen("127.")) == 0 && v4[strspn(v4, "0123456789.")] == '\0';
+    return is_v4_loopback || strcmp(host, "::1") == 0 || strcasecmp(host, "localhost") == 0;
 }
 
 static bool has_only_loopback_addresses(const struct config *c)

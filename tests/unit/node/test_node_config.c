@@ -130,7 +130,7 @@ TEST(only_loopback_addresses_allow_a_bootstrap_by_default)
         bool allows;
     } rows[] = {
         {"", true},
-        {"members = 1=127.0.0.2:1,2=localhost:2,3=[::1]:3\n", true},
+        {"members = 1=127.0.0.2:1,2=localhost:2,3=[::1]:3,4=[::ffff:127.0.0.1]:4\n", true},
         {"members = 1=127.0.0.1:1,2=n2:2\n", false},
         {"members = 1=127.example.com:1\n", false},
         {"peer_listen = 10.0.0.1:1\n", false},
