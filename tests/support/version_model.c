@@ -200,7 +200,7 @@ static void apply_rule(struct key *k)
 {
     struct rule *rule = rule_of(k);
     size_t last = rule == NULL ? 0 : (size_t)rule->last;
-    while (count_changes(k, k->may_keep) > last)
+    while (last == 0 ? k->may_keep < k->n : count_changes(k, k->may_keep) > last)
         k->may_keep++;
     if (k->n - k->must_keep > last)
         k->must_keep = k->n - last;
@@ -598,7 +598,8 @@ static bool differs(const struct key *k, size_t i)
     const struct state *to = carried(k, i), *from = present(k);
     if (i == k->n - 1)
         return false;
-    bool may_be_gone = k->states[i].is_repeat && (model.now.level < LEVEL_SEVENTH || i <= k->must_keep);
+    bool may_be_gone =
+        k->states[i].is_repeat && (model.now.level < LEVEL_SEVENTH || (i >= k->may_keep && i < k->must_keep));
     model.has_given_up |= may_be_gone && k->states[i].ends_ms != k->states[i - 1].ends_ms;
     if (to->content == ABSENT || from->content == ABSENT)
         return to->content != from->content;
@@ -624,7 +625,7 @@ static size_t previous_position(const struct key *k)
         if (model.now.level >= LEVEL_SEVENTH && s[1].is_repeat && (s->is_repeat || !is_last_write) && !s->is_baseline &&
             strcmp(s->event, "set") == 0 && s->ends_ms == 0 &&
             s[1].ends_ms - s[1].at.time_ms >= s[1].at.time_ms - s->at.time_ms) {
-            model.has_given_up |= i <= k->must_keep;
+            model.has_given_up |= i >= k->may_keep && i < k->must_keep;
             is_last_write = false; /* The SET belongs to the EXPIRE of a heartbeat. */
             continue;
         }
@@ -852,6 +853,8 @@ static void check_stored_key(struct store *s, const struct key *k, int64_t late_
     if (rule != NULL && k->may_keep < k->n) {
         size_t oldest = skip_old(k, k->may_keep, rule, model.now.at.time_ms - late_ms);
         oldest -= oldest < k->n && k->states[oldest].is_repeat;
+        while (model.now.level >= LEVEL_SEVENTH && oldest < k->n && k->states[oldest].is_repeat)
+            oldest--;
         check((size_t)part(r, 1).head.n <= k->n - oldest, "a version is too old");
     }
     model.step = NULL;
