@@ -45,8 +45,6 @@ static bool import(struct carry *c, struct loader *l)
     l->revision = revision_after_restore(0, 0, clock_wall_ms());
     if (!source_read(&source, &c->sink))
         return false;
-    progress_end(&c->errand.progress);
-    summary_print_warnings(&c->sink);
     if (!c->sink.is_export)
         l->revision = 0; /* No Holdfast cluster has issued tokens for this data. */
     if (!l->is_dry)

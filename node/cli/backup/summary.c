@@ -129,8 +129,6 @@ static json_t *loaded_json(const struct loader *l, uint64_t n_existing)
         json_object_set_new(json, "disabled_users", disabled_users_json(l));
     if (json_array_size(left_out) > 0)
         json_object_set(json, "left_out", left_out);
-    for (size_t i = 0; i < l->sink->n_warnings; i++)
-        json_object_set_new(json, l->sink->warnings[i].code, json_true());
     for (size_t i = 0; i < l->sink->n_codes; i++)
         json_object_set_new(json, l->sink->codes[i], json_true());
     json_decref(left_out);
@@ -163,12 +161,6 @@ static void print_loaded(const struct loader *l, const struct omission_row *exis
         puts("dry run: nothing was written");
 }
 
-void summary_print_warnings(struct sink *s)
-{
-    while (s->n_warnings_printed < s->n_warnings)
-        ctl_note("warning: %s", s->warnings[s->n_warnings_printed++].text);
-}
-
 enum ctl_exit summary_print_loaded(const struct ctl *ctl, const struct loader *l, const struct omission_row *existing)
 {
     const struct sink *s = l->sink;
@@ -177,7 +169,6 @@ enum ctl_exit summary_print_loaded(const struct ctl *ctl, const struct loader *l
         status = ctl_print_json(loaded_json(l, existing->n));
     else
         print_loaded(l, existing);
-    summary_print_warnings(l->sink);
     if (l->users.n_written > 0 && !l->is_dry)
         ctl_note("a backup has no bundles, and those of another cluster do not work here; to get bundles, "
                  "copy the users' password files into DIR/users/ and run 'holdfast setup renew DIR', or run "

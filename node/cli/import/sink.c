@@ -201,17 +201,6 @@ void sink_skip_unnamed(struct sink *s, enum omission reason, uint64_t n, const c
         snprintf(s->first_skip, sizeof s->first_skip, "%s", why);
 }
 
-void sink_warn(struct sink *s, const char *code, const char *format, ...)
-{
-    va_list args;
-    assert(s->n_warnings < SINK_WARNINGS_MAX);
-    struct sink_warning *w = &s->warnings[s->n_warnings++];
-    w->code = code;
-    va_start(args, format);
-    vsnprintf(w->text, sizeof w->text, format, args);
-    va_end(args);
-}
-
 static void add_code(struct sink *s, const char *code)
 {
     if (code == nullptr)

@@ -7,13 +7,6 @@
 
 #define LOADER_NAME "holdfast:loading" /* Of the loader's lock, and of the key in which it builds a large value. */
 
-#define SINK_WARNINGS_MAX 5
-
-struct sink_warning {
-    const char *code;
-    char text[800];
-};
-
 constexpr size_t SINK_CODES_MAX = 16;
 
 /* How a sink reaches the operator. The first two are loss_foresee() and loss_report() of node/cli/base/loss.h. */
@@ -51,9 +44,7 @@ struct sink {
     bool has_source_been_written; /* A running Redis server executed writes while it was read. */
     bool is_export;               /* The source has records in the format of `holdfast export`. */
     bool is_empty_file;
-    uint64_t n_lines_missing; /* At least so many, according to the marks of an export. */
-    struct sink_warning warnings[SINK_WARNINGS_MAX];
-    size_t n_warnings, n_warnings_printed;
+    uint64_t n_lines_missing;          /* At least so many, according to the marks of an export. */
     const char *codes[SINK_CODES_MAX]; /* Of the losses and notes so far, each once. */
     size_t n_codes;
 };
@@ -84,8 +75,6 @@ void sink_omit_lock(struct sink *s, struct bytes name);
 bool sink_skip(struct sink *s, enum omission reason, struct bytes key, const char *why);
 /* The same for keys whose names are unknown. `why` is a whole sentence. */
 void sink_skip_unnamed(struct sink *s, enum omission reason, uint64_t n, const char *why);
-/* The source may lack data, but cannot be shown to. `code` is a literal, and becomes a field of the JSON output. */
-[[gnu::format(printf, 3, 4)]] void sink_warn(struct sink *s, const char *code, const char *format, ...);
 /* In the next three, `code` is a literal that becomes a field of the JSON output, or nullptr.
  *
  * The result would be wrong or incomplete. Call it before the first write, and in a dry run too. Returns true if the

@@ -157,7 +157,10 @@ def test_recover_apply_and_a_directory_of_version_0_4() -> None:
         install(m, "n1", says="fired: removed")
         expect_logins(m, "default shop hired", "default:leaked-default shop:leaked fired:fired idle")
 
-        m.run(ADMIN + "restore backup.db --only-users --replace", says="old passwords and permissions: ")
+        m.run(ADMIN + "restore backup.db --only-users --replace", says="holdfast user enable fired")
+        expect_logins(m, "default", "shop:leaked fired:fired")
+        for user in "fired", "idle", "shop":
+            acl(m, f"SETUSER {user} on")
         for command in ADMIN + "status", "holdfast user list":
             said = m.run(command, says="the user fired was removed from the directory, but can log in")
             expect("idle has other permissions" in said and "shop has another password" in said, "it said %s", said)

@@ -133,7 +133,7 @@ def test_restore_into_an_empty_cluster():
         sha = old.nodes[0].call("SCRIPT", "LOAD", "return 7")
         path = stocked(old)
         old.nodes[0].call("EVAL", "for i = 1, 5000 do redis.call('INCR', 'gone') end redis.call('DEL', 'gone')", 0)
-        holdfast(new, "restore", path, "--dry-run", says="written: 0")
+        holdfast(new, "restore", path, "--dry-run", says="nothing was written")
         holdfast(new, "restore", path)
         expect(holdings(new.nodes[1]) == holdings(old.nodes[0]) and new.nodes[2].call("EVALSHA", sha, 0) == 7, "it differs")
         expect(token_of(new.nodes[0]) > token_of(old.nodes[0]), "fencing tokens went back")
