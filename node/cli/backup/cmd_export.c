@@ -19,6 +19,7 @@ struct exporter {
     struct sink sink;
     struct export_writer out;
     const char *out_name;
+    bool is_limited; /* The user may not read everything. */
 };
 
 static bool add_line(struct exporter *c, json_t *line)
@@ -62,8 +63,7 @@ static bool write_lines(struct exporter *c, const char *backup)
                source_read_backup(backup, &c->sink);
     bool ok = draft_open_temporary(c->sink.job, &copy) && errand_fetch(&c->errand, &copy) &&
               source_read_backup(copy.path, &c->sink);
-    if (ok && extract_is(copy.path))
-        sink_note(&c->sink, nullptr, "the export has only what this user may read");
+    c->is_limited = ok && extract_is(copy.path);
     draft_close(&copy);
     return ok;
 }
@@ -144,8 +144,12 @@ static enum ctl_exit cmd_export(struct ctl *ctl)
     if (ok && to_file)
         printf("exported %s to %s\n", contents_text(&c.sink.read, contents), ctl->argv[0]);
     fflush(stdout);
-    if (ok)
-        summary_print_omissions(stderr, "left out:\n", &c.sink.omissions);
+    if (!ok)
+        return status;
+    if (c.is_limited)
+        ctl_note("the export has only what this user may read");
+    sink_note_wider_rules(&c.sink);
+    summary_print_omissions(stderr, "left out:\n", &c.sink.omissions);
     return status;
 }
 

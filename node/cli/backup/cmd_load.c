@@ -150,6 +150,8 @@ static enum ctl_exit load(struct ctl *ctl, bool (*how)(struct carry *c, struct l
                        .is_dry = option_given(ctl->options, "dry-run")};
     cleanup_set_message("no key was written");
     bool ok = loader_open(&l, &c.sink) && (l.is_dry ? rehearse(&c, &l, how) : how(&c, &l));
+    if (ok)
+        sink_note_wider_rules(&c.sink);
     loader_close(&l);
     status = end(&c);
     if (ok)

@@ -141,11 +141,15 @@ static bool put_narrowed_rules(struct sink *s)
         if (is_wider && s->has_selected[i] && !sink_put_rule(s, &rule))
             return false;
     }
+    return true;
+}
+
+void sink_note_wider_rules(struct sink *s)
+{
     if (s->match != NULL && s->read.n[CONTENT_RULES] > 0 && strcmp(s->match + strcspn(s->match, "*?["), "*") != 0)
         sink_note(s, "version_rules_wider",
                   "version rules apply to prefixes, so they also cover keys that --match does not select; "
                   "--no-versions leaves them out");
-    return true;
 }
 
 bool sink_put_version(struct sink *s, const struct key_version *v)

@@ -88,4 +88,6 @@ sink_foresee_loss(struct sink *s, enum job_fault fault, const char *option, cons
 [[gnu::format(printf, 3, 4)]] void sink_note(struct sink *s, const char *code, const char *format, ...);
 /* The source has ended. Fails if keys were skipped or the source has changed, unless that is accepted. */
 bool sink_end(struct sink *s);
+/* Call it after sink_end(), when no line of the output is open. */
+void sink_note_wider_rules(struct sink *s);
 void sink_release(struct sink *s);

@@ -59,7 +59,7 @@ def test_a_dead_name_server_keeps_nobody_out_slow(dns: NameServer) -> None:
     with NamedCluster(dns) as c:
         c.nodes[0].call("SET", "k", "v")
         expect_success(cli.begin(c, "status"), cli.begin(c, "check"), cli.begin(c, "backup", "backup.db"),
-                       cli.begin(c, "import", f"redis://n1.test:{PORT}", "--dry-run"))
+                       cli.begin(c, "import", f"redis://n1.test:{PORT}", "--dry-run", "--accept-loss"))
         dns.put_behind_dead_server(10)
         commands = [cli.begin(c, "set", "k", "v"), cli.begin(c, "lock", "--ttl", 5, "m", "--", "sleep", 3),
                     lua.start(c, COROUTINES),
