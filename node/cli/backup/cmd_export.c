@@ -130,7 +130,8 @@ static enum ctl_exit cmd_export(struct ctl *ctl)
         return ctl_say(
             CTL_USAGE,
             "an export is JSON Lines, but %s is named like a SQLite database: use a name such as keys.jsonl, "
-            "'holdfast export --sqlite FILE' for a database, or 'holdfast backup FILE' for a backup",
+            "'holdfast export --sqlite FILE' for a database, or 'holdfast backup FILE' for a backup. To export from a "
+            "backup, use --backup FILE",
             ctl->argv[0]);
     struct exporter c = {.out.file = stdout, .out_name = "standard output"};
     enum ctl_exit status = errand_start(&c.errand, ctl, 0, &c.sink);

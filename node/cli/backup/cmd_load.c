@@ -200,7 +200,7 @@ static enum ctl_exit cmd_restore(struct ctl *ctl)
 // clang-format off
 #define OPTION_REPLACE {"replace", .help = "Overwrite what already exists under the same name."}
 #define OPTION_SKIP \
-    {"skip", .help = "Leave out and report the keys that cannot be copied intact, instead of failing."}
+    {"skip", .help = "Leave out and report what cannot be copied intact, instead of failing."}
 #define OPTION_ALLOW_EMPTY {"allow-empty", .help = "Exit with status 0 if the source has nothing to load."}
 
 const struct ctl_command restore_command = {
@@ -212,8 +212,7 @@ const struct ctl_command restore_command = {
                        {"only-users", .help = "Restore the users and nothing else. The cluster need not be empty."}),
     .help = {
         .summary = "Restore all keys or selected keys from a backup",
-        .details = "A full restore requires a cluster without keys. It is atomic, unless the cluster's own rules keep "
-                   "versions of more keys than one command can record; a warning then says so. "
+        .details = "A full restore requires a cluster without keys. It is atomic. "
                    "After any restore, fencing "
                    "tokens, version numbers and job IDs are higher than those that the backup's cluster has issued.\n"
                    "With --prefix, --match or --database, the selected keys are added to any cluster. Each key is "
@@ -239,7 +238,7 @@ const struct ctl_command restore_command = {
         .exits = "0\tThe keys were restored.\n"
                  "1\tThe backup has no matching key (see --allow-empty), or all were left out.\n"
                  "4\tThe restore was interrupted. Run the same command again.\n"
-                 "5\tThe cluster is not empty, or refuses the restore.\n"
+                 "5\tThe cluster rejected the request or some versions, or the result would be incomplete.\n"
                  "8\tFILE is unreadable, corrupt, or not a backup."}};
 
 const struct ctl_command import_command = {
@@ -289,6 +288,6 @@ const struct ctl_command import_command = {
                  "1\tThe source has no matching key (see --allow-empty), or all were left out.\n"
                  "2\tAn option does not apply to this source, or conflicts with its URL.\n"
                  "4\tThe import was interrupted. Run the same command again.\n"
-                 "5\tThe cluster refuses the import.\n"
+                 "5\tThe cluster rejected the request or some versions, or the result would be incomplete.\n"
                  "8\tSOURCE is unreadable, invalid or incomplete, or may lack writes."}};
 // clang-format on

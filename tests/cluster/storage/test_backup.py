@@ -82,7 +82,9 @@ def test_only_earlier_backups_are_replaced_or_removed():
         expect(sorted(os.listdir(folder)) == [names[0], names[2], new, "mine.db"], "kept: %s", os.listdir(folder))
         holdfast(other, "backup", path, status=7, says="not an earlier backup")
         holdfast(c, "backup", os.path.join(c.nodes[0].dir, "state.db"), status=7, says="not an earlier backup")
-        holdfast(c, "export", path, status=7, says="--backup")
+        holdfast(c, "export", path, status=2, says="--backup")
+        os.rename(path, path + ".old")
+        holdfast(c, "export", path + ".old", status=7, says="--backup")
 
 
 def test_two_operators(node):
