@@ -2,7 +2,7 @@
  *
  * The keys of a single server are spread over all slots, but not independently: CRC-16 is linear, so the slots of
  * numbered names follow from those of a few. The evidence of a small set of keys is therefore its rank over GF(2), not
- * its size. With these thresholds, under 0.1% of simulated servers with 7 to 60 numbered keys look like a shard. */
+ * its size. With these thresholds, up to 0.1% of simulated servers with 10 to 60 keys look like a shard. */
 #include "node/cli/import/redis_shard.h"
 #include <ctype.h>
 #include <dirent.h>
