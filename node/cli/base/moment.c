@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #define DAY_S 86400
-#define UTC_ADVICE "; if it is in UTC, as the times of 'holdfast sql' are, append ' UTC'"
+#define UTC_FORMAT TIME_TEXT_SECONDS ".000 UTC"
 
 /* The C library silently uses UTC if TZ names a zone that has no file. This function replaces such a name if it is a
  * link, and otherwise returns false. A POSIX rule, such as CET-1CEST, needs no file. */
@@ -45,9 +45,9 @@ static long local_offset_s(time_t when)
     return local.tm_gmtoff;
 }
 
-struct time_text moment_local(const char *format, int64_t time_ms)
+static bool has_date(const char *text)
 {
-    return time_text(format, time_ms, split_local);
+    return strspn(text, "0123456789") == 4;
 }
 
 /* The readers below advance *at past what they accept. */
@@ -71,12 +71,12 @@ static bool read_field(const char **at, int digits_min, int max, int *ret)
 static bool read_day(const char **at, time_t now, time_t *ret)
 {
     struct tm day = {0};
-    if (strspn(*at, "0123456789") == 4) {
+    if (has_date(*at)) {
         if ((*at = strptime(*at, "%Y-%m-%d", &day)) == NULL)
             return false;
         int day_of_month = day.tm_mday;
         *ret = timegm(&day);
-        return day.tm_mday == day_of_month && *ret >= 0; /* timegm() turns February 30 into a day of March. */
+        return day.tm_mday == day_of_month; /* timegm() turns February 30 into a day of March. */
     }
     *ret = (now + local_offset_s(now)) / DAY_S * DAY_S;
     if (skip(at, "yesterday"))
@@ -132,16 +132,18 @@ static enum ctl_exit shift_local(const char *option, const char *text, int64_t *
     char first[MOMENT_TEXT_BYTES], second[MOMENT_TEXT_BYTES];
     if (!fits_before && !fits_after)
         return ctl_say(CTL_USAGE,
-                       "--%s '%s' does not exist in the local time zone, because the clocks went forward" UTC_ADVICE,
+                       "--%s '%s' does not exist in the local time zone, because the clocks went forward; "
+                       "add a zone such as UTC or +01:00",
                        option, text);
     if (fits_before && fits_after && before != after)
-        return ctl_say(CTL_USAGE, "--%s '%s' is ambiguous, because the clocks went back; write '%s' or '%s'" UTC_ADVICE,
-                       option, text, moment_text(*time_ms - before * 1000, first),
+        return ctl_say(CTL_USAGE, "--%s '%s' is ambiguous, because the clocks went back; write '%s' or '%s'", option,
+                       text, moment_text(*time_ms - before * 1000, first),
                        moment_text(*time_ms - after * 1000, second));
-    *time_ms -= (fits_before ? before : after) * 1000;
-    if (local_offset_s(*time_ms / 1000) != 0)
-        ctl_note("note: --%s '%s' was read as a time in %s (%s)" UTC_ADVICE, option, text,
-                 getenv("TZ") != NULL ? getenv("TZ") : "the local zone", moment_local("%Z, UTC%z", *time_ms).text);
+    int64_t local_ms = *time_ms - (fits_before ? before : after) * 1000;
+    if (has_date(text) && local_ms != *time_ms)
+        return ctl_say(CTL_USAGE, "--%s '%s' has no zone; write '%s' for local time, or '%s'", option, text,
+                       moment_text(local_ms, first), time_text_utc(UTC_FORMAT, *time_ms).text);
+    *time_ms = local_ms;
     return CTL_OK;
 }
 
@@ -158,6 +160,17 @@ static const char *read_calendar_time(const char *text, time_t now, int64_t *ret
         return NULL;
     *ret_ms = day * 1000 + time_of_day_ms;
     return at;
+}
+
+bool moment_read_utc(const char *text, int64_t *ret_ms)
+{
+    int64_t time_ms;
+    int offset_s = 0;
+    const char *zone = has_date(text) ? read_calendar_time(text, 0, &time_ms) : nullptr;
+    if (zone == nullptr || (*zone != '\0' && !read_zone(zone, &offset_s)))
+        return false;
+    *ret_ms = time_ms - offset_s * 1000;
+    return true;
 }
 
 enum ctl_exit moment_parse(const char *option, const char *text, const char *number, struct moment *ret)
@@ -177,7 +190,7 @@ enum ctl_exit moment_parse(const char *option, const char *text, const char *num
     *ret = (struct moment){MOMENT_TIME};
     int offset_s = 0;
     const char *zone = read_calendar_time(text, now_ms / 1000, &ret->time_ms);
-    if (zone == NULL || (*zone != '\0' && !read_zone(zone, &offset_s)))
+    if (zone == NULL || ret->time_ms < 0 || (*zone != '\0' && !read_zone(zone, &offset_s)))
         return ctl_say(CTL_USAGE, "invalid value '%s' for --%s: expected %s, " MOMENT_TIME_FORMS, text, option, number);
     ret->time_ms -= offset_s * 1000;
     if (*zone == '\0' && shift_local(option, text, &ret->time_ms) != CTL_OK)
@@ -188,9 +201,16 @@ enum ctl_exit moment_parse(const char *option, const char *text, const char *num
     return CTL_OK;
 }
 
+/* %z omits the seconds of an offset, so such a zone gets UTC too. */
+struct time_text moment_show(int64_t time_ms)
+{
+    long offset_s = local_offset_s(time_ms / 1000);
+    if (offset_s == 0 || offset_s % 60 != 0)
+        return time_text_utc(UTC_FORMAT, time_ms);
+    return time_text(TIME_TEXT_SECONDS ".000 %z", time_ms, split_local);
+}
+
 const char *moment_text(int64_t time_ms, char ret[MOMENT_TEXT_BYTES])
 {
-    const char *format =
-        local_offset_s(time_ms / 1000) != 0 ? TIME_TEXT_SECONDS ".000 %z" : TIME_TEXT_SECONDS ".000 UTC";
-    return strcpy(ret, moment_local(format, time_ms).text);
+    return strcpy(ret, moment_show(time_ms).text);
 }

@@ -3,6 +3,7 @@
  * what matters most is at the top. A signal ends the process at once, because a picture may wait for a silent node. */
 #include "node/cli/base/screen.h"
 #include "node/cli/base/moment.h"
+#include "store/base/clock.h"
 #include "store/base/terminal.h"
 #include <poll.h>
 #include <signal.h>
@@ -57,7 +58,7 @@ void screen_picture(void)
 {
     if (!repeating)
         return;
-    struct time_text when = moment_local(TIME_TEXT_SECONDS, time(NULL) * 1000);
+    struct time_text when = moment_show(clock_wall_ms());
     if (is_terminal()) {
         send_controls("[H", "[2J"); /* Clear the screen. */
         printf("%s%s, press Ctrl-C to stop%s\n", screen_color(SCREEN_FAINT), when.text, screen_color(SCREEN_PLAIN));

@@ -97,7 +97,7 @@ static void print_line(const struct entry *e)
 {
     const struct resp_value *phase = resp_value_field(e->map, "phase"), *words = resp_value_field(e->map, "command");
     const char *name = phase != NULL && phase->bytes != NULL ? phase->bytes : "?";
-    printf("%s  %9.1f ms  %-11s %9.1f ms  %s  ", moment_local(TIME_TEXT_SECONDS, e->time_s * 1000).text,
+    printf("%s  %9.1f ms  %-11s %9.1f ms  %s  ", moment_show(e->time_s * 1000).text,
            (double)view_int(e->map, "us") / 1e3, name, (double)view_int(e->map, name) / 1e3, e->node);
     if (words != NULL)
         print_words(words);

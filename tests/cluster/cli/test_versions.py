@@ -290,8 +290,8 @@ def test_moments() -> None:
         fake.answer = lambda args: (requests.append(args) or b"$-1\r\n") if args[0] == "VERSIONS" else usual(args)
         sh = Shell(fake.address())
         sh.env["TZ"] = "CET-1CEST,M3.5.0,M10.5.0/3"
-        for text, target in (("17", "REVISION 17"), ("1.5h", "AGO 5400000"), ("2020-01-01", "TIME 1577833200000"),
-                             ("2020-07-01 2:00", "TIME 1593561600000"),
+        for text, target in (("17", "REVISION 17"), ("1.5h", "AGO 5400000"), ("2020-01-01 +01", "TIME 1577833200000"),
+                             ("2020-07-01 2:00 +0200", "TIME 1593561600000"),
                              ("2020-07-01T00:00:00.25Z", "TIME 1593561600250"),
                              ("2020-06-30 18:30-05:30", "TIME 1593561600000"), ("yesterday 14:00", "TIME "),
                              ("1h30m", "AGO 5400000"), ("1 hour ago", "AGO 3600000"), ("1w", "AGO 604800000"),
@@ -299,27 +299,7 @@ def test_moments() -> None:
             sh("get", "k", "--at", text, status=NO)
             expect(" ".join(requests[-1][3:]).startswith(target), "%s was sent as %s", text, requests[-1])
         for text, error in (("2020-10-25 02:30", "'2020-10-25 02:30:00.000 +0200' or '2020-10-25 02:30:00.000 +0100'"),
-                            ("2020-03-29 02:30", "does not exist"), ("2999-01-01", "future"), ("2020-02-30", "invalid"),
+                            ("2020-03-29 02:30", "does not exist"), ("2999-01-01 Z", "future"), ("2020-02-30", "invalid"),
                             ("2020-01-01 24:00", "invalid"), ("1.5", "invalid"), ("", "invalid"),
                             ("1:00 CET", "invalid"), ("1M", "invalid"), ("5 ago", "invalid"), ("36501d", "36500d")):
             sh("get", "k", "--at", text, status=USAGE, error=error)
-
-
-def test_the_assumed_zone_is_named() -> None:
-    with Cluster(1) as c:
-        wait_level(c)
-        sh = Shell(c.addresses())
-        sh.env["TZ"] = "EST5"
-        sh("versions", "keep", "k")
-        sh("set", "k", "v")
-        pasted = sh.json("sql", "SELECT max(time) AS time FROM versions")[0]["time"]
-        sh("get", "k", "--at", pasted, status=USAGE, error="in EST5 (EST, UTC-0500); if it is in UTC")
-        same(sh("get", "k", "--at", pasted + " UTC"), "v\n")
-        sh.env["TZ"] = "CET-1CEST,M3.5.0,M10.5.0/3"
-        sh("revert", "k", "--to", "2020-07-01", status=REFUSED, error="--to '2020-07-01' was read as a time in CET-1")
-        sh("get", "k", "--at", "2020-07-01 12:00", status=REFUSED, error="(CEST, UTC+0200)")
-        for zone, text in (("UTC", "2020-07-01"), ("EST5", "2020-07-01 UTC"), ("EST5", "1h")):
-            sh.env["TZ"] = zone
-            process = sh.start("get", "k", "--at", text)
-            said = process.communicate()[1]
-            expect(process.returncode == REFUSED and b"was read as" not in said, "%s in %s: %s", text, zone, said)
