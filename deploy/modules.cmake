@@ -235,7 +235,8 @@ module(node/cli/users store/codec raft/tls node/resp node/settings node/client n
   node/cli/setup lib_ssl lib_jansson lib_sockets)
 
 # the state as SQL tables: their definitions, filling them, running and printing a query
-module(node/cli/sql store/text store/codec store/dump node/cli/transfer node/cli/import node/cli/base lib_sqlite)
+module(node/cli/sql store/text store/codec store/dump node/cli/transfer node/cli/import node/cli/base lib_sqlite
+  lib_xxhash)
 
 # `backup`, `restore`, `export`, `import` and `sql`; the options of `recover`
 module(node/cli/backup store/text store/codec store/rows store/files node/settings node/client node/health

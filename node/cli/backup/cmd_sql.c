@@ -5,6 +5,7 @@
 #include "node/cli/sql/fill.h"
 #include "node/cli/sql/print.h"
 #include "node/cli/sql/query.h"
+#include "node/cli/sql/reading.h"
 #include "node/cli/transfer/cleanup.h"
 #include "node/cli/transfer/replace.h"
 #include <inttypes.h>
@@ -101,14 +102,11 @@ static enum ctl_exit run_query(const struct ctl *ctl, const char *text, enum sql
     if (status != CTL_OK)
         return status;
     if (sql_database_open(&s.database, NULL) && sql_query_prepare(&s.database, text, &query) &&
-        fill(&s, sql_query_needs_indexes(text)))
+        fill(&s, sql_query_needs_indexes(text)) && sql_reading_choose(&s.database, query))
         sql_print(&s.database, query, format, &s.errand.progress);
     sqlite3_finalize(query);
     fflush(stdout);
-    status = end(&s);
-    if (status == CTL_OK)
-        sql_query_warn(&s.database, text);
-    return status;
+    return end(&s);
 }
 
 static enum ctl_exit cmd_sql(struct ctl *ctl)
@@ -117,7 +115,8 @@ static enum ctl_exit cmd_sql(struct ctl *ctl)
     if (option_given(ctl->options, "schema") == (ctl->argc > 0))
         return ctl_usage(ctl->command, NULL);
     if (ctl->argc == 0) {
-        sql_tables_print(stdout);
+        for (enum sql_table_id table = 0; table < SQL_TABLES; table++)
+            sql_table_print(stdout, table, FORM_PORTABLE);
         return CTL_OK;
     }
     bool is_csv = output != NULL && strcmp(output, "csv") == 0;
@@ -144,7 +143,9 @@ const struct ctl_command sql_command = {
         .details = "Runs one SELECT statement of SQLite on a consistent snapshot. The query runs on this machine, and "
                    "can change nothing. The data is fetched into TMPDIR and selected as for 'holdfast export'.\n"
                    "The main tables are keys, fields, members, versions, locks, jobs, attempts, runs, steps and "
-                   "schedules. Times are in UTC, and compare with the result of datetime().\n"
+                   "schedules. A time column compares with any time that holdfast prints, with ISO 8601 and with "
+                   "datetime(). A time without a zone is in UTC. A value of 5 equals both 5 and '5'. A query is "
+                   "rejected if its rows depend on whether text is greater than a number; use the column 'number'.\n"
                    "In CSV, text that a spreadsheet would run as a formula gets an apostrophe before it. Import the "
                    "columns as text, or a spreadsheet turns 02138 into 2138. JSON has the exact text, and binary data "
                    "as '{\"hex\":\"00ff\"}'.",
@@ -153,7 +154,7 @@ const struct ctl_command sql_command = {
                     "holdfast sql 'SELECT queue, state, count(*) FROM jobs GROUP BY 1, 2' -o csv\n"
                     "holdfast sql --schema",
         .exits = "0\tThe query was run, even if it found no rows.\n"
-                 "2\tThe query is invalid, is not read-only, or has failed on a value.\n"
+                 "2\tThe query is invalid, ambiguous or not read-only, or has failed on a value.\n"
                  "7\tThe output or a temporary file could not be written.\n"
                  "8\tThe file of --backup is unreadable or corrupt."}};
 // clang-format on

@@ -27,23 +27,32 @@ static bool execute(struct sql_database *d, const char *sql)
     return (sql != NULL && sqlite3_exec(d->db, sql, NULL, NULL, NULL) == SQLITE_OK) || sql_database_fail(d);
 }
 
+static bool create_table(struct sql_database *d, enum sql_table_id table, enum sql_form form)
+{
+    char *sql = nullptr;
+    size_t len;
+    FILE *text = open_memstream(&sql, &len);
+    if (text != nullptr) {
+        sql_table_print(text, table, form);
+        fclose(text);
+    }
+    bool ok = execute(d, sql);
+    free(sql);
+    return ok;
+}
+
 bool sql_database_open(struct sql_database *d, const char *path)
 {
-    char name[PATH_MAX + 2] = "", *schema = NULL;
-    size_t len;
+    char name[PATH_MAX + 2] = "";
     d->path = path;
     if (path != NULL) /* A name that begins with "file:" would be a URI. */
         snprintf(name, sizeof name, "%s%s", path[0] == '/' ? "" : "./", path);
     /* The caller holds a lock on the file, which SQLite's own locks could conflict with. */
     if (sqlite3_open_v2(name, &d->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, "unix-none") != SQLITE_OK)
         return sql_database_fail(d);
-    FILE *text = open_memstream(&schema, &len);
-    if (text != NULL) {
-        sql_tables_print(text);
-        fclose(text);
-    }
-    bool ok = execute(d, SETTINGS) && execute(d, schema);
-    free(schema);
+    bool ok = execute(d, SETTINGS) && (sql_collations_add(d->db, &d->collations) || sql_database_fail(d));
+    for (enum sql_table_id table = 0; ok && table < SQL_TABLES; table++)
+        ok = create_table(d, table, path != NULL ? FORM_PORTABLE : FORM_QUERY);
     return ok;
 }
 
@@ -67,15 +76,6 @@ static int bind_text(sqlite3_stmt *s, int at, struct bytes text)
     return sqlite3_bind_text64(s, at, (const char *)text.base, text.len, SQLITE_STATIC, SQLITE_UTF8);
 }
 
-/* Accepts decimal numbers and infinity, but not the hexadecimal numbers of strtod(). */
-static bool read_real(struct bytes text, double *ret)
-{
-    for (size_t i = 0; i < text.len; i++)
-        if (strchr("0123456789+-.eEinf", text.base[i]) == NULL)
-            return false;
-    return number_read_double(text.base, text.len, ret);
-}
-
 /* True for 1.5 and 2.0, but not for 1.10, 1e3, 007 or a decimal of over 15 digits. CAST, LIKE and || would not see
  * those as they were stored. */
 static bool prints_as(double real, struct bytes text)
@@ -89,23 +89,17 @@ static int bind_value(struct sql_database *d, sqlite3_stmt *s, int at, const str
 {
     int64_t integer;
     double real;
-    bool is_true = bytes_is_word(cell->text, "true"), may_be_number = cell->number != VALUE_STR;
+    bool may_be_number = cell->number != VALUE_STR;
     if (cell->number == VALUE_BOOL) {
-        d->seen |= SEEN_BOOL;
-        return sqlite3_bind_int(s, at, is_true);
+        d->collations.has_bools = true;
+        return sqlite3_bind_int(s, at, bytes_is_word(cell->text, "true"));
     }
-    if (may_be_number && number_read_int(cell->text.base, cell->text.len, &integer)) {
-        d->seen |= integer == 0 || integer == 1 ? SEEN_0_OR_1 : 0;
+    if (may_be_number && number_read_int(cell->text.base, cell->text.len, &integer))
         return cell->number == VALUE_FLOAT ? sqlite3_bind_double(s, at, (double)integer)
                                            : sqlite3_bind_int64(s, at, integer);
-    }
-    bool is_real = read_real(cell->text, &real);
-    if (may_be_number && is_real && (cell->number == VALUE_FLOAT || prints_as(real, cell->text))) {
-        d->seen |= real == 0 || real == 1 ? SEEN_0_OR_1 : 0;
+    if (may_be_number && sql_read_real(cell->text, &real) &&
+        (cell->number == VALUE_FLOAT || prints_as(real, cell->text)))
         return sqlite3_bind_double(s, at, real);
-    }
-    d->seen |= SEEN_TEXT | (is_real ? SEEN_NUMBER_AS_TEXT : 0);
-    d->seen |= is_true || bytes_is_word(cell->text, "false") ? SEEN_BOOL_AS_TEXT : 0;
     return bind_text(s, at, cell->text);
 }
 
@@ -117,21 +111,21 @@ static int bind_number(sqlite3_stmt *s, int at, const struct sql_cell *cell)
         return sqlite3_bind_int(s, at, bytes_is_word(cell->text, "true"));
     if (number_read_int(cell->text.base, cell->text.len, &integer))
         return sqlite3_bind_int64(s, at, integer);
-    return read_real(cell->text, &real) ? sqlite3_bind_double(s, at, real) : sqlite3_bind_null(s, at);
+    return sql_read_real(cell->text, &real) ? sqlite3_bind_double(s, at, real) : sqlite3_bind_null(s, at);
 }
 
-/* This is the format of SQLite's datetime() with milliseconds, so the two compare as text. */
+/* This is the format of SQLite's datetime() with milliseconds and a zone, so the two compare even without the collation. */
 static int bind_time(sqlite3_stmt *s, int at, int64_t unix_ms)
 {
     if (unix_ms <= 0)
         return sqlite3_bind_null(s, at);
     int64_t ms = unix_ms < CALENDAR_END_S * 1000 ? unix_ms : CALENDAR_END_S * 1000 - 1;
-    return sqlite3_bind_text(s, at, time_text_utc(TIME_TEXT_SECONDS ".000", ms).text, -1, SQLITE_TRANSIENT);
+    return sqlite3_bind_text(s, at, time_text_utc(TIME_TEXT_SECONDS ".000Z", ms).text, -1, SQLITE_TRANSIENT);
 }
 
 static int bind_cell(struct sql_database *d, sqlite3_stmt *s, int at, enum sql_kind kind, const struct sql_cell *cell)
 {
-    if (!cell->is_set && kind != COLUMN_COUNT)
+    if (!cell->is_set && kind != COLUMN_COUNT && kind != COLUMN_FLAG)
         return sqlite3_bind_null(s, at);
     switch (kind) {
     case COLUMN_TEXT:
@@ -165,18 +159,82 @@ bool sql_database_insert(struct sql_database *d, enum sql_table_id table, const 
     return sqlite3_reset(s) == SQLITE_OK || sql_database_fail(d);
 }
 
-bool sql_database_commit(struct sql_database *d, bool wants_indexes)
+static bool create_index(struct sql_database *d, const char *schema, const struct sql_table *t)
 {
     char sql[128];
-    for (size_t i = 0; wants_indexes && i < SQL_TABLES; i++) {
-        const struct sql_table *t = &sql_tables[i];
-        job_tell(d->job, "indexing %s", t->name);
-        snprintf(sql, sizeof sql, "CREATE INDEX %s_index ON %s (%s)", t->name, t->name, t->index);
+    job_tell(d->job, "indexing %s", t->name);
+    snprintf(sql, sizeof sql, "CREATE INDEX %s.%s_index ON %s (%s)", schema, t->name, t->name, t->index);
+    return execute(d, sql);
+}
+
+bool sql_database_commit(struct sql_database *d, bool wants_indexes)
+{
+    d->has_indexes = wants_indexes;
+    for (size_t i = 0; wants_indexes && i < SQL_TABLES; i++)
+        if (!create_index(d, "main", &sql_tables[i]))
+            return false;
+    return execute(d, "COMMIT");
+}
+
+/* ---- Copies that store text ---- */
+
+/* A column of the type TEXT would round a real number to 15 digits. */
+static void keep_digits(sqlite3_context *context, int argc, sqlite3_value **argv)
+{
+    char text[SQL_REAL_BYTES];
+    (void)argc;
+    if (sqlite3_value_type(argv[0]) == SQLITE_FLOAT)
+        sqlite3_result_text(context, sql_real_text(sqlite3_value_double(argv[0]), text), -1, SQLITE_TRANSIENT);
+    else
+        sqlite3_result_value(context, argv[0]);
+}
+
+static bool needs_copy(const struct sql_database *d, enum sql_table_id table)
+{
+    for (const struct sql_column *c = sql_tables[table].columns; c->name != nullptr; c++)
+        if (c->kind == COLUMN_VALUE || c->kind == COLUMN_FLAG)
+            return d->inserts[table] != nullptr;
+    return false;
+}
+
+static bool copy_table(struct sql_database *d, enum sql_table_id table)
+{
+    const struct sql_table *t = &sql_tables[table];
+    sqlite3_str *insert = sqlite3_str_new(d->db);
+    sqlite3_str_appendf(insert, "INSERT INTO temp.%s SELECT", t->name);
+    for (const struct sql_column *c = t->columns; c->name != nullptr; c++)
+        sqlite3_str_appendf(insert, "%s %s(%s)", c > t->columns ? "," : "",
+                            c->kind == COLUMN_VALUE ? "keep_digits" : "", c->name);
+    sqlite3_str_appendf(insert, " FROM main.%s", t->name);
+    char *sql = sqlite3_str_finish(insert);
+    bool ok = create_table(d, table, FORM_TEXT) && execute(d, sql) && (!d->has_indexes || create_index(d, "temp", t));
+    sqlite3_free(sql);
+    return ok;
+}
+
+bool sql_database_copy_as_text(struct sql_database *d)
+{
+    if (sqlite3_create_function(d->db, "keep_digits", 1, SQLITE_UTF8, nullptr, keep_digits, nullptr, nullptr) !=
+        SQLITE_OK)
+        return sql_database_fail(d);
+    for (enum sql_table_id table = 0; table < SQL_TABLES; table++)
+        if (needs_copy(d, table) && !copy_table(d, table))
+            return false;
+    return true;
+}
+
+bool sql_database_drop_copies(struct sql_database *d)
+{
+    for (enum sql_table_id table = 0; table < SQL_TABLES; table++) {
+        char sql[64];
+        snprintf(sql, sizeof sql, "DROP TABLE IF EXISTS temp.%s", sql_tables[table].name);
         if (!execute(d, sql))
             return false;
     }
-    return execute(d, "COMMIT");
+    return true;
 }
+
+/* ---- The file ---- */
 
 void sql_database_close(struct sql_database *d)
 {

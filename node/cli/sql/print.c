@@ -12,7 +12,8 @@
 #define PAGE_BYTES (256 << 10)
 #define COLUMN_WIDTH_MAX 80
 
-/* SQL functions can make text that is binary, which is then printed as a BLOB. */
+/* SQL functions can make text that is binary, which is then printed as a BLOB. The copies of reading.c store numbers
+ * as text, which are printed as numbers. */
 static int type_of(sqlite3_stmt *query, int i, struct bytes *ret)
 {
     int type = sqlite3_column_type(query, i);
@@ -20,6 +21,9 @@ static int type_of(sqlite3_stmt *query, int i, struct bytes *ret)
         return type;
     const void *base = sqlite3_column_blob(query, i);
     *ret = base != NULL ? bytes_at(base, (size_t)sqlite3_column_bytes(query, i)) : bytes_of_text("");
+    const char *declared = sqlite3_column_decltype(query, i);
+    if (type == SQLITE_TEXT && declared != nullptr && strcmp(declared, SQL_NUMBER_AS_TEXT) == 0)
+        type = sql_type_of_text(*ret);
     return memchr(ret->base, '\0', ret->len) == NULL && utf8_is_valid(*ret) ? type : SQLITE_BLOB;
 }
 

@@ -1,6 +1,5 @@
 /* query.c - the query is compiled while the tables are empty, so a mistake is reported before any data is fetched. */
 #include "node/cli/sql/query.h"
-#include "node/cli/base/ctl.h"
 #include "store/base/utf8.h"
 #include <regex.h>
 #include <stdcountof.h>
@@ -8,10 +7,55 @@
 #define PROGRESS_INSTRUCTIONS 100000
 #define READ_ONLY "the query must be one SELECT statement, because 'holdfast sql' is read-only"
 
-/* SQLite counts these as read-only, and executes some pragmas while it compiles them. */
-static int authorize(void *ctx, int action, const char *name, const char *value, const char *schema, const char *view)
+/* These reveal the type of an argument, or return an argument without the type of its column. */
+static const char *const typed_functions[] = {"coalesce",
+                                              "first_value",
+                                              "ifnull",
+                                              "iif",
+                                              "json_array",
+                                              "json_group_array",
+                                              "json_group_object",
+                                              "json_insert",
+                                              "json_object",
+                                              "json_quote",
+                                              "json_replace",
+                                              "json_set",
+                                              "lag",
+                                              "last_value",
+                                              "lead",
+                                              "max",
+                                              "min",
+                                              "nth_value",
+                                              "nullif",
+                                              "quote",
+                                              "typeof"};
+
+static void note_function(struct sql_database *d, const char *name)
 {
-    (void)ctx, (void)value, (void)schema, (void)view;
+    for (size_t i = 0; i < countof(typed_functions); i++)
+        if (strcasecmp(name, typed_functions[i]) == 0)
+            d->typed_function = typed_functions[i];
+}
+
+static bool holds_values(const char *table, const char *column)
+{
+    for (const struct sql_table *t = sql_tables; t < sql_tables + SQL_TABLES; t++)
+        for (const struct sql_column *c = t->columns; c->name != nullptr; c++)
+            if (c->kind == COLUMN_VALUE && strcmp(t->name, table) == 0 && strcmp(c->name, column) == 0)
+                return true;
+    return false;
+}
+
+/* SQLite counts ATTACH and PRAGMA as read-only, and executes some pragmas while it compiles them. */
+static int authorize(void *database, int action, const char *name, const char *value, const char *schema,
+                     const char *view)
+{
+    struct sql_database *d = database;
+    (void)schema, (void)view;
+    if (action == SQLITE_FUNCTION)
+        note_function(d, value);
+    if (action == SQLITE_READ && value != nullptr && holds_values(name, value))
+        d->reads_values = true;
     bool is_denied = action == SQLITE_ATTACH || (action == SQLITE_PRAGMA && strcasecmp(name, "table_info") != 0);
     return is_denied ? SQLITE_DENY : SQLITE_OK;
 }
@@ -65,9 +109,12 @@ bool sql_query_prepare(struct sql_database *d, const char *text, sqlite3_stmt **
     sqlite3_db_config(d->db, SQLITE_DBCONFIG_ENABLE_LOAD_EXTENSION, 0, NULL);
     sqlite3_db_config(d->db, SQLITE_DBCONFIG_ENABLE_FTS3_TOKENIZER, 0, NULL);
     sqlite3_db_config(d->db, SQLITE_DBCONFIG_DQS_DML, 0, NULL); /* Or a misspelled "column" would be a string. */
-    sqlite3_set_authorizer(d->db, authorize, NULL);
+    sqlite3_set_authorizer(d->db, authorize, d);
+    sql_collations_watch(d->db, &d->collations);
     if (sqlite3_prepare_v2(d->db, text, -1, ret, &rest) != SQLITE_OK)
         return fail(d);
+    if (!sql_collations_add(d->db, &d->collations))
+        return sql_database_fail(d);
     if (!sqlite3_stmt_readonly(*ret) || sqlite3_column_count(*ret) == 0 || !is_last_statement(d->db, rest))
         return job_fail(d->job, JOB_USAGE, READ_ONLY);
     if (sqlite3_bind_parameter_count(*ret) > 0)
@@ -92,51 +139,10 @@ bool sql_query_step(struct sql_database *d, sqlite3_stmt *query)
 {
     sqlite3_progress_handler(d->db, PROGRESS_INSTRUCTIONS, on_progress, d->job);
     int rc = sqlite3_step(query);
+    if (d->collations.has_bad_time)
+        return job_fail(d->job, JOB_USAGE,
+                        "the query compares a time with '%s', which is not a time; write a time such as "
+                        "'2026-12-30T14:00:00Z' or datetime('now', '-1 hour'), or unixepoch(time) for seconds",
+                        d->collations.bad_time);
     return rc == SQLITE_ROW || (rc != SQLITE_DONE && fail(d));
-}
-
-/* ---- Comparisons that SQLite accepts, but that probably do not do what was meant ---- */
-
-// clang-format off
-#define EITHER_ORDER(a, operator, b) "(" a operator b "|" b operator a ")"
-#define COLUMN(names) "(\\w+\\.)?\"?\\b(" names ")\\b\"?"
-#define OR_WITHIN(functions, column) "(" column "|\\b(" functions ")\\s*\\(\\s*" column "\\s*\\))"
-#define VALUE OR_WITHIN("min|max", COLUMN("value|member|payload|input|result|progress|checkpoint"))
-#define TIME OR_WITHIN("min|max|date|datetime", COLUMN("time|since|\\w+_at"))
-#define COMPARED "\\s*([<>=!]+|\\b(not\\s+)?(in|between(.*\\band)?)\\b|\\bis(\\s+not)?\\b)[[:space:](]*"
-#define NUMBER "[-+]?\\.?\\b[0-9][0-9.]*"
-#define TIME_NUMBER "(" NUMBER "|(cast\\s*\\(\\s*)?(unixepoch\\s*\\(|julianday\\s*\\(|strftime\\s*\\(\\s*'%s')[^()]*\\))"
-#define ISO_TIME "'[0-9]{4}-[0-9]{2}-[0-9]{2}(T[^']*| [0-9:.]+ ?(Z|[-+][0-9:]+))'"
-#define CHECKS_TYPE "typeof\\s*\\(|\\bnumber\\s+(is\\s+)?not\\s*null|\\btype\\s*(=+|in)[[:space:](]*'(int|float|bool)'"
-#define HAS_BOTH_BOOLS "\\b(true|false)\\s*,\\s*'(true|false)'|'(true|false)'\\s*,\\s*(true|false)\\b"
-
-static const struct {
-    unsigned seen; /* The SEEN_ flags that the data must have. */
-    const char *pattern, *unless, *warning;
-} traps[] = {
-    {0, TIME ".*(" COMPARED "|like\\s*)" ISO_TIME "|" ISO_TIME COMPARED TIME, NULL,
-     "times are text without a 'T' or a zone; convert yours, as in time > datetime('2026-12-30T14:00:00Z')"},
-    {0, EITHER_ORDER(TIME, "(" COMPARED "|\\s*[-+]\\s*)", TIME_NUMBER) "|" TIME "\\s*-\\s*" TIME, NULL,
-     "times are text, not numbers; write unixepoch(time) for seconds, or time > datetime('now', '-1 hour')"},
-    {0, EITHER_ORDER(VALUE, COMPARED, "'-?(0|[1-9][0-9]{0,17})(\\.([0-9]*[1-9]|0))?'"), NULL,
-     "a quoted number matches only text, such as a value of the type str; remove the quotes to compare numbers"},
-    {SEEN_TEXT, VALUE "\\s*>=?[[:space:](]*" NUMBER "|" NUMBER "[[:space:])]*<=?\\s*" VALUE, CHECKS_TYPE,
-     "SQLite sorts text above all numbers, so 'value > N' also matches text; 'number > N' does not"},
-    {SEEN_NUMBER_AS_TEXT, EITHER_ORDER(VALUE, COMPARED, NUMBER), CHECKS_TYPE,
-     "some numbers are text, such as 007, 1.10 or a decimal of over 15 digits; compare the column 'number' instead"},
-    {SEEN_BOOL, EITHER_ORDER(VALUE, COMPARED, "'(true|false)'"), HAS_BOTH_BOOLS,
-     "a value of the type bool is 1 or 0, not text; to match both, write value IN (false, 'false')"},
-    {SEEN_BOOL_AS_TEXT, EITHER_ORDER(VALUE, COMPARED, "\\b(true|false)\\b"), HAS_BOTH_BOOLS "|" CHECKS_TYPE,
-     "some values are the text 'true' or 'false'; to match those too, write value IN (false, 'false')"},
-    {SEEN_0_OR_1, EITHER_ORDER(VALUE, COMPARED, "\\b(true|false)\\b"), HAS_BOTH_BOOLS "|" CHECKS_TYPE,
-     "true and false also match the numbers 1 and 0; to exclude numbers, add AND type = 'bool'"},
-};
-// clang-format on
-
-void sql_query_warn(const struct sql_database *d, const char *text)
-{
-    for (size_t i = 0; i < countof(traps); i++)
-        if ((d->seen & traps[i].seen) == traps[i].seen && matches(text, traps[i].pattern) &&
-            (traps[i].unless == NULL || !matches(text, traps[i].unless)))
-            ctl_note("warning: %s", traps[i].warning);
 }

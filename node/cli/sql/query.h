@@ -6,7 +6,5 @@
 /* Checks the query, and makes the database want the tables that it may read. The caller finalizes *ret. */
 bool sql_query_prepare(struct sql_database *d, const char *text, sqlite3_stmt **ret);
 bool sql_query_needs_indexes(const char *text);
-/* Prints warnings about comparisons that probably do not do what was meant. The tables must have been filled. */
-void sql_query_warn(const struct sql_database *d, const char *text);
 /* Advances to the next row. False: there is none, or the query has failed. */
 bool sql_query_step(struct sql_database *d, sqlite3_stmt *query);

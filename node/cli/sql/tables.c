@@ -1,6 +1,7 @@
 /* tables.c - fill.c passes the cells of keys, fields, members, versions, locks and snapshot in the order of these
  * columns. No name may be a keyword of SQLite that needs quotes. */
 #include "node/cli/sql/tables.h"
+#include "node/cli/sql/collation.h"
 
 // clang-format off
 #define COLUMNS(...) (const struct sql_column[]){__VA_ARGS__, {NULL}}
@@ -28,7 +29,7 @@ const struct sql_table sql_tables[SQL_TABLES] = {
         {"size", COLUMN_INTEGER, "Bytes of a value, or elements of a collection"},
         {"version", COLUMN_INTEGER, "Revision of the last change"},
         {"expires_at", COLUMN_TIME, "NULL without a TTL"},
-        {"ephemeral", COLUMN_COUNT, "1 if it belongs to a session, else 0"},
+        {"ephemeral", COLUMN_FLAG, "1 if it belongs to a session, else 0"},
         DATABASE)},
     [TABLE_FIELDS] = {"fields", "One row per field of a hash or of a stream entry", "key, field", COLUMNS(
         {"key", COLUMN_TEXT, "Hash or stream"},
@@ -54,8 +55,8 @@ const struct sql_table sql_tables[SQL_TABLES] = {
         {"value", COLUMN_VALUE, "Value after the change; NULL if none is kept"},
         NUMBER("value"),
         {"ttl_ms", COLUMN_INTEGER, "TTL that was left"},
-        {"ephemeral", COLUMN_COUNT, "1 if the key belonged to a session, else 0"},
-        {"imported", COLUMN_COUNT, "1 if it came from an import or restore, else 0"},
+        {"ephemeral", COLUMN_FLAG, "1 if the key belonged to a session, else 0"},
+        {"imported", COLUMN_FLAG, "1 if it came from an import or restore, else 0"},
         DATABASE)},
     [TABLE_LOCKS] = {"locks", "One row per holder or waiter of a lock", "name", COLUMNS(
         {"name", COLUMN_TEXT, "Name of the lock"},
@@ -150,9 +151,9 @@ const struct sql_table sql_tables[SQL_TABLES] = {
         {"zone", COLUMN_TEXT, "Time zone", FIELD_ZONE},
         {"queue", COLUMN_TEXT, "Queue that gets the jobs", FIELD_QUEUE},
         PAYLOAD("payload", "Payload of the jobs"),
-        {"paused", COLUMN_COUNT, "1 if it is paused, else 0", FIELD_PAUSED},
+        {"paused", COLUMN_FLAG, "1 if it is paused, else 0", FIELD_PAUSED},
         {"missed", COLUMN_TEXT, "Which missed slots run: last, all or skip", FIELD_MISSED},
-        {"no_overlap", COLUMN_COUNT, "1 if a slot is skipped while a job is unfinished, else 0", FIELD_NO_OVERLAP},
+        {"no_overlap", COLUMN_FLAG, "1 if a slot is skipped while a job is unfinished, else 0", FIELD_NO_OVERLAP},
         {"next_at", COLUMN_TIME, "Next slot", FIELD_NEXT_AT},
         {"last_at", COLUMN_TIME, "Latest slot that got a job", FIELD_LAST_AT},
         {"succeeded_at", COLUMN_TIME, "When a job last succeeded", FIELD_SUCCEEDED_AT},
@@ -166,19 +167,36 @@ const struct sql_table sql_tables[SQL_TABLES] = {
 // clang-format on
 
 /* A column without a type stores what it gets. With the type NUMERIC, SQLite would turn '007' into 7. */
-static const char *const type_names[] = {
-    [COLUMN_TEXT] = "TEXT",     [COLUMN_VALUE] = "",    [COLUMN_NUMBER] = "NUMERIC", [COLUMN_INTEGER] = "INTEGER",
-    [COLUMN_COUNT] = "INTEGER", [COLUMN_TIME] = "TEXT", [COLUMN_DUE] = "TEXT"};
+static const char *const type_names[] = {[COLUMN_TEXT] = " TEXT",      [COLUMN_VALUE] = "",
+                                         [COLUMN_NUMBER] = " NUMERIC", [COLUMN_INTEGER] = " INTEGER",
+                                         [COLUMN_COUNT] = " INTEGER",  [COLUMN_FLAG] = " INTEGER",
+                                         [COLUMN_TIME] = " TEXT",      [COLUMN_DUE] = " TEXT"};
 
-void sql_tables_print(FILE *to)
+static const char *declaration(enum sql_kind kind, enum sql_form form)
 {
-    for (const struct sql_table *t = sql_tables; t < sql_tables + SQL_TABLES; t++) {
-        fprintf(to, "CREATE TABLE %s ( -- %s\n", t->name, t->help);
-        for (const struct sql_column *c = t->columns; c->name != NULL; c++) {
-            const char *type = type_names[c->kind];
-            int len = fprintf(to, "  %s%s%s%s", c->name, type[0] != '\0' ? " " : "", type, c[1].name ? "," : "");
-            fprintf(to, "%*s -- %s\n", len < 24 ? 24 - len : 0, "", c->help);
-        }
-        fputs(");\n", to);
+    if (form == FORM_PORTABLE)
+        return type_names[kind];
+    switch (kind) {
+    case COLUMN_VALUE:
+        return form == FORM_TEXT ? " " SQL_NUMBER_AS_TEXT " COLLATE " COLLATION_VALUE : " COLLATE " COLLATION_VALUE;
+    case COLUMN_FLAG:
+        return form == FORM_TEXT ? " " SQL_NUMBER_AS_TEXT " COLLATE " COLLATION_FLAG
+                                 : " INTEGER COLLATE " COLLATION_FLAG;
+    case COLUMN_TIME:
+    case COLUMN_DUE:
+        return " TEXT COLLATE " COLLATION_TIME;
+    default:
+        return type_names[kind];
     }
+}
+
+void sql_table_print(FILE *to, enum sql_table_id table, enum sql_form form)
+{
+    const struct sql_table *t = &sql_tables[table];
+    fprintf(to, "CREATE %sTABLE %s ( -- %s\n", form == FORM_TEXT ? "TEMP " : "", t->name, t->help);
+    for (const struct sql_column *c = t->columns; c->name != NULL; c++) {
+        int len = fprintf(to, "  %s%s%s", c->name, declaration(c->kind, form), c[1].name ? "," : "");
+        fprintf(to, "%*s -- %s\n", len < 24 ? 24 - len : 0, "", c->help);
+    }
+    fputs(");\n", to);
 }

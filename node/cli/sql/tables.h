@@ -20,6 +20,7 @@ enum sql_kind {
     COLUMN_NUMBER,  /* `text`, if it can be read as a number. */
     COLUMN_INTEGER, /* `number`. */
     COLUMN_COUNT,   /* `number`, even if the cell is not set. */
+    COLUMN_FLAG,    /* The same, which is 1 or 0. */
     COLUMN_TIME,    /* `number` is a Unix time in ms, or 0 for NULL. */
     COLUMN_DUE,     /* The same. The job item has the time that was left at the snapshot. */
 };
@@ -45,5 +46,12 @@ struct sql_table {
 
 extern const struct sql_table sql_tables[SQL_TABLES];
 
-/* Prints the CREATE TABLE statements, with the descriptions as comments. */
-void sql_tables_print(FILE *to);
+enum sql_form {
+    FORM_PORTABLE, /* For any program. */
+    FORM_QUERY,    /* With the collations of collation.h. */
+    FORM_TEXT,     /* The same as a temporary table, whose values and flags have the type SQL_NUMBER_AS_TEXT. */
+};
+#define SQL_NUMBER_AS_TEXT "ANY TEXT" /* SQLite treats it as TEXT. */
+
+/* Prints the CREATE TABLE statement, with the descriptions as comments. */
+void sql_table_print(FILE *to, enum sql_table_id table, enum sql_form form);

@@ -34,11 +34,14 @@ def check(c: Cluster, query: str, *wanted: tuple[Any, ...]) -> None:
     expect(repr(found) == repr(list(wanted)), "%s: %s", query, found)
 
 
-def warns(c: Cluster, table: str, says: str, *conditions: str) -> None:
-    """Each condition gives a warning with these words, or no warning if `says` is empty."""
+def selects(c: Cluster, column_and_table: str, wanted: list[object], *conditions: str) -> None:
     for condition in conditions:
-        status, _, errors = tool(c, "sql", "SELECT 1 FROM %s t %s" % (table, condition))
-        expect(status == 0 and (says in errors if says else "warning" not in errors), "%s: %s", condition, errors)
+        check(c, "SELECT %s WHERE %s ORDER BY 1" % (column_and_table, condition), *((item,) for item in wanted))
+
+
+def rejects(c: Cluster, table: str, says: str, *clauses: str) -> None:
+    for clause in clauses:
+        holdfast(c, "sql", "SELECT count(*) FROM %s %s" % (table, clause), status=2, says=says)
 
 
 def test_text_is_text_and_numbers_are_numbers(node: SharedNode) -> None:
@@ -52,8 +55,13 @@ def test_text_is_text_and_numbers_are_numbers(node: SharedNode) -> None:
     check(node, "SELECT key FROM keys WHERE value = '007' OR value = '%s' OR value = 1.1 ORDER BY 1" % ID,
           ("k05",), ("k06",))
     check(node, "SELECT key FROM keys WHERE typeof(value) = 'blob'", ("k15",))
-    holdfast(node, "sql", "SELECT key FROM keys WHERE value > 9", says="'number > N' does not")
-    holdfast(node, "sql", "SELECT key FROM keys WHERE value = '10'", says="remove the quotes")
+    selects(node, "value FROM keys", [-3], "value = '-3'", "value = -3", "'-3' = value", "value IN ('-3', '7', 1000)",
+            "key = 'none' OR value = '-3'", "CASE value WHEN '-3' THEN 1 END")
+    selects(node, "value FROM keys", [2.0], "value = '2.0'", "value = 2")
+    selects(node, "value FROM keys", [], "value = '%s1'" % ID[:-1], "value = '07'")
+    selects(node, "value FROM keys", ["007"], "value = '007' OR value = '9.5'")
+    selects(node, "value FROM keys", [{"hex": "ff00"}], "value = x'ff00'")
+    rejects(node, "keys", "number > 9", "WHERE value > 9", "WHERE '9' < value", "WHERE NOT value <= 9")
 
     node.call("FLUSHALL")
     node.call("MSET", "cfg:name", 10, "5", 9)
@@ -67,42 +75,52 @@ def test_text_is_text_and_numbers_are_numbers(node: SharedNode) -> None:
     check(node, "SELECT e.value FROM keys, json_each(keys.value, '$.a') e WHERE keys.type = 'json'", (1,), (2,))
 
 
-def test_times_in_another_form_give_a_warning(node: SharedNode) -> None:
-    warns(node, "versions", "datetime('2026", "WHERE time > '2027-01-02T00:00:00Z'",
-          "WHERE '2027-01-02T00:00' <= t.time", "WHERE time BETWEEN '2027-01-01' AND '2027-01-02 10:00+02:00'",
-          "WHERE time LIKE '2027-01-02T1%'")
-    warns(node, "jobs", "unixepoch(time)", "WHERE created_at > unixepoch()+9999", "WHERE unixepoch() - 60 < t.due_at",
-          "WHERE due_at > strftime('%s', 'now')", "GROUP BY queue HAVING max(due_at) > 1798858000",
-          "WHERE finished_at - started_at", "WHERE due_at < julianday('now')")
-    warns(node, "versions", "", "WHERE time > datetime('2027-01-02T00:00:00Z')", "WHERE time > '2027-01-02 10:00'",
-          "WHERE unixepoch(time) > unixepoch() - 60", "WHERE time BETWEEN date('now', '-1 day') AND date('now')")
+def test_times_compare_as_moments(node: SharedNode) -> None:
+    for key, time_ms in (("before", -1), ("at", 0), ("after", 1)):
+        node.call("SET", key, "v", "PXAT", 4102531200000 + time_ms)
+    check(node, "SELECT expires_at, date(expires_at) FROM keys WHERE key = 'at'",
+          ("2100-01-02 00:00:00.000Z", "2100-01-02"))
+    for time in ("'2100-01-02T00:00:00Z'", "'2100-01-02'", "'2100-01-01 19:00:00.000 -0500'", "datetime('2100-01-02')",
+                 "'2100-01-02 00:00:00.000 UTC'", "'2100-01-02T05:30+05:30'"):
+        selects(node, "key FROM keys", ["at"], "expires_at = " + time, "expires_at IN ('2000-01-01', %s)" % time,
+                "expires_at BETWEEN %s AND %s" % (time, time))
+        selects(node, "key FROM keys", ["after", "at"], time + " <= expires_at")
+    selects(node, "key FROM keys", ["after", "at", "before"], "expires_at BETWEEN '1900' AND '2100-02'")
+    rejects(node, "keys", "which is not a time", "WHERE expires_at > unixepoch()", "WHERE expires_at > 'yesterday'",
+            "WHERE expires_at < julianday('now')", "WHERE expires_at = '2100-02-30'")
 
 
 def test_flags(node: SharedNode) -> None:
+    node.call("MSET", "count", 1, "text", "true")
+    selects(node, "key FROM keys", ["text"], "value = 'true'")
+    selects(node, "key FROM keys", ["count", "text"], "ephemeral = 'false'", "ephemeral = false", "NOT ephemeral")
+    node.call("FLUSHALL")
     for key, value in (("on", "true"), ("off", "false")):
         holdfast(node, "set", key, value, "--type", "bool")
-    check(node, "SELECT key FROM keys WHERE value = false", ("off",))
-    check(node, "SELECT key FROM keys WHERE value = true", ("on",))
-    warns(node, "keys", "", "WHERE value = false")
-    warns(node, "keys", "is 1 or 0", "WHERE value = 'false'", "WHERE 'true' != t.value")
-    node.call("MSET", "ratio", "1.0", "text", "false")
-    warns(node, "keys", "AND type = 'bool'", "WHERE value = true", "WHERE value IS TRUE")
-    warns(node, "keys", "IN (false, 'false')", "WHERE value = false")
-    warns(node, "keys", "", "WHERE value = true AND type = 'bool'", "WHERE value IN (false, 'false')")
-    check(node, "SELECT key FROM keys WHERE value IN (false, 'false') ORDER BY 1", ("off",), ("text",))
+    selects(node, "key FROM keys", ["off"], "value = false", "value IS FALSE")
+    rejects(node, "keys", "IN (true, 'true')", "WHERE value = 'false'", "WHERE 'true' != value")
+    node.call("SET", "text", "false")
+    selects(node, "key FROM keys", ["off", "text"], "value IN (false, 'false')")
 
 
 def test_members_compare_like_values_and_long_decimals_stay_text(node: SharedNode) -> None:
     node.call("RPUSH", "l", "first", "b", 10, 9, "b")
-    check(node, "SELECT member FROM members WHERE member > 9", ("first",), ("b",), (10,), ("b",))
-    warns(node, "members", "'number > N' does not", "WHERE member > 9", "WHERE 9 < t.member", "WHERE member >= (-.5)")
-    warns(node, "members", "remove the quotes", "WHERE '9' = member", "WHERE member NOT IN ('9')")
-    warns(node, "members", "", "WHERE number > 9", "WHERE member < 9", "WHERE member > 9 AND number IS NOT NULL")
-    node.call("MSET", "a", "123456789012345.6", "b", "12345678901234.5")
+    node.call("MSET", "9", "123456789012345.6", "b", "12345678901234.5")
+    selects(node, "member FROM members", [9], "'9' = member", "member IN (SELECT key FROM keys) AND number")
+    selects(node, "DISTINCT key FROM keys", ["9", "b"], "key IN (SELECT member FROM members)")
+    check(node, "SELECT member FROM members ORDER BY member", (9,), (10,), ("b",), ("b",), ("first",))
+    selects(node, "member FROM members", [10], "member > 9 AND number IS NOT NULL")
+    selects(node, "member FROM members", ["first"], "member > 'c' AND number IS NULL")
     check(node, "SELECT value, CAST(value AS TEXT) FROM keys WHERE type = 'string' ORDER BY key",
           ("123456789012345.6", "123456789012345.6"), (12345678901234.5, "12345678901234.5"))
-    warns(node, "keys", "'number > N' does not", "WHERE 9 < value ORDER BY number")
-    warns(node, "keys", "some numbers are text", "WHERE value < 1e20", "WHERE value BETWEEN 1 AND 1e20")
+
+
+def test_expressions_see_numbers(node: SharedNode) -> None:
+    node.call("MSET", "a", 9, "b", 10)
+    check(node, "SELECT max(value) FROM keys", (10,))
+    selects(node, "key FROM keys", ["b"], "coalesce(value, 0) > 9", "value + 1 = 11", "value > '9'")
+    rejects(node, "keys", "max(number)", "GROUP BY key HAVING max(value) > 9")
+    expect(len(rows(node, "SELECT random() FROM keys WHERE value != 'text'")) == 2, "a changing result was rejected")
 
 
 def test_jobs_are_in_no_database() -> None:
