@@ -23,7 +23,7 @@ static const struct ctl_verb delete_verb = {
                        OPTION_NAMESPACE),
     .help = {
         .summary = "Delete a queue with its jobs and settings",
-        .details = "A queue that has workers keeps its settings, so that their limits still "
+        .details = "On a terminal, the command asks first if the queue has jobs. A queue that has workers keeps its settings, so that their limits still "
                    "apply. To delete the settings too, stop the workers first.",
         .examples = "holdfast queue delete mail --force\n"
                     "holdfast queue delete --prefix billing:"}};

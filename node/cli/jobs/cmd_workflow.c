@@ -3,6 +3,7 @@
 #include "node/cli/jobs/delete.h"
 #include "node/cli/jobs/workflow.h"
 #include "node/cli/base/json.h"
+#include "node/cli/base/loss.h"
 #include "node/cli/base/operator.h"
 #include "store/codec/job_args.h"
 #include <inttypes.h>
@@ -26,10 +27,11 @@ static void note_signal(const struct ctl *ctl, const struct resp_value *run)
     if (workflow_in_state(run, "pending"))
         ctl_note("workflow '%s' has not started; check the name if that is unexpected", name);
     else if (view_field(run, "ending") != NULL)
-        ctl_note("workflow '%s' is ending, so no step will consume the signal", name);
-    else if (workflow_in_state(run, "failed") || workflow_in_state(run, "stopped"))
-        ctl_note("nothing will resume workflow '%s': it has %s; see 'holdfast workflow show'", name,
-                 view_text(run, "state"));
+        loss_report(CTL_REFUSED, "workflow '%s' is ending, so no step will consume the signal", name);
+    else if (workflow_in_state(run, "failed"))
+        loss_report(CTL_REFUSED, "workflow '%s' has failed, so no step will consume the signal", name);
+    else if (workflow_in_state(run, "stopped"))
+        ctl_note("nothing will resume workflow '%s': it has stopped; see 'holdfast workflow show'", name);
     else
         workflow_note_resumer(ctl, run);
     if (workflow_needs_code(run))
@@ -111,6 +113,14 @@ static enum ctl_exit prepare_cancel(const struct ctl *ctl)
     return CTL_OK;
 }
 
+static void report_omitted_undos(const struct ctl *ctl)
+{
+    if (option_given(ctl->options, "force"))
+        ctl_note("workflow '%s' has ended without all of its undo steps; clean up by hand", ctl->argv[1]);
+    else
+        loss_report(CTL_NO, "workflow '%s' has ended without all of its undo steps; clean up by hand", ctl->argv[1]);
+}
+
 static enum ctl_exit print_canceled(const struct ctl *ctl, struct resp_value *reply)
 {
     int64_t n = 0;
@@ -124,7 +134,7 @@ static enum ctl_exit print_canceled(const struct ctl *ctl, struct resp_value *re
     if (is_ending && !workflow_print_decision(ctl, run, stderr))
         note_ending(ctl, run);
     else if (n != 0 && workflow_has_finished(run) && workflow_read_undos(ctl, run).n_left > 0)
-        ctl_note("workflow '%s' has ended without all of its undo steps; clean up by hand", ctl->argv[1]);
+        report_omitted_undos(ctl);
     resp_value_free(run);
     return n != 0 ? view_changed(ctl, true) : CTL_NO;
 }
@@ -149,7 +159,7 @@ static const struct ctl_verb signal_verb = {
         .examples = "holdfast workflow signal deploy:v2 approved alice --id request-7\n"
                     "holdfast workflow signal deploy:v2 sized '{\"replicas\": 3}'",
         .exits = "0\tThe signal was delivered or stored, now or earlier.\n"
-                 "5\tThe cluster rejected the signal, for example because the run is done or canceled."}};
+                 "5\tThe signal was rejected, or no step can consume it because the run is ending or has finished."}};
 
 static const struct ctl_verb cancel_verb = {
     .name = "cancel", .usage = "NAME [--force]", .args_min = 1, .args_max = 1, .run = action_run,
@@ -168,7 +178,8 @@ static const struct ctl_verb cancel_verb = {
         .examples = "holdfast workflow cancel deploy:v2\n"
                     "holdfast workflow cancel deploy:v3 --force",
         .exits = "0\tThe run was canceled, or has begun to end.\n"
-                 "1\tThe run does not exist, has already finished, or is already ending."}};
+                 "1\tThe run does not exist, has already finished, or is already ending. Without --force, also if "
+                 "it has ended without its undo steps."}};
 
 static const struct ctl_verb skip_verb = {
     .name = "skip", .usage = "NAME [RESULT]", .args_min = 1, .args_max = 2, .run = action_run,

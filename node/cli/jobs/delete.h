@@ -4,7 +4,10 @@
 
 // clang-format off
 #define OPTION_DELETE_PREFIX \
-    {"prefix", "TEXT", .help = "Delete all whose names start with TEXT, one at a time, and print their number."}
+    {"prefix", "TEXT", \
+     .help = "Delete all whose names start with TEXT, one at a time, and print their number. On a terminal, ask " \
+             "first. The exit status is 1 if no name starts with TEXT."}, \
+    OPTION_YES
 // clang-format on
 
 /* If the verb has the option --state, that restricts --prefix. */

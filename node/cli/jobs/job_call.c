@@ -168,6 +168,20 @@ enum ctl_exit job_call_print_page(const struct ctl *ctl, struct resp_value *maps
     return view_rows(ctl, table, maps, n);
 }
 
+enum ctl_exit job_call_require_prefix(const struct ctl *ctl, const char *prefix)
+{
+    struct resp_value *page;
+    enum ctl_exit status = job_call_send(NEW_READ(ctl, "%s LIST PREFIX %s COUNT 1", ctl->command->name, prefix), &page);
+    if (status != CTL_OK)
+        return status;
+    if (!job_call_is_page(page))
+        status = ctl_surprised();
+    else if (page->parts[1].n == 0 && !has_next_page(&page->parts[0], "FROM"))
+        status = ctl_say(CTL_NO, "no %s has a name that starts with '%s'", ctl->command->name, prefix);
+    resp_value_free(page);
+    return status;
+}
+
 enum ctl_exit job_call_list(struct ctl *ctl)
 {
     struct view_table table = {.columns = ctl->action->columns};

@@ -41,5 +41,7 @@ typedef enum ctl_exit job_page_fn(const struct ctl *ctl, struct resp_value *maps
 enum ctl_exit job_call_pages(struct ctl_request *r, const char *cursor_word, job_page_fn *visit, void *context);
 /* A job_page_fn whose context is a struct view_table. */
 job_page_fn job_call_print_page;
+/* Returns CTL_NO, with a message, if no queue, run or schedule has a name that starts with the full `prefix`. */
+enum ctl_exit job_call_require_prefix(const struct ctl *ctl, const char *prefix);
 /* Runs an action that reads with LIST. Prints all pages, restricted to the verb's optional argument PREFIX. */
 enum ctl_exit job_call_list(struct ctl *ctl);

@@ -1,6 +1,7 @@
 /* queue_jobs.c - lists, retries, cancels and removes the jobs that IDs, a state or a batch select. */
 #include "node/client/leader_conn.h"
 #include "node/cli/jobs/queue.h"
+#include "node/cli/base/operator.h"
 #include "node/cli/base/progress.h"
 #include "node/cli/import/record.h"
 #include "store/text/glob.h"
@@ -129,6 +130,7 @@ struct change {
     const char *const *states;
     const char *why_not;
     bool shows_refusal; /* REFUSED has other causes than why_not. */
+    bool deletes;
 };
 
 static enum ctl_exit collect_ids(const struct ctl *ctl, struct resp_value *jobs, int64_t n, void *context)
@@ -166,7 +168,6 @@ static void tally_add(struct tally *t, int64_t n_changed, int64_t n_skipped, con
     progress_say(&t->progress, "jobs %s: %" PRId64, t->change->participle, t->n_changed);
 }
 
-/* Prints the numbers. A skipped job is a failure only if the user has named it. */
 static enum ctl_exit tally_end(const struct ctl *ctl, struct tally *t, enum ctl_exit status)
 {
     const char *participle = t->change->participle;
@@ -179,7 +180,7 @@ static enum ctl_exit tally_end(const struct ctl *ctl, struct tally *t, enum ctl_
         return status;
     if (ctl->argc > 2)
         return CTL_NO;
-    return ctl_note("jobs skipped: %" PRId64 "; last reason: %s", t->n_skipped, t->reason);
+    return ctl_say(CTL_NO, "jobs skipped: %" PRId64 "; last reason: %s", t->n_skipped, t->reason);
 }
 
 /* Returns NULL if the job has changed, or if the reply is an error that does not concern this job alone. */
@@ -205,8 +206,10 @@ static enum ctl_exit change_job(const struct ctl *ctl, struct tally *t, struct b
     else if (ctl->argc > 2)
         ctl_say(CTL_NO, "job '%.*s' of queue '%s' was not %s: %s", (int)id.len, id.base, ctl->argv[1],
                 t->change->participle, reason);
+    /* Unless it is refused, a selected job that has not changed has left the selection meanwhile. */
     if (status == CTL_OK)
-        tally_add(t, reason == NULL, reason != NULL, reason);
+        tally_add(t, reason == NULL, reason != NULL && (ctl->argc > 2 || leader_conn_reply_is(reply, "REFUSED")),
+                  reason);
     resp_value_free(reply);
     return status;
 }
@@ -219,8 +222,13 @@ static enum ctl_exit change_each(const struct ctl *ctl, struct tally *t)
     enum ctl_exit status = CTL_OK;
     for (int i = 2; i < ctl->argc; i++)
         pieces_add(&ids, bytes_of_text(ctl->argv[i]));
+    struct selection selection = {t->change->states, true, collect_ids, &ids};
     if (ctl->argc == 2)
-        status = select_jobs(ctl, &(struct selection){t->change->states, true, collect_ids, &ids});
+        status = select_jobs(ctl, &selection);
+    if (status == CTL_OK && t->change->deletes && selection.n_selected > 0 && operator_asks(ctl->options)) {
+        ctl_note("selected jobs: %" PRId64, selection.n_selected);
+        status = operator_confirm(ctl->options, "Remove these jobs?", false, "removed");
+    }
     if (status == CTL_OK && ids.failed)
         status = ctl_failed(ctl, CLIENT_ENOMEM);
     for (size_t at = 0; status == CTL_OK && t->n_changed < t->limit && pieces_next(&ids, &at, &id);)
@@ -295,7 +303,7 @@ static enum ctl_exit queue_remove(struct ctl *ctl)
     static const char *const states[] = {"done", "dead", "canceled", NULL};
     const char *why_not = "it has not finished (cancel it first), or it belongs to the run of a defined workflow (use "
                           "'holdfast workflow delete')";
-    return change_jobs(ctl, &(struct change){"REMOVE", "removed", states, why_not}, change_each);
+    return change_jobs(ctl, &(struct change){"REMOVE", "removed", states, why_not, .deletes = true}, change_each);
 }
 
 // clang-format off
@@ -304,7 +312,8 @@ static enum ctl_exit queue_remove(struct ctl *ctl)
     "many selected jobs it skipped."
 #define EXITS_OF_CHANGE                                                                                                \
     "0\tSuccess, even if the options selected no job.\n"                                                               \
-    "1\tThe queue or batch does not exist, or a job that was named is missing or in another state."
+    "1\tThe queue or batch does not exist, a selected job was skipped, or a job that was named is missing or in "      \
+    "another state."
 #define OPTION_STATE(text) {"state", "STATE", .only_one = "--state or --dead", .help = (text)}
 #define OPTION_DEAD \
     {"dead", .value_of = "state", .only_one = "--state or --dead", .help = "The same as '--state dead'."}
@@ -367,11 +376,11 @@ const struct ctl_verb queue_remove_verb = {
     .name = "remove", .usage = "QUEUE ID...\nQUEUE [--state STATE] [--batch BATCH]", .args_min = 1,
     .args_max = INT_MAX, .run = queue_remove,
     .options = OPTIONS(
-        OPTION_BATCH, OPTION_STATE("Select the jobs that are done, dead or canceled."), OPTION_DEAD,
+        OPTION_BATCH, OPTION_STATE("Select the jobs that are done, dead or canceled."), OPTION_DEAD, OPTION_YES,
         OPTION_NAMESPACE),
     .help = {
         .summary = "Remove finished jobs, so that their IDs can be used again",
-        .details = HELP_SELECTION,
+        .details = "On a terminal, the command asks before it removes the jobs that options select.\n" HELP_SELECTION,
         .examples = "holdfast queue remove reminders r1\n"
                     "holdfast queue remove mail --dead",
         .exits = EXITS_OF_CHANGE}};

@@ -1,5 +1,6 @@
 /* queue_settings.c - shows and changes the settings of a queue, and pauses and resumes it. */
 #include "node/cli/jobs/queue.h"
+#include "node/cli/jobs/queue_retention.h"
 #include "node/cli/jobs/resume.h"
 #include "store/codec/job_args.h"
 #include <inttypes.h>
@@ -91,38 +92,49 @@ static enum ctl_exit read_value(const struct setting *s, const char *value, int6
     return CTL_OK;
 }
 
-static enum ctl_exit add_setting(struct ctl_request *r, const char *assignment, bool is_given[N_SETTINGS])
+/* values[i] is that of settings[i], or -1 until it is given. */
+static enum ctl_exit add_setting(struct ctl_request *r, const char *assignment, int64_t values[N_SETTINGS])
 {
     const struct setting *s = find_setting(assignment);
     int64_t n = 0;
     if (s == NULL)
         return reject_setting(assignment);
-    if (is_given[s - settings])
+    if (values[s - settings] >= 0)
         return ctl_say(CTL_USAGE, "the setting %s is given twice", s->name);
-    is_given[s - settings] = true;
     enum ctl_exit status = read_value(s, assignment + strlen(s->name) + 1, &n);
     if (status != CTL_OK)
         return status;
+    values[s - settings] = n;
     ctl_request_add(r, "%s %" PRId64, s->word, n);
     return CTL_OK;
+}
+
+static int64_t value_of(const int64_t values[N_SETTINGS], const char *assignment)
+{
+    return values[find_setting(assignment) - settings];
 }
 
 static enum ctl_exit queue_config(struct ctl *ctl)
 {
     const char *names[N_SETTINGS + 1] = {NULL};
-    bool is_given[N_SETTINGS] = {false};
+    int64_t values[N_SETTINGS];
     struct ctl_request *config = NEW_WRITE(ctl, "QUEUE CONFIG $1");
     enum ctl_exit status = CTL_OK;
     int64_t unused;
+    for (size_t i = 0; i < N_SETTINGS; i++) {
+        names[i] = settings[i].name;
+        values[i] = -1;
+    }
     for (int i = 2; i < ctl->argc && status == CTL_OK; i++)
-        status = add_setting(config, ctl->argv[i], is_given);
-    if (status == CTL_OK && is_given[find_setting("rate-period=") - settings] &&
-        !is_given[find_setting("rate=") - settings])
+        status = add_setting(config, ctl->argv[i], values);
+    if (status == CTL_OK && value_of(values, "rate-period=") >= 0 && value_of(values, "rate=") < 0)
         status = ctl_say(CTL_USAGE, "the setting rate-period needs rate, as in 'rate=100 rate-period=1m'");
+    const struct retention finished = {value_of(values, "keep="), value_of(values, "keep-count=")};
+    const struct retention dead = {value_of(values, "keep-dead="), value_of(values, "keep-dead-count=")};
+    if (status == CTL_OK && ctl->argc > 2)
+        status = queue_retention_confirm(ctl, finished, dead);
     if (status == CTL_OK && ctl->argc > 2)
         status = job_call_write(config, &unused);
-    for (size_t i = 0; i < N_SETTINGS; i++)
-        names[i] = settings[i].name;
     const struct ctl_action show = {
         .read = "QUEUE INFO $1", .print = action_print_map, .fields = names, .none = NO_SUCH_QUEUE};
     return status == CTL_OK ? action_run_other(ctl, &show) : status;
@@ -150,11 +162,12 @@ const struct ctl_verb queue_resume_verb = {
 
 const struct ctl_verb queue_config_verb = {
     .name = "config", .usage = "QUEUE [SETTING=VALUE...]", .args_min = 1, .args_max = INT_MAX, .run = queue_config,
-    .options = OPTIONS(OPTION_NAMESPACE),
+    .options = OPTIONS(OPTION_YES, OPTION_NAMESPACE),
     .help = {
         .summary = "Show or change the settings of a queue",
         .details = "Changes the given settings atomically, and then prints all settings. A change creates the queue "
-                   "if it does not exist, and also applies to jobs that were put earlier. The settings are:\n"
+                   "if it does not exist, and also applies to jobs that were put earlier. On a terminal, the "
+                   "command asks before it lowers a limit that deletes finished jobs. The settings are:\n"
                    "attempts=N\tAttempts before a job is dead (default: 3).\n"
                    "backoff=TIME\tDelay after the first failure, which doubles with each further one (default: 1 "
                    "s).\n"
@@ -176,5 +189,8 @@ const struct ctl_verb queue_config_verb = {
                    "jobs that are put or retried later (default: 0, no limit).",
         .examples = "holdfast queue config mail attempts=5 timeout=10m\n"
                     "holdfast queue config mail rate=100 rate-period=1m fair=yes jitter=50\n"
-                    "holdfast queue config mail"}};
+                    "holdfast queue config mail",
+        .exits = "0\tSuccess.\n"
+                 "1\tThe queue does not exist, or the change was not confirmed.\n"
+                 "5\tThe cluster rejected the request. The message gives the reason."}};
 // clang-format on

@@ -104,8 +104,11 @@ static enum ctl_exit retry_many(const struct ctl *ctl, const char *prefix)
     for (size_t at = 0; status == CTL_OK && b.n_retried < limit && pieces_next(&b.names, &at, &name);)
         status = retry_selected(ctl, &b, name);
     buf_release(&b.names);
-    if (status == CTL_OK)
-        return print_counts(ctl, &b);
+    if (status == CTL_OK) {
+        status = print_counts(ctl, &b);
+        bool may_be_misspelled = status == CTL_OK && b.n_retried == 0 && prefix != nullptr && prefix[0] != '\0';
+        return may_be_misspelled ? job_call_require_prefix(ctl, prefix) : status;
+    }
     return b.n_retried == 0 ? status : ctl_say(status, "runs retried before the error: %" PRId64, b.n_retried);
 }
 
@@ -157,6 +160,7 @@ const struct ctl_verb workflow_retry_verb = {
         .examples = "holdfast workflow retry --state stopped deploy:\n"
                     "holdfast workflow retry deploy:v2 || echo $?",
         .exits = "0\tThe run can continue. With --state, no run was refused.\n"
-                 "1\tThe run does not exist, or there is nothing to retry. With --state, a run was refused.\n"
+                 "1\tThe run does not exist, or there is nothing to retry. With --state, a run was refused, or "
+                 "no name starts with PREFIX.\n"
                  "5\tThe cluster rejected the request. The message gives the reason."}};
 // clang-format on

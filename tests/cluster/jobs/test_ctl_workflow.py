@@ -235,12 +235,12 @@ def test_undo_steps_need_a_worker_or_a_decision(node, sh) -> None:
 def test_a_dead_job_stops_its_defined_run(node, sh) -> None:
     w = start(node, sh, "deploy")
     node.call("QUEUE", "FAIL", "deploy", "1", w.job_token, "out of memory", "DEAD")
-    same(sh("queue", "retry", "deploy", "--dead", error="retry that workflow"), "0\n")
+    same(sh("queue", "retry", "deploy", "--dead", status=NO, error="retry that workflow"), "0\n")
     follow_advice(sh, w.name, "retry")
     w = Resumer(node, "deploy")
     w("ABORT", "a bug", "TRACE", "main.lua:9")
     expect("main.lua:9" in sh("workflow", "show", w.name), "the traceback is not shown")
-    same(sh("queue", "remove", "deploy", "--dead", error="holdfast workflow delete"), "0\n")
+    same(sh("queue", "remove", "deploy", "--dead", status=NO, error="holdfast workflow delete"), "0\n")
     sh("workflow", "delete", w.name, "--force")
     same(sh.json("queue", "jobs", "deploy"), [])
 
@@ -266,7 +266,7 @@ def test_a_map_shows_its_failed_items(node, sh) -> None:
            and "patch" in out and "\x1b" not in out, out)
     node.call("QUEUE", "FAIL", "installs", job[b"id"], job[b"token"], "refused", "DEAD")
     Resumer(node, "deploy")("ABORT", "the map has failed")
-    same(sh("queue", "retry", "installs", "--dead", error="a retry of its parent"), "0\n")
+    same(sh("queue", "retry", "installs", "--dead", status=NO, error="a retry of its parent"), "0\n")
     follow_advice(sh, w.name, "retry")
     same(pairs(node.call("QUEUE", "TAKE", "installs", w.session, "WAIT", 60000))[b"payload"], b"web2")
     sh("queue", "delete", "installs", "--force")
@@ -304,7 +304,7 @@ def test_retry_in_bulk(node, sh) -> None:
     same(sh("workflow", "retry", "--state", "stopped", "deploy:", status=NO,
             error="'deploy:3' was not retried: QUEUEFULL"), "1\n")
     same([run["name"] for run in sh.json("workflow", "list", "--state", "stopped")], ["deploy:3", "other:1"])
-    same(sh("workflow", "retry", "--state", "stopped", "none:"), "0\n")
+    same(sh("workflow", "retry", "--state", "stopped", "none:", status=NO, error="starts with 'none:'"), "0\n")
     for words in ([], ["--state", "idle"], ["other:1", "--limit", 1]):
         sh("workflow", "retry", *words, status=USAGE)
 

@@ -108,11 +108,12 @@ def test_a_retry_does_not_overlap_the_job_of_a_schedule(node, sh) -> None:
     for _ in range(3):
         node.call("SCHEDULE", "RUN", "backup")
         dead.append(end_job(node, "q", "FAIL", "disk full", "DEAD"))
-    same(sh("queue", "retry", "q", "--dead", error="jobs skipped: 2; last reason: its schedule forbids"), "1\n")
+    same(sh("queue", "retry", "q", "--dead", status=NO,
+            error="jobs skipped: 2; last reason: its schedule forbids"), "1\n")
     same(sh("queue", "retry", "q", dead[1], status=NO, error="its schedule forbids overlaps"), "0\n")
     same(lua(node, "local counts = state.queue('q').retry_many() print(counts.retried, counts.skipped)"), "0\t2\n")
     same(end_job(node, "q", "COMPLETE"), dead[0])
-    same(sh("queue", "retry", "q", "--dead", error="jobs skipped: 1"), "1\n")
+    same(sh("queue", "retry", "q", "--dead", status=NO, error="jobs skipped: 1"), "1\n")
 
 
 def test_retention_spares_a_pending_batch(node, sh) -> None:

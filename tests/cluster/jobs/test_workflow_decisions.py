@@ -68,6 +68,12 @@ def test_every_verb_prints_the_decision(node, sh):
             expect(text.count(decision) == 1, "%s lacks %s", text, decision)
 
 
+def test_a_signal_to_a_run_that_is_ending_fails(node, sh):
+    w = begin(node, "failing", "ONUNDO clean")
+    w("ABORT", "broken", "UNDO")
+    sh("workflow", "signal", w.name, "go", status=REFUSED, error="no step will consume")
+
+
 def test_a_child_names_the_ancestor_that_has_lost_a_lock(node, sh):
     w = begin(node, "deploy", "LOCK")
     grandchild = start_child(start_child(w))
