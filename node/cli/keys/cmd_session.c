@@ -6,18 +6,39 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-/* A removed user can have sessions. Otherwise a missing user is a misspelled one, whose sessions would go unnoticed.
- * A caller who may not ask gets no note. */
+static bool is_caller(const struct ctl *ctl, const char *user)
+{
+    struct resp_value *name = nullptr;
+    client_call(ctl->client, false, 2, (const char *const[]){"ACL", "WHOAMI"}, nullptr, &name);
+    bool is_same = name != nullptr && name->type == RESP_BULK && strcmp(name->bytes, user) == 0;
+    resp_value_free(name);
+    return is_same;
+}
+
+/* ACL GETUSER has failed, usually because the caller may not run it. */
+static enum ctl_exit reject_unless_caller(const struct ctl *ctl, const char *user)
+{
+    if (is_caller(ctl, user))
+        return CTL_OK;
+    return ctl_say(CTL_NO, "found no session of '%s', and cannot check that this user exists; that needs +acl|getuser",
+                   user);
+}
+
+/* A removed user can have sessions. Otherwise a missing user is a misspelled one, whose sessions would go unnoticed. */
 static enum ctl_exit check_user(const struct ctl *ctl, bool has_sessions, bool notes_locks)
 {
     const char *user = ctl->argv[1];
     struct resp_value *reply = NULL;
     enum ctl_exit status = CTL_OK;
     int rc = client_call(ctl->client, false, 3, (const char *const[]){"ACL", "GETUSER", user}, NULL, &reply);
-    if (rc == 0 && reply->type == RESP_NIL && !has_sessions)
+    if (rc == 0 && view_pairs(reply) > 0) {
+        if (notes_locks)
+            usage_note_locks(ctl, view_text(reply, "keys"));
+    } else if (!has_sessions && rc == 0 && reply->type == RESP_NIL) {
         status = ctl_say(CTL_NO, "there is no user '%s'; see 'holdfast user list'", user);
-    else if (rc == 0 && reply->type != RESP_NIL && notes_locks)
-        usage_note_locks(ctl, view_text(reply, "keys"));
+    } else if (!has_sessions) {
+        status = rc == 0 || rc == CLIENT_EDENIED ? reject_unless_caller(ctl, user) : ctl_failed(ctl, rc);
+    }
     resp_value_free(reply);
     return status;
 }
@@ -99,7 +120,7 @@ static const struct ctl_verb kill_verb = {
                    "or disable the user first, or they open new sessions. " USAGE_LOCKS_WARNING,
         .examples = "holdfast session kill default",
         .exits = "0\tThe user has no sessions now.\n"
-                 "1\tThere is no such user, or the user still has sessions, for example new ones.\n"
+                 "1\tThe user is not known to exist, or still has sessions, for example new ones.\n"
                  "4\tThe outcome is unknown. Repeat the command.\n"
                  "5\tThe cluster rejected the request."}};
 

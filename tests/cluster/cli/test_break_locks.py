@@ -82,3 +82,13 @@ def test_a_lock_that_passes_to_a_waiter_is_reported() -> None:
         run(c, "lock", "break", "--prefix", "a:", status=NO, says="waiters or new requests hold now: 1")
         run(c, "lock", "info", "a:1", says="owner=next")
         run(c, "lock", "break", "--prefix", "a:")
+
+
+def test_session_kill_never_succeeds_for_a_user_that_it_cannot_find() -> None:
+    with LockedCluster(1) as c, new_user(c, c.nodes[0], "ops", "~* +@all -acl|getuser"):
+        run(c, "session", "kill", "ops", says="Ended 0 sessions")
+        run(c, "session", "kill", "typo", status=NO, says="there is no user")
+        as_ops = {"HOLDFAST_USER": "ops", "HOLDFAST_PASSWORD": "hush-ops"}
+        for verb in "kill", "list":
+            run(c, "session", verb, "typo", status=NO, says="cannot check that this user exists", env=as_ops)
+            run(c, "session", verb, "ops", env=as_ops)
