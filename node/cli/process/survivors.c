@@ -1,7 +1,7 @@
 /* survivors.c - SIGKILL is repeated, because a survivor may start new processes. The pauses grow, because each round
  * reads all of /proc, and a survivor may run for days. */
 #include "node/cli/process/survivors.h"
-#include "node/cli/base/ctl.h"
+#include "node/cli/base/loss.h"
 #include "node/cli/process/offspring.h"
 #include "node/client/channel.h"
 #include "store/base/minmax.h"
@@ -37,5 +37,5 @@ void survivors_kill_or_report(void)
     while (offspring_remain() && !survivors_kill(&s))
         channel_pause(SURVIVORS_POLL_MS);
     if (survivors_were_found(&s))
-        ctl_note("cannot stop all processes of the command; still running: %s", s.names);
+        loss_report(CTL_NO, "cannot stop all processes of the command; still running: %s", s.names);
 }

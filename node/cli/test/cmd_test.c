@@ -1,4 +1,5 @@
 /* cmd_test.c - `holdfast test`. With --crash or --cancel, an undisturbed first round lists the points. */
+#include "node/cli/base/loss.h"
 #include "node/cli/base/progress.h"
 #include "node/cli/local/local_node.h"
 #include "node/cli/process/guard.h"
@@ -15,6 +16,7 @@
 
 #define CRASH_TIMEOUT_MS_DEFAULT 60000
 #define ADVANCE_WAIT_MS (3600 * 1000)
+constexpr int ROUNDS_PER_POINT_MAX = 3; /* A write that depends on timing may be missing from a round. */
 
 /* ---- Crashes and cancellations ---- */
 
@@ -47,17 +49,30 @@ static void print_repetition(const struct round_options *o, const struct crash_p
     fputc('\n', stderr);
 }
 
-static int crash_at_each(const struct round_options *o, const struct crash_point *points, size_t n)
+static int crash_at(const struct round_options *o, struct crash_point point, struct crashes *ret)
 {
-    struct progress progress;
-    size_t n_reached = 0;
-    progress_begin(&progress);
-    for (size_t i = 0; i < n; i++) {
-        struct crashes crashes = {.target = points[i]};
-        progress_say(&progress, "%s point %zu of %zu", o->event, i + 1, n);
+    for (int n_rounds = 1;; n_rounds++) {
+        *ret = (struct crashes){.target = point};
         if (ftruncate(o->output_fd, 0) != 0)
             return ctl_say(CTL_OUTPUT, "cannot reset the test's output: %s", strerror(errno));
-        int status = round_run(o, &crashes);
+        int status = round_run(o, ret);
+        if (status != CTL_OK || ret->what[0] != '\0' || stop_request_signal() != 0 || n_rounds == ROUNDS_PER_POINT_MAX)
+            return status;
+    }
+}
+
+static int crash_at_each(const struct command_line *line, const struct round_options *o,
+                         const struct crash_point *points, size_t n)
+{
+    struct progress progress;
+    size_t n_reached = 0, n_missed = 0;
+    progress_begin(&progress);
+    for (size_t i = 0; i < n; i++) {
+        struct crashes crashes;
+        progress_say(&progress, "%s point %zu of %zu", o->event, i + 1, n);
+        int status = crash_at(o, points[i], &crashes);
+        /* How often a worker repeats a write before the test ends may depend on timing. */
+        n_missed += crashes.what[0] == '\0' && points[i].number == 1;
         n_reached += crashes.was_tested;
         if (status == CTL_OK && stop_request_signal() == 0)
             continue;
@@ -78,14 +93,20 @@ static int crash_at_each(const struct round_options *o, const struct crash_point
                        n == 0       ? "no worker wrote anything; the test must give the workers some work"
                        : o->cancels ? "no round found a workflow run to cancel; the test must start a run"
                                     : "the workers did not repeat the writes of the first round");
+    if (n_missed > 0)
+        return loss_foresee(CTL_NO, line, "partial",
+                            "%zu of %zu %s points were not tested, because the workers did not repeat those writes",
+                            n_missed, n, o->event);
     if (o->cancels)
         return ctl_note("the test passed at all %zu cancellation points; %zu of them canceled a run", n, n_reached);
     if (n_reached < n)
-        return ctl_note("the test passed at %zu of %zu crash points; the others did not occur again", n_reached, n);
+        return ctl_note("the test passed at %zu of %zu crash points; the others are repetitions of a tested write, and "
+                        "did not occur again",
+                        n_reached, n);
     return ctl_note("the test passed at all %zu crash points", n);
 }
 
-static int crash_everywhere(struct round_options *o)
+static int crash_everywhere(const struct command_line *line, struct round_options *o)
 {
     struct crashes first = {.lists_points = true};
     o->output_fd = memfd_create("output", MFD_CLOEXEC);
@@ -98,7 +119,7 @@ static int crash_everywhere(struct round_options *o)
         status = ctl_say(CTL_UNAVAILABLE, "out of memory");
     else if (stop_request_signal() == 0)
         status = status == CTL_OK
-                     ? crash_at_each(o, first.points, first.n_points)
+                     ? crash_at_each(line, o, first.points, first.n_points)
                      : (int)ctl_say(status, "the test failed with status %d without any %s", status, o->event);
     free(first.points);
     close(o->output_fd);
@@ -145,7 +166,8 @@ static int run_in_directories(const struct command_line *line, struct round_opti
     local_node_isolate_environment();
     if (make_directory("/dev/shm", for_node, o->node_directory) &&
         make_directory("/tmp", for_scratch, o->scratch_directory))
-        status = option_given(line, "crash") || option_given(line, "cancel") ? crash_everywhere(o) : run_once(o, point);
+        status = option_given(line, "crash") || option_given(line, "cancel") ? crash_everywhere(line, o)
+                                                                             : run_once(o, point);
     cleanup_remove_tree(for_node);
     cleanup_remove_tree(for_scratch);
     cleanup_stop();
@@ -242,7 +264,9 @@ const struct ctl_command test_command = {
          .help = "Repeat the test for each write of a worker, and cancel the runs before or after that write."},
         {"cancel-at", "POINT", .is_valid = is_crash_point, .only_one = "--cancel or --cancel-at",
          .expected = "a point that --cancel has printed, such as before:workflow-complete:1",
-         .help = "Run the test once, and cancel the runs at this point, which --cancel has printed."}),
+         .help = "Run the test once, and cancel the runs at this point, which --cancel has printed."},
+        {"partial", .help = "With --crash or --cancel, pass even if a kind of write does not occur again in three "
+                            "rounds."}),
     .help = {
         .summary = "Run a test against a throwaway node",
         .details = "Starts an empty node on free loopback ports, and runs COMMAND without a shell. Afterward it "
@@ -274,7 +298,7 @@ const struct ctl_command test_command = {
         .examples = "holdfast test -- holdfast incr visits\n"
                     "holdfast test --crash --worker 'holdfast set up yes' -- holdfast wait up yes",
         .exits = "0\tThe test passed in every round.\n"
-                 "1\tA worker failed, or its writes could not be tested.\n"
+                 "1\tA worker failed, or some of its writes could not be tested.\n"
                  "9\tA round timed out.\n"
                  "N\tThe exit status of COMMAND in the round that failed."}};
 // clang-format on

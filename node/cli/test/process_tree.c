@@ -1,6 +1,7 @@
 /* process_tree.c - each tree has a keeper, a process that adopts the command's orphans. The keeper has a session of its
  * own, so it survives a SIGKILL to this process's group. */
 #include "node/cli/test/process_tree.h"
+#include "node/cli/base/loss.h"
 #include "node/cli/base/ctl.h"
 #include "node/cli/process/child.h"
 #include "node/cli/process/guard.h"
@@ -27,7 +28,7 @@ static int keep(const struct spawn *command, bool is_foreground, pid_t owner)
     kill(child.pid, SIGKILL); /* First, so that it cannot react to the death of its children. */
     int status = child_status(&child);
     survivors_kill_or_report();
-    return status;
+    return status != 0 ? status : (int)loss_final_status(CTL_OK);
 }
 
 bool process_tree_start(struct process_tree *t, const struct spawn *command, bool is_foreground)

@@ -163,6 +163,16 @@ def test_a_shell_worker_is_crashed_and_the_round_can_be_repeated() -> None:
     says(run(1, *shlex.split(output.splitlines()[-1])[2:]), crash)
 
 
+def test_a_point_that_does_not_occur_again_is_not_a_pass() -> None:
+    with tempfile.TemporaryDirectory() as directory:
+        once = f"mkdir {directory}/first 2>/dev/null && holdfast incr extra"
+        words = ["--crash", "--worker", f"{once}; holdfast set up yes; exec holdfast wait never x --timeout 1h",
+                 *shell("holdfast wait up yes")]
+        says(run(1, *words), "points were not tested")
+        os.rmdir(directory + "/first")
+        says(run(0, "--partial", *words), "accepted with --partial")
+
+
 def test_a_crash_hits_whichever_worker_has_taken_the_job() -> None:
     """Only the second worker serves the queue."""
     test = shell(f"holdfast queue put q a --id 7; holdfast queue wait q 7; {ONE_EFFECT}")
