@@ -114,7 +114,7 @@ void data_kinds_warn_if_full(const struct ctl *ctl, const char *user)
     int64_t used = reply != NULL ? view_int(reply->parts, "quota-used") : 0;
     fflush(stdout);
     if (used > 0 && used >= view_int(reply->parts, "quota"))
-        ctl_note("warning: its prefixes already hold %" PRId64 " bytes, so the writes of all users within these "
+        ctl_note("its prefixes already hold %" PRId64 " bytes, so the writes of all users within these "
                  "prefixes are now rejected",
                  used);
     resp_value_free(reply);

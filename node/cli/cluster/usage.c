@@ -197,7 +197,7 @@ void usage_note_schedules(const struct ctl *ctl, const char *user, bool has_lost
                     (const size_t[]){strlen("SCHEDULE"), strlen("LIST"), strlen("FROM"), from.len}, &page);
         resp_value_free(previous);
         if (page == nullptr || page->type != RESP_ARRAY || page->n != 2) {
-            ctl_note("warning: cannot list the schedules of %s; see 'holdfast schedule list'", user);
+            ctl_note("cannot list the schedules of %s; see 'holdfast schedule list'", user);
             break;
         }
         for (int64_t i = 0; i < page->parts[1].n; i++)

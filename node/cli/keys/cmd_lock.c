@@ -330,7 +330,7 @@ const struct ctl_command lock_command = {
                    "held afterwards. Commands of one owner do not exclude each other, and a lock that they acquired "
                    "is released when the last of them exits.\n"
                    "The release shows whether the lock was held until COMMAND ended. If the cluster does not reply to "
-                   "the release, but the session cannot have expired, holdfast prints a warning and exits with the "
+                   "the release, but the session cannot have expired, holdfast reports that and exits with the "
                    "status of COMMAND. A break since the last reply of the cluster then goes unnoticed.\n"
                    "When the lock is lost, or holdfast is terminated or killed, all descendants of COMMAND are "
                    "stopped too, even those in another process group or session. This does not include processes "

@@ -75,7 +75,7 @@ static enum stop_cause release(const struct hold *h)
     bool has_expired_since = channel_now_ms() >= ended_ms + left_ms && hold_left_ms(h) == 0;
     if (state == HOLD_GONE && !has_expired_since)
         return STOP_REVOKED;
-    ctl_note("warning: the cluster did not confirm that %s '%s' was held until the command ended; the %s had not "
+    ctl_note("the cluster did not confirm that %s '%s' was held until the command ended; the %s had not "
              "expired by then, and the %s is removed when the %s ends",
              h->kind->noun, h->name, expiring_noun(h), h->kind->noun, expiring_noun(h));
     return STOP_NONE;

@@ -47,7 +47,7 @@ def test_a_quota_is_set_shown_and_removed() -> None:
         run(c, *add, "--prefix", "a:", "--quota", "1mb", "--if-not-exists", says="Unchanged")
         run(c, *add, "--prefix", "b:", "--quota", "2mb", status=REFUSED, says="with other permissions")
         run(c, *add, "--prefix", "a:", "--quota", "2mb", says="Changed the user a (role: worker; access: a:; quota: 2")
-        run(c, *add, "--quota", "2kb", says="warning: its prefixes already hold 3069 bytes")
+        run(c, *add, "--quota", "2kb", says="its prefixes already hold 3069 bytes")
         run(c, "user", "change", "a", "--role", "admin", says="role: admin; access: a:; quota: 2048 bytes")
         run(c, "user", "show", "a", says="data      3069 bytes (keys: 3069)\nquota     2048 bytes; 149% in use, so")
         run(c, "status", says="the user a has reached its quota of 2048 bytes, so its writes are rejected")
