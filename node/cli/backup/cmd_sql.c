@@ -132,6 +132,7 @@ const struct ctl_command sql_command = {
     .timeout_ms = BULK_TIMEOUT_MS, .is_local = true,
     .options = OPTIONS(
         {"backup", "FILE", .help = "Query a backup instead of the cluster."},
+        OPTION_ACCEPT_LOSS,
         OPTION_PREFIX_AND_MATCH,
         {"database", "N", .letter = 'd',
          .help = "Select only the keys of database N (default: all databases). Locks, jobs and runs are not affected."},
@@ -156,5 +157,5 @@ const struct ctl_command sql_command = {
         .exits = "0\tThe query was run, even if it found no rows.\n"
                  "2\tThe query is invalid, ambiguous or not read-only, or has failed on a value.\n"
                  "7\tThe output or a temporary file could not be written.\n"
-                 "8\tThe file of --backup is unreadable or corrupt."}};
+                 "8\tThe file of --backup is unreadable, corrupt, or not a backup."}};
 // clang-format on
