@@ -299,7 +299,8 @@ def test_moments() -> None:
             sh("get", "k", "--at", text, status=NO)
             expect(" ".join(requests[-1][3:]).startswith(target), "%s was sent as %s", text, requests[-1])
         for text, error in (("2020-10-25 02:30", "'2020-10-25 02:30:00.000 +0200' or '2020-10-25 02:30:00.000 +0100'"),
-                            ("2020-03-29 02:30", "does not exist"), ("2999-01-01 Z", "future"), ("2020-02-30", "invalid"),
+                            ("2020-03-29 02:30", "does not exist"), ("2999-01-01 Z", "future"),
+                            ("2020-02-30", "invalid"),
                             ("2020-01-01 24:00", "invalid"), ("1.5", "invalid"), ("", "invalid"),
                             ("1:00 CET", "invalid"), ("1M", "invalid"), ("5 ago", "invalid"), ("36501d", "36500d")):
             sh("get", "k", "--at", text, status=USAGE, error=error)

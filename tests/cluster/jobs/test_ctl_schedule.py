@@ -13,7 +13,8 @@ def test_set_stores_every_option(node, sh) -> None:
               "delay": "1m", "priority": "3", "group": "g", "batch": "b", "attempts": "4", "timeout": "1h"}
     shown = sh.fields("schedule", "show", "s")
     same({name: shown[name] for name in wanted}, wanted)
-    expect(shown["next-at"].endswith("-01-01 02:30:00.000 UTC") and shown["next-at"] in sh("schedule", "list"), "%s", shown)
+    expect(shown["next-at"].endswith("-01-01 02:30:00.000 UTC") and shown["next-at"] in sh("schedule", "list"),
+           "%s", shown)
 
     sh("schedule", "pause", "s")
     expect(" paused " in sh("schedule", "list"), "the pause is not listed")
