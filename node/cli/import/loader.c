@@ -520,8 +520,8 @@ bool loader_take_lock(struct loader *l)
     snprintf(l->token, sizeof l->token, "%" PRId64, l->reply->n);
     if (l->reply->type != RESP_INT)
         return job_fail(l->job, JOB_BUSY,
-                        "another restore or import is in progress; see: holdfast lock info " LOADER_NAME
-                        " --namespace=");
+                        "another restore or import is in progress, or a recovery still holds its lock; see: "
+                        "holdfast lock info " LOADER_NAME " --namespace=");
     ADD(l, "GUARD", LOADER_NAME, l->token, "EVAL", tidy_script, "1", LOADER_NAME);
     return loader_ask(l, true, 0) || loader_ignore_refusal(l);
 }
