@@ -158,6 +158,26 @@ static int compare_newest_first(const void *a, const void *b)
     return left != right ? (left < right) - (left > right) : strcmp(view_text(a, "key"), view_text(b, "key"));
 }
 
+/* An empty list must not suggest that nothing has changed. A user may lack the permission to read the rules. */
+static enum ctl_exit require_rule(const struct ctl *ctl, const char *prefix)
+{
+    struct resp_value *longer = nullptr;
+    const struct version_limits covering = version_call_limits(ctl, prefix);
+    bool is_kept = covering.has_failed || covering.last > 0;
+    if (!is_kept)
+        client_call(ctl->client, false, 4, (const char *const[]){"VERSIONS", "RULES", "PREFIX", prefix}, nullptr,
+                    &longer);
+    for (int64_t i = 0; longer != nullptr && longer->type == RESP_ARRAY && i < longer->n; i++)
+        is_kept |= view_int(&longer->parts[i], "last") > 0;
+    resp_value_free(longer);
+    return is_kept
+               ? CTL_OK
+               : ctl_say(
+                     CTL_REFUSED,
+                     "no rule keeps versions of keys with the prefix '%s'; 'holdfast versions keep' lists the rules",
+                     prefix);
+}
+
 /* The pages are in the order of the keys, so all of them are needed before the first row. */
 static enum ctl_exit list_prefix(const struct ctl *ctl, const char *prefix, struct view_table *table)
 {
@@ -169,7 +189,9 @@ static enum ctl_exit list_prefix(const struct ctl *ctl, const char *prefix, stru
             !buf_append(&rows, p.items->parts, (size_t)p.items->n * sizeof *p.items->parts))
             status = ctl_failed(ctl, CLIENT_ENOMEM);
     size_t n = rows.len / sizeof(struct resp_value);
-    if (status == CTL_OK && n > 0) {
+    if (status == CTL_OK && n == 0) {
+        status = require_rule(ctl, prefix);
+    } else if (status == CTL_OK) {
         qsort(rows.base, n, sizeof(struct resp_value), compare_newest_first);
         status = view_rows(ctl, table, (struct resp_value *)rows.base, (int64_t)n);
     }
@@ -201,7 +223,7 @@ static enum ctl_exit run_list(struct ctl *ctl)
     struct view_table table = {.columns = prefix != NULL ? of_prefix : of_key};
     enum ctl_exit status = prefix != NULL ? list_prefix(ctl, name, &table) : list_key(ctl, name, &table);
     return view_end(ctl, &table, status,
-                    prefix != NULL ? "no changes are recorded; 'holdfast versions keep' lists the rules"
+                    prefix != NULL ? "no changes are recorded"
                                    : "no changes are recorded for this key; for a prefix, use --prefix");
 }
 

@@ -174,6 +174,13 @@ def test_a_revert_below_level_7_is_refused_where_it_would_be_wrong() -> None:
                  env=dict(HOLDFAST_USER="blind", HOLDFAST_PASSWORD="password"))
 
 
+def test_a_prefix_without_a_rule_has_no_empty_list(node: SharedNode, sh: Shell) -> None:
+    sh("versions", "keep", "t:a:")
+    for prefix in ("t:", "t:a:b"):
+        sh("versions", "list", "--prefix", prefix, error="no changes are recorded")
+    sh("versions", "list", "--prefix", "typo:", status=REFUSED, error="no rule keeps versions")
+
+
 def test_the_defaults_of_a_longer_rule_delete_no_versions_in_a_script(node: SharedNode, sh: Shell) -> None:
     sh("versions", "keep", "t:", "--last", 500)
     sh("set", "t:a:k", "on")
