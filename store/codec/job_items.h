@@ -198,6 +198,9 @@ bool job_item_end(const struct job_item *item, char error[JOB_ERROR_TEXT_BYTES])
 uint32_t job_item_read(const struct bytes *args, uint32_t n, unsigned level, struct job_item *ret,
                        int64_t *ret_earlier_parts, char error[JOB_ERROR_TEXT_BYTES]);
 
+/* The flags of OP_JOBS_IMPORT from feature level 7. With either, the reply is a report. */
+enum { IMPORT_PAUSED = CMD_GET, IMPORT_DRY_RUN = CMD_KEEPTTL };
+
 /* What IMPORTJOBS does with a record from feature level 7. Its report has one of these letters for each record. */
 enum item_verdict : char {
     VERDICT_ADDED = 'a',

@@ -2,6 +2,7 @@
  * the references. */
 #include "store/jobs/job_import.h"
 #include "store/base/little.h"
+#include "store/jobs/import_merge.h"
 #include "store/jobs/queue_copy.h"
 #include "store/jobs/schedule_copy.h"
 #include "store/jobs/workflow_copy.h"
@@ -91,6 +92,9 @@ struct import {
     struct job_stage stage;
     bool replaces;
     int64_t n_written;
+    /* From feature level 7. */
+    struct import_merge merge;
+    struct outcome_buf verdicts;
 };
 
 /* A record without earlier parts begins anew. Any other must find exactly its earlier parts, so none is ever missing. */
@@ -110,6 +114,7 @@ static bool continues_stage(struct import *im, const struct job_item *item, int6
     return n == earlier_parts;
 }
 
+/* Below feature level 7, a head replaces all that has its name. */
 static bool import_item(struct import *im, const struct job_item *item)
 {
     struct job_stage *stage = &im->stage;
@@ -129,6 +134,36 @@ static bool import_item(struct import *im, const struct job_item *item)
     return true;
 }
 
+/* A caller that gets no report would not learn of a record that was left out. */
+static bool demand_harmless(struct import *im, const struct job_item *item, enum item_verdict verdict)
+{
+    const char *why = verdict == VERDICT_DIFFERS        ? "differs from what the cluster has, which is never replaced"
+                      : verdict == VERDICT_MAY_BE_DONE  ? "may have finished, and retention may have deleted it"
+                      : verdict == VERDICT_DELETES_DEAD ? "has settings that would delete dead jobs"
+                                                        : nullptr;
+    if (why == nullptr || im->merge.pauses)
+        return true;
+    jobs_refuse(im->cx, "REFUSED a %s record of '%.*s' %s; delete the %s first", job_item_kind_name(item->kind),
+                SHOW(item->text[FIELD_NAME]), why, job_item_kind_name(job_item_head(item->kind)));
+    return false;
+}
+
+static bool merge_item(struct import *im, const struct job_item *item, int64_t earlier_parts)
+{
+    enum item_verdict verdict;
+    bool is_head = item->kind < ITEM_HEADS;
+    if (!is_head && !im->merge.mode.is_dry && im->stage.n_parts++ == 0)
+        create_trees(im->cx, &im->stage);
+    if (!import_merge_item(&im->merge, &im->stage, item, earlier_parts, &verdict) ||
+        !demand_harmless(im, item, verdict))
+        return false;
+    if (is_head)
+        discard_stage(im->cx, &im->stage);
+    im->n_written += is_head && (verdict == VERDICT_ADDED || verdict == VERDICT_REPLACED);
+    outcome_append(&im->verdicts, &(uint8_t){(uint8_t)verdict}, 1);
+    return true;
+}
+
 static bool import_all(struct import *im, const struct command *c)
 {
     struct job_item item;
@@ -143,21 +178,43 @@ static bool import_all(struct import *im, const struct command *c)
         work_add(&im->cx->work, (uint64_t)n * WORK_ARGUMENT);
         if (n == 0)
             jobs_refuse(im->cx, "ERR %s", error);
-        if (n == 0 || !continues_stage(im, &item, earlier_parts) || !import_item(im, &item))
+        if (n == 0 || !(im->merge.mode.is_dry || continues_stage(im, &item, earlier_parts)))
+            return false;
+        if (!(im->cx->level >= LEVEL_SEVENTH ? merge_item(im, &item, earlier_parts) : import_item(im, &item)))
             return false;
     }
     return true;
 }
 
+static void reply(struct import *im)
+{
+    struct outcome_buf *out = im->cx->out;
+    if (!im->merge.pauses) {
+        outcome_int(out, im->n_written);
+        return;
+    }
+    outcome_array(out, 2);
+    outcome_bulk(out, im->verdicts.base, im->verdicts.len);
+    out->failed = out->failed || im->verdicts.failed;
+    jobs_reply_items(out, &im->merge.paused, im->merge.n_paused);
+}
+
+/* A dry run needs no lock, so it must leave the stage of another import alone. */
 static void job_import_op(struct op_context *cx, const struct command *c)
 {
-    struct import im = {.cx = cx, .replaces = (c->flags & CMD_NX) == 0};
-    job_import_load_stage(cx, &im.stage);
+    unsigned options = cx->level >= LEVEL_SEVENTH ? c->flags & (IMPORT_PAUSED | IMPORT_DRY_RUN) : 0;
+    bool replaces = (c->flags & CMD_NX) == 0, is_dry = (options & IMPORT_DRY_RUN) != 0;
+    struct import im = {.cx = cx, .replaces = replaces, .merge = {cx, {replaces, is_dry}, .pauses = options != 0}};
+    if (!is_dry)
+        job_import_load_stage(cx, &im.stage);
     if (import_all(&im, c))
-        outcome_int(cx->out, im.n_written);
+        reply(&im);
     else
         discard_stage(cx, &im.stage);
-    save_stage(cx, &im.stage);
+    if (!is_dry)
+        save_stage(cx, &im.stage);
+    outcome_buf_release(&im.verdicts);
+    outcome_buf_release(&im.merge.paused);
 }
 
 const struct op_row job_import_ops[] = {

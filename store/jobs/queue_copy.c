@@ -242,7 +242,7 @@ static void take_stage(struct job_queue *q, const struct job_stage *stage)
 }
 
 /* The replicated clock has no times before 0, so an age is at most that of the clock. */
-static void describe_job(struct op_context *cx, const struct job_item *item, struct job *ret)
+void queue_import_describe_job(struct op_context *cx, const struct job_item *item, struct job *ret)
 {
     const int64_t *n = item->number;
     int64_t since_ms = jobs_after_ms(cx, 0) - n[FIELD_AGE];
@@ -299,7 +299,7 @@ static bool import_job(struct job_queue *q, const struct job_item *item)
         jobs_refuse(q->cx, "ERR queue '%.*s' has two jobs with the ID '%.*s'", SHOW(q->name), SHOW(job.id));
         return false;
     }
-    describe_job(q->cx, item, &job);
+    queue_import_describe_job(q->cx, item, &job);
     if (item->has[FIELD_RUN] && !item->number[FIELD_KEEPS_DELAY])
         workflow_job_catch_up(q, &job, item->text[FIELD_RUN]);
     job_ids_reserve(q, item->text[FIELD_ID]);
@@ -317,6 +317,17 @@ static bool import_job(struct job_queue *q, const struct job_item *item)
     return true;
 }
 
+static void import_batch(struct job_queue *q, const struct job_item *part)
+{
+    if (part->has[FIELD_KEEP])
+        empty_batches_put(q, part->text[FIELD_BATCH], part->number[FIELD_KEEP]);
+    else
+        job_queue_count_removed(q, part->text[FIELD_BATCH],
+                                (struct job_batch){.done = (uint64_t)part->number[FIELD_TOTAL_DONE],
+                                                   .dead = (uint64_t)part->number[FIELD_TOTAL_DEAD],
+                                                   .canceled = (uint64_t)part->number[FIELD_TOTAL_CANCELED]});
+}
+
 bool queue_import_part(struct op_context *cx, struct job_stage *stage, const struct job_item *part)
 {
     struct job_queue q;
@@ -324,13 +335,8 @@ bool queue_import_part(struct op_context *cx, struct job_stage *stage, const str
     q.exists = true;
     q.fields[QUEUE_PER_GROUP] = STAGED_PER_GROUP;
     take_stage(&q, stage);
-    if (part->kind == ITEM_BATCH && part->has[FIELD_KEEP])
-        empty_batches_put(&q, part->text[FIELD_BATCH], part->number[FIELD_KEEP]);
-    else if (part->kind == ITEM_BATCH)
-        job_queue_count_removed(&q, part->text[FIELD_BATCH],
-                                (struct job_batch){.done = (uint64_t)part->number[FIELD_TOTAL_DONE],
-                                                   .dead = (uint64_t)part->number[FIELD_TOTAL_DEAD],
-                                                   .canceled = (uint64_t)part->number[FIELD_TOTAL_CANCELED]});
+    if (part->kind == ITEM_BATCH)
+        import_batch(&q, part);
     else if (!(part->kind == ITEM_JOB ? import_job(&q, part) : import_attempt(&q, part)))
         return false;
     memcpy(stage->numbers, q.fields, (QUEUE_SEQUENCE + 1) * sizeof *q.fields);
@@ -365,4 +371,50 @@ bool queue_import_commit(struct op_context *cx, const struct job_stage *stage, c
     q.due_ms = jobs_after_ms(cx, 0); /* The timer then finds the real deadline. */
     job_queue_close(&q);
     return true;
+}
+
+/* ---- Import into a queue that stays ---- */
+
+int64_t queue_import_setting(const struct job_item *head, enum queue_field setting)
+{
+    return head->has[head_fields[setting]] ? head->number[head_fields[setting]] : job_queue_default(setting);
+}
+
+/* A batch that the queue had before counts its removed jobs already. */
+static void merge_batch(struct job_queue *q, const struct job_item *part)
+{
+    struct job_batch b;
+    bool exists = job_queue_batch(q, part->text[FIELD_BATCH], &b) || empty_batches_have(q, part->text[FIELD_BATCH]);
+    if (part->has[FIELD_KEEP] ? !exists : b.total == 1)
+        import_batch(q, part);
+}
+
+bool queue_merge_part(struct op_context *cx, const struct job_item *part)
+{
+    struct job_queue q;
+    bool ok = true;
+    job_queue_open(cx, part->text[FIELD_NAME], &q);
+    if (!queue_demand(&q))
+        return false;
+    if (part->kind == ITEM_JOB) {
+        job_ids_pass(&q, part->text[FIELD_ID]);
+        q.fields[QUEUE_DEFINED] |= part->has[FIELD_RUN] && part->number[FIELD_DEFINED];
+        ok = import_job(&q, part);
+    } else if (part->kind == ITEM_BATCH) {
+        merge_batch(&q, part);
+    } else {
+        ok = import_attempt(&q, part);
+    }
+    job_queue_close(&q);
+    return ok;
+}
+
+void queue_merge_settings(struct job_queue *q, const struct job_item *head)
+{
+    for (enum queue_field setting = QUEUE_ATTEMPTS; setting < QUEUE_SETTINGS_END; setting++)
+        job_queue_configure(q, setting, queue_import_setting(head, setting));
+    queue_rate_adjust_period(q);
+    if (job_item_is_paused_by_command(head))
+        q->fields[QUEUE_PAUSED] = PAUSE_BY_COMMAND;
+    job_queue_close(q);
 }

@@ -3,6 +3,7 @@
 #include "store/jobs/schedule_copy.h"
 #include "store/records/job_pauses.h"
 #include "store/schedules/period_claims.h"
+#include "store/schedules/schedule_jobs.h"
 #include "store/schedules/schedule_user.h"
 #include <stdcountof.h>
 #include <stdio.h>
@@ -89,37 +90,90 @@ bool schedule_export(struct job_export *e, struct bytes name)
     return job_export_end(e);
 }
 
-bool schedule_import(struct op_context *cx, const struct job_stage *unused, const struct job_item *item)
+static void describe(struct op_context *cx, const struct job_item *item, struct schedule *s)
 {
-    struct schedule s = {.name = item->text[FIELD_NAME]};
-    (void)unused;
+    *s = (struct schedule){.name = item->text[FIELD_NAME]};
     for (enum schedule_text which = 0; which < SCHEDULE_TEXTS; which++)
-        job_key_add(&s.texts[which], item->text[text_fields[which]]);
+        job_key_add(&s->texts[which], item->text[text_fields[which]]);
     if (!item->has[FIELD_ZONE])
-        job_key_add(&s.texts[SCHEDULE_ZONE], bytes_of_text("UTC"));
+        job_key_add(&s->texts[SCHEDULE_ZONE], bytes_of_text("UTC"));
     for (size_t i = 0; i < countof(numbers); i++)
-        s.fields[numbers[i].number] = item->number[numbers[i].field] / numbers[i].factor;
-    s.fields[SCHEDULE_TIMEOUT_MS] = item->has[FIELD_TIMEOUT] ? item->number[FIELD_TIMEOUT] : -1;
+        s->fields[numbers[i].number] = item->number[numbers[i].field] / numbers[i].factor;
+    s->fields[SCHEDULE_TIMEOUT_MS] = item->has[FIELD_TIMEOUT] ? item->number[FIELD_TIMEOUT] : -1;
     struct zone_edition edition = {.release = item->number[FIELD_ZONE_RELEASE]};
     job_item_zone(item, &edition.zone); /* job_item_end() has checked the zone and the ranges. */
-    schedule_set_zone(&s, &edition);
-    s.fields[SCHEDULE_N_RANGES] = job_item_ranges(item, &s.fields[SCHEDULE_RANGES]);
-    s.fields[SCHEDULE_WATCHED_S] = s.fields[SCHEDULE_CURSOR_S];
+    schedule_set_zone(s, &edition);
+    s->fields[SCHEDULE_N_RANGES] = job_item_ranges(item, &s->fields[SCHEDULE_RANGES]);
+    s->fields[SCHEDULE_WATCHED_S] = s->fields[SCHEDULE_CURSOR_S];
     if (!item->has[FIELD_HANDLED_AT])
-        schedule_begin_now(cx, &s);
+        schedule_begin_now(cx, s);
     if (item->has[FIELD_WATCHED_AT])
-        s.fields[SCHEDULE_WATCHED_S] = item->number[FIELD_WATCHED_AT] / 1000;
-    job_key_add(&s.former_queue, item->text[FIELD_FORMER_QUEUE]);
-    s.fields[SCHEDULE_PAUSED] = job_pause_of_item(item);
-    if (!item->has[FIELD_USER])
-        return schedule_define(cx, &s, item->text[FIELD_PAYLOAD]);
+        s->fields[SCHEDULE_WATCHED_S] = item->number[FIELD_WATCHED_AT] / 1000;
+    job_key_add(&s->former_queue, item->text[FIELD_FORMER_QUEUE]);
+    s->fields[SCHEDULE_PAUSED] = job_pause_of_item(item);
     bool is_gone = item->number[FIELD_USER_STATE] == STOP_USER_REMOVED;
-    s.fields[SCHEDULE_USER_CREATED] = is_gone ? SCHEDULE_USER_GONE : SCHEDULE_USER_AWAITED;
-    if (!schedule_define_for(cx, &s, item->text[FIELD_PAYLOAD], item->text[FIELD_USER]))
+    if (item->has[FIELD_USER])
+        s->fields[SCHEDULE_USER_CREATED] = is_gone ? SCHEDULE_USER_GONE : SCHEDULE_USER_AWAITED;
+}
+
+static bool define_for(struct op_context *cx, struct schedule *s, struct bytes payload, struct bytes user)
+{
+    if (!schedule_define_for(cx, s, payload, user))
         return false;
-    schedule_tie_to_user(cx, &s);
-    schedule_store_state(cx, &s);
+    schedule_tie_to_user(cx, s);
+    schedule_store_state(cx, s);
     return true;
+}
+
+bool schedule_import(struct op_context *cx, const struct job_stage *unused, const struct job_item *item)
+{
+    struct schedule s;
+    (void)unused;
+    describe(cx, item, &s);
+    return item->has[FIELD_USER] ? define_for(cx, &s, item->text[FIELD_PAYLOAD], item->text[FIELD_USER])
+                                 : schedule_define(cx, &s, item->text[FIELD_PAYLOAD]);
+}
+
+/* As with SCHEDULE SET, an older release of the zone database does not replace the schedule's offsets. */
+static bool describe_with_own(struct op_context *cx, const struct job_item *item, struct schedule *s,
+                              struct schedule *own)
+{
+    describe(cx, item, s);
+    if (!schedule_load(cx, s->name, own))
+        return false; /* A read has failed. */
+    if (bytes_equal(schedule_text(s, SCHEDULE_ZONE), schedule_text(own, SCHEDULE_ZONE)) &&
+        s->fields[SCHEDULE_ZONE_RELEASE] < own->fields[SCHEDULE_ZONE_RELEASE])
+        schedule_set_zone(s, &(struct zone_edition){own->zone, own->fields[SCHEDULE_ZONE_RELEASE]});
+    return true;
+}
+
+bool schedule_import_differs(struct op_context *cx, const struct job_item *item)
+{
+    struct schedule s, own;
+    return describe_with_own(cx, item, &s, &own) &&
+           (!schedule_has_same_definition(&s, &own) ||
+            !bytes_equal(schedule_payload(cx, s.name), item->text[FIELD_PAYLOAD]) ||
+            (job_item_is_paused_by_command(item) && own.fields[SCHEDULE_PAUSED] != PAUSE_BY_COMMAND));
+}
+
+bool schedule_import_definition(struct op_context *cx, const struct job_item *item)
+{
+    struct schedule s, own;
+    if (!describe_with_own(cx, item, &s, &own))
+        return true; /* The store stops. */
+    for (size_t i = SCHEDULE_DEFINITION_FIELDS; i < SCHEDULE_ZONE_RELEASE; i++)
+        s.fields[i] = own.fields[i];
+    schedule_keep_former_queue(cx, &own, &s);
+    if (!schedule_has_same_slots(&own, &s))
+        schedule_begin_now(cx, &s);
+    if (job_item_is_paused_by_command(item))
+        s.fields[SCHEDULE_PAUSED] = PAUSE_BY_COMMAND;
+    const struct user_name user = job_names_user(cx, JOB_KIND_SCHEDULE, s.name);
+    if (item->has[FIELD_USER] && !bytes_equal(item->text[FIELD_USER], user_name_bytes(&user)))
+        return define_for(cx, &s, item->text[FIELD_PAYLOAD], item->text[FIELD_USER]);
+    bool is_gone = schedule_stop_of(cx, &own) == STOP_USER_REMOVED;
+    s.fields[SCHEDULE_USER_CREATED] = is_gone ? SCHEDULE_USER_GONE : own.fields[SCHEDULE_USER_CREATED];
+    return define_for(cx, &s, item->text[FIELD_PAYLOAD], user_name_bytes(&user));
 }
 
 /* ---- Claims ---- */

@@ -23,24 +23,40 @@ void job_ids_generate(struct job_queue *q, struct job *job)
     job->id.len += (uint8_t)number_write_int((char *)job->id.base + job->id.len, (int64_t)n);
 }
 
-void job_ids_reserve(struct job_queue *q, struct bytes id)
+/* The number in a generated ID that the queue could still generate, or else 0. */
+static int64_t future_number(struct job_queue *q, struct bytes id)
 {
     size_t len = strlen(JOB_AUTO_ID_PREFIX);
     int64_t n;
     if (!bytes_begin(id, JOB_AUTO_ID_PREFIX) || !number_read_int(id.base + len, id.len - len, &n) || n > AUTO_ID_MAX)
-        return;
-    if (n > q->fields[QUEUE_SEQUENCE] && !(uses_revision(q->cx) && (uint64_t)n <= *q->cx->revision))
+        return 0;
+    return n > q->fields[QUEUE_SEQUENCE] && !(uses_revision(q->cx) && (uint64_t)n <= *q->cx->revision) ? n : 0;
+}
+
+static void continue_after(struct op_context *cx, int64_t n)
+{
+    if ((uint64_t)n > *cx->revision && n <= STAGED_REVISION_MAX)
+        *cx->revision = (uint64_t)n;
+    if (!uses_revision(cx))
+        jobs_put_record(cx, JOB_KIND_SHARED, RECORD, bytes_of_text("1"), ROW_NO_EXPIRY);
+}
+
+void job_ids_reserve(struct job_queue *q, struct bytes id)
+{
+    int64_t n = future_number(q, id);
+    if (n > 0)
         q->fields[QUEUE_SEQUENCE] = n - 1;
+}
+
+void job_ids_pass(struct job_queue *q, struct bytes id)
+{
+    int64_t n = future_number(q, id);
+    if (n > q->fields[QUEUE_SEQUENCE] + 1)
+        continue_after(q->cx, n);
 }
 
 void job_ids_retire(struct job_queue *q)
 {
-    struct op_context *cx = q->cx;
-    int64_t sequence = q->fields[QUEUE_SEQUENCE];
-    if (cx->level < LEVEL_FOURTH || sequence == 0)
-        return;
-    if ((uint64_t)sequence > *cx->revision && sequence <= STAGED_REVISION_MAX)
-        *cx->revision = (uint64_t)sequence;
-    if (!uses_revision(cx))
-        jobs_put_record(cx, JOB_KIND_SHARED, RECORD, bytes_of_text("1"), ROW_NO_EXPIRY);
+    if (q->cx->level >= LEVEL_FOURTH && q->fields[QUEUE_SEQUENCE] != 0)
+        continue_after(q->cx, q->fields[QUEUE_SEQUENCE]);
 }

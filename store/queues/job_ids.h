@@ -12,5 +12,7 @@
 void job_ids_generate(struct job_queue *q, struct job *job);
 /* Call before adding an imported job. The queue will not generate this ID. */
 void job_ids_reserve(struct job_queue *q, struct bytes id);
+/* The same for a queue that stays. Its sequence number goes on counting its jobs, so the revision passes the ID. */
+void job_ids_pass(struct job_queue *q, struct bytes id);
 /* Call before reclaiming or replacing a queue. A later queue of that name will not generate the IDs of this queue. */
 void job_ids_retire(struct job_queue *q);

@@ -112,6 +112,11 @@ bool job_queue_is_unused(const struct job_queue *q)
     return true;
 }
 
+int64_t job_queue_default(enum queue_field setting)
+{
+    return defaults[setting];
+}
+
 bool job_queue_has_settings(const struct job_queue *q)
 {
     size_t len = (QUEUE_SETTINGS_END - QUEUE_ATTEMPTS) * sizeof *defaults;

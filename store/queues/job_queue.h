@@ -166,6 +166,7 @@ void job_queue_close(struct job_queue *q);
 void job_queue_delete(struct job_queue *q);
 /* Apart from its totals, does it read like a queue that does not exist? */
 bool job_queue_is_unused(const struct job_queue *q);
+int64_t job_queue_default(enum queue_field setting);
 bool job_queue_has_settings(const struct job_queue *q);
 void job_queue_configure(struct job_queue *q, enum queue_field setting, int64_t value);
 

@@ -465,6 +465,11 @@ static void finish_map(struct fanout *m)
     workflow_job_wake(&m->w, false);
 }
 
+bool workflow_fanout_lacks_queue(const struct job_queue *q)
+{
+    return !q->exists || (q->fields[QUEUE_PAUSED] == PAUSE_BY_RECOVERY && q->fields[QUEUE_SEQUENCE] == 0);
+}
+
 /* An imported map waits for its queue, because an import writes the queues after the runs. */
 void workflow_fanout_advance(struct op_context *cx, struct bytes name)
 {
@@ -479,7 +484,7 @@ void workflow_fanout_advance(struct op_context *cx, struct bytes name)
         return;
     bool was_stopping = is_stopping(&m), is_check_due = m.map.check_ms <= jobs_after_ms(cx, 0);
     job_queue_open(cx, job_key_bytes(&m.map.queue), &q);
-    m.map.awaits_queue = m.map.awaits_queue && !q.exists;
+    m.map.awaits_queue = m.map.awaits_queue && workflow_fanout_lacks_queue(&q);
     if (is_check_due && !m.map.awaits_queue)
         check_open_items(&m, &q);
     if (is_check_due)

@@ -22,3 +22,5 @@ void workflow_fanout_job_changed(struct job_queue *q, const struct job *job, enu
 bool workflow_fanout_holds_back(struct job_queue *q, const struct job *job);
 /* NULL if the map can take this dead or canceled job back; otherwise the reason. */
 const char *workflow_fanout_admit_revival(struct job_queue *q, const struct job *job);
+/* A queue that only holds the pause of an import counts as missing, because its jobs may still follow. */
+bool workflow_fanout_lacks_queue(const struct job_queue *q);

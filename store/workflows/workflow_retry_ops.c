@@ -91,9 +91,11 @@ static bool repair_map(struct op_context *cx, struct bytes name)
 {
     struct workflow w;
     struct workflow_map map;
+    struct job_queue q;
     if (cx->level < LEVEL_FOURTH || !workflow_open(cx, name, &w) || !workflow_load_open_map(&w, &map))
         return false;
-    bool lacked_queue = jobs_record(cx, JOB_KIND_QUEUE, job_key_bytes(&map.queue)) == NULL;
+    job_queue_open(cx, job_key_bytes(&map.queue), &q);
+    bool lacked_queue = workflow_fanout_lacks_queue(&q);
     map.awaits_queue = false;
     map.check_ms = 0;
     workflow_map_store(&w, &map);

@@ -1,5 +1,6 @@
 /* cmd_load.c - import and restore: the records of a source, on their way into a cluster. */
 #include "node/cli/backup/errand.h"
+#include "node/cli/backup/job_summary.h"
 #include "node/cli/backup/paused.h"
 #include "node/cli/backup/summary.h"
 #include "node/cli/base/operator.h"
@@ -20,7 +21,6 @@ struct carry {
     struct key_preview preview;
     bool (*put)(void *ctx, const struct record *r); /* The loader's, in a dry run. */
     json_t *recorded_users;                         /* Those of the cluster's directory, or nullptr. */
-    struct paused paused;
 };
 
 static enum ctl_exit end(struct carry *c)
@@ -99,12 +99,6 @@ static bool restore(struct carry *c, struct loader *l)
     return (c->sink.wants_only_users || (is_partial ? loader_merge(l) : loader_fill(l))) && loader_users_write(l);
 }
 
-static void on_was_paused(void *ctx, bool is_schedule, struct bytes name)
-{
-    struct carry *c = ctx;
-    paused_add(&c->paused, is_schedule, name);
-}
-
 static struct client *on_connect(void *ctx, unsigned database)
 {
     const struct carry *c = ctx;
@@ -141,9 +135,7 @@ static enum ctl_exit load(struct ctl *ctl, bool (*how)(struct carry *c, struct l
     struct loader l = {.job = c.sink.job,
                        .client = c.errand.ctl.client,
                        .replaces = option_given(ctl->options, "replace"),
-                       .pauses = option_given(ctl->options, "paused"),
                        .retry_options = "",
-                       .was_paused = on_was_paused,
                        .connect = on_connect,
                        .ctx = &c,
                        .takes_versions = !option_given(ctl->options, "no-versions"),
@@ -158,9 +150,7 @@ static enum ctl_exit load(struct ctl *ctl, bool (*how)(struct carry *c, struct l
         status = summary_print_loaded(ctl, &l, &c.preview.existing);
     summary_print_disabled_users(&l);
     buf_release(&l.users.disabled);
-    if (ok && l.pauses && l.jobs.n_written > 0)
-        paused_advise(&c.paused);
-    paused_release(&c.paused);
+    job_summary_end(&l.jobs);
     if (ok)
         return status;
     if (!c.sink.skips && c.sink.first_skip[0] != '\0')
@@ -198,9 +188,14 @@ static enum ctl_exit cmd_restore(struct ctl *ctl)
 }
 
 // clang-format off
-#define OPTION_REPLACE {"replace", .help = "Overwrite what already exists under the same name."}
+#define OPTION_REPLACE {"replace", .help = "Overwrite the keys and settings that exist, but no job or run."}
 #define OPTION_SKIP \
     {"skip", .help = "Leave out and report what cannot be copied intact, instead of failing."}
+#define JOBS_MOVE_FORWARD \
+    "Queues and schedules come back paused, until you run 'holdfast resume'. A job or run that the cluster has is " \
+    "never changed. --replace overwrites the settings of queues and the definitions of schedules. It also adds the " \
+    "jobs that an existing queue lacks, and then pauses that queue. An edited job or run, or one that retention may " \
+    "have deleted after it ran, is refused unless you use --skip. To take a queue or run back, delete it first.\n"
 #define OPTION_ALLOW_EMPTY {"allow-empty", .help = "Exit with status 0 if the source has nothing to load."}
 
 const struct ctl_command restore_command = {
@@ -222,9 +217,9 @@ const struct ctl_command restore_command = {
                    "left out.\n"
                    "Version rules and the versions of the selected keys follow the keys, if the user is an "
                    "administrator. The cluster's own rules and versions always stay.\n"
-                   "Queues, workflows and schedules are restored after the keys, each atomically. --prefix and "
+                   "Queues, workflows and schedules are restored after the keys. --prefix and "
                    "--match select them by name, and --database leaves them out. A full restore requires a cluster "
-                   "that has none, unless you use --replace.\n"
+                   "that has none, unless you use --replace.\n" JOBS_MOVE_FORWARD
                    "Users are restored only with --users or --only-users. They come back disabled, unless the "
                    "cluster's directory has recorded them with the same passwords and permissions. The command looks "
                    "for that directory alongside HOLDFAST_PROFILE, in the working directory and in ./cluster. The "
@@ -263,8 +258,8 @@ const struct ctl_command import_command = {
         .summary = "Import keys from JSON, Redis, etcd, Consul or Sloth Runner",
         .details = "The entire source is read and validated before any key is written. Each key is written "
                    "atomically, to the same database number as in the source. Existing keys are kept unless you use "
-                   "--replace. The same holds for each queue, workflow and schedule of an export. Its version rules "
-                   "and versions are added as by 'holdfast restore'. TTLs keep running during the import.\n"
+                   "--replace. The version rules and versions of an export are added as by 'holdfast restore'. "
+                   "TTLs keep running during the import.\n" JOBS_MOVE_FORWARD
                    "A key that cannot be copied intact stops the import unless you use --skip. So does a Redis source "
                    "that may lack writes, unless you use --accept-loss. The output lists what was left out, with "
                    "counts and examples. --dry-run shows what would be written, replaced and kept, and fails where "

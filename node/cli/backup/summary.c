@@ -1,5 +1,6 @@
 /* summary.c - see summary.h. */
 #include "node/cli/backup/summary.h"
+#include "node/cli/backup/job_summary.h"
 #include "node/cli/base/json.h"
 #include "node/cli/base/text.h"
 #include "node/cli/import/json_out.h"
@@ -87,11 +88,6 @@ static json_t *disabled_users_json(const struct loader *l)
     return names;
 }
 
-static uint64_t count_kept_jobs(const struct loader *l)
-{
-    return l->is_dry ? 0 : l->jobs.n - l->jobs.n_written;
-}
-
 static bool has_versions(const struct sink *s)
 {
     return s->read.n[CONTENT_RULES] + s->read.n[CONTENT_VERSIONS] > 0;
@@ -114,8 +110,7 @@ static json_t *loaded_json(const struct loader *l, uint64_t n_existing)
     json_t *json = counts_json(l->n, l->n_written, loader_count_kept(l)), *left_out = omissions_json(o);
     json_object_set_new(json, "skipped", json_integer((json_int_t)omissions_skipped(o)));
     if (l->jobs.n > 0)
-        json_object_set_new(json, "jobs",
-                            counts_json(l->jobs.n, l->is_dry ? 0 : l->jobs.n_written, count_kept_jobs(l)));
+        json_object_set_new(json, "jobs", job_summary_json(l));
     if (l->jobs.n > 0 || l->sink->put_user != NULL)
         json_object_set_new(json, "counts",
                             json_pack("{s:o, s:o}", "read", contents_json(&read), "written", contents_json(&written)));
@@ -154,8 +149,7 @@ static void print_loaded(const struct loader *l, const struct omission_row *exis
         print_row(stdout, "existing keys that would be replaced", existing);
     if (l->users.n_replaced > 0)
         printf("existing users %sreplaced: %" PRIu64 "\n", l->is_dry ? "that would be " : "", l->users.n_replaced);
-    if (count_kept_jobs(l) > 0)
-        printf("existing " JOB_KINDS " kept: %" PRIu64 " (use --replace to overwrite them)\n", count_kept_jobs(l));
+    job_summary_print(l);
     summary_print_omissions(stdout, l->is_dry ? "would leave out:\n" : "left out:\n", &l->sink->omissions);
     if (l->is_dry)
         puts("dry run: nothing was written");

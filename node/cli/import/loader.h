@@ -1,28 +1,9 @@
 /* loader.h - records into a cluster that runs. All are read and held against its limits before the first is written.
  * Each key is written whole and once, through changes of leader; one loader works at a time. */
 #pragma once
+#include "node/cli/import/loader_jobs.h"
 #include "node/cli/import/sink.h"
 #include "node/cli/transfer/draft.h"
-
-#define JOB_KINDS "queues, workflows and schedules"
-
-/* Queues, workflows and schedules. Each is written atomically, after all keys. */
-struct loader_jobs {
-    uint64_t n, n_written;
-    uint64_t n_heads_written[ITEM_HEADS], n_jobs_written;
-    bool has_begun; /* A request with some of them has been sent. */
-
-    struct draft spools[ITEM_HEADS];
-    uint64_t n_heads[ITEM_HEADS], n_records[ITEM_HEADS];
-    /* The head whose parts are being read. It has no fields if there is none. */
-    enum item_kind head;
-    int n_head_fields;
-    int64_t n_parts;
-    uint64_t n_head_jobs;
-    struct buf head_fields, part_fields, record; /* Pieces. */
-    uint64_t n_sent_queues, n_sent_jobs;         /* In the request. */
-    bool may_keep_queues;
-};
 
 struct loader_users {
     /* Does the cluster's directory have exactly this user? Set it before the source is read. It gets the loader's ctx. */
@@ -80,10 +61,7 @@ struct loader {
     struct client *client; /* With a session. */
     bool replaces;         /* Keys that are there already. */
     bool is_dry;           /* All is checked, and nothing written. */
-    bool pauses;           /* Queues and schedules are written paused. */
     bool takes_versions;
-    /* With `pauses`: called for each queue or schedule that the source has paused already. */
-    void (*was_paused)(void *ctx, bool is_schedule, struct bytes name);
     /* Returns a client without a session for that database, or NULL. */
     struct client *(*connect)(void *ctx, unsigned database);
     void *ctx;

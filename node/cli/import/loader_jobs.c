@@ -1,17 +1,27 @@
 /* loader_jobs.c - queues, workflows and schedules on their way into a cluster. Each kind waits in a spool file of its
  * own, so that the kinds are written in the order of enum item_kind. A spool holds the records of IMPORTJOBS, each as
- * a struct spooled and the arguments as pieces. A head is spooled after its parts. */
+ * a struct spooled and its fields as pieces. A head is spooled after its parts. */
+#include "node/cli/import/job_report.h"
 #include "node/cli/import/loader_internal.h"
+#include "node/cli/import/loader_old_jobs.h"
 #include "node/cli/transfer/cleanup.h"
+#include "node/client/leader_conn.h"
 #include <inttypes.h>
 #include <stdcountof.h>
 
 #define FRAME_BYTES 256 /* ONCE, GUARD, IMPORTJOBS and the counts of a record. */
 
 struct spooled {
-    uint64_t n_args, len;
-    uint64_t is_queue, n_jobs; /* For the head of a queue; else 0. */
+    uint64_t kind, n_fields, len;
+    int64_t earlier_parts, earlier_previewed_parts;
+    uint64_t is_paused_by_command;
 };
+
+/* The other parts follow their job or run, so a preview does not need them. */
+static bool is_previewed(enum item_kind kind)
+{
+    return kind < ITEM_HEADS || kind == ITEM_JOB || kind == ITEM_STEP;
+}
 
 /* ---- Reading the source ---- */
 
@@ -62,17 +72,12 @@ static bool spool(struct loader *l, enum item_kind kind, const struct buf *field
     struct draft *d = &j->spools[j->head];
     if (d->file == NULL && !draft_open_unnamed(l->job, d))
         return false;
-    j->record.len = 0;
-    pieces_add(&j->record, bytes_of_text(job_item_kind_name(kind)));
-    pieces_add_int(&j->record, j->n_parts);
-    pieces_add_int(&j->record, n_fields);
-    buf_append(&j->record, fields->text, fields->len);
-    if (j->record.failed || fields->failed)
+    if (fields->failed)
         return job_fail(l->job, JOB_OUTPUT, "out of memory");
-    const struct spooled head = {ITEM_FRAME_ARGS + 2 * (uint64_t)n_fields, j->record.len, kind == ITEM_QUEUE,
-                                 kind == ITEM_QUEUE ? j->n_head_jobs : 0};
+    const struct spooled head = {kind,       (uint64_t)n_fields,   fields->len,
+                                 j->n_parts, j->n_previewed_parts, j->is_head_paused_by_command};
     j->n_records[j->head]++;
-    return (fwrite(&head, sizeof head, 1, d->file) == 1 && fwrite(j->record.text, j->record.len, 1, d->file) == 1) ||
+    return (fwrite(&head, sizeof head, 1, d->file) == 1 && fwrite(fields->text, fields->len, 1, d->file) == 1) ||
            draft_fail(l->job, d);
 }
 
@@ -82,40 +87,46 @@ static bool end_head(struct loader *l)
     bool ok = j->n_head_fields == 0 || spool(l, j->head, &j->head_fields, j->n_head_fields);
     j->n_head_fields = 0;
     j->n_parts = 0;
-    j->n_head_jobs = 0;
+    j->n_previewed_parts = 0;
     return ok;
 }
 
-static struct job_item adjust_head(const struct loader *l, const struct job_item *item)
+/* A user may lack the permission for INFO, so this tries an option that needs feature level 7. */
+static bool probe_level(struct loader *l)
 {
+    ADD(l, "IMPORTJOBS", "KEEP", "DRYRUN", "queue", "0", "1", "name", LOADER_NAME);
+    if (loader_ask(l, true, 0))
+        return true;
+    l->jobs.is_old_level = l->reply != NULL && leader_conn_reply_is(l->reply, "ERR");
+    return l->jobs.is_old_level && loader_ignore_refusal(l);
+}
+
+static bool take_head(struct loader *l, const struct job_item *item)
+{
+    struct loader_jobs *j = &l->jobs;
     struct job_item head = *item;
-    if (l->pauses && (head.kind == ITEM_QUEUE || head.kind == ITEM_SCHEDULE)) {
-        if (head.number[FIELD_PAUSED] != 0)
-            l->was_paused(l->ctx, head.kind == ITEM_SCHEDULE, head.text[FIELD_NAME]);
-        head.has[FIELD_PAUSED] = true;
-        head.number[FIELD_PAUSED] = 1;
-    }
-    return head;
+    if (!(j->n == 0 ? probe_level(l) : end_head(l)) || (j->is_old_level && !loader_old_jobs_take_head(l, &head)))
+        return false;
+    j->head = item->kind;
+    j->is_head_paused_by_command = job_item_is_paused_by_command(item);
+    j->n_heads[j->head]++;
+    j->n++;
+    j->n_head_fields = encode_fields(&head, &j->head_fields);
+    return check_size(l, item, &j->head_fields, j->n_head_fields);
 }
 
 bool loader_jobs_take(void *ctx, const struct job_item *item)
 {
     struct loader *l = ctx;
     struct loader_jobs *j = &l->jobs;
-    if (item->kind < ITEM_HEADS) {
-        if (!end_head(l))
-            return false;
-        j->head = item->kind;
-        j->n_heads[j->head]++;
-        j->n++;
-        const struct job_item head = adjust_head(l, item);
-        j->n_head_fields = encode_fields(&head, &j->head_fields);
-        return check_size(l, item, &j->head_fields, j->n_head_fields);
-    }
+    if (item->kind < ITEM_HEADS)
+        return take_head(l, item);
+    if (j->is_old_level && !loader_old_jobs_take_part(l, item))
+        return false;
     int n_fields = encode_fields(item, &j->part_fields);
     bool ok = check_size(l, item, &j->part_fields, n_fields) && spool(l, item->kind, &j->part_fields, n_fields);
     j->n_parts++;
-    j->n_head_jobs += item->kind == ITEM_JOB;
+    j->n_previewed_parts += is_previewed(item->kind);
     return ok;
 }
 
@@ -137,50 +148,98 @@ bool loader_jobs_check_empty(struct loader *l)
         if (!is_empty_list(l->reply))
             return job_fail(l->job, JOB_REFUSED,
                             "the cluster has a %s, but a full restore requires an empty cluster. Use --replace to "
-                            "overwrite the " JOB_KINDS " that the backup has, --prefix '' to keep them, or "
-                            "--database to restore only keys",
+                            "add the backup's jobs and take its settings, --prefix '' to keep the cluster's " JOB_KINDS
+                            " as they are, or --database to restore only keys",
                             kind);
     }
     return true;
 }
 
-static bool flush(struct loader *l)
+static bool flush(struct loader *l, enum item_kind kind)
 {
+    struct loader_jobs *j = &l->jobs;
     if (l->n_args == 0)
         return true;
-    l->jobs.has_begun = true;
-    cleanup_set_message("the copy is partial: the keys are in place, but only some " JOB_KINDS
-                        "; run the same command again%s to write the rest",
-                        l->retry_options);
+    if (!j->is_previewing) {
+        j->has_begun = true;
+        cleanup_set_message("the copy is partial: the keys are in place, but only some " JOB_KINDS
+                            "; run the same command again%s to write the rest",
+                            l->retry_options);
+    }
     if (!loader_ask(l, true, 0))
         return false;
-    struct loader_jobs *j = &l->jobs;
+    if (!j->is_old_level)
+        return job_report_read(l);
     j->n_written += (uint64_t)l->reply->n;
-    j->n_jobs_written += (uint64_t)l->reply->n == j->n_sent_queues ? j->n_sent_jobs : 0;
-    j->n_sent_queues = j->n_sent_jobs = 0;
+    j->n_heads_written[kind] += (uint64_t)l->reply->n;
     return true;
 }
 
-static bool write_next(struct loader *l, struct draft *d)
+/* Below feature level 7, REPLACE would take queues and runs back. */
+static void begin_request(struct loader *l)
+{
+    const struct loader_jobs *j = &l->jobs;
+    if (!j->is_previewing)
+        ADD(l, "GUARD", LOADER_NAME, l->token);
+    ADD(l, "IMPORTJOBS", l->replaces && !j->is_old_level ? "REPLACE" : "KEEP");
+    if (!j->is_old_level)
+        ADD(l, j->is_previewing ? "DRYRUN" : "PAUSED");
+}
+
+static bool send_next(struct loader *l, enum item_kind kind)
 {
     struct loader_jobs *j = &l->jobs;
-    struct buf *record = &j->record;
+    struct draft *d = &j->spools[kind];
+    struct buf *fields = &j->part_fields;
     struct spooled head;
-    record->len = 0;
-    if (fread(&head, sizeof head, 1, d->file) != 1 || !buf_reserve(record, head.len) ||
-        fread(record->text, head.len, 1, d->file) != 1)
+    fields->len = 0;
+    if (fread(&head, sizeof head, 1, d->file) != 1 || !buf_reserve(fields, head.len) ||
+        fread(fields->text, head.len, 1, d->file) != 1)
         return job_fail_errno(l->job, JOB_OUTPUT, d->path);
-    record->len = head.len;
-    if (!loader_has_room(l, (int)head.n_args, record->len) && !flush(l))
+    fields->len = head.len;
+    if (j->is_previewing && !is_previewed(head.kind))
+        return true;
+    if (!loader_has_room(l, ITEM_FRAME_ARGS + 2 * (int)head.n_fields, fields->len + FRAME_BYTES) && !flush(l, kind))
         return false;
     if (l->n_args == 0)
-        ADD(l, "GUARD", LOADER_NAME, l->token, "IMPORTJOBS", l->replaces ? "REPLACE" : "KEEP");
+        begin_request(l);
+    ADD(l, job_item_kind_name(head.kind));
+    loader_add_number(l, j->is_previewing ? head.earlier_previewed_parts : head.earlier_parts);
+    loader_add_number(l, (int64_t)head.n_fields);
     struct bytes piece;
-    for (size_t at = 0; pieces_next(record, &at, &piece);)
+    for (size_t at = 0; pieces_next(fields, &at, &piece);)
         loader_add(l, piece);
-    j->n_sent_queues += head.is_queue;
-    j->n_sent_jobs += head.n_jobs;
-    return !(head.is_queue && j->may_keep_queues) || flush(l);
+    if (!j->is_old_level)
+        job_report_expect(j, head.kind, head.is_paused_by_command, fields);
+    return true;
+}
+
+static bool send_kind(struct loader *l, enum item_kind kind)
+{
+    struct draft *d = &l->jobs.spools[kind];
+    uint64_t n = l->jobs.n_records[kind];
+    if (n > 0 && fseek(d->file, 0, SEEK_SET) != 0)
+        return draft_fail(l->job, d);
+    for (uint64_t i = 0; i < n; i++) {
+        job_tell(l->job, "%" PRIu64 " of %" PRIu64 " %s records %s", i, n, job_item_kind_name(kind),
+                 l->jobs.is_previewing ? "checked" : "written");
+        if (!send_next(l, kind))
+            return false;
+    }
+    return flush(l, kind);
+}
+
+static bool preview(struct loader *l)
+{
+    bool ok = true;
+    l->jobs.is_previewing = true;
+    for (enum item_kind kind = 0; ok && kind < ITEM_HEADS; kind++)
+        ok = send_kind(l, kind);
+    l->jobs.is_previewing = false;
+    ok = ok && job_report_foresee_losses(l);
+    if (!ok || !l->is_dry)
+        job_report_clear(&l->jobs);
+    return ok;
 }
 
 /* The spools are flushed before the first key is written, so that a full disk changes nothing. */
@@ -189,47 +248,23 @@ bool loader_jobs_end(struct loader *l)
     if (!end_head(l))
         return false;
     for (struct draft *d = l->jobs.spools; d < l->jobs.spools + ITEM_HEADS; d++)
-        if (d->file != NULL && (fflush(d->file) != 0 || fseek(d->file, 0, SEEK_SET) != 0))
+        if (d->file != NULL && fflush(d->file) != 0)
             return draft_fail(l->job, d);
-    return true;
-}
-
-static bool write_kind(struct loader *l, enum item_kind kind)
-{
-    struct draft *d = &l->jobs.spools[kind];
-    uint64_t n = l->jobs.n_records[kind];
-    for (uint64_t i = 0; i < n; i++) {
-        job_tell(l->job, "%" PRIu64 " of %" PRIu64 " %s records written", i, n, job_item_kind_name(kind));
-        if (!write_next(l, d))
-            return false;
-    }
-    return flush(l);
-}
-
-/* IMPORTJOBS returns only the number of queues that it wrote. If it may keep some, each queue needs a request of its
- * own to show whose jobs were written. A user who may not list the queues gets the same. */
-static bool probe_queues(struct loader *l)
-{
-    if (l->replaces || l->jobs.n_heads[ITEM_QUEUE] == 0)
-        return true;
-    ADD(l, "QUEUE", "LIST", "COUNT", "1");
-    l->jobs.may_keep_queues = !loader_ask(l, false, 0) || !is_empty_list(l->reply);
-    return loader_ignore_refusal(l);
+    return l->jobs.is_old_level || !(l->is_dry || l->replaces) || preview(l);
 }
 
 /* A claim of SCHEDULE DUE that exists is newer than the backup's, so keeping it loses nothing. */
 bool loader_jobs_write(struct loader *l, bool is_full)
 {
     for (enum item_kind kind = 0; kind < ITEM_HEADS; kind++) {
-        uint64_t before = l->jobs.n_written;
-        if ((kind == ITEM_QUEUE && !probe_queues(l)) || !write_kind(l, kind))
+        if (!send_kind(l, kind))
             return false;
-        l->jobs.n_heads_written[kind] = l->jobs.n_written - before;
-        if (is_full && kind != ITEM_DUE && l->jobs.n_heads_written[kind] < l->jobs.n_heads[kind])
+        if (is_full && !l->replaces && kind != ITEM_DUE && l->jobs.n_heads_written[kind] < l->jobs.n_heads[kind])
             return job_fail(l->job, JOB_REFUSED,
                             "during the restore, another client created a %s that the backup has too: stop that client",
                             job_item_kind_name(kind));
     }
+    job_report_losses(l);
     return true;
 }
 
@@ -239,5 +274,5 @@ void loader_jobs_close(struct loader *l)
         draft_close(&l->jobs.spools[i]);
     buf_release(&l->jobs.head_fields);
     buf_release(&l->jobs.part_fields);
-    buf_release(&l->jobs.record);
+    buf_release(&l->jobs.expected);
 }

@@ -1,6 +1,7 @@
 #include "node/cli/jobs/resume.h"
 #include "node/cli/base/json.h"
 #include "node/cli/base/loss.h"
+#include "node/client/leader_conn.h"
 #include "store/codec/recovery_lock.h"
 #include <inttypes.h>
 #include <string.h>
@@ -13,6 +14,7 @@ struct pass {
     const char *kind;
     bool selects_recovered;
     bool is_dry;
+    bool has_checked_level;
     int64_t n_resumed;
     int64_t n_outside; /* Paused by a recovery, but outside the namespace. */
 };
@@ -90,6 +92,24 @@ static enum ctl_exit resume_entry(const struct ctl *ctl, struct pass *p, const s
     return CTL_OK;
 }
 
+/* Below feature level 7, a load makes an ordinary pause. From that level, this request changes nothing. */
+static enum ctl_exit check_level(const struct ctl *ctl, struct pass *p, const struct resp_value *name)
+{
+    struct resp_value *reply;
+    p->has_checked_level = true;
+    enum ctl_exit status =
+        ctl_request_call(NEW_WRITE(ctl, "%s RESUME %.*s RECOVERED", p->kind, (int)name->len, name->bytes), &reply);
+    if (status != CTL_OK)
+        return status;
+    if (leader_conn_reply_is(reply, "ERR"))
+        loss_report(CTL_REFUSED,
+                    "the %s '%s' stays paused, because a cluster below feature level 7 does not know the cause of a "
+                    "pause; run 'holdfast %s resume NAME'",
+                    p->kind, name->bytes, p->kind);
+    resp_value_free(reply);
+    return CTL_OK;
+}
+
 static enum ctl_exit resume_page(const struct ctl *ctl, struct resp_value *maps, int64_t n, void *context)
 {
     struct pass *p = context;
@@ -98,10 +118,11 @@ static enum ctl_exit resume_page(const struct ctl *ctl, struct resp_value *maps,
         const struct resp_value *name = view_field(&maps[i], "name");
         if (name == NULL || name->type != RESP_BULK)
             return ctl_surprised();
-        bool is_selected = p->selects_recovered ? is_recovered(&maps[i]) : view_int(&maps[i], "paused") != 0;
-        if (!is_selected || is_excepted(ctl, name))
+        if (view_int(&maps[i], "paused") == 0 || is_excepted(ctl, name))
             continue;
-        if (bytes_begin(bytes_at(name->bytes, name->len), namespace_prefix()))
+        if (p->selects_recovered && !is_recovered(&maps[i]))
+            status = p->has_checked_level ? CTL_OK : check_level(ctl, p, name);
+        else if (bytes_begin(bytes_at(name->bytes, name->len), namespace_prefix()))
             status = resume_entry(ctl, p, &maps[i], name);
         else
             p->n_outside++;
@@ -213,5 +234,5 @@ const struct ctl_command resume_command = {
                     "holdfast resume",
         .exits = "0\tEverything was resumed, or there was nothing to resume.\n"
                  "1\tA schedule's user lacks access, or names outside HOLDFAST_NAMESPACE stay paused.\n"
-                 "5\tThe user may not resume some of them."}};
+                 "5\tThe user may not resume some of them, or the cluster is below feature level 7."}};
 // clang-format on

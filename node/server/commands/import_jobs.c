@@ -13,7 +13,12 @@ static int encode_import_jobs(struct encoding *e)
     e->flags = arg_is(&e->argv[1], "keep") ? CMD_NX : 0;
     if (e->flags == 0 && !arg_is(&e->argv[1], "replace"))
         return encode_refuse(e, REPLY_SYNTAX);
-    for (size_t at = 2, n, n_records = 0; at < e->argc; at += n) {
+    unsigned option = arg_is(&e->argv[2], "paused")   ? IMPORT_PAUSED
+                      : arg_is(&e->argv[2], "dryrun") ? IMPORT_DRY_RUN
+                                                      : 0;
+    size_t first = option != 0 && encoding_has_level(e, LEVEL_SEVENTH) ? 3 : 2;
+    e->flags |= option;
+    for (size_t at = first, n, n_records = 0; at < e->argc; at += n) {
         if (++n_records > RECORDS_MAX)
             return encode_refuse(e, "TOOLARGE the command has too many records (limit: %d)", RECORDS_MAX);
         n = job_item_read(e->argv + at, (uint32_t)(e->argc - at), e->level, &item, &earlier_parts, error);
@@ -22,12 +27,13 @@ static int encode_import_jobs(struct encoding *e)
     }
     encode_num(e, encoding_wall_ms(e));
     encode_num(e, 0);
-    return encode_args(e, OP_JOBS_IMPORT, 2, e->argc - 2);
+    return encode_args(e, OP_JOBS_IMPORT, first, e->argc - first);
 }
 
 const struct command_row import_jobs_commands[] = {
     {"importjobs", -7, WRITE | OOM | ADMIN | ROW_NO_MULTI, NO_KEYS, DATA(encode_import_jobs), "server", "7.2.0",
      "O(log N) for each record", "Recreate queues, workflows and schedules from the records of an export",
-     "(KEEP | REPLACE) (kind parts:int n:int (field value)...)...", .level = LEVEL_THIRD, .reach = REACH_ALL_KEYS},
+     "(KEEP | REPLACE) [PAUSED | DRYRUN] (kind parts:int n:int (field value)...)...", .level = LEVEL_THIRD,
+     .reach = REACH_ALL_KEYS},
     {NULL},
 };

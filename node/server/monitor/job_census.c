@@ -263,6 +263,7 @@ static void begin_walk(struct job_census *c)
         c->marks_ms[0] = c->marks_ms[1] = w->began_ms;
     w->sets_mark = w->began_ms - c->marks_ms[1] >= CENSUS_MARK_MS;
     w->summary.n_listed = w->summary.busiest.n = w->summary.dying.n = w->summary.upcoming.n = 0;
+    w->summary.n_awaiting_resume = 0;
     w->summary.n_schedules = w->summary.n_paused_schedules = w->summary.n_blocked_schedules = 0;
     w->summary.n_overdue_schedules = w->summary.n_listed_schedules = 0;
     memcpy(w->summary.slots, c->summary.slots, sizeof w->summary.slots);

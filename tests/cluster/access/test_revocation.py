@@ -96,8 +96,8 @@ def test_a_schedule_stops_exactly_if_its_user_could_not_set_it():
 
 def test_the_cli_names_a_stopped_schedule_and_takes_it_over():
     with LockedCluster(1) as c, c.nodes[0].wire() as admin, c.nodes[0].wire() as user:
-        def run(*words, says=""):
-            return holdfast(c, *words, says=says, env=ADMIN)
+        def run(*words, **how):
+            return holdfast(c, *words, env=ADMIN, **how)
 
         wait_level(c)
         admin.call("ACL", "SETUSER", "gone", "on", ">pw", "~*", "+@all")
@@ -111,9 +111,9 @@ def test_the_cli_names_a_stopped_schedule_and_takes_it_over():
         run("schedule", "list", says="its user was removed")
         wait_for(lambda: "schedule show a:nightly" in run("status"), 20, "a note in the status")
         exported = [json.loads(line) for line in run("export").splitlines() if line.startswith("{")]
-        expect([item["paused"] for item in exported if "cron" in item] == [True], "%s", exported)
+        expect([item["user_state"] for item in exported if "cron" in item] == ["removed"], "%s", exported)
         run("schedule", "pause", "a:nightly")
-        run("schedule", "resume", "--all", says="stays paused")
+        run("schedule", "resume", "--all", status=1, says="stays paused")
         run("schedule", "resume", "a:nightly")
         shown = run("schedule", "list")
         expect("removed" not in shown and "paused" not in shown, "%s", shown)

@@ -29,6 +29,7 @@ def load(version: str, command: str, file: str) -> None:
     with Cluster(1) as c, wait_level(c).wire(30) as w:
         unpack(version, "backup-and-export", c.dir)
         holdfast(c, command, file)
+        holdfast(c, "resume")
         for _, read, expected in ROWS:
             expect(read[0] not in KEY_READS or alike(w.call(*read), expected), "%s of %s has changed", read, version)
         if LEVELS[version] >= 3:

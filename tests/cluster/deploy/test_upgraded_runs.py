@@ -109,5 +109,6 @@ def test_new_workers_after_an_import():
         old_holdfast(stage.cluster, "export", export)
         wait_level(new)
         holdfast(new, "import", export)
+        holdfast(new, "resume")
         stage.use(new)
         stage.is_imported = True

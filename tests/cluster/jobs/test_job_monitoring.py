@@ -130,8 +130,8 @@ def test_an_overdue_schedule_is_reported_until_a_job_succeeds():
         node, sh = wait_level(c), Shell(c.addresses())
         days_ago_ms = node.call("SCHEDULE", "NOW") - 3 * 24 * HOUR_MS
         periods = {"daily": "@daily", "retired": "@daily", "weekly": "@weekly", "x" * 129: "@daily"}
-        sh("import", "-", stdin="".join(json.dumps(dict(record="schedule", name=name, cron=cron, queue=name, watched_at=days_ago_ms)) + "\n"
-                                        for name, cron in periods.items()).encode())
+        for name, cron in periods.items():  # `holdfast import` would pause them, and a resume restarts the watch.
+            node.call("IMPORTJOBS", "KEEP", "schedule", 0, 4, "name", name, "cron", cron, "queue", name, "watched_at", days_ago_ms)
         key = 'holdfast_schedules_overdue{schedule="%s"}'
         wait_metrics(node, {key % "daily": 1, key % "retired": 1, key % "weekly": 0, key % "": 1})
         expect(sh("schedule", "list").count("(overdue)") == 3 and node.info("jobs")["schedules_overdue"] == "3", "the list and INFO")

@@ -86,6 +86,7 @@ def test_after_an_import_only_the_token_of_an_item_may_differ():
         source.call("WORKFLOW", "SIGNAL", "deploy:1", "approved")
         cli.holdfast(source, "export", export)
         cli.holdfast(target, "import", export)
+        cli.holdfast(target, "resume")
         expect("STEPMISMATCH" in work(target, "web901", limit=1).error, "another host is accepted")
         same(work(target, "web900", limit=1).result, ["web900"])
 

@@ -179,7 +179,10 @@ def test_export_restore_and_recover_keep_the_new_state(node) -> None:
             first = next(line for line in map(json.loads, lines) if line.get("id") == "first")
         expect(first["holds_group"] is True and first["retried_at"] > 0, "%s", first)
         for command in (("import", export), ("restore", backup, "--replace")):
+            for queue in node.call("QUEUE", "LIST")[1]:
+                node.call("QUEUE", "DELETE", fields(queue)["name"], "FORCE")
             holdfast(node, *command)
+            holdfast(node, "resume")
             check_copy(node, history)
         holdfast(node, "check")
         kill_all(source)
@@ -224,6 +227,7 @@ def test_export_keeps_the_state_of_level_5(node) -> None:
     with Cluster(1) as target:
         new = wait_level(target)
         holdfast(target, "import", export)
+        holdfast(target, "resume")
         same(records(target), before)
         same(fields(new.call("QUEUE", "BATCH", "d", "none"))["total"], 0)
         expect(fields(new.call("QUEUE", "GET", "d", "auto-2"))["due-in"] > HOUR, "the start timeout was lost")

@@ -133,6 +133,7 @@ def test_show_prints_events_and_a_copy_keeps_them(node):
         path, copy = os.path.join(c.dir, "export.jsonl"), Shell(c.addresses())
         shell("export", path)
         copy("import", path)
+        copy("resume")
         after, = copy.json("workflow", "show", name)
         same((after["events"], after["steps"]), (before["events"], before["steps"]))
         step = pairs(c.leader().call("WORKFLOW", "AWAIT", *resume(c.leader(), "ship"), "*", "later"))

@@ -144,6 +144,7 @@ def test_a_leader_with_an_older_database_undoes_nothing() -> None:
         # The leader corrects this schedule after it has passed "s".
         Shell(leader.address())("import", "-", stdin=json.dumps(
             dict(record="schedule", name="z", cron=CRON, queue="q", zone="Test/Land", zone_rule="STD-5")).encode())
+        Shell(leader.address())("resume")
         wait_offset(leader, 1, "z")
         same(offset_h(leader), 3)
         first.start()
@@ -163,6 +164,7 @@ def test_an_export_carries_the_zone_and_the_jobs_of_a_schedule() -> None:
         sh("schedule", "set", "s", f"TZ=Test/Land 0 12 15 {MONTH} ?", "new", "--no-overlap")
         exported = sh("export")
         target_sh("import", "-", stdin=exported.encode())
+        target_sh("resume")
         same(copy.call("SCHEDULE", "GET", "s"), node.call("SCHEDULE", "GET", "s"))
         expect(fields(copy.call("SCHEDULE", "GET", "s"))["succeeded-at"], "the success is lost: %s", exported)
         expect('"zone_release":202603' in target_sh("export"), "the release is lost: %s", exported)

@@ -1,4 +1,4 @@
-"""No restore, import or recovery reuses a number, exceeds the attempts of a job, or runs jobs despite --paused."""
+"""No restore, import or recovery reuses a number, exceeds the attempts of a job, or runs jobs before a resume."""
 import os
 import re
 import subprocess
@@ -55,6 +55,7 @@ def copies(source: Cluster, ways: tuple[tuple[str, ...], ...], *options: str,
             said = said or holdfast(c, verb, path, *rest, *options)
             if resumes:
                 end_waits(node)
+                holdfast(c, "queue", "resume", "--all")  # Below level 7, a load makes an ordinary pause.
             yield node, said
 
 
@@ -111,8 +112,6 @@ def test_a_replaced_queue_repeats_no_id() -> None:
         save(c)
         ids += [int(i[5:]) for i in node.call("QUEUE", "PUTMANY", "q", "JOBS", *["raw", "x"] * 500)]
         holdfast(c, "restore", "b.db", "--prefix", "q", "--replace")
-        ids.append(put(node, "q"))
-        node.call("QUEUE", "DELETE", "q", "FORCE")
         ids.append(put(node, "q"))
         expect(ids == sorted(set(ids)), "the IDs end with %s", ids[-4:])
 

@@ -64,6 +64,12 @@ export const about = (n) => scaled(n, [[1, ""], [1e3, "k"], [1e6, "M"]]);
 export const count = (n) => n?.toLocaleString("en") ?? "–";
 export const several = (n, thing) => `${count(n)} ${thing}${n === 1 ? "" : "s"}`;
 export const dateTime = (wallMs, timeZone) => new Date(wallMs).toLocaleString("sv", { timeZone }); // As in 2026-12-30 14:00:00.
+/** A time that the CLI reads as the same moment, as in 2026-12-30 14:00:05.300 +01:00.
+ * @param {number} wallMs @returns {string} */
+export function exactTime(wallMs) {
+  const zone = new Date(wallMs).toLocaleString("en", { timeZoneName: "longOffset" }).split("GMT")[1] || "UTC";
+  return `${dateTime(wallMs)}.${String(wallMs % 1000).padStart(3, "0")} ${zone}`;
+}
 export const clock = (wallMs) => dateTime(wallMs).slice(-8);
 
 export function when(wallMs) {

@@ -2,7 +2,7 @@
 // that is opened from that page, `byte` the page of a string or of that element, and `as` is "text" or "hex".
 // With `revision`, the value is that of a kept version.
 import { isDenied, read, readAll } from "../base/api.js";
-import { bytes as size, count, dateTime, factList, faint, html, millis, note, several, table, when } from "../base/draw.js";
+import { bytes as size, count, exactTime, factList, faint, html, millis, note, several, table, when } from "../base/draw.js";
 import { typeBadge } from "./keys.js";
 import { ReplyError, pairs } from "../base/resp.js";
 import { link, offsetPager, pager, position } from "../base/route.js";
@@ -128,7 +128,7 @@ async function keptValue(route) {
     .catch((error) => (error.code === "NOVERSION" ? null : Promise.reject(error)));
   const hasValue = typeof version?.value === "string";
   return [html("h3", {}, label(route.key, 1024), " ", hasValue && typeBadge("string", LUA_TYPES[version.type])),
-    pager(version && html("span", { class: "tinted warn" }, `As of revision ${version.revision}, ${dateTime(Number(version.time))}`),
+    pager(version && html("span", { class: "tinted warn" }, `As of revision ${version.revision}, ${exactTime(Number(version.time))}`),
       { "Show the current value": { ...route, revision: undefined, byte: undefined, as: undefined } }),
     hasValue ? wholeBytes(route, version.value) : note("No value is kept for this revision.")];
 }

@@ -2,7 +2,7 @@
 // the page of versions, and `kept` and `row` are the page of the keys.
 import { Outdated, buttons } from "../base/actions.js";
 import { act, isDenied, nullIfDenied, read, succeeded } from "../base/api.js";
-import { badge, bytes as size, code, count, dateTime, faint, html, millis, note } from "../base/draw.js";
+import { badge, bytes as size, code, count, exactTime, faint, html, millis, note } from "../base/draw.js";
 import { href, itemLink, link, pagedTable, pager } from "../base/route.js";
 import { label } from "../base/text.js";
 import { beginning, difference } from "./difference.js";
@@ -16,7 +16,7 @@ const PAGE_VERSIONS = 10, KEYS_READ = 1000;
 const STRING_TYPES = ["raw", "str", "int", "float", "bool", "json"];
 
 /** @param {Version} v @returns {string} The event `existed` has the time at which the rule began. */
-const timeOf = (v) => `${v.event === "existed" ? "before " : ""}${dateTime(Number(v.time))}`;
+const timeOf = (v) => `${v.event === "existed" ? "before " : ""}${exactTime(Number(v.time))}`;
 /** @param {Version} v @returns {HTMLElement} */
 const eventBadge = (v) => badge(v.type === null ? "bad" : v.event === "revert" ? "violet" : "grey", label(v.event));
 
