@@ -388,7 +388,7 @@ def test_recovery_from_a_backup_that_predates_the_password_slow() -> None:
         m.reinstall("n1")
         recover = "holdfast recover apply backup.db --into /var/lib/holdfast --members n1:7501"
         m.on("n1", recover)
-        install(m, "n1", says="default: has the directory's password")
+        install(m, "n1", says="default: administrator")
         m.on("n1", "holdfast get greeting", says="hello")
         m.on("n1", "HOLDFAST_PASSWORD=second holdfast get greeting", REFUSED)
         m.on("n1", "holdfast setup stop; rm /var/lib/holdfast/*; %s --forget-users" % recover)

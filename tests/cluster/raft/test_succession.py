@@ -122,7 +122,7 @@ def test_an_earlier_state_leaves_the_original_running() -> None:
         wait_for(lambda: all("another cluster" in n.info()["unlinked_3"] for n in (first, second)), 20,
                  "handshakes with the earlier state at a member's address")
         third.kill()
-        earlier = recover(c, third.dir, "--until", until, also=second)
+        earlier = recover(c, third.dir, "--until", until, "--accept-loss", also=second)
         wait_for(lambda: "another cluster" in earlier.log_text(), 20, "a handshake with a listed member")
         expect(owner(c, first) == "old", "the original does not serve")
 
