@@ -85,10 +85,10 @@ enum ctl_exit control_start(struct ctl *ctl)
     struct service s = {.layout = &l};
     struct bundle b = {0};
     enum ctl_exit status = open_service(ctl, &l, &s);
-    if (status == CTL_OK) {
-        env_lines_warn(&l);
+    if (status == CTL_OK && !env_lines_warn(&l) && strcmp(ctl->argv[0], "restart") == 0)
+        status = ctl_say(CTL_INPUT, "the node was not restarted");
+    if (status == CTL_OK)
         status = bundle_read_node(&b, l.receipt.text);
-    }
     if (status == CTL_OK)
         status = check_has_data(&l, &b);
     if (status == CTL_OK && strcmp(ctl->argv[0], "restart") == 0)

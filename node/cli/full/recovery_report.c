@@ -242,7 +242,7 @@ static void print_manual_steps(const struct rebuild *b)
            "Give every node the cluster's password and peer secret too; see 'holdfast help protect'.\n"
            "  1. start this node, which serves requests on its own. FIRST is its client address (HOST:PORT):\n"
            "       holdfastd --data-dir %s --listen FIRST\n"
-           "  2. join the other nodes. Without --join, they would bootstrap a second, empty cluster:\n",
+           "  2. join the other nodes. They need --join, and an empty data directory:\n",
            path_quote(b->into).text);
     for (size_t i = 0; i < j->n_members; i++) {
         snprintf(id, sizeof id, " --node-id %" PRIu64, j->members[i].id);
