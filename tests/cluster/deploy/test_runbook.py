@@ -305,7 +305,7 @@ def wrong_delete(site):
     logged = "".join(machine.run("journalctl")[before[i]:] for i, machine in site.machines.items())
     site.take_steps(blocks_on("any machine", BACKUPS["Restore into a running cluster"]))
     expect(re.search(r"after index \d+", logged), "the audit log names no index: %s", logged)
-    site.follow("Keys were deleted by mistake", words={"2026-12-30 14:00:05": moment})
+    site.follow("Keys were deleted by mistake", words={"2026-12-30 14:00:05 UTC": moment})
     expect(site.holdfast("get jobs:2") == value, "the write after the backup did not come back")
 
 

@@ -1,4 +1,4 @@
-"""A recovered state is safe however its node is started: old locks stay held, jobs are paused and old users disabled."""
+"""A recovered state is safe however it is started: old locks stay held, jobs are paused and old users disabled."""
 import os
 import re
 import signal
