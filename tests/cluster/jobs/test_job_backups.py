@@ -11,9 +11,8 @@ from cluster import Cluster, Failed, expect, wait_for
 from job_stock import CENTURY, ORDER, job_holdings, stock_jobs
 from levels import wait_level
 from logins import says
-from recovery import kill_all, recovered
+from recovery import end_waits, kill_all, recovered
 from replies import fields
-from resuming import resume
 from shared_node import SharedNode
 from short_log import SMALL, cut_log, write_keys
 from stock import BINARY, write
@@ -30,7 +29,7 @@ def expect_same(found, wanted):
 
 def check_copy(node, before, old_token):
     """The copy is equal, except that the active attempt has failed, and it works."""
-    resume(node)
+    end_waits(node)
     wanted = copy.deepcopy(before)
     info, jobs, _ = wanted["queue", b"mail"]
     info["total-failed"] += 1
@@ -73,7 +72,7 @@ def test_export_and_import(node):
         node.call("QUEUE", "TAKE", "mail", session)
         own = job_holdings(node)
         expect(answer(node, "import", path)["jobs"] == dict(read=COUNT, written=COUNT - 1, kept=1, paused=PAUSED - 1), "beside a queue")
-        resume(node)
+        end_waits(node)
         expect_same(job_holdings(node), {**before, **own})
         node.call("QUEUE", "DELETE", "mail", "FORCE")
         expect(answer(node, "import", path, "--replace")["counts"]["written"]["queues"] == 1, "--replace")
@@ -83,7 +82,7 @@ def test_export_and_import(node):
 def test_timers_run_after_an_import(node):
     holdfast(node, "import", lines_file(node, dict(record="queue", name="q"),
                                         dict(record="job", queue="q", id="auto-5", payload="x", state="delayed", due_in_ms=50)))
-    resume(node)
+    end_waits(node)
     node.advance(0.05)
     job = node.call("QUEUE", "TAKE", "q", node.call("SESSION", "OPEN", "TTL", 600000))
     expect(job and int(node.call("QUEUE", "PUT", "q", "x")[0][5:]) > 5, "the delayed job, and the next generated ID")
@@ -101,7 +100,7 @@ def test_imported_schedules_follow_their_policy_for_missed_slots(node):
     ran = "%d-%d,%d-%d" % (slots[0], slots[0], slots[2], slots[2])
     holdfast(node, "import", lines_file(node, *(dict(record="schedule", name=policy, cron="@yearly", queue=policy, missed=policy, ran=ran,
                                                      handled_at=1000 * slots[0]) for policy in wanted)))
-    resume(node)
+    end_waits(node)
     node.advance(1)
     for policy, put in wanted.items():
         expect(fields(node.call("SCHEDULE", "GET", policy))["next-at"] > 1000 * slots[3], "the missed slots are pending")
@@ -175,7 +174,7 @@ def test_restore_and_recover(node):
         expect_same(job_holdings(node), later)
 
         kill_all(source)
-        (new,), _ = recovered(source, path, ends_waits=True)
+        (new,), _ = recovered(source, path)
         check_copy(new, before, token)
 
 
@@ -254,7 +253,7 @@ def check_defined_runs_continue(node, before):
     def results(name, position):
         return [fields(item)["result"] for item in node.call("WORKFLOW", "RESULTS", name + ":1", position)]
 
-    resume(node)
+    end_waits(node)
     expect_same(settled_runs(node), before)
     w = Worker(node)
     expect({w.complete("items"), w.complete("items")} == {3, 4}, "the items that were left")
@@ -302,7 +301,7 @@ def test_defined_runs_continue_in_a_copy():
                 holdfast(target, *command)
                 check_defined_runs_continue(target, before)
         kill_all(source)
-        (new,), _ = recovered(source, backup, ends_waits=True)
+        (new,), _ = recovered(source, backup)
         check_defined_runs_continue(new, before)
 
 
@@ -337,7 +336,7 @@ def check_runs_with_locks_continue(node):
         info = node.call("LOCK", "INFO", lock)
         return info and fields(fields(info)["holders"][0])["owner"]
 
-    resume(node)
+    end_waits(node)
     w = Worker(node)
     node.call("CLOCK", "ADVANCE", 120000)
     for waiter in ("earlier", "later"):
@@ -384,7 +383,7 @@ def test_locks_undo_maps_bugs_and_deadlines_continue_in_a_copy():
         holdfast(source, "import", export, "--replace")
         check_runs_with_locks_continue(source)
         kill_all(source)
-        (new,), _ = recovered(source, backup, ends_waits=True)
+        (new,), _ = recovered(source, backup)
         check_runs_with_locks_continue(new)
 
 
@@ -393,7 +392,7 @@ def test_an_imported_map_waits_for_its_queue(node):
     step = dict(record="step", workflow="w", name="m", kind="map", state="mapping", queue="q", named=True)
     holdfast(node, "import", lines_file(node, run, step, dict(record="map_item", workflow="w", payload="7")))
     expect(fields(node.call("QUEUE", "INFO", "q"))["total-put"] == 0 and node.call("WORKFLOW", "RETRY", "w") == 1, "a retry ends the wait")
-    resume(node)
+    end_waits(node)
     expect(Worker(node).complete("q") == 7, "the item")
 
 

@@ -4,8 +4,10 @@
  *   - Every slot gets a job, unless MISSED or NOOVERLAP forbids it. Then it gets none, and is counted.
  *   - SCHEDULE DUE follows the rule of the feature level at which its latest claim was made.
  *   - The cluster's time follows the majority of the wall clocks.
- * schedule_probes.h adds the remaining ops. */
+ * schedule_probes.h and import_probes.h add the remaining ops. */
+#include "tests/sim/checks.h"
 #include "tests/sim/wall.h"
+#include "tests/sim/workloads/import_probes.h"
 #include "tests/sim/workloads/schedule_probes.h"
 #include <stdcountof.h>
 
@@ -56,6 +58,7 @@ static void begin(void)
 {
     workers_begin();
     schedule_probes_begin();
+    import_probes_begin();
     memset(&all, 0, sizeof all);
     wall.holds_jump = workload_runs(&work_schedule);
 }
@@ -139,6 +142,8 @@ static void plan(struct worker *w)
     if (w->client < COORDINATORS) {
         if (percent(CHANCE_CLIENTS, 40))
             schedule_probes_plan(w);
+        else if (!workers_are_calm() && checks_feature_level() >= LEVEL_SEVENTH && percent(CHANCE_CLIENTS, 20))
+            import_probes_plan(w);
         if (w->call.n_lines == 0)
             plan_coordinator(w);
     } else if (h->token == 0 || h->lease != w->lease) {
@@ -244,7 +249,9 @@ static void judge(struct worker *w, struct response r)
     struct progress *s = &all.schedules[call->subject];
     if (response_is_refusal(r, REFUSAL_SESSION_EXPIRED) || response_is_nil(r))
         return;
-    if (call->kind >= PROBE_KINDS_FROM)
+    if (call->kind >= IMPORT_PROBE_KINDS_FROM)
+        import_probes_judge(call, r);
+    else if (call->kind >= PROBE_KINDS_FROM)
         schedule_probes_judge(call, r);
     else if (call->kind == COMPLETE)
         judge_complete(&all.held[w->client], r);
