@@ -1,19 +1,24 @@
 #include "node/cli/import/loader_old_jobs.h"
 #include "node/cli/import/job_report.h"
-#include "node/cli/import/loader_internal.h"
 
 #define NEEDS_LEVEL "That needs feature level 7: finish the upgrade of the cluster"
 
 /* Only --replace must know. Without it, a user who may not read the name goes on as if it were free. */
 static bool find(struct loader *l, enum item_kind kind, struct bytes name, bool *ret)
 {
-    ADD(l, job_item_kind_name(kind), kind == ITEM_QUEUE ? "INFO" : "GET");
-    loader_add(l, name);
-    if (kind != ITEM_QUEUE)
-        ADD(l, "BRIEF");
-    bool ok = loader_ask(l, false, 0);
-    *ret = ok && l->reply->type != RESP_NIL;
-    return ok || (!l->replaces && loader_ignore_refusal(l));
+    const char *const argv[] = {job_item_kind_name(kind), kind == ITEM_QUEUE ? "INFO" : "GET", (const char *)name.base,
+                                "BRIEF"};
+    const size_t lens[] = {strlen(argv[0]), strlen(argv[1]), name.len, strlen(argv[3])};
+    struct resp_value *reply = nullptr;
+    int rc = client_call(l->client, false, kind == ITEM_QUEUE ? 3 : 4, argv, lens, &reply);
+    bool is_refused = rc == CLIENT_EDENIED || (rc == 0 && reply->type == RESP_ERROR);
+    bool ok = is_refused ? !l->replaces : rc == 0;
+    *ret = rc == 0 && reply->type == RESP_ARRAY;
+    if (!ok)
+        job_fail(l->job, is_refused ? JOB_REFUSED : JOB_UNAVAILABLE, "%s",
+                 rc == 0 ? reply->bytes : client_message(l->client));
+    resp_value_free(reply);
+    return ok;
 }
 
 /* The schedule will belong to the cluster, so it must not be resumed with the others if its user has lost access. */
