@@ -55,7 +55,8 @@ def test_resume_ends_exactly_the_pauses_of_a_load(node):
     node.call("QUEUE", "DELETE", "c:q")
     holdfast(node, "import", "export")
     holdfast(node, "resume", says="queues resumed: 1, schedules resumed: 1")
-    expect(paused(node) == {"held"} and "holdfast resume" not in holdfast(node, "status", status=None), "%s", paused(node))
+    expect(paused(node) == {"held"}, "%s", paused(node))
+    expect("holdfast resume" not in holdfast(node, "status", status=None), "the note has stayed")
 
 
 def test_a_restored_schedule_runs_only_as_its_user():
@@ -87,8 +88,10 @@ def test_an_edited_export_changes_keys_and_takes_no_work_back(node):
     node.call("WORKFLOW", "CREATE", "pay", "ID", 2)
     edit(node, '"five"', '"six"')
     for options in (["--dry-run"], []):
-        expect(answer(node, "import", "export", "--replace", *options)["jobs"] == dict(read=2, written=0, kept=2), "%s", options)
-    expect(node.call("GET", "limit") == b"six" and fields(node.call("WORKFLOW", "GET", "pay:1"))["state"] == b"done", "the result")
+        counts = answer(node, "import", "export", "--replace", *options)["jobs"]
+        expect(counts == dict(read=2, written=0, kept=2), "%s: %s", options, counts)
+    expect(node.call("GET", "limit") == b"six", "the edit was lost")
+    expect(fields(node.call("WORKFLOW", "GET", "pay:1"))["state"] == b"done", "the run was reopened")
     expect(take(node, "pay")["id"] == b"2", "the job that the export lacks")
 
 
@@ -96,7 +99,8 @@ def test_an_edit_that_would_be_ignored_is_refused(node):
     node.call("QUEUE", "PUT", "q", "first", "ID", "a")
     node.call("WORKFLOW", "CREATE", "pay", "ID", 1)
     finish_run(node, "pay")
-    for old, new, example in (("first", "second", "the job 'a' of 'q'"), ("paid", "free", "the step 'charge' of 'pay:1'")):
+    for old, new, example in (("first", "second", "the job 'a' of 'q'"),
+                              ("paid", "free", "the step 'charge' of 'pay:1'")):
         node.call("SET", "k", "old")
         holdfast(node, "export", "export")
         node.call("SET", "k", "new")
@@ -119,7 +123,8 @@ def test_work_that_retention_has_deleted_does_not_come_back(node):
     holdfast(node, "restore", "b.db", "--replace", status=5, says="may have finished and deleted since: 2")
     for options in (["--replace", "--skip"], ["--prefix", ""]):
         holdfast(node, "restore", "b.db", *options)
-        expect(node.call("QUEUE", "GET", "q", "a") is None and node.call("WORKFLOW", "GET", "pay:1") is None, "%s", options)
+        expect(node.call("QUEUE", "GET", "q", "a") is None, "the job is back after %s", options)
+        expect(node.call("WORKFLOW", "GET", "pay:1") is None, "the run is back after %s", options)
 
 
 def test_a_deleted_run_comes_back_with_its_job(node):
@@ -133,7 +138,8 @@ def test_a_deleted_run_comes_back_with_its_job(node):
 
 
 def test_level_6_gets_an_ordinary_pause_and_refuses_to_replace():
-    lines = [dict(record="queue", name="-it's"), dict(record="queue", name="held", paused=True), dict(record="queue", name="own"),
+    lines = [dict(record="queue", name="-it's"), dict(record="queue", name="held", paused=True),
+             dict(record="queue", name="own"),
              dict(record="schedule", name="s", cron="@yearly", queue="q", paused=True, paused_by_recovery=True),
              dict(record="schedule", name="gone", cron="@yearly", queue="q", user="bob", user_state="removed")]
     with Cluster(1, feature_level_max=6) as c:
