@@ -97,9 +97,10 @@ static int bind_value(struct sql_database *d, sqlite3_stmt *s, int at, const str
     if (may_be_number && number_read_int(cell->text.base, cell->text.len, &integer))
         return cell->number == VALUE_FLOAT ? sqlite3_bind_double(s, at, (double)integer)
                                            : sqlite3_bind_int64(s, at, integer);
-    if (may_be_number && sql_read_real(cell->text, &real) &&
-        (cell->number == VALUE_FLOAT || prints_as(real, cell->text)))
+    bool is_real = sql_read_real(cell->text, &real);
+    if (may_be_number && is_real && (cell->number == VALUE_FLOAT || prints_as(real, cell->text)))
         return sqlite3_bind_double(s, at, real);
+    d->has_numbers_as_text |= is_real;
     return bind_text(s, at, cell->text);
 }
 

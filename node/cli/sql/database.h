@@ -14,8 +14,9 @@ struct sql_database {
     uint64_t n_rows;
     bool has_indexes;
     struct sql_collations collations;
-    bool reads_values;          /* The query names a column of the kind COLUMN_VALUE. */
-    const char *typed_function; /* The query calls this function, which treats 5 and '5' differently. */
+    bool has_numbers_as_text;       /* Some value is text that reads as a number, such as 007. */
+    bool reads_values, reads_times; /* The query names such a column. */
+    bool calls_typed_function;      /* One that treats 5 and '5' differently. */
 };
 
 /* Creates the tables in the empty file `path`. With NULL, they are in a temporary file that has no name, and have

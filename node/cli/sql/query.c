@@ -1,49 +1,37 @@
 /* query.c - the query is compiled while the tables are empty, so a mistake is reported before any data is fetched. */
 #include "node/cli/sql/query.h"
+#include "node/cli/sql/time_expressions.h"
 #include "store/base/utf8.h"
 #include <regex.h>
-#include <stdcountof.h>
 
 #define PROGRESS_INSTRUCTIONS 100000
 #define READ_ONLY "the query must be one SELECT statement, because 'holdfast sql' is read-only"
 
 /* These reveal the type of an argument, or return an argument without the type of its column. */
-static const char *const typed_functions[] = {"coalesce",
-                                              "first_value",
-                                              "ifnull",
-                                              "iif",
-                                              "json_array",
-                                              "json_group_array",
-                                              "json_group_object",
-                                              "json_insert",
-                                              "json_object",
-                                              "json_quote",
-                                              "json_replace",
-                                              "json_set",
-                                              "lag",
-                                              "last_value",
-                                              "lead",
-                                              "max",
-                                              "min",
-                                              "nth_value",
-                                              "nullif",
-                                              "quote",
-                                              "typeof"};
+#define TYPED_FUNCTIONS                                                                                                \
+    "^(coalesce|if|ifnull|iif|nullif|min|max|lag|lead|.*_value|typeof|(json_)?quote|"                                  \
+    "json_(group_)?(array|object)|json_(insert|replace|set))$"
 
-static void note_function(struct sql_database *d, const char *name)
+bool sql_text_matches(const char *text, const char *pattern)
 {
-    for (size_t i = 0; i < countof(typed_functions); i++)
-        if (strcasecmp(name, typed_functions[i]) == 0)
-            d->typed_function = typed_functions[i];
+    regex_t regex;
+    if (regcomp(&regex, pattern, REG_EXTENDED | REG_ICASE | REG_NOSUB) != 0)
+        return true; /* Every caller then loads more, or refuses. */
+    bool is_found = regexec(&regex, text, 0, NULL, 0) == 0;
+    regfree(&regex);
+    return is_found;
 }
 
-static bool holds_values(const char *table, const char *column)
+static void note_column(struct sql_database *d, const char *table, const char *column)
 {
-    for (const struct sql_table *t = sql_tables; t < sql_tables + SQL_TABLES; t++)
-        for (const struct sql_column *c = t->columns; c->name != nullptr; c++)
-            if (c->kind == COLUMN_VALUE && strcmp(t->name, table) == 0 && strcmp(c->name, column) == 0)
-                return true;
-    return false;
+    for (const struct sql_table *t = sql_tables; t < sql_tables + SQL_TABLES; t++) {
+        for (const struct sql_column *c = t->columns; c->name != nullptr; c++) {
+            if (strcmp(t->name, table) != 0 || strcmp(c->name, column) != 0)
+                continue;
+            d->reads_values |= c->kind == COLUMN_VALUE;
+            d->reads_times |= c->kind == COLUMN_TIME || c->kind == COLUMN_DUE;
+        }
+    }
 }
 
 /* SQLite counts ATTACH and PRAGMA as read-only, and executes some pragmas while it compiles them. */
@@ -53,9 +41,9 @@ static int authorize(void *database, int action, const char *name, const char *v
     struct sql_database *d = database;
     (void)schema, (void)view;
     if (action == SQLITE_FUNCTION)
-        note_function(d, value);
-    if (action == SQLITE_READ && value != nullptr && holds_values(name, value))
-        d->reads_values = true;
+        d->calls_typed_function |= sql_text_matches(value, TYPED_FUNCTIONS);
+    if (action == SQLITE_READ && value != nullptr)
+        note_column(d, name, value);
     bool is_denied = action == SQLITE_ATTACH || (action == SQLITE_PRAGMA && strcasecmp(name, "table_info") != 0);
     return is_denied ? SQLITE_DENY : SQLITE_OK;
 }
@@ -81,16 +69,6 @@ static bool fail(struct sql_database *d)
     else if (strstr(message, "malformed JSON") != NULL)
         advice = "; select the rows that have JSON first, as in WHERE json_valid(value)";
     return job_fail(d->job, JOB_USAGE, "invalid query: %s%s", message, advice);
-}
-
-static bool matches(const char *text, const char *pattern)
-{
-    regex_t regex;
-    if (regcomp(&regex, pattern, REG_EXTENDED | REG_ICASE | REG_NOSUB) != 0)
-        return true; /* Loading too much is safe. */
-    bool is_found = regexec(&regex, text, 0, NULL, 0) == 0;
-    regfree(&regex);
-    return is_found;
 }
 
 static bool is_last_statement(sqlite3 *db, const char *rest)
@@ -119,11 +97,13 @@ bool sql_query_prepare(struct sql_database *d, const char *text, sqlite3_stmt **
         return job_fail(d->job, JOB_USAGE, READ_ONLY);
     if (sqlite3_bind_parameter_count(*ret) > 0)
         return job_fail(d->job, JOB_USAGE, "the query has a parameter such as ? or :name: put text in single quotes");
+    if (d->reads_times && !sql_check_time_expressions(d->job, text))
+        return false;
     /* The authorizer would miss a table that is only joined with USING, but no query can read a table without naming it. */
     for (enum sql_table_id table = 0; table < SQL_TABLES; table++) {
         char word[32];
         snprintf(word, sizeof word, "\\b%s\\b", sql_tables[table].name);
-        if (matches(text, word) && !sql_database_want(d, table))
+        if (sql_text_matches(text, word) && !sql_database_want(d, table))
             return false;
     }
     return true;
@@ -132,7 +112,7 @@ bool sql_query_prepare(struct sql_database *d, const char *text, sqlite3_stmt **
 /* SQLite builds the indexes for a join by itself, but not those for a correlated subquery. */
 bool sql_query_needs_indexes(const char *text)
 {
-    return matches(text, "\\bselect\\b.*\\bselect\\b");
+    return sql_text_matches(text, "\\bselect\\b.*\\bselect\\b");
 }
 
 bool sql_query_step(struct sql_database *d, sqlite3_stmt *query)

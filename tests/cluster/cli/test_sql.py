@@ -56,7 +56,8 @@ def test_text_is_text_and_numbers_are_numbers(node: SharedNode) -> None:
           ("k05",), ("k06",))
     check(node, "SELECT key FROM keys WHERE typeof(value) = 'blob'", ("k15",))
     selects(node, "value FROM keys", [-3], "value = '-3'", "value = -3", "'-3' = value", "value IN ('-3', '7', 1000)",
-            "key = 'none' OR value = '-3'", "CASE value WHEN '-3' THEN 1 END")
+            "key = 'none' OR value = '-3'")
+    rejects(node, "keys", "ambiguous", "WHERE CASE value WHEN '-3' THEN 1 END")
     selects(node, "value FROM keys", [2.0], "value = '2.0'", "value = 2")
     selects(node, "value FROM keys", [], "value = '%s1'" % ID[:-1], "value = '07'")
     selects(node, "value FROM keys", ["007"], "value = '007' OR value = '9.5'")
@@ -88,6 +89,13 @@ def test_times_compare_as_moments(node: SharedNode) -> None:
     selects(node, "key FROM keys", ["after", "at", "before"], "expires_at BETWEEN '1900' AND '2100-02'")
     rejects(node, "keys", "which is not a time", "WHERE expires_at > unixepoch()", "WHERE expires_at > 'yesterday'",
             "WHERE expires_at < julianday('now')", "WHERE expires_at = '2100-02-30'")
+    rejects(node, "jobs", "uses a time as a number", "WHERE finished_at - started_at > 5", "WHERE due_at + 60",
+            "GROUP BY queue HAVING max(due_at) > 1798858000", "WHERE unixepoch() - jobs.created_at > 60")
+    rejects(node, "versions", "of another form", "GROUP BY key HAVING max(time) >= '2027-01-02T00:00:00Z'",
+            "WHERE time LIKE '2027-01-02T1%'", "WHERE datetime(time) < '2027-01-02 10:00:00 +0200'")
+    selects(node, "key FROM keys", ["after", "at"], "unixepoch(expires_at) - 4102531200 >= 0",
+            "coalesce(expires_at, '') > datetime('2100-01-02T00:00:00Z')", "expires_at LIKE '2100-01-02%'",
+            "date(expires_at, '+1 day') = '2100-01-03'")
 
 
 def test_flags(node: SharedNode) -> None:
@@ -119,7 +127,10 @@ def test_expressions_see_numbers(node: SharedNode) -> None:
     node.call("MSET", "a", 9, "b", 10)
     check(node, "SELECT max(value) FROM keys", (10,))
     selects(node, "key FROM keys", ["b"], "coalesce(value, 0) > 9", "value + 1 = 11", "value > '9'")
-    rejects(node, "keys", "max(number)", "GROUP BY key HAVING max(value) > 9")
+    check(node, "SELECT key FROM keys GROUP BY key HAVING max(value) > 9", ("b",))
+    selects(node, "key FROM keys", ["b"], "value > 0 AND CASE WHEN 1 THEN value END > 9", "value > 0 AND (+value) > 9")
+    rejects(node, "keys", "max(number)", "GROUP BY key HAVING max(value) > '9'",
+            "WHERE value > 0 AND (SELECT value FROM keys WHERE key = 'b') > 9")
     expect(len(rows(node, "SELECT random() FROM keys WHERE value != 'text'")) == 2, "a changing result was rejected")
 
 
