@@ -7,7 +7,6 @@
 #include "store/coordination/lock_recovery.h"
 #include "store/coordination/session.h"
 #include "store/coordination/users.h"
-#include "store/coordination/waiter.h"
 #include "store/records/job_holds.h"
 #include "store/schedules/schedule_user.h"
 #include "store/workflows/workflow_job.h"
@@ -159,7 +158,7 @@ static int measure_holds(struct store *s, const struct refound *r, struct old_ho
     ret->grace_ms = measure_grace_ms(&cx, r);
     lock_collect_names(&cx, &ret->names);
     for (size_t at = 0; !ret->names.failed && at < ret->names.len;) {
-        struct old_lock lock = measure_lock(&cx, waiter_next_key(buf_bytes(&ret->names), &at), r);
+        struct old_lock lock = measure_lock(&cx, lock_next_name(&ret->names, &at), r);
         if (bytes_equal(lock.name, bytes_of_text(LOCK_RECOVERY_NAME))) /* The copy is of a recovered cluster. */
             ret->grace_ms = MAX(ret->grace_ms, lock.ms);
         else if (lock.ms > 0)

@@ -9,27 +9,22 @@ constexpr size_t AT_TIME = 8;
 constexpr size_t AT_STAMP_LEN = 16;
 constexpr size_t AT_STAMP = 20;
 
-void version_adoption_put(struct op_context *cx, struct version_moment at)
+void version_adoption_encode(const struct op_context *cx, struct version_moment at, struct buf *ret)
 {
-    struct buf value = {0};
     uint8_t head[AT_STAMP];
     size_t stamp_len = MIN(cx->caller.stamp.len, VERSION_STAMP_BYTES_MAX);
     little_put_u64(head, at.revision);
     little_put_u64(head + AT_TIME, (uint64_t)at.time_ms);
     little_put_u32(head + AT_STAMP_LEN, (uint32_t)stamp_len);
-    buf_append(&value, head, sizeof head);
-    buf_append(&value, cx->caller.stamp.base, stamp_len);
+    buf_append(ret, head, sizeof head);
+    buf_append(ret, cx->caller.stamp.base, stamp_len);
     for (size_t i = 0; i < cx->versions->n_rules; i++) {
         const struct cached_rule *r = &cx->versions->rules[i];
         if (r->rule.database != cx->database || r->parent >= 0)
             continue;
-        buf_append(&value, &(uint8_t){(uint8_t)r->rule.prefix.len}, 1);
-        buf_append(&value, r->rule.prefix.base, r->rule.prefix.len);
+        buf_append(ret, &(uint8_t){(uint8_t)r->rule.prefix.len}, 1);
+        buf_append(ret, r->rule.prefix.base, r->rule.prefix.len);
     }
-    cx->out->failed |= value.failed;
-    space_put(cx, SPACE_JOBS, version_row_key(cx, VERSION_ROW_ADOPTION, 0, bytes_of_text("")), nullptr, VALUE_RAW,
-              buf_bytes(&value), EXPIRY_NEVER);
-    buf_release(&value);
 }
 
 /* The prefixes are borrowed from the row. */

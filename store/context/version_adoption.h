@@ -15,8 +15,8 @@ struct version_adoption {
     uint8_t stamp[VERSION_STAMP_BYTES_MAX]; /* Of the user who has restored the keys. */
 };
 
-/* The keys of the current database, which was empty before, have arrived at this moment. */
-void version_adoption_put(struct op_context *cx, struct version_moment at);
+/* Appends the row's value. The keys of the current database, which was empty before, have arrived at this moment. */
+void version_adoption_encode(const struct op_context *cx, struct version_moment at, struct buf *ret);
 
 /* The functions below invalidate borrowed rows. */
 

@@ -1,7 +1,6 @@
 /* lock_recovery.c - a hold of the recovery is its lock's only holder, and ends by expiring. lock.c then removes it. */
 #include "store/coordination/lock_recovery.h"
 #include "store/base/little.h"
-#include "store/coordination/waiter.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -88,7 +87,7 @@ bool lock_recovery_demand_over(struct op_context *cx)
 /* A walk must not look up other rows. */
 static bool collect_name(void *names, const struct row *row)
 {
-    uint8_t len[WAITER_LENGTH_BYTES];
+    uint8_t len[sizeof(uint32_t)];
     little_put_u32(len, row->key_len);
     return buf_append(names, len, sizeof len) && buf_append(names, row->key, row->key_len);
 }
@@ -97,6 +96,13 @@ void lock_collect_names(struct op_context *cx, struct buf *ret)
 {
     rows_walk_in(cx->rows, SPACE_LOCKS, 0, collect_name, ret);
     cx->out->failed |= ret->failed;
+}
+
+struct bytes lock_next_name(const struct buf *names, size_t *at)
+{
+    struct bytes name = bytes_at(names->base + *at + sizeof(uint32_t), little_u32(names->base + *at));
+    *at += sizeof(uint32_t) + name.len;
+    return name;
 }
 
 static bool is_grace_lock(struct bytes name)
@@ -111,7 +117,7 @@ static void expire_other_holds(struct op_context *cx)
     struct lock_record hold;
     lock_collect_names(cx, &names);
     for (size_t at = 0; !names.failed && at < names.len;) {
-        struct bytes name = waiter_next_key(buf_bytes(&names), &at);
+        struct bytes name = lock_next_name(&names, &at);
         if (is_grace_lock(name) || !find_hold(cx, name, &hold) || !lock_load(cx, name, &l))
             continue;
         hold.until_ms = (int64_t)cx->clock_ms;

@@ -22,5 +22,6 @@ void lock_recovery_precede(struct op_context *cx, struct bytes name, uint32_t pe
  * then, its other holds cannot be broken, because it would take them again. False: the error has been replied. */
 [[nodiscard]] bool lock_recovery_admit_break(struct op_context *cx, struct bytes name);
 
-/* Appends the name of each lock, for waiter_next_key(). */
+/* Appends the name of each lock. The second function reads one, while *at is below the buffer's length. */
 void lock_collect_names(struct op_context *cx, struct buf *ret);
+struct bytes lock_next_name(const struct buf *names, size_t *at);

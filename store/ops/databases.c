@@ -165,7 +165,12 @@ static void record_adoption(struct op_context *cx, const int targets[DATABASES])
         if (targets[i] < 0 || !version_rules_exist_in(cx, (unsigned)targets[i]))
             continue;
         op_enter_database(cx, (unsigned)targets[i]);
-        version_adoption_put(cx, (struct version_moment){revision, jobs_time_ms(cx)});
+        struct buf value = {0};
+        version_adoption_encode(cx, (struct version_moment){revision, jobs_time_ms(cx)}, &value);
+        cx->out->failed |= value.failed;
+        space_put(cx, SPACE_JOBS, version_row_key(cx, VERSION_ROW_ADOPTION, 0, bytes_of_text("")), nullptr, VALUE_RAW,
+                  buf_bytes(&value), EXPIRY_NEVER);
+        buf_release(&value);
     }
 }
 

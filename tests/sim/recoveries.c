@@ -2,7 +2,6 @@
 #include "tests/sim/recoveries.h"
 #include "store/coordination/lock_recovery.h"
 #include "store/coordination/session.h"
-#include "store/coordination/waiter.h"
 #include "store/files/copy.h"
 #include "store/queues/job_queue.h"
 #include "store/schedules/schedule.h"
@@ -39,7 +38,7 @@ static void read_promises(struct op_context *cx, struct promises *p)
     struct lock_record r;
     lock_collect_names(cx, &p->names);
     for (size_t at = 0; at < p->names.len && p->n < LOCKS_MAX; p->n++) {
-        p->locks[p->n].name = waiter_next_key(buf_bytes(&p->names), &at);
+        p->locks[p->n].name = lock_next_name(&p->names, &at);
         bool more = lock_load(cx, p->locks[p->n].name, &l) && lock_first_holder(cx, &l, &r);
         for (; more; more = lock_next(cx, &l, &r))
             if (promised_until_ms(cx, &r) > p->locks[p->n].until_ms)
