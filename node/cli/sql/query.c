@@ -1,6 +1,6 @@
 /* query.c - the query is compiled while the tables are empty, so a mistake is reported before any data is fetched. */
 #include "node/cli/sql/query.h"
-#include "node/cli/sql/time_expressions.h"
+#include "node/cli/sql/expressions.h"
 #include "store/base/utf8.h"
 #include <regex.h>
 
@@ -40,9 +40,9 @@ static int authorize(void *database, int action, const char *name, const char *v
 {
     struct sql_database *d = database;
     (void)schema, (void)view;
-    if (action == SQLITE_FUNCTION)
+    if (d != nullptr && action == SQLITE_FUNCTION)
         d->calls_typed_function |= sql_text_matches(value, TYPED_FUNCTIONS);
-    if (action == SQLITE_READ && value != nullptr)
+    if (d != nullptr && action == SQLITE_READ && value != nullptr)
         note_column(d, name, value);
     bool is_denied = action == SQLITE_ATTACH || (action == SQLITE_PRAGMA && strcasecmp(name, "table_info") != 0);
     return is_denied ? SQLITE_DENY : SQLITE_OK;
@@ -91,13 +91,14 @@ bool sql_query_prepare(struct sql_database *d, const char *text, sqlite3_stmt **
     sql_collations_watch(d->db, &d->collations);
     if (sqlite3_prepare_v2(d->db, text, -1, ret, &rest) != SQLITE_OK)
         return fail(d);
+    sqlite3_set_authorizer(d->db, authorize, nullptr); /* Building an index reads columns too. */
     if (!sql_collations_add(d->db, &d->collations))
         return sql_database_fail(d);
     if (!sqlite3_stmt_readonly(*ret) || sqlite3_column_count(*ret) == 0 || !is_last_statement(d->db, rest))
         return job_fail(d->job, JOB_USAGE, READ_ONLY);
     if (sqlite3_bind_parameter_count(*ret) > 0)
         return job_fail(d->job, JOB_USAGE, "the query has a parameter such as ? or :name: put text in single quotes");
-    if (d->reads_times && !sql_check_time_expressions(d->job, text))
+    if ((d->reads_times || d->reads_values) && !sql_check_expressions(d->job, text))
         return false;
     /* The authorizer would miss a table that is only joined with USING, but no query can read a table without naming it. */
     for (enum sql_table_id table = 0; table < SQL_TABLES; table++) {

@@ -1,6 +1,6 @@
-/* time_expressions.c - each term of interest is first replaced by one control character. One expression for all of it
+/* expressions.c - each term of interest is first replaced by one control character. One expression for all of it
  * would take the C library minutes to compile. */
-#include "node/cli/sql/time_expressions.h"
+#include "node/cli/sql/expressions.h"
 #include <regex.h>
 #include <stdcountof.h>
 #include <stdlib.h>
@@ -11,6 +11,8 @@
 #define COLUMN "\3"
 #define NUMBER "\4"
 #define RESULT "\5"
+#define QUOTED_NUMBER "\6"
+#define VALUE_RESULT "\7"
 
 #define EITHER_ORDER(a, operator, b) a operator b "|" b operator a
 #define COMPARED " *([<>=!]+|(not +)?(in|between( *[" TEXT OTHER_FORM NUMBER "] *and)?))[ (]*"
@@ -21,7 +23,9 @@ static const struct {
     {"[[:space:]]", " "},
     {"\\b(unixepoch *\\(|julianday *\\(|strftime *\\( *'%s')[^()]*\\)", NUMBER},
     {"'[0-9]{4}-[0-9]{2}-[0-9]{2}(T[^']*| [0-9:.]+ ?(Z|UTC|[-+][0-9:]+))'", OTHER_FORM},
+    {"'-?(0|[1-9][0-9]{0,17})(\\.[0-9]+)?'", QUOTED_NUMBER},
     {"'[^']*'", TEXT},
+    {"\\b(min|max|coalesce|ifnull) *\\( *(\\w+\\.)?(value|member|payload|input|result)\\b[^()]*\\)", VALUE_RESULT},
     {"(\\w+\\.)?\"?\\b(time|since|\\w+_at)\\b\"?", COLUMN},
     {"\\b[0-9][0-9.]*", NUMBER},
     {"\\b(min|max|coalesce|ifnull|date|datetime) *\\([^()]*" COLUMN "[^()]*\\)", RESULT},
@@ -36,6 +40,8 @@ static const struct {
     {EITHER_ORDER(RESULT, COMPARED, OTHER_FORM) "|[" COLUMN RESULT "] *(not +)?like *" OTHER_FORM,
      "compares a time as text with a time of another form; convert that time, as in max(time) > "
      "datetime('2026-12-30T14:00:00Z')"},
+    {EITHER_ORDER(VALUE_RESULT, COMPARED, QUOTED_NUMBER),
+     "compares a result that may be a number with text; remove the quotes, as in max(number) > 9"},
 };
 
 /* Replaces each match with the mark and spaces. Returns whether there was any. */
@@ -54,7 +60,7 @@ static bool replace_all(char *text, const char *pattern, char mark)
     return rest != text;
 }
 
-bool sql_check_time_expressions(struct job *job, const char *query)
+bool sql_check_expressions(struct job *job, const char *query)
 {
     char *text = strdup(query);
     const char *advice = nullptr;
