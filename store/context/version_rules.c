@@ -5,8 +5,6 @@
 
 #define RULE_HEAD_BYTES 30
 
-static const uint8_t rules_key[] = {[VERSION_ROW_KIND_AT] = VERSION_ROW_RULES};
-
 void versions_release(struct versions *v)
 {
     buf_release(&v->row);
@@ -124,7 +122,8 @@ bool version_rules_load(struct versions *v, struct rows *rows)
     if (v->is_loaded)
         return true;
     bool may_exist = rows_total(rows, SPACE_JOBS).count > 0;
-    const struct row *row = may_exist ? rows_get_in(rows, SPACE_JOBS, rules_key, sizeof rules_key) : NULL;
+    const struct row *row =
+        may_exist ? rows_get_in(rows, SPACE_JOBS, version_rules_key, sizeof version_rules_key) : NULL;
     buf_release(&v->row);
     v->n_rules = v->n_stopped = 0;
     v->row_version = row == NULL ? 0 : row->version;
@@ -134,38 +133,16 @@ bool version_rules_load(struct versions *v, struct rows *rows)
     return v->is_loaded;
 }
 
-static void rewrite(struct op_context *cx, const struct version_rule *rule, bool removes)
+void version_rules_encode(const struct versions *v, const struct version_rule *rule, bool removes, struct buf *ret)
 {
-    struct versions *v = cx->versions;
-    struct buf value = {0};
     size_t i = 0;
     for (; i < v->n_rules && compare(&v->rules[i].rule, rule->database, rule->prefix) < 0; i++)
-        encode(&v->rules[i].rule, &value);
+        encode(&v->rules[i].rule, ret);
     if (!removes)
-        encode(rule, &value);
+        encode(rule, ret);
     for (; i < v->n_rules; i++)
         if (compare(&v->rules[i].rule, rule->database, rule->prefix) > 0)
-            encode(&v->rules[i].rule, &value);
-    work_add(&cx->work, v->n_rules * WORK_ARGUMENT);
-    const struct bytes key = bytes_at(rules_key, sizeof rules_key);
-    if (value.len > 0)
-        space_put(cx, SPACE_JOBS, key, NULL, VALUE_RAW, buf_bytes(&value), EXPIRY_NEVER);
-    else
-        space_delete(cx, SPACE_JOBS, key, NULL);
-    v->is_loaded = false;
-    cx->out->failed |= value.failed || !version_rules_load(v, cx->rows);
-    v->row_version = *cx->revision; /* Also if the row is gone. */
-    buf_release(&value);
-}
-
-void version_rules_put(struct op_context *cx, const struct version_rule *rule)
-{
-    rewrite(cx, rule, false);
-}
-
-void version_rules_remove(struct op_context *cx, const struct version_rule *rule)
-{
-    rewrite(cx, rule, true);
+            encode(&v->rules[i].rule, ret);
 }
 
 /* ---- The other rows ---- */

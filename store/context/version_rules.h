@@ -16,6 +16,7 @@ enum version_row {
     VERSION_ROW_ADOPTION = 'a',
 };
 #define VERSION_ROW_KIND_AT 8
+static constexpr uint8_t version_rules_key[] = {[VERSION_ROW_KIND_AT] = VERSION_ROW_RULES};
 #define VERSION_FILTER_LOG2 16
 
 struct cached_rule {
@@ -75,7 +76,9 @@ static inline const struct version_rule *version_rule_of(const struct op_context
     return rule != NULL && rule->last > 0 ? rule : NULL;
 }
 bool version_rules_exist_in(const struct op_context *cx, unsigned database);
-/* Adds a rule, or replaces the one with that prefix. */
+/* Appends the value of the row after that rule has been put or removed. */
+void version_rules_encode(const struct versions *v, const struct version_rule *rule, bool removes, struct buf *ret);
+/* version_rule_changes.c: adds a rule, or replaces the one with that prefix. */
 void version_rules_put(struct op_context *cx, const struct version_rule *rule);
 void version_rules_remove(struct op_context *cx, const struct version_rule *rule);
 
