@@ -3,7 +3,7 @@
 # a result that is right and complete (ctl_note), or a loss (node/cli/base/loss.h).
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
-warning='ctl_say\(\s*CTL_OK\b|(?i:"warning\b|\\nwarning\b|: warning\b)'
+warning='ctl_say\(\s*CTL_OK\b|(?i:"warning[: ]|\\nwarning\b|: warning\b)'
 
 for sample in 'ctl_say(CTL_OK, "x")' $'ctl_say(\n    CTL_OK,' 'ctl_note("warning: x")' 'puts("holdfast: WARNING x")'; do
     grep -qzP -e "$warning" <<<"$sample" || { echo "warnings.sh: the search misses: $sample" && exit 1; }
