@@ -94,7 +94,7 @@ static const struct config_setting settings[] = {
      "form an empty cluster, so use this only for disposable clusters. For a first start, create the file 'bootstrap' "
      "in data_dir instead. That file permits one bootstrap within 24 hours, and the node removes it. A node needs "
      "neither to join a cluster.",
-     "yes if all member and client addresses are loopback addresses, except after 'holdfast setup'"},
+     "yes if all member and client addresses are on loopback, except after 'holdfast setup'"},
     {"auto_join", GROUP_JOINING, SETTING_SWITCH, false, FIELD(auto_join), 0, 1, "no",
      "Let a node with an empty data_dir choose how to start, for use in containers. If all nodes in 'members' are "
      "empty, they wait until one of them may bootstrap the cluster (see allow_bootstrap). Otherwise the node joins, "

@@ -26,7 +26,7 @@ TOPICS = {
                    "member leader drain rolling-restart"),
     "users": ("Users and certificates", "manage users, their passwords and TLS certificates", "user cert protect"),
     "backups": ("Backups and migration", "back up, restore, export, import and query data, and recover a lost cluster",
-                "backup restore export import sql recover"),
+                "backup restore export import sql recover resume"),
     "other": ("Other commands", "serve the Lua module, and provide help and shell completion",
               "bridge supervise completion help"),
 }
