@@ -192,6 +192,24 @@ TEST(a_run_waits_for_the_old_holder_of_its_lock)
     assert_contains(run(f, "LOCK LIST MATCH prod"), "waiters: 0, owner: 'waiter'");
 }
 
+TEST(no_old_work_starts_during_the_grace_period)
+{
+    struct coord *f = *state;
+    run(f, "QUEUE PUT q payload");
+    run(f, "SCHEDULE SET s @daily q");
+    run(f, "WORKFLOW START old %" PRIu64, coord_open(f, "worker", 20000));
+    assert_int_equal(recover(f, false).grace_ms, 20000);
+    assert_true(held_run(run(f, "WORKFLOW START new %lld", session)).token > 0);
+    coord_pass(f, 19999);
+    assert_contains(run(f, "WORKFLOW START old %lld", session), "TRYAGAIN");
+    assert_contains(run(f, "QUEUE RESUME q RECOVERED"), "TRYAGAIN");
+    assert_contains(run(f, "SCHEDULE RESUME s"), "TRYAGAIN");
+    coord_pass(f, 1);
+    assert_true(held_run(run(f, "WORKFLOW START old %lld", session)).token > 0);
+    assert_string_equal(run(f, "QUEUE RESUME q RECOVERED"), "1");
+    assert_string_equal(run(f, "SCHEDULE RESUME s"), "1");
+}
+
 int main(void)
 {
     return unit_run(setup, coord_teardown);
