@@ -3,6 +3,8 @@
 #include "node/cli/base/action.h"
 #include "node/cli/base/namespace.h"
 #include "node/cli/base/operator.h"
+#include "node/cli/base/view.h"
+#include "store/codec/recovery_lock.h"
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -98,7 +100,19 @@ static enum ctl_exit break_batch(const struct ctl *ctl, const struct resp_value 
     return status;
 }
 
-static enum ctl_exit break_listed(const struct ctl *ctl, const struct resp_value *list, const char *prefix)
+/* The other locks of a recovery cannot be broken during its grace period. */
+static void move_grace_lock_to_front(struct resp_value *list)
+{
+    for (int64_t i = 1; i < list->n; i++) {
+        const struct resp_value lock = list->parts[i];
+        if (strcmp(view_text(&lock, "name"), LOCK_RECOVERY_NAME) != 0)
+            continue;
+        list->parts[i] = list->parts[0];
+        list->parts[0] = lock;
+    }
+}
+
+static enum ctl_exit break_listed(const struct ctl *ctl, struct resp_value *list, const char *prefix)
 {
     int64_t n_broken = 0;
     ctl_note("locks that start with '%s': %" PRId64, prefix, list->n);
@@ -106,6 +120,7 @@ static enum ctl_exit break_listed(const struct ctl *ctl, const struct resp_value
     if (status != CTL_OK)
         return status;
     operator_audit(ctl->client, "lock break --prefix", prefix);
+    move_grace_lock_to_front(list);
     for (size_t at = 0, n = (size_t)list->n; status == CTL_OK && at < n; at += BREAK_BATCH_MAX)
         status = break_batch(ctl, list->parts + at, n - at < BREAK_BATCH_MAX ? n - at : BREAK_BATCH_MAX, &n_broken);
     if (status != CTL_OK)

@@ -7,6 +7,7 @@ from typing import Any
 import cli
 from cluster import Cluster, expect, wait_for
 from logins import PASSWORD, LockedCluster, new_user
+from recovery import kill_all, recovered
 from wire import Wire
 
 NO, USAGE, REFUSED = 1, 2, 5
@@ -92,3 +93,15 @@ def test_session_kill_never_succeeds_for_a_user_that_it_cannot_find() -> None:
         for verb in "kill", "list":
             run(c, "session", verb, "typo", status=NO, says="cannot check that this user exists", env=as_ops)
             run(c, "session", verb, "ops", env=as_ops)
+
+
+def test_a_prefix_that_covers_the_grace_period_frees_all_locks_of_a_recovery() -> None:
+    with Cluster(1) as c:
+        with c.nodes[0].wire() as w:
+            leave_locks(w, list("acdefghz"))
+            w.call("LOCK", "ACQUIRE", "b", w.call("SESSION", "OPEN", "TTL", DAY_MS))
+        cli.holdfast(c, "backup", "backup.db")
+        kill_all(c)
+        (node,), _ = recovered(c, "backup.db")
+        cli.holdfast(c, "--nodes", node.address(), "lock", "break", "--prefix", "", "--yes")
+        expect(node.call("LOCK", "LIST") == [], "a lock has stayed")
