@@ -36,6 +36,16 @@ void report_advise(struct report *r, const char *format, ...)
     va_end(args);
 }
 
+/* The number is of all users, because no job of a recovered cluster runs until somebody acts. */
+void report_note_paused(struct report *r, int64_t n, const char *options)
+{
+    if (n <= 0)
+        return;
+    report_find(r, FINDING_NOTE, "%" PRId64 " %s paused since a recovery, restore or import", n,
+                n == 1 ? "queue or schedule is" : "queues and schedules are");
+    report_advise(r, "cancel the jobs that must not run again, then run 'holdfast resume%s'", options);
+}
+
 /* ---- One node ---- */
 
 int64_t report_number(const struct report_node *node, const char *key)

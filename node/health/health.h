@@ -94,6 +94,8 @@ void report_judge(struct report *r);
 /* What to do about the last finding. The advice for a note becomes part of its text, because a healthy cluster has no
  * steps to take. */
 [[gnu::format(printf, 2, 3)]] void report_advise(struct report *r, const char *format, ...);
+/* Adds a note if n queues and schedules wait for `holdfast resume`. `options` follows that command in the advice. */
+void report_note_paused(struct report *r, int64_t n, const char *options);
 
 /* A node that reports no cluster identity yet is compared by its cluster id alone. */
 bool report_same_cluster(const struct report_node *a, const struct report_node *b);

@@ -217,17 +217,6 @@ static void add_notes(const struct ctl *ctl, struct report *r, const char *addre
                     listings[listing].plural, listings[listing].cli);
 }
 
-/* This number is of all users, because no job of a recovered cluster runs until somebody acts. */
-static void add_resume_note(struct report *r, const char *info)
-{
-    int64_t n = fields_int(info, "paused_by_recovery");
-    if (n <= 0)
-        return;
-    report_find(r, FINDING_NOTE, "%" PRId64 " %s paused since a recovery, restore or import", n,
-                n == 1 ? "queue or schedule is" : "queues and schedules are");
-    report_advise(r, "cancel the jobs that must not run again, then run 'holdfast resume%s'", namespace_opt_out());
-}
-
 /* Prefers the leader. Returns NULL if the cluster cannot serve a listing. */
 static const struct report_node *choose_node(const struct report *r)
 {
@@ -246,7 +235,7 @@ void job_notes_add(const struct ctl *ctl, struct report *r)
     ask_all(ctl, &info, 1, 2, (const char *const[]){"INFO", "jobs"});
     bool has_info = info.reply != NULL && info.reply->bytes != NULL;
     if (has_info)
-        add_resume_note(r, info.reply->bytes);
+        report_note_paused(r, fields_int(info.reply->bytes, "paused_by_recovery"), namespace_opt_out());
     for (enum listing listing = 0; listing < N_LISTINGS; listing++)
         if (has_info && may_have_notes(node, info.reply->bytes, listing))
             add_notes(ctl, r, node->address, listing);

@@ -8,6 +8,7 @@
 #include "node/server/member/peers/queries.h"
 #include "node/server/member/status/status.h"
 #include "node/server/monitor/info.h"
+#include "node/server/monitor/job_census.h"
 #include "store/base/clock.h"
 #include "store/base/little.h"
 #include <assert.h>
@@ -124,6 +125,9 @@ static void finish_round(struct survey *s)
     }
     add_unmet_members(s);
     report_conclude(r);
+    const struct job_summary *jobs = r->serves ? job_census_read(server_census(s->server)) : nullptr;
+    if (jobs != nullptr)
+        report_note_paused(r, (int64_t)jobs->n_awaiting_resume, "");
 }
 
 /* ---- Asking ---- */

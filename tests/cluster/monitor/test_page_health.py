@@ -158,6 +158,12 @@ def test_a_node_that_resyncs_does_not_take_the_others_for_lost():
         expect("leader unknown" in report["summary"] and "lost" not in json.dumps(report), "%s", report)
 
 
+def test_both_name_the_command_that_ends_the_pause_of_a_recovery():
+    with Scraped(1) as c:
+        c.nodes[0].call("IMPORTJOBS", "KEEP", "PAUSED", "queue", 0, 1, "name", "q")
+        agree(c, c.nodes[0], "good", "'holdfast resume'")
+
+
 def test_an_old_report_is_not_shown_slow():
     with Scraped() as c:
         shown, other = c.followers()
