@@ -471,7 +471,8 @@ static const struct ctl_verb remove_verb = {
     .help = {
         .summary = "Remove a machine from the directory and from client.bundle",
         .details = "To remove the node from the cluster itself, use 'holdfast member remove'. If the node never joined, "
-                   "the cluster rejects its certificate from now on.",
+                   "the cluster rejects its certificate from now on. If the cluster cannot do that yet, the command "
+                   "prints what to run later, and exits with status 1.",
         .timeout = LIVE_TIMEOUT_NOTE,
         .omits_output = true,
         .examples = "holdfast setup remove cluster n4"}};
@@ -533,7 +534,7 @@ const struct ctl_command setup_command = {
                    "HOST is a host name or an IP address, optionally with a port (default: 7401). The node also "
                    "uses that port plus 100 for its peers, and that port plus 200 for the web UI.",
         .exits = "0\tThe command succeeded. A node may still be waiting for a quorum.\n"
-                 "1\tThe node exited after it was started.\n"
+                 "1\tThe node exited after it was started, or the certificate of a removed machine was not revoked.\n"
                  "3\tThe node could not join, because the cluster is unavailable.\n"
                  "5\tThe cluster rejected the node, its certificate or the login, a rotation is replacing the installed "
                  "password, or a recovery would lose data.\n"

@@ -169,6 +169,7 @@ const struct ctl_verb undo_verb = {
         .omits_output = true,
         .examples = "holdfast setup undo cluster",
         .exits = "0\tThe change was taken back.\n"
+                 "1\tThe change was taken back, but the node's certificate was not revoked. Run the printed command.\n"
                  "3\tThe cluster is unreachable or has no quorum. Nothing was changed.\n"
                  "5\tThe change has already reached the cluster. Nothing was changed.\n"
                  "7\tA file could not be written.\n"

@@ -1,6 +1,7 @@
 /* withdrawal.c - a node's certificate may join until its ID, or a higher one, has been a member. So the highest ID of
  * the directory is added to the cluster and removed at once. */
 #include "node/cli/setup/withdrawal.h"
+#include "node/cli/base/loss.h"
 #include "node/cli/base/operator.h"
 #include "node/cli/base/view.h"
 #include <inttypes.h>
@@ -20,6 +21,12 @@ static void advise(const char *id, const char *when)
     printf("If node %s never joined, a copy of its bundle still can. To end that, run %s:\n"
            "  holdfast call MEMBER ADD " NOWHERE " ID %s && holdfast member remove %s\n",
            id, when, id, id);
+}
+
+static void report_not_revoked(const char *id)
+{
+    fflush(stdout);
+    loss_report(CTL_NO, "the directory was changed, but the certificate of node %s was not revoked", id);
 }
 
 /* Sets *ret_id to the node ID in the reply. */
@@ -42,6 +49,7 @@ static enum ctl_exit use_up(const struct ctl *ctl, const struct inventory *v, in
         return status;
     if (next <= highest_listed(&v->roster.machines)) {
         advise(id, "when the other new nodes have joined");
+        report_not_revoked(id);
         return CTL_OK;
     }
     status = change(ctl, 5, (const char *const[]){"MEMBER", "ADD", NOWHERE, "ID", id}, &next);
@@ -61,6 +69,8 @@ enum ctl_exit withdrawal_run(const struct ctl *ctl, const struct live *l, const 
     snprintf(id, sizeof id, "%" PRId64, withdrawn);
     if (!l->has_leader) {
         advise(id, "on a node, once the cluster has a quorum");
+        if (l->is_known) /* Otherwise the cluster may not exist yet. */
+            report_not_revoked(id);
         return CTL_OK;
     }
     enum ctl_exit status = CTL_OK;

@@ -83,7 +83,7 @@ def test_a_machine_that_left_before_it_joined_cannot_join():
             install(m, "n2", "copy", status=REFUSED, says="rejects its certificate")
 
         m.run("holdfast setup add cluster n2; holdfast setup add cluster n3; cp cluster/n3.bundle cluster/copy.bundle")
-        command = m.run("holdfast setup remove cluster n3", says="when the other new nodes").split("  holdfast call")[1]
+        command = m.run("holdfast setup remove cluster n3", 1, "when the other new nodes").split("  holdfast call")[1]
         install(m, "n2", says="as a voter")
         m.on("n1", "holdfast call" + command.splitlines()[0])
         install(m, "n3", "copy", status=REFUSED, says="rejects its certificate")

@@ -97,7 +97,7 @@ def test_a_mistaken_replacement_is_taken_back() -> None:
         s.setup("replace", s.host(1), s.host(3), says="when the new node has caught up")
         s.setup("renew", says="is a healthy voter")
         s.install(0)  # This host now has a profile in which node 2 is replaced.
-        s.setup("undo", s.host(3), says="is a healthy voter")
+        s.setup("undo", s.host(3), status=1, says="is a healthy voter")  # Node 4 has yet to join, so 5 is not revoked.
         s.setup("undo", says=SAME)
         s.expect_no_change("setup", "undo", s.dir, status=INPUT, says="nothing to undo")
         expect(s.ids() == [1, 2, 3] and not s.bundle(3).exists(), "the directory lists %s", s.ids())
