@@ -35,13 +35,19 @@ static bool find_directory(const char *path, char ret[PATH_MAX])
     return true;
 }
 
-bool bare_state_is_in_place(const char *path)
+bool bare_state_is_recovered(const char *path)
 {
     char dir[PATH_MAX], inherited[PATH_MAX + sizeof INHERITED_FILE];
     if (!find_directory(path, dir))
         return false;
     snprintf(inherited, sizeof inherited, "%s" INHERITED_FILE, dir);
-    return has_log_or_runs(dir) || access(inherited, F_OK) == 0;
+    return access(inherited, F_OK) == 0;
+}
+
+bool bare_state_is_in_place(const char *path)
+{
+    char dir[PATH_MAX];
+    return bare_state_is_recovered(path) || (find_directory(path, dir) && has_log_or_runs(dir));
 }
 
 bool bare_state_is_current(const struct server_code *server, const char *path, char error[256])

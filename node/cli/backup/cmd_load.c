@@ -1,4 +1,5 @@
 /* cmd_load.c - import and restore: the records of a source, on their way into a cluster. */
+#include "node/cli/backup/bare_state.h"
 #include "node/cli/backup/errand.h"
 #include "node/cli/backup/job_summary.h"
 #include "node/cli/backup/paused.h"
@@ -66,6 +67,7 @@ static bool on_user(void *ctx, struct bytes name, struct bytes text)
 static bool want_users(struct carry *c, struct loader *l, int64_t backup_age_ms)
 {
     l->users.is_confirmed = on_user;
+    l->users.are_from_recovery = bare_state_is_recovered(c->errand.ctl.argv[0]);
     return loader_users_open(l, backup_age_ms) && (user_record_find(&c->errand.ctl, &c->recorded_users) == CTL_OK ||
                                                    job_fail_reported(c->sink.job, JOB_INPUT));
 }

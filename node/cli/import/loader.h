@@ -8,6 +8,7 @@
 struct loader_users {
     /* Does the cluster's directory have exactly this user? Set it before the source is read. It gets the loader's ctx. */
     bool (*is_confirmed)(void *ctx, struct bytes name, struct bytes text);
+    bool are_from_recovery; /* The source is the result of `recover`, which may have disabled all of them. */
     /* In a dry run, these three describe what would be written. */
     uint64_t n_written, n_replaced;
     struct buf disabled; /* Pieces: the written users that the backup has enabled. The caller releases it. */

@@ -125,7 +125,11 @@ static bool take_user(void *ctx, const struct dump_user *user)
     bool exists = find_existing(l, user->name, &existing);
     if (exists && !l->replaces)
         return leave_out(l, OMIT_USER_EXISTS, user->name);
-    if (exists && user_is_same(text, existing))
+    struct user_draft enabled;
+    const struct bytes stored = text;
+    if (u->are_from_recovery && user_change(stored, bytes_of_text("on"), &enabled) == nullptr)
+        text = bytes_at(enabled.text, enabled.len);
+    if (exists && (user_is_same(text, existing) || user_is_same(stored, existing)))
         return leave_out(l, OMIT_USER_SAME, user->name);
     if (!exists && (uint64_t)l->users.existing->n + ++u->n_new > USERS_MAX)
         return job_fail(l->job, JOB_REFUSED, "the cluster would have too many users (limit: %d)", USERS_MAX);

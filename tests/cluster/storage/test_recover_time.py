@@ -53,6 +53,20 @@ def expect_rejected(c: Cluster, ms: int, *copies: str, says: str) -> str:
     return holdfast(c, "recover", "plan", *copies, "--until", text(ms), status=EXIT_INPUT, says=says)
 
 
+def test_a_restore_from_an_earlier_state_disables_no_user_silently() -> None:
+    with Cluster(1) as c:
+        node = ready(c)
+        for name in "same", "gone":
+            node.call("ACL", "SETUSER", name, "on", ">secret", "~app:*", "+get")
+        holdfast(c, "backup", "backup.db")
+        members = "1=" + node.peer_address()
+        holdfast(c, "recover", "apply", "backup.db", "--clone", "--members", members, "--into", "then")
+        node.call("ACL", "DELUSER", "gone")
+        holdfast(c, "restore", "then/state.db", "--only-users", "--replace", says="holdfast user enable gone")
+        states = {line.split()[1]: line.split()[2] for line in node.call("ACL", "LIST")}
+        expect(states == {b"default": b"on", b"same": b"on", b"gone": b"off"}, "%s", states)
+
+
 def test_times_across_failovers_and_outages() -> None:
     with Cluster() as c:
         marks = []
