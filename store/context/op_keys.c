@@ -282,8 +282,9 @@ void key_set_expiry(struct op_context *cx, struct bytes key, const struct row *o
 {
     bool is_extension =
         old == NULL || expiry.ms == old->expire_ms || (expiry.ms > old->expire_ms && expiry.ms != ROW_NO_EXPIRY);
-    /* Below level 7, heartbeats would displace the other versions. */
-    bool is_recorded = cx->level >= LEVEL_SEVENTH ? old != NULL && expiry.ms != old->expire_ms : !is_extension;
+    /* Below level 7, heartbeats would displace the other versions. From level 7, even an equal deadline is recorded,
+     * because rewriting the row ends a derived version (version_adoption.h). */
+    bool is_recorded = cx->level >= LEVEL_SEVENTH ? old != NULL : !is_extension;
     bool is_version = is_recorded && version_rule_of(cx, key) != NULL;
     if (is_version) {
         version_note_before(cx, key);
