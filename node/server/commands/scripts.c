@@ -172,6 +172,8 @@ static bool has_arity(const struct command_row *row, size_t n, unsigned level)
         return n == 8; /* It had no form with an owner. */
     if (level < LEVEL_FIFTH && strcmp(row->name, "session|list") == 0)
         return n == 2; /* It had no options. */
+    if (level < LEVEL_SEVENTH && (row->op == OP_QUEUE_RESUME || row->op == OP_SCHEDULE_RESUME))
+        return n == 3; /* They had no options. */
     return row->arity >= 0 ? n == (size_t)row->arity : n >= (size_t)-row->arity;
 }
 
