@@ -93,6 +93,12 @@ def test_times_compare_as_moments(node: SharedNode) -> None:
             "GROUP BY queue HAVING max(due_at) > 1798858000", "WHERE unixepoch() - jobs.created_at > 60")
     rejects(node, "versions", "of another form", "GROUP BY key HAVING max(time) >= '2027-01-02T00:00:00Z'",
             "WHERE time LIKE '2027-01-02T1%'", "WHERE datetime(time) < '2027-01-02 10:00:00 +0200'")
+    for query in ("SELECT key, max(time) m FROM versions GROUP BY key HAVING m >= '2027-01-02T00:00:00Z'",
+                  "SELECT 1 FROM (SELECT coalesce(finished_at, due_at) AS t_at FROM jobs) WHERE t_at < '2027-01-02T01'",
+                  "SELECT (SELECT max(time) FROM versions) >= '2027-01-02T00:00:00Z'"):
+        holdfast(node, "sql", query, status=2, says="of another form")
+    check(node, "SELECT max(expires_at) AS last FROM keys WHERE expires_at <= '2100-01-02T00:00:00Z' ORDER BY last",
+          ("2100-01-02 00:00:00.000Z",))
     selects(node, "key FROM keys", ["after", "at"], "unixepoch(expires_at) - 4102531200 >= 0",
             "coalesce(expires_at, '') > datetime('2100-01-02T00:00:00Z')", "expires_at LIKE '2100-01-02%'",
             "date(expires_at, '+1 day') = '2100-01-03'")
@@ -130,7 +136,7 @@ def test_expressions_see_numbers(node: SharedNode) -> None:
     check(node, "SELECT key FROM keys GROUP BY key HAVING max(value) > 9", ("b",))
     selects(node, "key FROM keys", ["b"], "value > 0 AND CASE WHEN 1 THEN value END > 9", "value > 0 AND (+value) > 9")
     rejects(node, "keys", "max(number)", "GROUP BY key HAVING max(value) > '9'",
-            "WHERE value > 0 AND (SELECT value FROM keys WHERE key = 'b') > 9")
+            "WHERE coalesce(value, '') = '9'", "WHERE value > 0 AND (SELECT value FROM keys WHERE key = 'b') > 9")
     expect(len(rows(node, "SELECT random() FROM keys WHERE value != 'text'")) == 2, "a changing result was rejected")
 
 
