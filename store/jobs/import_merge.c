@@ -140,7 +140,7 @@ static bool merge_schedule(struct import_merge *m, const struct job_item *item, 
 {
     if (jobs_record(m->cx, JOB_KIND_SCHEDULE, item->text[FIELD_NAME]) != nullptr) {
         *ret = m->mode.replaces && schedule_import_differs(m->cx, item) ? VERDICT_REPLACED : VERDICT_KEPT;
-        return *ret == VERDICT_KEPT || m->mode.is_dry || schedule_import_definition(m->cx, item);
+        return *ret == VERDICT_KEPT || m->mode.is_dry || schedule_import_definition(m->cx, item, m->pauses);
     }
     struct job_item paused = *item;
     if (m->pauses && !job_item_is_paused_by_command(item))

@@ -79,11 +79,12 @@ static bool job_differs(struct job_queue *q, const struct job *own, const struct
                     own->created_ms != copy->created_ms;
     bool is_reopened = job_state_is_finished(own->state) && own->finished_ms != 0 &&
                        own->finished_ms == copy->finished_ms && own->state != copy->state;
+    bool is_closed = job_state_is_finished(copy->state) && !job_state_is_finished(own->state) && own->retried_ms == 0;
     bool has_other_options = own->priority != copy->priority || own->timeout_ms != copy->timeout_ms ||
                              own->attempts != copy->attempts ||
                              !bytes_equal(job_name_bytes(&own->group), job_name_bytes(&copy->group)) ||
                              !bytes_equal(job_name_bytes(&own->batch), job_name_bytes(&copy->batch));
-    return is_other || is_reopened || has_other_options || own->payload_type != copy->payload_type ||
+    return is_other || is_reopened || is_closed || has_other_options || own->payload_type != copy->payload_type ||
            text_differs(job_queue_text(q, own, JOB_PAYLOAD, &payload), &payload, item, FIELD_PAYLOAD);
 }
 
@@ -136,7 +137,7 @@ static bool would_delete_dead_jobs(struct job_queue *q, const struct job_item *h
 
 enum item_verdict import_judge_settings(struct job_queue *q, const struct job_item *head, struct import_mode mode)
 {
-    bool differs = job_item_is_paused_by_command(head) && q->fields[QUEUE_PAUSED] != PAUSE_BY_COMMAND;
+    bool differs = false;
     for (enum queue_field setting = QUEUE_ATTEMPTS; setting < QUEUE_SETTINGS_END; setting++)
         differs = differs || q->fields[setting] != queue_import_setting(head, setting);
     if (!mode.replaces || !differs)

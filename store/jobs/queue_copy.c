@@ -414,7 +414,5 @@ void queue_merge_settings(struct job_queue *q, const struct job_item *head)
     for (enum queue_field setting = QUEUE_ATTEMPTS; setting < QUEUE_SETTINGS_END; setting++)
         job_queue_configure(q, setting, queue_import_setting(head, setting));
     queue_rate_adjust_period(q);
-    if (job_item_is_paused_by_command(head))
-        q->fields[QUEUE_PAUSED] = PAUSE_BY_COMMAND;
     job_queue_close(q);
 }

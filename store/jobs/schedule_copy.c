@@ -152,11 +152,10 @@ bool schedule_import_differs(struct op_context *cx, const struct job_item *item)
     struct schedule s, own;
     return describe_with_own(cx, item, &s, &own) &&
            (!schedule_has_same_definition(&s, &own) ||
-            !bytes_equal(schedule_payload(cx, s.name), item->text[FIELD_PAYLOAD]) ||
-            (job_item_is_paused_by_command(item) && own.fields[SCHEDULE_PAUSED] != PAUSE_BY_COMMAND));
+            !bytes_equal(schedule_payload(cx, s.name), item->text[FIELD_PAYLOAD]));
 }
 
-bool schedule_import_definition(struct op_context *cx, const struct job_item *item)
+bool schedule_import_definition(struct op_context *cx, const struct job_item *item, bool pauses)
 {
     struct schedule s, own;
     if (!describe_with_own(cx, item, &s, &own))
@@ -166,8 +165,8 @@ bool schedule_import_definition(struct op_context *cx, const struct job_item *it
     schedule_keep_former_queue(cx, &own, &s);
     if (!schedule_has_same_slots(&own, &s))
         schedule_begin_now(cx, &s);
-    if (job_item_is_paused_by_command(item))
-        s.fields[SCHEDULE_PAUSED] = PAUSE_BY_COMMAND;
+    if (pauses && s.fields[SCHEDULE_PAUSED] == PAUSE_NONE)
+        s.fields[SCHEDULE_PAUSED] = PAUSE_BY_RECOVERY;
     const struct user_name user = job_names_user(cx, JOB_KIND_SCHEDULE, s.name);
     if (item->has[FIELD_USER] && !bytes_equal(item->text[FIELD_USER], user_name_bytes(&user)))
         return define_for(cx, &s, item->text[FIELD_PAYLOAD], item->text[FIELD_USER]);

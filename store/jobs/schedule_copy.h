@@ -12,4 +12,4 @@ bool period_claim_import(struct op_context *cx, const struct job_stage *unused, 
 /* For a schedule that exists, from feature level 7. The second gives it the item's definition and user, and keeps its
  * place among the slots. False: the error has been replied. */
 [[nodiscard]] bool schedule_import_differs(struct op_context *cx, const struct job_item *item);
-[[nodiscard]] bool schedule_import_definition(struct op_context *cx, const struct job_item *item);
+[[nodiscard]] bool schedule_import_definition(struct op_context *cx, const struct job_item *item, bool pauses);

@@ -77,7 +77,8 @@ static bool count_next(struct loader *l, enum item_verdict verdict, size_t *at)
         j->n_heads_written[e.kind]++;
         j->n_replaced += verdict == VERDICT_REPLACED;
     }
-    bool is_paused = e.kind == ITEM_SCHEDULE && verdict == VERDICT_ADDED && !e.is_paused_by_command;
+    bool is_paused = e.kind == ITEM_SCHEDULE &&
+                     (verdict == VERDICT_REPLACED || (verdict == VERDICT_ADDED && !e.is_paused_by_command));
     return !is_paused || job_report_pause(l, ITEM_SCHEDULE, name);
 }
 

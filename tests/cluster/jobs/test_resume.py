@@ -95,6 +95,19 @@ def test_an_edited_export_changes_keys_and_takes_no_work_back(node):
     expect(take(node, "pay")["id"] == b"2", "the job that the export lacks")
 
 
+def test_replace_pauses_only_what_it_brings(node):
+    node.call("QUEUE", "PUT", "live", "x", "ID", "a")
+    node.call("QUEUE", "PAUSE", "live")
+    node.call("SCHEDULE", "SET", "s", "@yearly", "live", "PAYLOAD", "old")
+    holdfast(node, "export", "export")
+    node.call("QUEUE", "RESUME", "live")
+    node.call("SCHEDULE", "SET", "s", "@yearly", "live", "PAYLOAD", "new")
+    holdfast(node, "import", "export", "--replace", says="holdfast resume\n")
+    expect(paused(node) == {"s"}, "%s", paused(node))
+    edit(node, '"waiting"', '"canceled"')
+    holdfast(node, "import", "export", "--replace", status=5, says="differ from the cluster's")
+
+
 def test_an_edit_that_would_be_ignored_is_refused(node):
     node.call("QUEUE", "PUT", "q", "first", "ID", "a")
     node.call("WORKFLOW", "CREATE", "pay", "ID", 1)

@@ -54,6 +54,7 @@ def test_an_export_that_is_saved_again_or_filtered_is_imported(node):
                     whole.replace(b"\n", b"\r\n").decode().encode("utf-16"),
                     whole.decode().encode("utf-8-sig"), whole.expandtabs(),
                     b"".join(rewritten)):
+        node.call("QUEUE", "DELETE", "mail", "FORCE")
         said = load(node, content, "--replace", says="jobs read: 100, written: 100")
         expect("warning" not in said and node.call("GET", "b").decode() == "caf\u00e9", "%s", said)
     node.call("FLUSHALL")
