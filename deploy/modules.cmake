@@ -216,8 +216,8 @@ module(node/cli/import store/text store/codec store/dump node/resp node/values n
   node/cli/spawn node/cli/transfer node/cli/fences lib_sqlite lib_xxhash lib_ssl lib_jansson lib_sockets)
 
 # what all CLI commands share: options, errors, tables, JSON output and prompts
-module(node/cli/base store/rows store/files node/resp node/settings node/client node/cli/fences node/cli/import
-  lib_jansson lib_sockets)
+module(node/cli/base store/codec store/rows store/files node/resp node/settings node/client node/cli/fences
+  node/cli/import lib_jansson lib_sockets)
 
 # running a child process, and stopping it and its descendants
 module(node/cli/process node/client node/cli/spawn node/cli/bridge node/cli/base lib_sockets)

@@ -1,6 +1,7 @@
 /* job_notes.c - `INFO jobs` is cheap, but counts the jobs of all users. So it only selects the listings to fetch. The
  * names and their numbers come from the LIST commands, which return what the user may read. */
 #include "node/cli/cluster/job_notes.h"
+#include "node/cli/base/grace.h"
 #include "node/cli/base/namespace.h"
 #include "node/cli/base/view.h"
 #include "node/client/fields.h"
@@ -226,11 +227,25 @@ static const struct report_node *choose_node(const struct report *r)
     return NULL;
 }
 
+static void note_grace_period(const struct ctl *ctl, struct report *r, const char *address)
+{
+    struct ask lock = {.address = address};
+    ask_all(ctl, &lock, 1, countof(grace_request), grace_request);
+    if (grace_left_s(lock.reply) > 0) {
+        report_find(r, FINDING_NOTE, "the recovered cluster grants no lock for another %" PRId64 " s",
+                    grace_left_s(lock.reply));
+        report_advise(r, "if all old clients are stopped, run 'holdfast lock break " LOCK_RECOVERY_NAME "%s'",
+                      namespace_opt_out());
+    }
+    ask_release(&lock, 1);
+}
+
 void job_notes_add(const struct ctl *ctl, struct report *r)
 {
     const struct report_node *node = choose_node(r);
     if (node == NULL)
         return;
+    note_grace_period(ctl, r, node->address);
     struct ask info = {.address = node->address};
     ask_all(ctl, &info, 1, 2, (const char *const[]){"INFO", "jobs"});
     bool has_info = info.reply != NULL && info.reply->bytes != NULL;

@@ -64,9 +64,11 @@ static bool choose_places(struct loader *l, const struct resp_value *rules)
         if (!l->uses[i])
             continue;
         if ((l->places[i] = find_spare(is_taken, rules)) == 0)
-            return job_fail(l->job, JOB_REFUSED,
-                            "the backup uses too many databases for an atomic restore: use 'holdfast recover', "
-                            "or " BY_KEY);
+            return job_fail(
+                l->job, JOB_REFUSED,
+                "the backup uses too many databases for an atomic restore (limit: %d): use 'holdfast recover', "
+                "or " BY_KEY,
+                DATABASES / 2);
         is_taken[l->places[i]] = true;
     }
     return true;

@@ -1,13 +1,14 @@
 #include "node/cli/jobs/resume.h"
+#include "node/cli/base/grace.h"
 #include "node/cli/base/json.h"
 #include "node/cli/base/loss.h"
 #include "node/client/leader_conn.h"
-#include "store/codec/recovery_lock.h"
+#include "store/base/minmax.h"
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <string.h>
-#include <unistd.h>
 
-constexpr unsigned RESUME_TIMEOUT_MS = 60000; /* Longer than the usual grace period after a recovery. */
+constexpr int64_t RESUME_TIMEOUT_MS = 60000;
 
 /* A pass over all queues or all schedules. */
 struct pass {
@@ -19,15 +20,19 @@ struct pass {
     int64_t n_outside; /* Paused by a recovery, but outside the namespace. */
 };
 
+/* A user who may not see the grace period still waits for the usual one. */
 static void prepare_to_wait(const struct ctl *ctl)
 {
-    const char *const argv[] = {"LOCK", "INFO", LOCK_RECOVERY_NAME};
     struct resp_value *lock = nullptr;
-    if (isatty(STDERR_FILENO) && client_call(ctl->client, false, 3, argv, nullptr, &lock) == 0 && view_pairs(lock) > 0)
-        ctl_note("waiting for the recovery's grace period, in which old workers may still be running");
+    client_call(ctl->client, false, countof(grace_request), grace_request, nullptr, &lock);
+    int64_t left_s = grace_left_s(lock), timeout_ms = MIN(RESUME_TIMEOUT_MS + left_s * 1000, INT_MAX);
     resp_value_free(lock);
-    if (!option_given(ctl->options, "timeout") && default_timeout_ms(ctl->options) < RESUME_TIMEOUT_MS)
-        client_set_timeout(ctl->client, RESUME_TIMEOUT_MS);
+    if (left_s > 0)
+        ctl_note("resuming has to wait %" PRId64 " s, because old workers may still be running; if they are stopped, "
+                 "run 'holdfast lock break " LOCK_RECOVERY_NAME "%s'",
+                 left_s, namespace_opt_out());
+    if (!option_given(ctl->options, "timeout") && default_timeout_ms(ctl->options) < timeout_ms)
+        client_set_timeout(ctl->client, (unsigned)timeout_ms);
 }
 
 static bool is_recovered(const struct resp_value *entry)
@@ -197,8 +202,7 @@ static enum ctl_exit cmd_resume(struct ctl *ctl)
     enum ctl_exit status = ctl_check_prefix(option_text(o, "prefix"));
     if (status != CTL_OK)
         return status;
-    if (!is_dry)
-        prepare_to_wait(ctl);
+    prepare_to_wait(ctl);
     const char *prefix = selected_prefix(o);
     if ((status = run_pass(ctl, &queues, prefix)) != CTL_OK || (status = run_pass(ctl, &schedules, prefix)) != CTL_OK)
         return status;
@@ -229,7 +233,7 @@ const struct ctl_command resume_command = {
                    "since the copy are missed, and the schedule's own policy decides which of them get a job.\n"
                    "After a recovery, the command waits until the workers of the old cluster have lost their "
                    "sessions, usually for 10 s.",
-        .timeout = "Wait at most TIME for each request, and for the old workers (default: 60 s).",
+        .timeout = "Wait at most TIME for each request (default: until 60 s after the wait for the old workers).",
         .examples = "holdfast resume --dry-run\n"
                     "holdfast resume",
         .exits = "0\tEverything was resumed, or there was nothing to resume.\n"

@@ -110,9 +110,9 @@ void workflow_note_resumer(const struct ctl *ctl, const struct resp_value *run)
     case RESUMER_WORKER:
         break;
     case RESUMER_PAUSED:
-        ctl_note("workflow '%s' waits because queue '%s' is paused; use 'holdfast queue resume' as a user that may "
+        ctl_note("workflow '%s' waits because queue '%s' is paused; use 'holdfast queue resume %s' as a user that may "
                  "change the queue",
-                 name, queue);
+                 name, queue, queue);
         break;
     case RESUMER_PROGRAM:
         ctl_note("workflow '%s' resumes when a program starts it again", name);

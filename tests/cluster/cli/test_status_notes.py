@@ -74,7 +74,7 @@ def test_runs_schedules_and_idle_queues():
     def answer(args):
         if args[0] == "INFO":
             return answer_info(args)
-        if args[0] == "ACL":
+        if args[0] in ("ACL", "LOCK"):
             return b"*0\r\n"
         entries = listed[args[-1] if args[0] == "WORKFLOW" else args[0]]
         return b"*2\r\n$-1\r\n*%d\r\n" % len(entries) + b"".join(map(flat_map, entries))
