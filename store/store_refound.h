@@ -8,6 +8,9 @@ struct refound {
     struct bytes conf;  /* The members. */
     bool forgets_users; /* Only the default user is left, without a password. */
     bool may_lack_writes;
+    /* Optional. Returns the next batch that the recovery gives up, until the next call. False: there is no more. */
+    bool (*next_later_batch)(void *ctx, struct bytes *ret);
+    void *ctx;
 };
 
 /* The times count from when the new cluster first has a leader. store/coordination/lock_recovery.h has the rules. */

@@ -641,6 +641,18 @@ bool lock_request_queues(const struct command *c)
     return c->n_args == 1 && c->n_nums > NUM_WAIT && c->nums[NUM_WAIT] > 0 && (c->flags & CMD_REENTRANT) == 0;
 }
 
+bool lock_demand_of(const struct command *c, struct lock_demand *ret)
+{
+    bool is_request = (c->op == OP_LOCK_ACQUIRE || c->op == OP_LOCK_REQUEST) && c->n_args > 0 && c->n_nums > NUM_OF;
+    bool is_extension = c->op == OP_LOCK_OWNER_EXTEND && c->n_args > 1 && c->n_nums > NUM_LEASE;
+    if (is_request ? !is_sound(c) : !is_extension || c->args[0].len == 0 || c->args[0].len > LOCK_NAME_BYTES_MAX)
+        return false;
+    *ret = (struct lock_demand){.session = has_owner(c) ? 0 : (uint64_t)c->nums[NUM_SESSION],
+                                .lease_ms = clamp_ms(c->nums[NUM_LEASE]),
+                                .permits = is_request ? (uint32_t)c->nums[NUM_OF] : 0};
+    return true;
+}
+
 const struct op_row lock_ops[] = {
     {OP_LOCK_ACQUIRE, lock_acquire, 1, 1, 6, ANY_KIND, TRAIT_FREES_SPACE},
     {OP_LOCK_RELEASE, lock_release, 1, 1, 2, ANY_KIND, TRAIT_FREES_SPACE},

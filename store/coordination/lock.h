@@ -38,6 +38,15 @@ uint32_t lock_n_waiters(struct rows *rows, struct bytes name);
 /* Would this OP_LOCK_ACQUIRE or OP_LOCK_REQUEST join a queue? False if it does not wait, or may be the holder's reentry. */
 bool lock_request_queues(const struct command *c);
 
+/* What a command asks of the lock c->args[0]: a hold that ends with the session, or else after the lease. */
+struct lock_demand {
+    uint64_t session;
+    int64_t lease_ms;
+    uint32_t permits; /* Of the whole semaphore. */
+};
+/* False: the command neither requests a lock nor extends an owner's lease, or is invalid. */
+bool lock_demand_of(const struct command *c, struct lock_demand *ret);
+
 struct lock;
 /* As lock_load(), and then removes expired records and grants what can be granted. Call lock_save() afterwards. */
 bool lock_open(struct op_context *cx, struct bytes name, struct lock *l);

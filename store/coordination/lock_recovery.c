@@ -34,16 +34,17 @@ static void assign(const struct op_context *cx, struct lock_record *r, int64_t u
     memcpy(r->owner, OWNER, r->owner_len);
 }
 
-void lock_recovery_hold(struct op_context *cx, struct bytes name, uint32_t permits, int64_t until_ms)
+bool lock_recovery_hold(struct op_context *cx, struct bytes name, uint32_t permits, int64_t until_ms)
 {
     struct lock l;
     if (lock_row(cx->rows, name) != nullptr || !lock_load(cx, name, &l))
-        return;
+        return false;
     struct lock_record r = {.token = ++*cx->revision, .permits = permits, .depth = 1, .holds = true};
     assign(cx, &r, until_ms);
     l.permits = permits;
     lock_add(cx, &l, &r);
     lock_save(cx, &l);
+    return true;
 }
 
 void lock_recovery_precede(struct op_context *cx, struct bytes name, uint32_t permits)

@@ -9,8 +9,8 @@
 #include "store/codec/recovery_lock.h"
 #include "store/coordination/lock_rows.h"
 
-/* Does nothing if the lock has a holder. `permits` is 0 unless the lock is a semaphore. */
-void lock_recovery_hold(struct op_context *cx, struct bytes name, uint32_t permits, int64_t until_ms);
+/* `permits` is 0 unless the lock is a semaphore. False: the lock has a holder. */
+bool lock_recovery_hold(struct op_context *cx, struct bytes name, uint32_t permits, int64_t until_ms);
 /* Call it before a request for the lock. No lock may be open. */
 void lock_recovery_precede(struct op_context *cx, struct bytes name, uint32_t permits);
 /* During the grace period, makes a hold that is being released the recovery's, and saves the lock. */

@@ -245,6 +245,8 @@ static enum ctl_exit prepare(struct recovery *v)
     b->successor = choose_successor(v);
     b->handoff.has_old_users = !plan_source(&v->plan)->is_directory || option_given(v->options, "until");
     b->highest_id = highest_id(v);
+    b->copies = v->all;
+    b->n_copies = v->n;
     rebuild_read_policy(b);
     return recovery_losses_foresee(v);
 }

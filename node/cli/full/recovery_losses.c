@@ -1,5 +1,6 @@
 /* recovery_losses.c - all losses are reported at once, because one option accepts them all. */
 #include "node/cli/full/recovery_losses.h"
+#include "node/cli/backup/bare_state.h"
 #include "node/cli/base/loss.h"
 #include <inttypes.h>
 #include <stdarg.h>
@@ -32,6 +33,12 @@ static void judge_missing(struct verdict *verdict, const struct plan *p)
         foresee(verdict,
                 "other nodes have rejected %s, because it lacks writes that its node had acknowledged. The "
                 "directory of another node may have them",
+                plan_source(p)->path);
+    else if (!plan_source(p)->is_directory && plan_source(p)->copy.made_s == 0 &&
+             !bare_state_is_in_place(plan_source(p)->path))
+        foresee(verdict,
+                "%s was not made by 'holdfast backup', and may lack writes from before it was copied. The node's whole "
+                "data directory has them",
                 plan_source(p)->path);
 }
 

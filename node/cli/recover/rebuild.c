@@ -10,6 +10,7 @@
 #include "store/base/entropy.h"
 #include "store/base/file.h"
 #include "store/base/minmax.h"
+#include "store/base/minmax.h"
 #include "store/base/text_file.h"
 #include "store/codec/revision.h"
 #include "store/dump/clean_copy.h"
@@ -202,6 +203,33 @@ static bool replay(struct rebuild *b, struct store *s)
     return ok;
 }
 
+/* The entries after the plan's index, in one log after the other. */
+struct later_entries {
+    const struct rebuild *rebuild;
+    size_t copy;
+    uint64_t index; /* Of the last entry that was read from that copy, or 0. */
+    struct log_entry entry;
+};
+
+static bool next_later_batch(void *ctx, struct bytes *ret)
+{
+    struct later_entries *at = ctx;
+    const struct rebuild *b = at->rebuild;
+    for (; at->copy < b->n_copies; at->copy++, at->index = 0) {
+        struct log *log = b->copies[at->copy].log;
+        while (log != nullptr &&
+               (at->index = MAX(MAX(at->index, b->plan->index) + 1, log_first(log))) <= log_last(log)) {
+            blob_unref(at->entry.blob);
+            at->entry = (struct log_entry){};
+            if (log_read(log, at->index, &at->entry) != 0 || at->entry.type != LOG_COMMAND)
+                continue;
+            *ret = bytes_at(at->entry.blob->bytes + at->entry.offset, at->entry.len);
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool refound(struct rebuild *b, struct store *s)
 {
     struct replica_member members[CONFIG_MEMBERS_MAX];
@@ -219,12 +247,16 @@ static bool refound(struct rebuild *b, struct store *s)
     b->old_level = store_level(s);
     const struct remains *source = plan_source(b->plan);
     int64_t made_ms = copy_made_ms(source->has_state ? source->state_path : source->path, &source->copy);
+    struct later_entries later = {b};
     const struct refound r = {.revision = revision_after_restore(store_revision(s), made_ms, clock_wall_ms()),
                               .identity = identity | 1,
                               .conf = bytes_at(conf->bytes, conf->len),
                               .forgets_users = b->forgets_users,
-                              .may_lack_writes = !b->plan->is_complete};
+                              .may_lack_writes = !b->plan->is_complete,
+                              .next_later_batch = next_later_batch,
+                              .ctx = &later};
     int rc = store_refound(s, &r, &b->holds);
+    blob_unref(later.entry.blob);
     blob_unref(conf);
     return store_ok(b, s, rc);
 }

@@ -11,6 +11,8 @@
 
 struct rebuild {
     const struct plan *plan;
+    const struct remains *copies; /* Their later log entries show locks that the plan lacks. */
+    size_t n_copies;
     const char *into;    /* Empty, not there, or left by a rebuild that was broken off. */
     struct join join;    /* node_id is the only voter, the other members are learners. cluster_id is filled in. */
     uint64_t highest_id; /* Of any node of the old cluster. With old users, some more IDs are skipped. */

@@ -1,6 +1,7 @@
 """A recovered state is safe however it is started: old locks stay held, jobs are paused and old users disabled."""
 import os
 import re
+import shutil
 import signal
 import subprocess
 from pathlib import Path
@@ -13,6 +14,7 @@ from logins import PASSWORD, LockedCluster, set_user, stranger
 from recordings import archive_path, releases_from, unpack
 from recovery import GRACE_LOCK, kill_all, recovered
 from releases import LAST, release_build
+from replies import fields
 
 EXIT_REFUSED = 5
 ADMIN = {"HOLDFAST_PASSWORD": PASSWORD}
@@ -39,6 +41,27 @@ def test_a_lease_outlasts_the_recovery() -> None:
         expect(holder(node, "deploy") is None and holder(node, "other"), "only the old lock must be held")
 
 
+def test_a_lease_after_the_recovered_index_counts_too() -> None:
+    with Cluster(1) as c:
+        c.nodes[0].call("SET", "k", "before")
+        index = c.nodes[0].info()["applied_index"]
+        holdfast(c, "lock", "acquire", "deploy", "--owner", "first", "--ttl", "300s")
+        holder(c.nodes[0], "of a session")
+        said = recover_in_place(c, c.nodes[0].dir, "--until", index)
+        expect("old holders: 2, for up to 1h" in said, "%s", said)
+        c.nodes[0].start()
+        left_ms = fields(fields(c.wait_ready().call("LOCK", "INFO", "deploy"))["holders"][0])["left"]
+        expect(200_000 < left_ms <= 300_000, "the lease has %d ms left", left_ms)
+
+
+def test_a_bare_copy_of_the_state_file_is_a_loss() -> None:
+    with Cluster(1) as c:
+        c.nodes[0].call("SET", "k", "acknowledged")
+        c.nodes[0].kill(signal.SIGTERM)
+        shutil.copy(Path(c.nodes[0].dir, "state.db"), Path(c.dir, "copy.db"))
+        holdfast(c, "recover", "plan", "copy.db", status=EXIT_REFUSED, says="was not made by 'holdfast backup'")
+
+
 def test_a_backup_begins_with_a_grace_period_and_paused_jobs() -> None:
     with Cluster(1) as c:
         old = c.nodes[0]
@@ -51,6 +74,8 @@ def test_a_backup_begins_with_a_grace_period_and_paused_jobs() -> None:
         session = node.call("SESSION", "OPEN")
         expect(holder(node, "granted after the backup") is None, "a lock was granted")
         expect(node.call("QUEUE", "TAKE", "charges", session) is None, "a job ran again")
+        holdfast(c, "status", says="grants no lock for another")
+        holdfast(c, "resume", "--dry-run", says="resuming has to wait")
         for command in re.findall(f"holdfast (lock break {GRACE_LOCK}|resume)", said):
             holdfast(c, *command.split())
         expect(holder(node, "known") and node.call("QUEUE", "TAKE", "charges", session), "the advice fails: %s", said)
