@@ -12,7 +12,7 @@ USAGE = 2
 # These examples need other nodes, a past, or a particular session, lock or step. All others must succeed on one node.
 NEED_MORE = re.compile(r"holdfast (member (?!list|token|relocate)|leader|drain|session (info|close)|lock (info|break)"
                        r"|rolling-restart --restart|setup (start|stop|restart)|workflow skip"
-                       r"|\w+ delete --prefix|revert --prefix|get \S+ --at)")
+                       r"|revert --prefix|get \S+ --at)")
 
 
 def tool(*words: str) -> subprocess.CompletedProcess[str]:
