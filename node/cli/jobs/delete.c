@@ -91,7 +91,7 @@ static enum ctl_exit delete_prefix(const struct ctl *ctl, struct deletion *d, co
     else
         printf("%ss deleted: %" PRId64 "\n", d->command, d->n_deleted);
     if (status != CTL_OK || d->n_kept == 0)
-        return status == CTL_OK && d->n_deleted == 0 ? job_call_require_prefix(ctl, prefix) : status;
+        return status;
     return ctl_say(CTL_REFUSED, "REFUSED %ss with unfinished work: %" PRId64 "; use --force to delete them too",
                    d->command, d->n_kept);
 }

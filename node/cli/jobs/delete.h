@@ -6,7 +6,7 @@
 #define OPTION_DELETE_PREFIX \
     {"prefix", "TEXT", \
      .help = "Delete all whose names start with TEXT, one at a time, and print their number. On a terminal, ask " \
-             "first. The exit status is 1 if no name starts with TEXT."}, \
+             "first."}, \
     OPTION_YES
 // clang-format on
 

@@ -59,5 +59,4 @@ def test_bulk_deletions_need_consent(node: SharedNode, sh: Shell) -> None:
     on_terminal(node, "n", "schedule delete --prefix a: --yes")
     same(sh("workflow", "delete", "--prefix", "a:", "--state", "done"), "workflows deleted: 0\n")
     same(sh("workflow", "delete", "--prefix", "a:"), "workflows deleted: 1\n")
-    for kind in ("queue", "schedule", "workflow"):
-        sh(kind, "delete", "--prefix", "a:", status=NO, error="has a name that starts with 'a:'")
+    sh("workflow", "retry", "--state", "stopped", "a:", status=NO, error="has a name that starts with 'a:'")
