@@ -184,12 +184,12 @@ int store_refound(struct store *s, const struct refound *r, struct refound_holds
     int rc = r->forgets_users && rows_total(s->rows, SPACE_USERS).count > 0 ? forget_users(s) : 0;
     if (rc == 0)
         rc = old_holds_measure(s, r, &old);
-    s->identity = (struct cluster_identity){r->identity, s->applied + 1};
     s->revision = r->revision;
     s->is_recovering = true;
     if (rc == 0)
         rc = end_clients(s);
     s->is_recovering = false;
+    s->identity = (struct cluster_identity){r->identity, s->applied}; /* The old one has named the waiters' queues. */
     if (rc == 0)
         rc = take_over(s, &old, ret);
     old_holds_release(&old);
