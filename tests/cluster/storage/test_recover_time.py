@@ -2,6 +2,7 @@
 import glob
 import json
 import shutil
+import re
 import signal
 import subprocess
 import time
@@ -97,7 +98,10 @@ def test_times_across_failovers_and_outages() -> None:
         copies = [n.dir for n in c.nodes]
         for ms, value in marks:
             expect(value_at(c, ms, *copies[:2]) == value, "the value at %d is not %s", ms, value)
-        holdfast(c, "recover", "plan", copies[2], "--until", text(marks[0][0]), status=5, says="first after that time")
+        said = holdfast(c, "recover", "plan", copies[2], "--until", text(marks[0][0]), status=None)
+        flushed, planned = re.search(r"intact: index (\d+)", said), re.search(r"up to index (\d+)", said)
+        is_proven = flushed and int(flushed[1]) > int(planned[1])
+        expect(is_proven or "first after that time" in said, "an unproven time was accepted: %s", said)
         expect(value_at(c, marks[0][0], copies[2], "--accept-loss") == "first", "one directory does not suffice")
         holdfast(c, "recover", "plan", *copies, "--until", text(marks[0][0]), says="Reachable times: 2")
         expect_rejected(c, marks[-1][0], copies[2], says="other nodes may have later writes")

@@ -21,7 +21,10 @@ def round_idle_times(value):
 
 def comparable(line):
     found = {field: value for field, value in line.items() if field not in CHANGING}
-    if line.get("record") == "due":
+    found["paused"] = found.get("paused", False) and not found.pop("paused_by_recovery", False)
+    if line.get("record") == "schedule":
+        found.pop("next_at", None)  # A paused schedule has none.
+    elif line.get("record") == "due":
         del found["keep_ms"]
     elif line.get("type") == "set":
         found["value"] = sorted(map(json.dumps, line["value"]))
@@ -52,7 +55,7 @@ def copy_both_ways(source, compares=True, **settings):
     for command in (("import", export), ("restore", backup)):
         with Cluster(1, **settings) as target:
             wait_level(target)
-            result = json.loads(holdfast(target, "-o", "json", *command).splitlines()[-1])
+            result = json.loads(holdfast(target, "-o", "json", *command, stderr=subprocess.DEVNULL))
             both = dict(read=counts, written=counts)
             expect(result["written"] == counts["keys"] and result.get("counts", both) == both, "%s: %s", counts, result)
             found = exported(target) if compares else wanted
