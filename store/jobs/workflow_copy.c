@@ -2,7 +2,6 @@
  * if the worker's session had ended. */
 #include "store/jobs/workflow_copy.h"
 #include "store/queues/job_links.h"
-#include "store/workflows/carried_locks.h"
 #include "store/workflows/workflow_ending.h"
 #include "store/workflows/workflow_job.h"
 #include "store/workflows/workflow_locks.h"
@@ -465,19 +464,14 @@ bool workflow_import_commit(struct op_context *cx, const struct job_stage *stage
 {
     struct workflow w;
     struct workflow_step last;
-    struct carried_locks carried;
     if (!demand_consistent(cx, stage, head))
         return false;
-    bool replaces = workflow_open(cx, head->text[FIELD_NAME], &w);
-    carried_locks_take(&w, &carried);
-    if (replaces) {
+    if (workflow_open(cx, head->text[FIELD_NAME], &w)) { /* Only below feature level 7. */
         workflow_delete(&w);
         workflow_open(cx, head->text[FIELD_NAME], &w);
     }
-    if (!workflow_demand_creation(&w)) {
-        carried_locks_give(&w, &carried); /* Releases them all. */
+    if (!workflow_demand_creation(&w))
         return false;
-    }
     if (stage->n_parts > 0)
         take_stage(&w, stage);
     describe_run(&w, head);
@@ -489,7 +483,6 @@ bool workflow_import_commit(struct op_context *cx, const struct job_stage *stage
         workflow_interrupt(&w, bytes_of_text("the workflow was restored from a copy"));
     if (cx->level >= LEVEL_FIFTH)
         workflow_locks_rebuild(&w, w.run.n_steps + 1);
-    carried_locks_give(&w, &carried);
     if (w.run.state == WORKFLOW_STOPPED)
         workflow_locks_restore(&w);
     workflow_settle(&w);

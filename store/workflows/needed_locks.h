@@ -23,6 +23,3 @@ bool needed_locks_find(struct workflow *w, struct bytes name, struct workflow_st
 /* The first lock that has been granted or taken away, or could not be requested, and its step. */
 bool needed_locks_find_change(struct workflow *w, struct needed_locks *locks, struct needed_lock **ret_lock,
                               struct workflow_step *ret);
-
-/* workflow_lock_grants.c: the run has got the lock under lock->token. The caller stores the list. */
-void workflow_locks_record_grant(struct workflow *w, struct needed_lock *lock, struct workflow_step *step);

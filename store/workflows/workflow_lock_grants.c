@@ -15,7 +15,8 @@ void workflow_locks_reuse(struct workflow *w, const struct workflow_step *kept, 
     workflow_finish_step(w, step, STEP_SKIPPED);
 }
 
-void workflow_locks_record_grant(struct workflow *w, struct needed_lock *lock, struct workflow_step *step)
+/* The run has got the lock under lock->token. The caller stores the list. */
+static void record_grant(struct workflow *w, struct needed_lock *lock, struct workflow_step *step)
 {
     char token[NUMBER_INT_BYTES_MAX];
     lock->is_granted = true;
@@ -60,7 +61,7 @@ static void request(struct workflow *w, bool only_restores)
         if (needed_lock_standing(w, lock, &step) != LOCK_HELD)
             break;
         if (!lock->is_granted)
-            workflow_locks_record_grant(w, lock, &step);
+            record_grant(w, lock, &step);
     }
     for (; i < locks.n; i++)
         reopen_step(w, &locks.at[i]);
@@ -107,7 +108,7 @@ void workflow_locks_update(struct workflow *w)
     if (is_too_late)
         lock_run_release(w->cx, job_name_bytes(&step.name), lock->token);
     if (!is_too_late && needed_lock_standing(w, lock, &step) == LOCK_HELD)
-        workflow_locks_record_grant(w, lock, &step);
+        record_grant(w, lock, &step);
     else
         stop_without(w, lock, &step);
     needed_locks_store(w, &locks);
