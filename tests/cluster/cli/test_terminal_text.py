@@ -111,6 +111,11 @@ def test_jobs_are_escaped() -> None:
         everywhere(c, "import", "all.json", shows="")
 
 
+def without_times(table: bytes) -> bytes:
+    """Times have milliseconds now, which also widens their columns."""
+    return re.sub(rb"  +", b"  ", re.sub(rb"\d{4}-\d\d-\d\d \d\d:[\d:.]+( UTC| [-+]\d{4})?", b"TIME", table))
+
+
 def test_a_pipe_gets_the_data_as_from_the_last_release_slow(node) -> None:
     old = os.path.join(release_build(LAST), "holdfast")
     for words in (("SET", NAME, TEXT), ("SET", TEXT, TEXT), ("HSET", "hash", NAME, NAME), ("RPUSH", "list", NAME)):
@@ -120,7 +125,7 @@ def test_a_pipe_gets_the_data_as_from_the_last_release_slow(node) -> None:
     piped(node, "workflow", "start", "w", VALUE)
     for words in (("keys",), ("keys", "-o", "json"), ("get", "hash"), ("get", "list"), ("get", TEXT, "-o", "json"),
                   ("queue", "jobs", NAME), ("schedule", "list"), ("workflow", "list")):
-        now, then = piped(node, *words), piped(node, *words, program=old)
+        now, then = (without_times(piped(node, *words, program=program)) for program in (HOLDFAST, old))
         expect(now == then, "%a: %a, but %s printed %a", words, now, LAST, then)
     names = [piped(node, "lock", NAME, "--", program, "lock", "list").splitlines()[-1].split()[0]
              for program in (HOLDFAST, old)]

@@ -182,7 +182,8 @@ def test_from_redis(node):
         want = holdings(node)
         wire.pipeline([("PFADD", "sparse", *range(50)), ("PFADD", "dense", *range(9000))])
         counts = [wire.call("PFCOUNT", key) for key in ("sparse", "dense")]
-        wire.pipeline([("SELECT", 16), ("SET", "far", "a"), ("SAVE",)])
+        wire.pipeline([("SELECT", 16), ("SET", "far", "a")])
+        wire.call("SAVE")  # Within the pipeline, the AOF would be written after the dump.
         holdfast(node, "import", "redis://127.0.0.1:%d" % port, status=8, says="NOAUTH")
         holdfast(node, "import", "dump.rdb", status=8, says="'far' is in database 16")
         aof = "appendonlydir/appendonly.aof.1.incr.aof"

@@ -342,7 +342,7 @@ def test_dumps_as_people_make_them():
 
         r.pipeline([("SET", "brief", 1, "PX", 500), ("SAVE",)])
         wait_for(lambda: not r.call("EXISTS", "brief"), 20, "the expiry")
-        result = answer(c, "import", os.path.join(r.dir, "dump.rdb"), "--replace")
+        result = answer(c, "import", os.path.join(r.dir, "dump.rdb"), "--replace", "--accept-loss")  # The AOF has the expiry.
         expect(left_out(result)["expired"][0] == 1, "%s", result)
 
 
