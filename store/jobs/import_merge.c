@@ -52,7 +52,7 @@ static bool merge_queue_part(struct import_merge *m, struct job_stage *stage, co
     if (part->kind == ITEM_JOB || earlier_parts == 0)
         stage->numbers[STAGED_HAS_LAST_JOB] = part->kind == ITEM_JOB ? *ret == VERDICT_ADDED : !merges;
     bool is_empty_batch = part->kind == ITEM_BATCH && part->has[FIELD_KEEP];
-    if (is_empty_batch ? merges && !m->mode.replaces : !stage->numbers[STAGED_HAS_LAST_JOB])
+    if (!is_empty_batch && !stage->numbers[STAGED_HAS_LAST_JOB])
         return true;
     bool is_work = part->kind == ITEM_JOB && !job_state_is_finished((enum job_state)part->number[FIELD_STATE]);
     if (merges && is_work && !pause_queue(m, q.name))

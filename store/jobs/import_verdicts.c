@@ -94,7 +94,7 @@ static enum item_verdict judge_job_of_run(struct job_queue *q, const struct job 
 {
     struct workflow w;
     if (!workflow_open(q->cx, item->text[FIELD_RUN], &w))
-        return mode.is_dry || (mode.replaces && !has_deleted_jobs(q)) ? VERDICT_ADDED : VERDICT_KEPT;
+        return mode.is_dry || !has_deleted_jobs(q) ? VERDICT_ADDED : VERDICT_KEPT;
     bool is_outdated = workflow_state_is_finished(w.run.state) && !job_state_is_finished(job->state);
     return is_outdated || !workflow_job_is_tied(&w, q->name, job) ? VERDICT_KEPT : VERDICT_ADDED;
 }
@@ -113,13 +113,11 @@ enum item_verdict import_judge_job(struct job_queue *q, const struct job_item *i
         return VERDICT_ADDED;
     if (job.flags & JOB_IS_RUN)
         return judge_job_of_run(q, &job, item, mode);
-    if (!mode.replaces)
-        return VERDICT_KEPT;
     if (job_holds_unique_key(&job) && job_queue_find_unique(q, job_name_bytes(&job.unique), &own))
-        return VERDICT_DIFFERS; /* Adding it would cancel the cluster's job. */
+        return mode.replaces ? VERDICT_DIFFERS : VERDICT_KEPT; /* Adding it would cancel the cluster's job. */
     if (!may_have_forgotten_job(q, item))
         return VERDICT_ADDED;
-    return job.state == JOB_DONE || job.state == JOB_CANCELED ? VERDICT_KEPT : VERDICT_MAY_BE_DONE;
+    return job.state == JOB_DONE || job.state == JOB_CANCELED || !mode.replaces ? VERDICT_KEPT : VERDICT_MAY_BE_DONE;
 }
 
 /* ---- Settings ---- */

@@ -7,7 +7,7 @@
 #include "store/queues/job_queue.h"
 
 struct import_mode {
-    bool replaces; /* Otherwise a queue that has had jobs gets only those that a run is waiting for. */
+    bool replaces; /* Settings and schedules are overwritten, and an edit of a job or run is reported. */
     bool is_dry;   /* The earlier records of the import have not been written. */
 };
 

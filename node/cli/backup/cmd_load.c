@@ -195,10 +195,10 @@ static enum ctl_exit cmd_restore(struct ctl *ctl)
     {"skip", .help = "Leave out and report what cannot be copied intact, instead of failing."}
 #define JOBS_MOVE_FORWARD \
     "Queues and schedules come back paused, until you run 'holdfast resume'. A job or run that the cluster has is " \
-    "never changed. --replace overwrites the settings of queues and the definitions of schedules, and adds the " \
-    "jobs that an existing queue lacks. It pauses a schedule that it overwrites, and a queue that gets a job. An " \
-    "edited job or run, or one that retention may " \
-    "have deleted after it ran, is refused unless you use --skip. To take a queue or run back, delete it first.\n"
+    "never changed. An existing queue gets the jobs that it lacks, and is then paused. --replace overwrites the " \
+    "settings of queues and the definitions of schedules, and pauses such a schedule. It refuses an edited job or " \
+    "run, and one that retention may have deleted after it ran, unless you use --skip. To take a queue or run back, " \
+    "delete it first.\n"
 #define OPTION_ALLOW_EMPTY {"allow-empty", .help = "Exit with status 0 if the source has nothing to load."}
 
 const struct ctl_command restore_command = {

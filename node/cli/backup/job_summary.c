@@ -14,9 +14,9 @@ void job_summary_print(const struct loader *l)
         printf("settings of queues and definitions of schedules replaced: %" PRIu64 "%s\n", j->n_replaced, dry);
     if (j->n > j->n_written)
         printf("existing " JOB_KINDS " kept: %" PRIu64 "%s\n", j->n - j->n_written,
-               l->replaces ? "" : " (use --replace to add missing jobs, and to overwrite settings)");
+               l->replaces ? "" : " (use --replace to overwrite settings)");
     if (j->n_jobs_kept > 0)
-        printf("jobs not written, because the cluster's stay: %" PRIu64 "\n", j->n_jobs_kept);
+        printf("jobs not written, because the cluster has or had them: %" PRIu64 "\n", j->n_jobs_kept);
     if (n_queues + n_schedules > 0)
         printf("queues paused: %zu, schedules paused: %zu%s\n", n_queues, n_schedules, dry);
 }

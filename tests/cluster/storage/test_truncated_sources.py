@@ -43,7 +43,7 @@ def test_an_export_that_is_cut_anywhere_is_rejected(node):
     expect(node.call("DBSIZE") == 0 and node.call("QUEUE", "INFO", "mail") is None,
            "something was written")
     load(node, b"".join(lines[:43]), "--partial", says="jobs read: 40, written: 40")
-    load(node, whole, says="jobs read: 100, written: 0")
+    load(node, whole, says="jobs read: 100, written: 60")
 
 
 def test_an_export_that_is_saved_again_or_filtered_is_imported(node):
