@@ -147,7 +147,7 @@ def test_a_node_that_holds_the_level_starts_on_the_recovered_state() -> None:
         expect(wait_level(c).call("APPEND", "k", "w") == 2, "the key")
 
 
-def test_a_directory_that_the_last_release_has_recovered() -> None:
+def test_a_directory_that_the_last_release_has_recovered_slow() -> None:
     with Cluster(1, feature_level_max=NEWEST_LEVEL - 1) as c:
         node = wait_level(c, NEWEST_LEVEL - 1)
         node.call("SET", "k", "v")
