@@ -673,7 +673,18 @@ static void judge_level(struct report *r)
     const struct report_node *reporter = find_level_reporter(r);
     int64_t holder = report_number(reporter, "feature_level_held_by");
     int64_t level = report_number(&r->nodes[r->leader], "feature_level");
-    if (holder == 0)
+    int64_t removed = report_number(reporter, "feature_level_held_for");
+    if (removed != 0) {
+        report_find(r, FINDING_NOTE,
+                    "the feature level stays at %" PRId64 " of %" PRId64 ", because the members have taken over the "
+                    "hold (feature_level_max) of the removed node %" PRId64,
+                    level, report_number(reporter, "feature_level_known"), removed);
+        report_advise(r,
+                      "to end the hold, and with it the way back to 0.%" PRId64 ", run: holdfast call CONFIG SET "
+                      "feature_level_max 0",
+                      level);
+    }
+    if (holder == 0 || (removed != 0 && holder == reporter->id))
         return;
     report_find(r, level < LEVEL_SERVED ? FINDING_WRONG : FINDING_NOTE,
                 "the feature level stays at %" PRId64 " of %" PRId64

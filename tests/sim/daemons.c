@@ -117,6 +117,7 @@ void daemons_lift_level(void)
     for (struct sim_node *n = nodes; n < nodes + n_nodes; n++) {
         n->level_max = LEVEL_NEWEST;
         __real_levels_limit(&n->cluster->levels, 0);
+        levels_end_orphan(&n->cluster->levels);
     }
 }
 

@@ -653,6 +653,7 @@ int cluster_open(struct cluster *c, const struct cluster_options *o, char error[
     open_member_changes(c, o);
     open_compare(c);
     c->levels.replica = c->replica;
+    c->levels.self = c->id;
     c->levels.change_bytes = c->levels.own_change_bytes = o->change_bytes_max;
     levels_limit(&c->levels, o->level_max);
     c->priority = (struct priority){.own = o->leader_priority, .election_timeout_ms = r.election_timeout_ms};

@@ -282,6 +282,14 @@ bool commands_take_settings(struct server *s, struct config *changed, char why[C
     return true;
 }
 
+static bool names_setting(const struct call *call, const char *name)
+{
+    for (size_t i = 2; i < call->n; i += 2)
+        if (config_setting_find((const char *)call->args[i].base, call->args[i].len) == setting_named(name))
+            return true;
+    return false;
+}
+
 /* All or nothing: the settings are changed in a copy, which is taken if it holds together. */
 static void run_config_set(struct call *call)
 {
@@ -307,6 +315,8 @@ static void run_config_set(struct call *call)
         resp_errorf(call->out, REPLY_CONFIG_SET, (int)call->args[2].len, call->args[2].base, why);
         ok = false;
     }
+    if (ok && names_setting(call, "feature_level_max")) /* Even if this node's value stays the same. */
+        node_end_orphaned_hold(call->node);
     if (ok)
         resp_ok(call->out);
     free(changed);

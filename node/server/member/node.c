@@ -116,6 +116,11 @@ void node_take_settings(struct node *n, const struct config *changed)
     requests_set_quota(n->cluster.requests, changed->data_quota_bytes);
 }
 
+void node_end_orphaned_hold(struct node *n)
+{
+    levels_end_orphan(&n->cluster.levels);
+}
+
 void node_on_script_query(struct node *n,
                           void (*ask)(void *ctx, struct bytes rights, const struct bytes *args, size_t n,
                                       struct outcome_buf *out),

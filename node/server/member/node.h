@@ -48,6 +48,8 @@ unsigned node_request_level(const struct node *n);
 bool node_keeps_versions(const struct node *n, unsigned database, const struct bytes *key);
 /* Applies feature_level_max, leader_priority, max_value_bytes and data_quota_bytes. */
 void node_take_settings(struct node *n, const struct config *changed);
+/* Ends the hold on the feature level that a removed node has left behind, on all members. */
+void node_end_orphaned_hold(struct node *n);
 /* The users as far as this node has applied the log: store_user(), store_each_user(). */
 bool node_user(const struct node *n, struct bytes name, struct user *ret);
 /* The user of the machine that has this node's certificate. It is an administrator while that node is a member, may

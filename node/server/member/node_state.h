@@ -19,6 +19,12 @@ struct iteration {
     uint64_t begun_ms, checked_ms, stalled_ms;
 };
 
+/* hold_file.c: the remembered holder of the feature level. */
+struct hold_file {
+    uint64_t stored, logged_orphan;
+    bool has_failed;
+};
+
 struct node {
     uv_loop_t *loop;
     uint64_t woke_ms; /* When the loop last had something to read. */
@@ -61,6 +67,7 @@ struct node {
     struct scrubber scrubber;
     struct heap_trim heap_trim;
     struct damage damage;
+    struct hold_file hold_file;
     void (*on_damaged)(void *ctx);
     void *damaged_ctx;
 

@@ -18,7 +18,7 @@ enum peer_kind {
     PEER_VERDICT = 44,       /* u64 index, u64 fingerprint, u64 1: the majority has it, or 2: there is no majority. */
     PEER_CLOCK = 45,         /* u64 term, u64 ms: the leader's replicated clock (clock.h). */
     PEER_LISTENS = 46,       /* The subscriptions of the sender's clients (audience.h). */
-    PEER_LEVEL = 47,         /* u64 highest feature level, u64 largest change that the sender allows (levels.h). */
+    PEER_LEVEL = 47,         /* u64 each: highest feature level, largest change, holder, ended hold (levels.h). */
     PEER_USERS = 48,         /* u64 revision of the last change of users that the sender has applied. */
     PEER_ECHO = 50,          /* u64 start, u64 us: to be sent back (round_trips.h). */
     PEER_ECHOED = 51,

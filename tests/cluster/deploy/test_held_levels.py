@@ -3,7 +3,9 @@ import itertools
 import signal
 import socket
 from contextlib import closing
+from pathlib import Path
 
+import cli
 from cluster import IMPATIENT, Cluster, expect, free_ports, wait_for
 from greetings import REFUSED, greeting
 from levels import NEWEST_LEVEL, wait_level
@@ -36,6 +38,12 @@ class Held(Cluster):
         wait_level(self, self.level)
         self.wait_same_state()
         return self
+
+
+def status(c):
+    process = cli.begin(c, "status")
+    said = process.communicate()[0]
+    return process.returncode, " ".join(said.split())
 
 
 def expect_refusal(node, level):
@@ -122,6 +130,31 @@ def test_a_member_that_missed_the_rise_starts_under_a_hold():
         wait_level(c, SERVED)
         late.call("CONFIG", "SET", "feature_level_max", 0)
         wait_level(c, NEWEST_LEVEL)
+
+
+def test_the_way_back_stays_open_after_the_holder_is_replaced():
+    """The holder never runs this version, and another member returns to the last release after the replacement."""
+    with on_release(LAST, Cluster()) as c:
+        holder, first, second = c.nodes
+        wait_level(c, SERVED)
+        swap(holder, release_prefix(LAST), feature_level_max=1)
+        for node in (first, second):
+            c.wait_ready()
+            swap(node, [])
+            wait_for(Path(node.dir, "level-holder").exists, 20, "%s to remember the holder" % node)
+        holder.kill()
+        c.nodes.remove(holder)
+        c.wait_ready()
+        c.newcomer(4).join(first, replace=holder.id)
+        cli.wait_says(lambda: status(c), 0, "stays at %d" % SERVED, "of the removed node 1",
+                      "run: holdfast call CONFIG SET feature_level_max 0")
+        for prefix in (release_prefix(LAST), []):
+            swap(second, prefix)
+            c.wait_ready()
+            expect(second.call("INCR", "writes") > 0, "a write")
+            wait_level(c, SERVED)
+        expect(cli.begin(c, "call", "CONFIG", "SET", "feature_level_max", "0").communicate()[0] == "OK\n", "the reply")
+        wait_level(c)
 
 
 def test_a_follower_is_not_ready_while_its_leader_stays_at_an_old_level():

@@ -26,6 +26,11 @@ void replica_status(const struct replica *r, struct replica_status *ret)
     ret->members[1].was_met = has_met_peer;
 }
 
+enum tenure replica_tenure(const struct replica *, uint64_t id)
+{
+    return id == SELF || id == PEER ? TENURE_MEMBER : TENURE_ENDED;
+}
+
 void replica_send(struct replica *r, uint64_t peer, uint8_t kind, const void *head, size_t head_len,
                   const struct io_slice *slices, size_t n)
 {
@@ -35,7 +40,7 @@ void replica_send(struct replica *r, uint64_t peer, uint8_t kind, const void *he
 
 static struct levels meet_peer(unsigned own_limit)
 {
-    struct levels l = {0};
+    struct levels l = {.self = SELF};
     has_met_peer = false;
     levels_limit(&l, own_limit);
     levels_tick(&l, 0);
@@ -125,6 +130,38 @@ TEST(a_report_is_awaited_until_it_arrives_or_its_member_is_silent)
     assert_false(levels_await_report(&l, START_MS + SILENCE_MS));
     report(&l, LEVEL_NEWEST);
     assert_false(levels_await_report(&l, START_MS));
+}
+
+static void report_hold(struct levels *l, uint64_t holder, uint64_t ended)
+{
+    uint8_t payload[32] = {};
+    little_put_u64(payload, LEVEL_NEWEST);
+    little_put_u64(payload + 16, holder);
+    little_put_u64(payload + 24, ended);
+    levels_hear(l, PEER, payload, sizeof payload, START_MS);
+}
+
+TEST(the_level_stays_until_the_peer_has_ended_the_hold_too)
+{
+    constexpr uint64_t removed = 3;
+    struct levels l = meet_peer(0);
+    report_hold(&l, removed, 0);
+    assert_int_equal(levels_orphan(&l), removed);
+    levels_end_orphan(&l);
+    report_hold(&l, removed, 0);
+    assert_int_equal(levels_orphan(&l), 0);
+    assert_int_equal(levels_agreed(&l, START_MS), LEVEL_SERVED);
+    report_hold(&l, 0, removed);
+    assert_int_equal(levels_agreed(&l, START_MS), LEVEL_NEWEST);
+}
+
+TEST(a_peer_of_the_last_release_holds_only_if_it_reports_less_than_its_level)
+{
+    struct levels l = meet_peer(0);
+    report(&l, LEVEL_FIRST);
+    assert_int_equal(l.remembered, PEER);
+    report(&l, LEVEL_SERVED);
+    assert_int_equal(l.remembered, 0);
 }
 
 /* A release freezes its level. The version after it must therefore add a level, and no level can come without one. */

@@ -101,6 +101,7 @@ static void on_housekeeping(uv_timer_t *h)
     replica_postpone(n->cluster.replica, apply_watch_poll(n->apply_watch));
     node_tick_saver(n);
     cluster_housekeep(&n->cluster);
+    node_keep_hold(n);
     node_check_state(n);
     heap_trim_tick(&n->heap_trim, store_is_busy(n->cluster.store));
     node_watch_disk_space(n);

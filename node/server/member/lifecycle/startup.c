@@ -110,6 +110,8 @@ int node_open(uv_loop_t *loop, const struct config *config, const struct node_cl
     if (rc == 0)
         rc = node_check_members(n, error);
     if (rc == 0)
+        rc = node_load_hold(n, error);
+    if (rc == 0)
         rc = node_open_clock(n, error);
     if (rc == 0)
         rc = node_load_protection(n, error);

@@ -7,6 +7,10 @@
 int node_open_cluster(struct node *n, const struct node_clients *clients, char error[256]);
 int node_open_clock(struct node *n, char error[256]);
 
+/* hold_file.c */
+[[nodiscard]] int node_load_hold(struct node *n, char error[256]); /* Returns 0, or an exit status with a message. */
+void node_keep_hold(struct node *n);
+
 /* loop.c */
 void node_start_loop(struct node *n);
 void node_stop_loop(struct node *n);

@@ -118,6 +118,11 @@ uint64_t node_level_holder(const struct node *n)
     return levels_holder(&n->cluster.levels, node_level(n), node_now_ms(n));
 }
 
+uint64_t node_level_orphan(const struct node *n)
+{
+    return node_level_holder(n) != 0 ? levels_orphan(&n->cluster.levels) : 0;
+}
+
 bool node_lost_state_file(const struct node *n)
 {
     char path[NODE_PATH_BYTES];
