@@ -24,6 +24,7 @@
 #include "store/coordination/lock_absence.h"
 #include "store/ops/op_table.h"
 #include "store/coordination/session.h"
+#include "store/coordination/settings_row.h"
 #include "store/coordination/users.h"
 #include "store/coordination/wakeup.h"
 #include "store/script/script.h"
@@ -496,6 +497,16 @@ uint64_t store_users_version(struct store *s)
 {
     struct user u;
     return store_user(s, bytes_of_text(USER_DEFAULT), &u) ? u.version : 0;
+}
+
+struct bytes store_settings(struct store *s)
+{
+    return s->rows != nullptr ? settings_row_get(s->rows) : bytes_of_text("");
+}
+
+uint64_t store_settings_hash(const struct store *s)
+{
+    return s->rows != nullptr ? rows_total(s->rows, SPACE_SETTINGS).hash + rows_total(s->rows, SPACE_USERS).hash : 0;
 }
 
 void store_on_event(struct store *s, void (*changed)(void *ctx, const struct store_event *event), void *ctx)

@@ -161,6 +161,10 @@ void store_each_user(struct store *s, void (*each)(void *ctx, struct bytes name,
 /* Grows with each change of any user; 0: there has been none. */
 uint64_t store_users_version(struct store *s);
 bool store_has_several_users(struct store *s);
+/* The cluster's settings (store/codec/settings_map.h). Borrowed until the next call of the store. */
+struct bytes store_settings(struct store *s);
+/* Changes whenever the settings or the users do. */
+uint64_t store_settings_hash(const struct store *s);
 /* May a rule of versions cover this key? For a NULL key: is there any rule? */
 bool store_keeps_versions(struct store *s, unsigned database, const struct bytes *key);
 

@@ -389,6 +389,9 @@ enum command_op {
     OP_LOCK_PRESENT = 293, /* nums: token */
     OP_LOCK_EVICT = 294,   /* nums: token, grace ms, the session's end when the grace period began */
     OP_REJECT = 295,       /* Level 6. The leader puts it in the place of a command that it rejects. args: the error */
+    /* Feature level 7. args: a patch (settings_map.h); and "", or the rule that replaces the passwords of the user
+     * default, unless it has none or has that one: "#HASH" or "nopass". Answers OK. */
+    OP_SETTINGS = 296,
     OP_END,
 };
 

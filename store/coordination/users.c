@@ -6,6 +6,8 @@
 #include "store/context/op_hooks.h"
 #include "store/coordination/rotation.h"
 #include "store/coordination/session_kill.h"
+#include "store/coordination/settings_row.h"
+#include <stdio.h>
 #include <xxhash.h>
 
 static bool is_default(struct bytes name)
@@ -203,7 +205,12 @@ static void note_change(struct op_context *cx)
 void users_put(struct op_context *cx, struct bytes name, const struct user *u)
 {
     struct buf value = {0};
+    struct user before;
     user_to_value(u, &value);
+    if (cx->level >= LEVEL_SEVENTH && is_default(name) && !value.failed && users_find(cx->rows, name, &before)) {
+        const struct user after = user_from_value(buf_bytes(&value));
+        settings_row_revoke(cx, before.text, &after);
+    }
     note_change(cx);
     put(cx, name, &value, u->narrowed);
 }
@@ -268,8 +275,29 @@ static void users_delete(struct op_context *cx, const struct command *c)
     outcome_int(cx->out, n);
 }
 
+/* The password is one of the settings, so both change atomically. A rotation to that password continues. */
+static void change_settings(struct op_context *cx, const struct command *c)
+{
+    struct user u;
+    char rules[sizeof "resetpass #" + USER_HASH_CHARS];
+    struct bytes rule = c->args[1];
+    if (cx->level < LEVEL_SEVENTH || rule.len > 1 + USER_HASH_CHARS) {
+        op_refuse(cx, REFUSAL_UNKNOWN_COMMAND);
+        return;
+    }
+    settings_row_patch(cx, c->args[0]);
+    if (rule.len == 0 || !users_find(cx->rows, bytes_of_text(USER_DEFAULT), &u) || u.nopass ||
+        (rule.len == 1 + USER_HASH_CHARS && user_has_hash(&u, bytes_at(rule.base + 1, USER_HASH_CHARS)))) {
+        outcome_ok(cx->out);
+        return;
+    }
+    snprintf(rules, sizeof rules, "resetpass %.*s", (int)rule.len, rule.base);
+    users_set(cx, &(struct command){.args = (struct bytes[]){bytes_of_text(USER_DEFAULT), bytes_of_text(rules)}});
+}
+
 const struct op_row users_ops[] = {
     {OP_USER_SET, users_set, 2, 2, 0, ANY_KIND, TRAIT_FREES_SPACE | TRAIT_ALONE | TRAIT_USERS},
     {OP_USER_DEL, users_delete, 1, ARGS_ANY, 0, ANY_KIND, TRAIT_FREES_SPACE | TRAIT_ALONE | TRAIT_USERS},
+    {OP_SETTINGS, change_settings, 2, 2, 0, ANY_KIND, TRAIT_FREES_SPACE | TRAIT_ALONE | TRAIT_USERS},
     {0},
 };

@@ -24,7 +24,8 @@ enum space : uint8_t {
     SPACE_WAITS = 6,     /* Waiters for lists, the records of large locks, and the index of ephemeral keys. */
     SPACE_MORE_KEYS = 7, /* The first of those that hold the keys of databases beside SPACE_KEYS. */
     SPACE_USERS = SPACE_MORE_KEYS + DATABASES - 1,
-    SPACE_JOBS, /* Queues, workflows and schedules. Feature level 3. */
+    SPACE_JOBS,     /* Queues, workflows and schedules. Feature level 3. */
+    SPACE_SETTINGS, /* The cluster's settings. Feature level 7. */
     SPACE_N
 };
 

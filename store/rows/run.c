@@ -25,6 +25,7 @@
 #define RUN_MAGIC_DATABASES 0x3230306e75724648u /* "HFrun002": with several databases */
 #define RUN_MAGIC_LEVEL 0x3330306e75724648u     /* "HFrun003": with them, a feature level and users */
 #define RUN_MAGIC_IDENTITY 0x3430306e75724648u  /* "HFrun004": with all that, and the cluster identity */
+#define RUN_MAGIC_SETTINGS 0x3530306e75724648u  /* "HFrun005": with the cluster's settings too */
 #define RUN_HEADER_BYTES 32
 #define RUN_ROW_BYTES 50 /* Of a row's numbers. */
 #define RUN_BUFFER_BYTES ((size_t)256 << 10)
@@ -222,6 +223,8 @@ static void put_rows(struct writer *w, const struct changes *rows, struct run *r
 /* The oldest format that holds it. */
 static uint64_t magic_of(const struct meta *m)
 {
+    if (m->level >= LEVEL_SEVENTH)
+        return RUN_MAGIC_SETTINGS;
     if (m->identity.value != 0)
         return RUN_MAGIC_IDENTITY;
     return m->level != 0 ? RUN_MAGIC_LEVEL : m->databases != 0 ? RUN_MAGIC_DATABASES : RUN_MAGIC;
@@ -233,6 +236,8 @@ static size_t n_numbers(uint64_t magic)
     if (magic == RUN_MAGIC)
         return 12 + 6 * SPACE_MORE_KEYS;
     if (magic == RUN_MAGIC_IDENTITY)
+        return 12 + 6 * SPACE_SETTINGS + 4;
+    if (magic == RUN_MAGIC_SETTINGS)
         return RUN_NUMBERS;
     return magic == RUN_MAGIC_DATABASES ? RUN_AT_LEVEL : magic == RUN_MAGIC_LEVEL ? RUN_AT_IDENTITY : 0;
 }

@@ -10,7 +10,7 @@
  *     trash_rows    some parts are left, wait_rows for who waits for a list (wait.c)
  *     wait_rows
  *     more_keys     the keys of all databases but one: there, and the file of version 4, once a second one is used;
- *                   from version 5 on the users, too
+ *                   from version 5 on the users, too, and from version 10 on the settings
  *     job_rows      from version 6 on: queues, workflows and schedules, in the same form as part_rows
  *     origins       what each node's last applied batch was
  *     meta          names and values: how far the log is applied, the replicated clock, the revision, totals;

@@ -86,7 +86,7 @@ static uint64_t *meta_number_at(struct meta *m, size_t i)
 /* Over all numbers and the state hash: a damaged `applied` would replay entries or skip them. */
 static uint64_t meta_digest(struct meta *m, size_t n)
 {
-    uint64_t parts[META_NUMBERS + 1 + META_DATABASES + 8];
+    uint64_t parts[META_NUMBERS + 1 + META_DATABASES + 10];
     for (size_t i = 0; i < n; i++)
         parts[i] = htole64(*meta_number_at(m, i));
     parts[n++] = htole64(m->hash);
@@ -108,6 +108,10 @@ static uint64_t meta_digest(struct meta *m, size_t n)
         parts[n++] = htole64(m->totals[SPACE_JOBS].count);
         parts[n++] = htole64(m->totals[SPACE_JOBS].expiring);
         parts[n++] = htole64(m->totals[SPACE_JOBS].hash);
+    }
+    if (m->totals[SPACE_SETTINGS].count != 0) {
+        parts[n++] = htole64(m->totals[SPACE_SETTINGS].count);
+        parts[n++] = htole64(m->totals[SPACE_SETTINGS].hash);
     }
     return XXH3_64bits(parts, n * sizeof parts[0]);
 }
@@ -161,6 +165,10 @@ static int load_name(sqlite3_stmt *stmt, struct meta *ret, uint64_t *digest, siz
         ret->totals[SPACE_JOBS].expiring = (uint64_t)sqlite3_column_int64(stmt, 1);
     if (strcmp(name, "jobs_hash") == 0)
         ret->totals[SPACE_JOBS].hash = (uint64_t)sqlite3_column_int64(stmt, 1);
+    if (strcmp(name, "settings") == 0)
+        ret->totals[SPACE_SETTINGS].count = (uint64_t)sqlite3_column_int64(stmt, 1);
+    if (strcmp(name, "settings_hash") == 0)
+        ret->totals[SPACE_SETTINGS].hash = (uint64_t)sqlite3_column_int64(stmt, 1);
     if (strcmp(name, "state_hash") == 0)
         *found += load_hex(stmt, &ret->hash);
     if (strcmp(name, "meta_digest") == 0)
@@ -284,6 +292,15 @@ static int save_jobs(struct schema_saver *s, const struct meta *m)
     return rc != 0 ? rc : save_number(s->meta, "jobs_hash", jobs->hash);
 }
 
+static int save_settings(struct schema_saver *s, const struct meta *m)
+{
+    const struct rows_total *settings = &m->totals[SPACE_SETTINGS];
+    if (m->level < LEVEL_SEVENTH || (s->known && s->saved.totals[SPACE_SETTINGS].hash == settings->hash))
+        return 0;
+    int rc = save_number(s->meta, "settings", settings->count);
+    return rc != 0 ? rc : save_number(s->meta, "settings_hash", settings->hash);
+}
+
 static int save_numbers(struct schema_saver *s, struct meta *m)
 {
     int rc = 0;
@@ -311,6 +328,8 @@ int schema_meta_save(struct schema_saver *s, const struct meta *m)
         rc = save_users(s, m);
     if (rc == 0)
         rc = save_jobs(s, m);
+    if (rc == 0)
+        rc = save_settings(s, m);
     if (rc == 0 && m->conf != NULL)
         rc = save_conf(s->meta, m);
     s->known = rc == 0;

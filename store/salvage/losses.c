@@ -18,8 +18,9 @@
 #define ID_BYTES 8 /* The key of a part, the value of its owner and the key of a job record begin with an id. */
 
 static const char *const kinds[SPACE_N] = {
-    [SPACE_SESSIONS] = "session", [SPACE_LOCKS] = "lock",   [SPACE_SCRIPTS] = "script", [SPACE_PARTS] = "part",
-    [SPACE_TRASH] = "trash row",  [SPACE_WAITS] = "waiter", [SPACE_USERS] = "user",     [SPACE_JOBS] = "job row"};
+    [SPACE_SESSIONS] = "session", [SPACE_LOCKS] = "lock",      [SPACE_SCRIPTS] = "script",
+    [SPACE_PARTS] = "part",       [SPACE_TRASH] = "trash row", [SPACE_WAITS] = "waiter",
+    [SPACE_USERS] = "user",       [SPACE_JOBS] = "job row",    [SPACE_SETTINGS] = "settings row"};
 
 /* Returns NULL for any other row. */
 static const char *kind_of_job_record(struct bytes key)

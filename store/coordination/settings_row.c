@@ -1,0 +1,65 @@
+/* settings_row.c - see settings_row.h. The row is the only one of its space. */
+#include "store/coordination/settings_row.h"
+#include "store/codec/settings_map.h"
+
+static const char row_key[] = "settings";
+constexpr size_t REVOKED_MAX = 100;
+
+struct bytes settings_row_get(struct rows *rows)
+{
+    bool exists = rows_total(rows, SPACE_SETTINGS).count > 0;
+    const struct row *row = exists ? rows_get_in(rows, SPACE_SETTINGS, row_key, strlen(row_key)) : nullptr;
+    return row != nullptr ? row_bytes(row) : bytes_of_text("");
+}
+
+/* The oldest keys come first. */
+static void forget_oldest_passwords(struct buf *map)
+{
+    struct settings_entry e;
+    struct buf patch = {0};
+    size_t n = 0;
+    for (struct bytes rest = buf_bytes(map); settings_map_next(&rest, &e);)
+        n += bytes_begin(e.key, SETTINGS_REVOKED);
+    for (struct bytes rest = buf_bytes(map); n > REVOKED_MAX && settings_map_next(&rest, &e);) {
+        if (!bytes_begin(e.key, SETTINGS_REVOKED))
+            continue;
+        settings_patch_remove(&patch, e.key);
+        n--;
+    }
+    settings_map_apply(map, buf_bytes(&patch));
+    map->failed |= patch.failed;
+    buf_release(&patch);
+}
+
+void settings_row_patch(struct op_context *cx, struct bytes patch)
+{
+    struct buf map = {0};
+    if (patch.len == 0)
+        return;
+    struct bytes before = settings_row_get(cx->rows);
+    buf_append(&map, before.base, before.len);
+    settings_map_apply(&map, patch);
+    forget_oldest_passwords(&map);
+    work_add(&cx->work, map.len);
+    if (map.failed)
+        cx->out->failed = true;
+    else
+        rows_put_in(cx->rows, SPACE_SETTINGS, row_key, strlen(row_key), 0, map.base, map.len, *cx->revision,
+                    ROW_NO_EXPIRY, 0);
+    buf_release(&map);
+}
+
+void settings_row_revoke(struct op_context *cx, struct bytes text_before, const struct user *after)
+{
+    struct buf patch = {0};
+    for (struct bytes word; user_next_word(&text_before, &word) && user_word_kind(word) <= WORD_HASH;) {
+        if (user_word_kind(word) != WORD_HASH || user_has_hash(after, bytes_at(word.base + 1, word.len - 1)))
+            continue;
+        buf_append(&patch, SETTINGS_REVOKED, strlen(SETTINGS_REVOKED));
+        buf_append(&patch, word.base + 1, SETTINGS_REVOKED_CHARS);
+        buf_append(&patch, "=\n", 2);
+    }
+    cx->out->failed |= patch.failed;
+    settings_row_patch(cx, buf_bytes(&patch));
+    buf_release(&patch);
+}
