@@ -99,14 +99,17 @@ module(node/values store/text store/codec node/resp lib_jansson)
 # flags, environment variables and the configuration file
 module(node/settings)
 
+# the cluster's settings: their values, the edits of the nodes' files, and the merge at an upgrade
+module(node/settings/cluster store/codec node/settings lib_xxhash)
+
 # the client library of the Lua module, the CLI and joining nodes
 module(node/client raft/net raft/tls node/resp node/settings lib_ssl lib_sockets)
 
 # finding problems in the `INFO` of all nodes, for `holdfast status` and the web UI
 module(node/health store/codec node/client)
 
-# log lines and exit statuses
-module(node/server/logging lib_sockets)
+# log lines, the audit file and exit statuses
+module(node/server/logging node/settings lib_jansson lib_sockets)
 
 # the node's certificate, CAs and peer secret, reloaded when they change
 module(node/server/tls raft/net raft/tls node/settings node/server/logging)
@@ -121,13 +124,13 @@ module(node/server/requests store/codec store/coordination store/ops store raft/
 module(node/server/cluster store/text store/codec store/files store/records store/schedules store/jobs store/script
   store raft/io raft/log raft node/server/logging node/server/events node/server/requests lib_ssl)
 
-# joining or bootstrapping a cluster, and the security settings that a node inherits
+# joining or bootstrapping a cluster
 module(node/server/joining store/codec store raft/io raft/net raft node/resp node/settings node/client
   node/server/logging node/server/tls lib_ssl lib_sockets)
 
 # watchdogs for the disk and for stuck commands; deleted files, scrubbing, the record of corruption
 module(node/server/guards store/files store raft/io raft/log raft node/settings node/server/logging node/server/cluster
-  node/server/joining lib_sockets)
+  node/server/joining node/settings/cluster lib_sockets)
 
 # this node's shared state; heartbeats during long work, time zone files
 module(node/server/member store/text store/codec store raft/link raft node/settings node/server/requests
@@ -137,28 +140,29 @@ module(node/server/member store/text store/codec store raft/link raft node/setti
 module(node/server/member/identity store/rows store raft/link raft node/settings node/server/logging node/server/tls
   node/server/cluster node/server/joining node/server/member lib_uv lib_ssl)
 
-# the password, TLS requirements and policy that the node inherits from its cluster
-module(node/server/member/access store raft/link raft node/settings node/server/logging node/server/tls
-  node/server/cluster node/server/joining node/server/member)
+# keeping the running settings in step with the cluster's
+module(node/server/member/settings store/codec store raft/link raft node/settings node/settings/cluster
+  node/server/logging node/server/tls node/server/events node/server/requests node/server/cluster node/server/member
+  lib_uv lib_ssl lib_jansson)
 
 # making and checking snapshots; backups and exports
 module(node/server/member/backup store/files store/dump store raft node/settings node/server/logging
-  node/server/requests node/server/cluster node/server/member node/server/member/access lib_uv)
+  node/server/requests node/server/cluster node/server/member node/server/member/settings node/settings/cluster lib_uv)
 
 # the node's links, and the frames that are not Raft's
 module(node/server/member/peers store raft/link raft node/client node/server/logging node/server/tls node/server/cluster
-  node/server/joining node/server/member node/server/member/identity node/server/member/access node/server/member/backup
+  node/server/joining node/server/member node/server/member/identity node/server/member/settings node/server/member/backup
   lib_uv)
 
 # what the node reports about itself, also as a Redis Cluster or Sentinel node
 module(node/server/member/status store/codec store/rows store raft/link raft node/settings node/server/logging
   node/server/events node/server/requests node/server/cluster node/server/guards node/server/member
-  node/server/member/identity node/server/member/access node/server/member/peers lib_uv)
+  node/server/member/identity node/server/member/settings node/server/member/peers lib_uv)
 
 # this node on libuv: startup, event loop, repair and shutdown
 module(node/server/member/lifecycle store/text store/files store/script store raft/link raft node/settings
   node/server/logging node/server/events node/server/requests node/server/cluster node/server/joining node/server/guards
-  node/server/member node/server/member/identity node/server/member/access node/server/member/backup
+  node/server/member node/server/member/identity node/server/member/settings node/server/member/backup
   node/server/member/peers node/server/member/status lib_uv)
 
 # command lookup, permission checks, encoder helpers, reply texts
@@ -167,32 +171,33 @@ module(node/server/dispatch store/text store/codec raft/io node/resp node/settin
 # client connections: I/O, request order, transactions, slow log, logins, audit log
 module(node/server/conn store/text store/codec store/coordination store/ops store raft/io raft/net raft/tls raft/link
   node/resp node/settings node/server/logging node/server/tls node/server/events node/server/requests
-  node/server/cluster node/server/member node/server/member/access node/server/member/peers node/server/member/status
-  node/server/dispatch lib_uv lib_ssl lib_jansson lib_sockets lib_xxhash)
+  node/server/cluster node/server/member node/server/member/settings node/server/member/peers node/server/member/status
+  node/server/dispatch node/settings/cluster lib_uv lib_ssl lib_jansson lib_sockets lib_xxhash)
 
 # `INFO`, metrics, the census of queues and schedules, the HTTP server
 module(node/server/monitor store store/codec store/queues store/workflows store/jobs raft/io raft/net raft/tls node/resp
   node/settings node/server/logging node/server/tls node/server/events node/server/requests node/server/cluster
-  node/server/joining node/server/guards node/server/member node/server/member/access node/server/member/backup
-  node/server/member/peers node/server/member/status node/server/dispatch node/server/conn lib_uv lib_microhttpd
-  lib_gnutls lib_sockets)
+  node/server/joining node/server/guards node/server/member node/server/member/settings node/server/member/backup
+  node/server/member/peers node/server/member/status node/server/dispatch node/server/conn node/settings/cluster lib_uv
+  lib_microhttpd lib_gnutls lib_sockets)
 
 # one file per command group: table rows, encoders, handlers, documentation
 module(node/server/commands store/text store/codec store/types store/coordination store/ops store/script raft/io
   node/resp node/values node/settings node/server/logging node/server/events node/server/requests node/server/cluster
   node/server/joining node/server/guards node/server/member node/server/member/identity node/server/member/backup
-  node/server/member/status node/server/dispatch node/server/conn node/server/monitor store/dump store lib_jansson)
+  node/server/member/status node/server/dispatch node/server/conn node/server/monitor store/dump store
+  node/settings/cluster node/server/member/settings lib_jansson)
 
 # the web UI: JSON panels and logins; HTML and scripts in `site/`
 module(node/server/web store/codec store/queues store/workflows store/jobs raft/io node/resp node/client node/health
-  node/server/requests node/server/member node/server/member/access node/server/member/peers node/server/member/status
+  node/server/requests node/server/member node/server/member/settings node/server/member/peers node/server/member/status
   node/server/dispatch node/server/conn node/server/monitor lib_ssl lib_jansson lib_xxhash lib_sockets)
 
 # `main()` of `holdfastd`, reloading settings, systemd notifications
 module(node/server raft/io raft/net node/settings node/server/logging node/server/tls node/server/guards
   node/server/joining node/server/member node/server/member/identity node/server/member/status
-  node/server/member/lifecycle node/server/conn node/server/monitor node/server/commands node/server/web lib_uv
-  lib_sockets)
+  node/server/member/lifecycle node/server/conn node/server/monitor node/server/commands node/server/web
+  node/settings/cluster store/codec node/server/member/settings lib_uv lib_sockets)
 
 # starting another program: its environment, streams and exit status; whether a process has exited; the mailbox of `execute`
 module(node/cli/spawn)
@@ -209,7 +214,7 @@ module(node/cli/fences node/resp node/client)
 # offline recovery: choosing the best source, building a new data directory
 module(node/cli/recover store/text store/codec store/rows store/files store/dump store/salvage store raft/io raft/log
   raft node/settings node/server/joining node/server/guards node/server/member/identity node/server/commands
-  node/cli/transfer lib_uv lib_ssl)
+  node/cli/transfer node/settings/cluster lib_uv lib_ssl)
 
 # import and export of keys and jobs: backups, JSON, Redis, etcd, Consul and Sloth Runner
 module(node/cli/import store/text store/codec store/dump node/resp node/values node/settings node/client

@@ -175,6 +175,8 @@ uint64_t replica_read_term(const struct replica *r);
 bool replica_read_confirmed_by(const struct replica *r, uint64_t peer, uint64_t term);
 /* Returns the commit index. A leader first sends `peer` what it needs to apply that index, unless the peer lags. */
 uint64_t replica_share_commit(struct replica *r, uint64_t peer);
+/* Changes these two options. */
+void replica_set_timeouts(struct replica *r, unsigned election_timeout_ms, unsigned heartbeat_ms);
 /* May it save rounds by a lease (lease.h)? Only when all who could lead wait for its end. */
 void replica_use_lease(struct replica *r, bool use);
 /* Apply what is committed and had no time when it was. Once each turn of the loop, when what has come is read. */

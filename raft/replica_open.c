@@ -96,12 +96,21 @@ static int replica_from_peer_dirs(int rc)
     return rc == 0 ? 0 : rc == PEER_DIRS_ECORRUPT ? REPLICA_ECORRUPT : REPLICA_EIO;
 }
 
+void replica_set_timeouts(struct replica *r, unsigned election_timeout_ms, unsigned heartbeat_ms)
+{
+    if (election_timeout_ms == r->election_timeout_ms && heartbeat_ms == r->heartbeat_ms)
+        return; /* The core would draw a new timeout. */
+    r->election_timeout_ms = election_timeout_ms;
+    r->heartbeat_ms = heartbeat_ms;
+    raft_set_election_timeout(&r->raft, election_timeout_ms);
+    raft_set_heartbeat_timeout(&r->raft, heartbeat_ms);
+}
+
 static void configure_core(struct replica *r, const struct replica_options *o)
 {
     core_disable_tracer(&r->raft);
     raft_seed(&r->raft, (unsigned)o->io->ops->random(o->io));
-    raft_set_election_timeout(&r->raft, o->election_timeout_ms);
-    raft_set_heartbeat_timeout(&r->raft, o->heartbeat_ms);
+    replica_set_timeouts(r, o->election_timeout_ms, o->heartbeat_ms);
     raft_set_pre_vote(&r->raft, true);
     raft_set_max_inflight_entries(&r->raft, REPLICA_INFLIGHT_ENTRIES);
     raft_set_install_snapshot_timeout(&r->raft, REPLICA_INSTALL_RETRY_MS);
@@ -164,8 +173,6 @@ int replica_open(const struct replica_options *o, char error[256], struct replic
     r->keeps_on_demand = o->keeps_on_demand;
     r->reserve_bytes = o->reserve_bytes;
     r->snapshot_bytes_per_s = o->snapshot_bytes_per_s;
-    r->election_timeout_ms = o->election_timeout_ms;
-    r->heartbeat_ms = o->heartbeat_ms;
     r->lease.ms = o->lease_ms;
     r->applied = o->applied;
     r->apply_us = r->apply_left_us = o->apply_us > 0 ? o->apply_us : 1;

@@ -9,7 +9,7 @@
 #include "node/server/daemon.h"
 #include "node/server/commands/commands.h"
 #include "node/server/commands/scripts.h"
-#include "node/server/conn/audit_file.h"
+#include "node/server/logging/audit_file.h"
 #include "node/server/conn/conn.h"
 #include "node/server/conn/server.h"
 #include "node/server/logging/exit.h"
@@ -153,7 +153,7 @@ static void reread(struct daemon *d)
     log_reopen();
     trust_reread();
     if (!d->draining)
-        reload_settings(&d->reload, d->server);
+        reload_settings(&d->reload, d->node);
 }
 
 static void on_signal(uv_signal_t *handle, int signum)
@@ -279,7 +279,7 @@ static int serve(struct daemon *d)
         node_close(d->node);
         return status;
     }
-    status = server_open(&d->loop, d->node, &d->config, error, &d->server);
+    status = server_open(&d->loop, d->node, error, &d->server);
     if (status != 0) {
         say_error(&d->config, status, error);
         http_close(d->http);

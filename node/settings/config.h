@@ -5,6 +5,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#define CONFIG_SETTINGS_MAX 128
+#define CONFIG_VALUE_BYTES 4096 /* Enough for any of the cluster's settings. */
 #define CONFIG_SLOWLOG_MAX 100000
 #define CONFIG_MEMBERS_MAX 16
 struct config_member {
@@ -18,6 +20,8 @@ struct config_member {
 /* The steps by which a running cluster takes up a proof between its nodes. */
 enum config_step { STEP_UNKNOWN = -1, STEP_NO, STEP_ACCEPT, STEP_SEND, STEP_REQUIRE };
 enum config_step config_step_named(const char *name);
+
+enum config_origin : uint8_t { ORIGIN_DEFAULT, ORIGIN_FILE, ORIGIN_VARIABLE, ORIGIN_FLAG, ORIGIN_COMMAND };
 
 struct config {
     char file[4096];          /* What it was read from; "": no file. */
@@ -86,7 +90,7 @@ struct config {
     /* TLS, and what peers prove: */
     char tls_cert_file[1024], tls_key_file[1024], tls_ca_file[1024], peer_secret_file[1024];
     char tls_listen[256];
-    bool tls_only, tls_client_certs, metrics_tls;
+    bool tls_only, tls_client_certs, metrics_tls, peer_auth_required;
     bool web_login, web_actions, web_login_without_tls, web_login_without_password;
     unsigned web_login_idle_s, web_login_max_s;
     char peer_tls[16], peer_secret_use[16]; /* config_step_named(); the second may be "": by whether there is one */
@@ -97,9 +101,8 @@ struct config {
     unsigned latency_monitor_threshold; /* 100 ms; 0: none */
 
     char requirepass[1025], requirepass_hash[65], requirepass_file[4096], join_token_file[4096];
-    bool protected_mode;     /* node/server/tls/exposure.h; default: yes */
-    bool inherit_protection; /* node/server/joining/protection.h; default: yes */
-    char audit_file[4096];   /* "-": standard error; default: none */
+    bool protected_mode;   /* node/server/tls/exposure.h; default: yes */
+    char audit_file[4096]; /* "-": standard error; default: none */
 
     bool cluster_facade;    /* CLUSTER as in Redis Cluster: the leader has all slots */
     char sentinel_name[64]; /* mymaster */
@@ -112,7 +115,9 @@ struct config {
         bool lacks_unit_data_dir;      /* --check: data_dir is that of the systemd unit, and does not exist. */
         bool has_allow_bootstrap;      /* Otherwise config_cross_check() derives it from the addresses. */
         unsigned n_variables, n_flags; /* Those that set a setting. */
-        unsigned policy;               /* The policy_bit() of each setting that some source has set. */
+        /* By config_setting_index(): the source that has won, and whether it overrides another value in the file. */
+        enum config_origin origins[CONFIG_SETTINGS_MAX];
+        bool overrides_file[CONFIG_SETTINGS_MAX];
     } sources;
 };
 
@@ -131,7 +136,13 @@ int config_load(int argc, char *const *argv, char *const *environment, struct co
 struct config_setting;
 const struct config_setting *config_setting_at(size_t i);
 const struct config_setting *config_setting_find(const char *name, size_t len);
+/* For a name in the source code. */
+const struct config_setting *config_setting_named(const char *name);
 const char *config_setting_name(const struct config_setting *setting);
+size_t config_setting_index(const struct config_setting *setting);
+/* Is it the cluster's (node/settings/cluster/), and not the machine's? */
+bool config_setting_is_shared(const struct config_setting *setting);
+bool config_setting_is_path(const struct config_setting *setting);
 /* May CONFIG SET change it while the node runs? */
 bool config_setting_is_live(const struct config_setting *setting);
 bool config_setting_is_secret(const struct config_setting *setting);
@@ -140,10 +151,14 @@ int config_format(const struct config *config, const struct config_setting *sett
 /* Set one from text. 0, or -1 with the reason (without the setting's name) in error; then nothing is changed. */
 int config_set(struct config *config, const struct config_setting *setting, const char *value,
                char error[CONFIG_ERROR_MAX]);
+/* Rewrites a value as config_format() would write it. Returns false, and changes nothing, if it is invalid. */
+bool config_normalize(const struct config_setting *setting, char value[CONFIG_VALUE_BYTES]);
 /* Has it one value in both? */
 bool config_same(const struct config *a, const struct config *b, const struct config_setting *setting);
 /* Of a live setting. */
 void config_copy(struct config *to, const struct config *from, const struct config_setting *setting);
+/* The part of config_cross_check() that concerns live settings. */
+int config_check_limits(const struct config *config, char error[CONFIG_ERROR_MAX]);
 /* What must hold between settings: 0, or -1 with a sentence. Fills in defaults that depend on others. */
 int config_cross_check(struct config *config, char error[CONFIG_ERROR_MAX]);
 

@@ -3,7 +3,7 @@
 #pragma once
 #include "node/settings/config.h"
 
-#define CONFIG_SETTINGS_MAX 128
+#define CONFIG_HEARTBEATS_PER_ELECTION 5u
 
 enum setting_type {
     SETTING_TEXT,
@@ -42,11 +42,22 @@ enum setting_group {
     GROUPS_N,
 };
 
+/* Whose a setting is. The cluster's settings are replicated, and all of them are live. Their constant also says which
+ * value prevails when nodes disagree at an upgrade: the safer one, or the one that fails no client. 'no' is below 'yes'. */
+enum setting_owner {
+    MACHINE = 1, /* A change needs a restart. */
+    MACHINE_LIVE,
+    CLUSTER_LOWEST,
+    CLUSTER_LOWEST_NONZERO,
+    CLUSTER_HIGHEST,
+    CLUSTER_COMMONEST, /* Among the values that are not empty. */
+};
+
 struct config_setting {
     const char *name;
     enum setting_group group;
     enum setting_type type;
-    bool live;
+    enum setting_owner owner;
     size_t offset, size;
     uint64_t min, max;
     const char *fallback; /* The default, as text. */

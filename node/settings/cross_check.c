@@ -12,7 +12,6 @@
 #define LOG_KEEP_BYTES (256u << 20)
 #define CACHE_PART_OF_MEMORY 4
 #define DEFAULT_PEER_ADDRESS "127.0.0.1:7501"
-#define HEARTBEATS_PER_ELECTION 5
 
 static const struct config_member *own_member(const struct config *config)
 {
@@ -189,6 +188,24 @@ static void size_cache(struct config *config)
     config->cache_bytes = (size_t)(mib > 0 ? mib : 1) << 20;
 }
 
+int config_check_limits(const struct config *config, char error[CONFIG_ERROR_MAX])
+{
+    if ((uint64_t)config->heartbeat_ms * CONFIG_HEARTBEATS_PER_ELECTION > config->election_timeout_ms)
+        return config_fail(error,
+                           "heartbeat_ms (%u) must be at most a fifth of election_timeout_ms (%u): lower heartbeat_ms "
+                           "or raise election_timeout_ms",
+                           config->heartbeat_ms, config->election_timeout_ms);
+    if (config->max_request_bytes < config->max_value_bytes ||
+        config->max_request_bytes - config->max_value_bytes < config->max_key_bytes)
+        return config_fail(error,
+                           "max_request_bytes (%zu) must be at least max_value_bytes (%zu) plus max_key_bytes (%zu)",
+                           config->max_request_bytes, config->max_value_bytes, config->max_key_bytes);
+    if (config->max_queue_bytes < config->max_request_bytes)
+        return config_fail(error, "max_queue_bytes (%zu) must be at least max_request_bytes (%zu)",
+                           config->max_queue_bytes, config->max_request_bytes);
+    return 0;
+}
+
 int config_cross_check(struct config *config, char error[CONFIG_ERROR_MAX])
 {
     if (config->cache_bytes == 0)
@@ -212,18 +229,5 @@ int config_cross_check(struct config *config, char error[CONFIG_ERROR_MAX])
         config->allow_bootstrap = has_only_loopback_addresses(config) && !is_from_setup(config);
     if (strcmp(config->listen, config->peer_listen) == 0)
         return config_fail(error, "listen and peer_listen are both %.200s: use different ports", config->listen);
-    if ((uint64_t)config->heartbeat_ms * HEARTBEATS_PER_ELECTION > config->election_timeout_ms)
-        return config_fail(error,
-                           "heartbeat_ms (%u) must be at most a fifth of election_timeout_ms (%u): lower heartbeat_ms "
-                           "or raise election_timeout_ms",
-                           config->heartbeat_ms, config->election_timeout_ms);
-    if (config->max_request_bytes < config->max_value_bytes ||
-        config->max_request_bytes - config->max_value_bytes < config->max_key_bytes)
-        return config_fail(error,
-                           "max_request_bytes (%zu) must be at least max_value_bytes (%zu) plus max_key_bytes (%zu)",
-                           config->max_request_bytes, config->max_value_bytes, config->max_key_bytes);
-    if (config->max_queue_bytes < config->max_request_bytes)
-        return config_fail(error, "max_queue_bytes (%zu) must be at least max_request_bytes (%zu)",
-                           config->max_queue_bytes, config->max_request_bytes);
-    return 0;
+    return config_check_limits(config, error);
 }

@@ -56,8 +56,10 @@ static const char introduction[] = "holdfastd " HOLDFAST_VERSION " - one node of
                                    "\n"
                                    "A SIZE is a number of bytes, or has the suffix k, m or g (powers of 1024).\n"
                                    "A DURATION is a number of milliseconds, or has units, as in 30s or 1h30m.\n"
-                                   "A setting marked \"live\" can be changed with SIGHUP or CONFIG SET. Changing any\n"
-                                   "other setting needs a restart.\n"
+                                   "A setting marked \"cluster\" has one value on all nodes: see 'holdfast config'.\n"
+                                   "Editing it on one node changes it on all, and removing it changes nothing.\n"
+                                   "A setting marked \"machine\" belongs to this node. If it is \"live\", SIGHUP or\n"
+                                   "CONFIG SET can change it. Otherwise a change needs a restart.\n"
                                    "\n"
                                    "Options:\n"
                                    "  --config FILE  Read settings from FILE (default: $HOLDFAST_CONFIG).\n"
@@ -108,7 +110,9 @@ static void print_setting(const struct config_setting *s)
     if (types[s->type].has_range)
         config_format_range(s, range);
     snprintf(facts, sizeof facts, "(default: %s%s%s%s)", default_of(s), range[0] != '\0' ? "; range: " : "", range,
-             s->live ? "; live" : "");
+             config_setting_is_shared(s) ? "; cluster"
+             : config_setting_is_live(s) ? "; machine, live"
+                                         : "; machine");
     help_paragraph(facts, HELP_INDENT);
 }
 

@@ -3,7 +3,6 @@
 #include "node/settings/config_internal.h"
 #include "node/settings/env_file.h"
 #include "node/settings/installed.h"
-#include "node/settings/policy.h"
 #include "node/settings/secret_text.h"
 #include "node/settings/secrets.h"
 #include "node/settings/settings_file.h"
@@ -19,30 +18,40 @@
 #define SLIP_MAX 2      /* Letters a misspelt variable is away from a setting, at most. */
 #define SLIP_NAME_MIN 5 /* In shorter names as many slips make any word of any other. */
 #define ADVICE_MAX 80
+#define REMOVED_SETTING "inherit_protection"
+#define REMOVED_ADVICE                                                                                                 \
+    "it was removed, because all nodes share the cluster's settings: delete it, and see 'holdfast config show'"
 
 static int set_from(struct config *config, const struct config_setting *setting, const char *value, const char *where,
-                    char error[CONFIG_ERROR_MAX])
+                    enum config_origin origin, char error[CONFIG_ERROR_MAX])
 {
     char why[CONFIG_ERROR_MAX];
+    char before[CONFIG_VALUE_BYTES];
+    char after[CONFIG_VALUE_BYTES];
+    size_t i = config_setting_index(setting);
     if (secrets_must_have_value(setting) && value[strspn(value, " \t\r\n")] == '\0')
         return config_fail(error, "%s: %s is empty: give it a value, or remove the setting", where, setting->name);
     config->sources.has_data_dir |= strcmp(setting->name, "data_dir") == 0;
     config->sources.has_allow_bootstrap |= strcmp(setting->name, "allow_bootstrap") == 0;
-    config->sources.policy |= policy_bit(setting);
-    if (config_set(config, setting, value, why) == 0)
-        return 0;
-    return config_fail(error, "%s: %s: %.380s", where, setting->name, why);
+    config_format(config, setting, before, sizeof before);
+    if (config_set(config, setting, value, why) != 0)
+        return config_fail(error, "%s: %s: %.380s", where, setting->name, why);
+    config_format(config, setting, after, sizeof after);
+    if (config->sources.origins[i] == ORIGIN_FILE && origin != ORIGIN_FILE)
+        config->sources.overrides_file[i] = strcmp(before, after) != 0;
+    config->sources.origins[i] = origin;
+    return 0;
 }
 
 /* A flag or a variable has no quotes that could show that such a character is intended. */
 static int set_unquoted(struct config *config, const struct config_setting *setting, const char *value,
-                        const char *where, char error[CONFIG_ERROR_MAX])
+                        const char *where, enum config_origin origin, char error[CONFIG_ERROR_MAX])
 {
     char why[SETTINGS_WHY_MAX];
     struct bytes text = bytes_of_text(value);
     if (!settings_check_edges(config_setting_is_secret(setting) ? secret_trim(text) : text, why))
         return config_fail(error, "%s: %s", where, why);
-    return set_from(config, setting, value, where, error);
+    return set_from(config, setting, value, where, origin, error);
 }
 
 static void load_defaults(struct config *config)
@@ -70,6 +79,8 @@ static const struct config_setting *meant_setting(const char *name)
 static const char *advice_for(const char *name, char ret[ADVICE_MAX])
 {
     const struct config_setting *meant = meant_setting(name);
+    if (spelling_distance(name, REMOVED_SETTING) <= SLIP_MAX)
+        return REMOVED_ADVICE;
     if (meant == NULL)
         return "see holdfastd --help";
     snprintf(ret, ADVICE_MAX, "did you mean %s?", meant->name);
@@ -121,7 +132,7 @@ static int take_line(struct file_reader *r, const struct settings_line *line)
                            where, setting->name);
     *set_in = line->number;
     r->last = setting;
-    return set_from(r->config, setting, value, where, r->error);
+    return set_from(r->config, setting, value, where, ORIGIN_FILE, r->error);
 }
 
 static int load_file(struct config *config, const char *path, char error[CONFIG_ERROR_MAX])
@@ -168,6 +179,8 @@ static int check_spelling(char *const *environment, char error[CONFIG_ERROR_MAX]
             continue;
         snprintf(word, sizeof word, "%.*s", (int)(len - (sizeof prefix - 1)), name);
         const struct config_setting *meant = meant_setting(word);
+        if (strcasecmp(word, REMOVED_SETTING) == 0)
+            return config_fail(error, "HOLDFAST_%s: unknown setting: " REMOVED_ADVICE, word);
         if (meant != NULL && config_setting_find(word, strlen(word)) == NULL)
             return config_fail(error, "HOLDFAST_%s: unknown setting: did you mean %s?", word, meant->name);
     }
@@ -189,7 +202,7 @@ static int load_environment(struct config *config, char *const *environment, cha
         if (setting->type == SETTING_MEMBERS)
             config->n_members = 0; /* It replaces the file's. */
         config->sources.n_variables++;
-        if (set_unquoted(config, setting, value, where, error) != 0)
+        if (set_unquoted(config, setting, value, where, ORIGIN_VARIABLE, error) != 0)
             return -1;
     }
     return 0;
@@ -311,7 +324,7 @@ static int walk_flags(int argc, char *const *argv, struct config *config, const 
         if (setting == NULL || config == NULL)
             continue;
         config->sources.n_flags++;
-        if (set_unquoted(config, setting, flag.value, where, error) != 0)
+        if (set_unquoted(config, setting, flag.value, where, ORIGIN_FLAG, error) != 0)
             return -1;
     }
     return 0;

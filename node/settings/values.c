@@ -205,6 +205,8 @@ static int set_text(struct config *config, const struct config_setting *setting,
         return config_fail(error, "the value is the hash of an empty text: compute it again from the secret");
     if ((setting->type == SETTING_TEXT || setting->type == SETTING_PATH) && len < setting->min)
         return config_fail(error, "the value is empty: set a value, or remove the setting");
+    if (config_setting_is_shared(setting) && setting->type != SETTING_SECRET && strpbrk(value, "\r\n") != nullptr)
+        return config_fail(error, "the value contains a line break");
     if (len >= setting->size)
         return config_fail(error, "the value is too long (%zu bytes; limit: %zu)", len, setting->size - 1);
     memcpy(field(config, setting), value, len + 1);
@@ -360,6 +362,17 @@ int config_format(const struct config *config, const struct config_setting *sett
     default:
         return snprintf(text, cap, "%" PRIu64, load_number(config, setting));
     }
+}
+
+bool config_normalize(const struct config_setting *setting, char value[CONFIG_VALUE_BYTES])
+{
+    struct config scratch;
+    char ignored[CONFIG_ERROR_MAX];
+    scratch.n_members = 0;
+    if (config_set(&scratch, setting, value, ignored) != 0)
+        return false;
+    config_format(&scratch, setting, value, CONFIG_VALUE_BYTES);
+    return true;
 }
 
 static bool same_members(const struct config *a, const struct config *b)

@@ -1,6 +1,5 @@
 /* bare_state.c - see bare_state.h. */
 #include "node/cli/backup/bare_state.h"
-#include "node/settings/policy.h"
 #include "store/base/hex.h"
 #include "store/rows/state_file.h"
 #include <dirent.h>
@@ -37,10 +36,13 @@ static bool find_directory(const char *path, char ret[PATH_MAX])
 
 bool bare_state_is_recovered(const char *path)
 {
-    char dir[PATH_MAX], inherited[PATH_MAX + sizeof INHERITED_FILE];
+    char dir[PATH_MAX], inherited[PATH_MAX + sizeof "inherited"];
     if (!find_directory(path, dir))
         return false;
-    snprintf(inherited, sizeof inherited, "%s" INHERITED_FILE, dir);
+    snprintf(inherited, sizeof inherited,
+             "%s"
+             "inherited",
+             dir);
     return access(inherited, F_OK) == 0;
 }
 

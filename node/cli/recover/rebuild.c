@@ -32,7 +32,7 @@ constexpr uint64_t SKIPPED_IDS = 100;
 
 /* What a rebuild writes. Each may have a draft, whose name ends with ".new". */
 static const char *const made_files[] = {
-    STORE_FILE, JOIN_FILE, PREDECESSORS_FILE, HANDOFF_FILE, INHERITED_FILE, OLD_USERS_PASSWORD_FILE, NULL};
+    STORE_FILE, JOIN_FILE, PREDECESSORS_FILE, HANDOFF_FILE, "inherited", OLD_USERS_PASSWORD_FILE, NULL};
 
 static bool failed(struct rebuild *b, const char *what, const char *path)
 {
@@ -297,7 +297,7 @@ void rebuild_read_policy(struct rebuild *b)
         return;
     if (!source->is_directory)
         copy_policy(source->path, b->policy_trouble, b->policy, sizeof b->policy);
-    else if (!text_file_read_state(path_in(source->path, POLICY_FILE, path), b->policy, sizeof b->policy) &&
+    else if (!text_file_read_state(path_in(source->path, "policy", path), b->policy, sizeof b->policy) &&
              errno != ENOENT)
         snprintf(b->policy_trouble, sizeof b->policy_trouble, "%.160s: %s", path, strerror(errno));
 }
@@ -330,7 +330,7 @@ static bool put_in_place(struct rebuild *b)
         return failed(b, "cannot write", path);
     if (!handoff_write(b->into, &b->handoff))
         return failed(b, "cannot write", path_in(b->into, HANDOFF_FILE, path));
-    if (!file_replace(path_in(b->into, INHERITED_FILE, path), bytes_of_text(b->policy), 0600))
+    if (!file_replace(path_in(b->into, "inherited", path), bytes_of_text(b->policy), 0600))
         return failed(b, "cannot write", path);
     return write_password(b) && join_store(b->into, &b->join, b->error) == 0 && each_name(b, b->into, give_to_owner);
 }

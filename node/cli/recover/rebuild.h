@@ -6,7 +6,6 @@
 #include "node/cli/recover/plan.h"
 #include "node/cli/recover/skips.h"
 #include "node/cli/recover/successor.h"
-#include "node/settings/policy.h"
 #include "store/store_refound.h"
 
 struct rebuild {
@@ -29,7 +28,7 @@ struct rebuild {
     struct copy_jobs jobs;
     unsigned old_level;
     char password[OLD_USERS_PASSWORD_CHARS + 1]; /* The new one of the user default, or "". */
-    char policy[POLICY_TEXT_MAX];                /* What the node inherits, */
+    char policy[8192];                           /* What the node inherits, */
     char policy_trouble[256];                    /* or why that could not be read. */
     char error[256];
     char disk_failure[256]; /* The first sync or read that failed, or "". */

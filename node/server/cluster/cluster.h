@@ -90,6 +90,9 @@ struct cluster {
     struct levels levels;
     struct priority priority;
     bool reads_by_lease;
+    /* Optional. Adds the command that creates the cluster's settings to the batch that raises the level to 7. False: the
+     * level must not rise yet. ctx is the owner's. */
+    bool (*add_first_settings)(void *ctx, struct buf *batch);
     uint64_t users_heard; /* The highest PEER_USERS. */
     struct script_guard script_guard;
     struct marks marks;
@@ -144,6 +147,8 @@ void cluster_expire(struct cluster *c);
 uint64_t cluster_next_expiry_in_ms(const struct cluster *c);
 /* A leader proposes to end the user's rotation to this hash. The proposal may be lost. */
 void cluster_retire_unused(struct cluster *c, struct bytes user, struct bytes hash);
+/* A leader proposes a batch of n commands, and may take the buffer. False: it cannot do so now. */
+bool cluster_propose(struct cluster *c, struct buf *batch, uint32_t n);
 /* Tell the other members of the join tokens that are still good. */
 void cluster_tell_tokens(struct cluster *c);
 /* Best guess of the replicated clock now. */

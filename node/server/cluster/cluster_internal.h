@@ -39,8 +39,6 @@ void proposals_tick(struct cluster *c); /* Proposes an entry that only advances 
 bool proposals_may_add(const struct cluster *c);
 /* Proposes OP_JOBS_TIME. False: it could not be proposed now. */
 bool proposals_set_time(struct cluster *c, int64_t offset_ms);
-/* Proposes a batch of n commands, and may take its memory. False: it could not be proposed now. */
-bool proposals_add(struct cluster *c, struct buf *batch, uint32_t n);
 
 /* slow_disk.c */
 bool slow_disk_pauses_apply(void *ctx);

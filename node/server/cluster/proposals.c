@@ -91,7 +91,7 @@ void cluster_retire_unused(struct cluster *c, struct bytes user, struct bytes ha
     struct buf buf = {0};
     batch_begin(&buf, 0, 0, 0);
     command_add(&buf, OP_USER_RETIRE, 0, (const int64_t[]){1}, 1, (const struct bytes[]){user, hash}, 2);
-    proposals_add(c, &buf, 1);
+    cluster_propose(c, &buf, 1);
     buf_release(&buf);
 }
 
@@ -113,7 +113,7 @@ bool proposals_set_time(struct cluster *c, int64_t offset_ms)
 
 /* ---- Time zones ---- */
 
-bool proposals_add(struct cluster *c, struct buf *batch, uint32_t n)
+bool cluster_propose(struct cluster *c, struct buf *batch, uint32_t n)
 {
     uint64_t before = c->own_index;
     if (!batch->failed && is_serving(c))
@@ -123,11 +123,8 @@ bool proposals_add(struct cluster *c, struct buf *batch, uint32_t n)
 
 /* ---- The feature level ---- */
 
-void proposals_raise_level(struct cluster *c)
+static void propose_level(struct cluster *c, unsigned level)
 {
-    unsigned level = level_rise_poll(c, cluster_now_ms(c));
-    if (level == 0)
-        return;
     struct buf buf = {0};
     batch_begin(&buf, 0, 0, 0);
     if (!buf.failed) {
@@ -136,4 +133,30 @@ void proposals_raise_level(struct cluster *c)
         propose_own(c, &buf, 0);
     }
     buf_release(&buf);
+}
+
+/* No state is at level 7 without its settings. A batch with a command has no place for the cluster identity, so a
+ * cluster below LEVEL_SERVED needs two entries. */
+static void propose_level_with_settings(struct cluster *c)
+{
+    struct buf buf = {0};
+    uint64_t before = c->own_index;
+    bool is_served = store_level(c->store) >= LEVEL_SERVED;
+    if (!is_served)
+        propose_level(c, LEVEL_SERVED);
+    batch_begin(&buf, 0, 0, 0);
+    if ((is_served || c->own_index != before) && c->add_first_settings(c->owner.ctx, &buf) && !buf.failed) {
+        batch_set_level(buf.base, LEVEL_SEVENTH);
+        propose_own(c, &buf, 1);
+    }
+    buf_release(&buf);
+}
+
+void proposals_raise_level(struct cluster *c)
+{
+    unsigned level = level_rise_poll(c, cluster_now_ms(c));
+    if (level == LEVEL_SEVENTH && c->add_first_settings != nullptr)
+        propose_level_with_settings(c);
+    else if (level != 0)
+        propose_level(c, level);
 }

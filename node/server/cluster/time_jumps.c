@@ -71,13 +71,13 @@ static void jump(struct cluster *c, struct survey *s, uint64_t now_ms)
     struct bytes sessions = s->work.connected;
     batch_begin(&s->batch, 0, 0, 0);
     if (store_inspect(c->store, now_ms, add_extensions, s) == 0 && s->n_commands > 0)
-        proposals_add(c, &s->batch, s->n_commands);
+        cluster_propose(c, &s->batch, s->n_commands);
     manual_clock_jump(c, (uint64_t)s->ms);
     batch_begin(&renewals, 0, 0, 0);
     for (size_t at = 0; at < sessions.len; at += sizeof(uint64_t))
         command_add(&renewals, OP_SESSION_KEEPALIVE, 0, (int64_t[]){(int64_t)little_u64(sessions.base + at)}, 1, NULL,
                     0);
-    proposals_add(c, &renewals, (uint32_t)(sessions.len / sizeof(uint64_t)));
+    cluster_propose(c, &renewals, (uint32_t)(sessions.len / sizeof(uint64_t)));
     buf_release(&s->batch);
     buf_release(&renewals);
 }

@@ -109,7 +109,7 @@ void zone_watch_tick(struct cluster *c)
     int rc = store_inspect(c->store, cluster_clock_ms(c), advance, &step);
     if (rc != 0)
         cluster_store_failed(c, rc);
-    else if (step.n_commands > 0 && proposals_add(c, &step.batch, step.n_commands))
+    else if (step.n_commands > 0 && cluster_propose(c, &step.batch, step.n_commands))
         w->proposed_index = c->own_index;
     buf_release(&step.batch);
     if (w->name_len == 0) {

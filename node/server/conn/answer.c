@@ -3,6 +3,7 @@
 #include "node/server/conn/slow.h"
 #include "node/server/conn/tx_run.h"
 #include "node/server/dispatch/reply.h"
+#include "node/server/member/settings/settings.h"
 
 static struct conn *conn_of(struct pipeline *p)
 {
@@ -97,11 +98,14 @@ static void on_reply(struct pipeline *p, const struct request *r, const struct r
 {
     struct conn *c = conn_of(p);
     bool ok = result->failure == REQUEST_OK, is_withheld = ok && login_withholds_reply(c, r);
+    bool is_done = ok && result->outcome.base[0] != OUTCOME_REFUSAL;
     tracker_request_ended(c, r, result);
     if (r->is_timed)
         count_time(c, r, result);
+    if (r->op == OP_SETTINGS && is_done)
+        node_set_machine_settings(c->node, buf_bytes(&c->machine_settings), ORIGIN_COMMAND);
     if (c->login.changes != CHANGES_NOBODY)
-        login_answered(c, ok && result->outcome.base[0] != OUTCOME_REFUSAL);
+        login_answered(c, is_done);
     if (c->life == CONN_CLOSED)
         return;
     server_mark_dirty(c->server, c);

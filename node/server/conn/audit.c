@@ -1,7 +1,7 @@
 /* audit.c - the request is noted before it runs: it may end the node, or its client may not stay for the answer. Of
  * answers only refusals are quoted, since a token is an answer, too. */
 #include "node/server/conn/audit.h"
-#include "node/server/conn/audit_file.h"
+#include "node/server/logging/audit_file.h"
 #include "node/server/conn/conn_internal.h"
 #include "node/server/dispatch/logged_args.h"
 #include "node/server/logging/log.h"

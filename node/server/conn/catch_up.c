@@ -55,6 +55,7 @@ static enum need need_of_command(const struct conn *c, const struct command_row 
         return n >= 5 ? NEED_BRIEF : NEED_NOTHING; /* HELLO 3 AUTH user password */
     case VIEW_TRACKING:
     case VIEW_USERS:
+    case VIEW_SETTINGS:
     case VIEW_LOCKS:
         return NEED_BRIEF;
     default:

@@ -139,6 +139,7 @@ static void on_closed(uv_handle_t *handle)
     buf_release(&c->out);
     buf_release(&c->sending);
     buf_release(&c->sessions);
+    buf_release(&c->machine_settings);
     tx_reset(&c->tx);
     tls_stream_close(c->tls);
     c->tls = NULL;

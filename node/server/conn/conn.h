@@ -67,6 +67,8 @@ size_t conn_output_cap(const struct conn *c);
 /* Sends a command to the cluster. Its result later becomes the reply, or goes to the transaction. may_be_stale: after
  * READONLY, a read may use this node's own state. It closes the connection if memory runs out. */
 void conn_submit(struct conn *c, const struct encoding *e, bool may_be_stale);
+/* The same for OP_SETTINGS. Takes over a map for node_set_machine_settings(), which applies if the op succeeds. */
+void conn_submit_settings(struct conn *c, const struct encoding *e, struct buf *machine_settings);
 
 /* This node could not serve its request, and another node might (isolation.h). */
 void conn_note_failure(struct conn *c);

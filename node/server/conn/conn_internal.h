@@ -74,6 +74,7 @@ struct conn {
 
     enum conn_wire wire;
     struct tls_stream *tls; /* From the first byte of a handshake on. */
+    bool shows_certificate; /* That handshake demands a client certificate. */
     uint64_t handshake_until_ms;
 
     struct conn_input input;
@@ -89,7 +90,8 @@ struct conn {
     uv_write_t write;
     bool is_writing;
 
-    struct buf sessions; /* conn_sessions() */
+    struct buf sessions;         /* conn_sessions() */
+    struct buf machine_settings; /* conn_submit_settings() */
     struct catch_up catch_up;
     struct login login;
     struct share_link share;

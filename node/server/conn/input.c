@@ -56,7 +56,7 @@ bool conn_may_run(struct conn *c)
         return false;
     if (c->tracker != NULL && barrier_is_waiting(&c->catch_up.after))
         return false; /* Each further write would extend the wait. */
-    return c->pipeline.n < c->server->config.max_pipeline && conn_output_bytes(c) < CONN_OUTPUT_PAUSE;
+    return c->pipeline.n < c->server->config->max_pipeline && conn_output_bytes(c) < CONN_OUTPUT_PAUSE;
 }
 
 /* Reads the clock if the last request has not. *until_us is 0 at the start of a run. */

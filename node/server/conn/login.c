@@ -7,7 +7,7 @@
 #include "node/server/dispatch/rules.h"
 #include "node/server/dispatch/server_channels.h"
 #include "node/server/logging/log.h"
-#include "node/server/member/access/access.h"
+#include "node/server/member/settings/settings.h"
 #include "node/server/member/node.h"
 #include "node/settings/secret_forms.h"
 #include "node/server/tls/trust.h"
@@ -198,28 +198,18 @@ static bool has_rights(struct conn *c, const struct user *u, const struct denial
     return false;
 }
 
-static bool lacks_setting(struct conn *c, const char *name)
+/* A requirement can begin after a client has connected, and a node may lack the files for it. Returns the error. */
+static const char *unmet_requirement(const struct conn *c)
 {
-    const char *missing = node_missing_setting(c->node);
-    return missing != NULL && strcmp(missing, name) == 0;
-}
-
-/* The listener enforces the node's own TLS settings. Inherited ones can begin at any time, so they are checked here. */
-static bool has_required_tls(struct conn *c, char error[ENCODING_ERROR_MAX])
-{
-    unsigned inherited = node_inherited(c->node);
-    if (c->tls == NULL && (inherited & PROTECT_TLS_ONLY) != 0)
-        snprintf(error, ENCODING_ERROR_MAX, "NOAUTH this cluster accepts TLS only: %s",
-                 lacks_setting(c, "tls_cert_file") ? "set tls_cert_file and tls_only on this node"
-                                                   : "connect with TLS");
-    else if (c->tls != NULL && (inherited & PROTECT_CLIENT_CERTS) != 0 &&
-             c->facts.created_ms <= node_asks_certificates_since_ms(c->node))
-        snprintf(error, ENCODING_ERROR_MAX,
-                 "NOAUTH this cluster requires client certificates: reconnect, or set tls_ca_file and tls_client_certs "
-                 "on this node");
-    else
-        return true;
-    return false;
+    const struct config *config = c->server->config;
+    if (c->owner != nullptr)
+        return nullptr;
+    if (c->tls == nullptr && config->tls_only)
+        return trust_for_clients() == nullptr ? "NOAUTH this cluster accepts TLS only: set tls_cert_file on this node"
+                                              : "NOAUTH this cluster accepts TLS only: connect with TLS";
+    if (c->tls != nullptr && config->tls_client_certs && !c->shows_certificate)
+        return "NOAUTH this cluster requires client certificates: reconnect, or set tls_ca_file on this node";
+    return nullptr;
 }
 
 bool login_admits(struct conn *c, const struct command_row *row, const struct bytes *args, size_t n,
@@ -227,11 +217,13 @@ bool login_admits(struct conn *c, const struct command_row *row, const struct by
 {
     struct login *l = &c->login;
     struct user u;
-    if (c->owner == NULL && !has_required_tls(c, error))
+    if (unmet_requirement(c) != nullptr) {
+        snprintf(error, ENCODING_ERROR_MAX, "%s", unmet_requirement(c));
         return false;
+    }
     if (!node_knows_users(c->node) && strcmp(row->name, "reset") != 0 && strcmp(row->name, "quit") != 0) {
         snprintf(error, ENCODING_ERROR_MAX, "%s",
-                 lacks_setting(c, "requirepass") ? REPLY_PASSWORD_UNKNOWN : REPLY_USERS_UNKNOWN);
+                 node_awaits_password(c->node) ? REPLY_PASSWORD_EDITED : REPLY_USERS_UNKNOWN);
         return false;
     }
     if ((row->flags & ROW_NO_AUTH) != 0)
@@ -346,7 +338,7 @@ bool login_hears(struct conn *c, enum topic_kind kind, struct bytes name)
 bool login_may_monitor(struct conn *c, struct user *ret)
 {
     const struct bytes name = bytes_of_text("monitor");
-    if (!find(c, ret) || !opens(c->server, &c->login, ret))
+    if (!find(c, ret) || !opens(c->server, &c->login, ret) || unmet_requirement(c) != nullptr)
         return false;
     return user_may_all(ret) || rights_judge(ret->rights, commands_match(&name, 1), &name, 1).reason == DENIED_NOTHING;
 }
@@ -384,7 +376,7 @@ static bool has_lapsed(struct conn *c, bool is_waiting)
         return true;
     bool waits = is_waiting && (c->facts.last_row == NULL || (c->facts.last_row->flags & ROW_NO_AUTH) == 0);
     waits |= c->lock_watcher.n > 0;
-    if (!opens(c->server, &c->login, &u))
+    if (!opens(c->server, &c->login, &u) || unmet_requirement(c) != nullptr)
         return waits || pubsub_is_subscribed(&c->subscriptions) || c->tracker != NULL;
     return waits && c->login.version < u.narrowed;
 }

@@ -13,7 +13,7 @@ static void on_written(uv_write_t *write, int status);
 
 static void bound_output(struct conn *c)
 {
-    size_t limit = c->server->config.max_output_bytes;
+    size_t limit = c->server->config->max_output_bytes;
     char why[160];
     if (conn_output_bytes(c) <= limit)
         return;

@@ -8,7 +8,7 @@
 #include "node/server/conn/tx_run.h"
 #include "node/server/dispatch/reply.h"
 #include "node/server/events/listeners.h"
-#include "node/server/member/access/access.h"
+#include "node/server/member/settings/settings.h"
 #include "node/server/member/node.h"
 #include "node/server/member/status/status.h"
 #include "store/ops/op_table.h"
@@ -54,7 +54,7 @@ static void prepare(struct conn *c, struct parsed *r)
     r->only_listens = conn_only_listens(c) && is_barred_by_subscription(c, r);
     if (r->only_listens)
         return;
-    r->prepared = (c->tx.queueing ? commands_check : commands_prepare)(&c->server->config, c->parser.args,
+    r->prepared = (c->tx.queueing ? commands_check : commands_prepare)(c->server->config, c->parser.args,
                                                                        c->parser.n_args, e, &r->row);
     r->prepared = call_admit(c->node, r->prepared, e, c->facts.database);
 }
@@ -80,7 +80,8 @@ static bool awaits_users(const struct conn *c)
 /* A new cluster raises its level with its first leader, and a new node learns the level as it catches up. */
 static bool awaits_level(struct conn *c, const struct parsed *r)
 {
-    if (r->encoding.lacks_level == 0 || node_level_holder(c->node) != 0)
+    bool sets_settings = r->row != nullptr && r->row->view == VIEW_SETTINGS && !node_settings_are_shared(c->node);
+    if ((r->encoding.lacks_level == 0 && !sets_settings) || node_level_holder(c->node) != 0)
         return false;
     if (c->input.level_until_ms == 0)
         c->input.level_until_ms = conn_now_ms(c) + conn_timeout_ms(c);

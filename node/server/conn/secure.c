@@ -152,7 +152,8 @@ static bool begin_tls(struct conn *c)
         await_handshake(c);
     if (c->life != CONN_CLOSED && (c->tls = tls_stream_accept(trust_for_clients())) == NULL)
         give_up(c, "out of memory for the TLS session");
-    c->login.needs_password &= !server_config(c->server)->tls_client_certs; /* The handshake demands a certificate. */
+    c->shows_certificate = tls_context_asks_clients(trust_for_clients());
+    c->login.needs_password &= !c->shows_certificate;
     return c->tls != NULL;
 }
 

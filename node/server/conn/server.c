@@ -1,11 +1,10 @@
 /* server.c - opens and closes the server, applies its settings, and gives access to its parts. The server is freed
  * when the last of its libuv handles and of its connections' handles has closed. */
 #include "node/server/conn/server_internal.h"
-#include "node/server/dispatch/rules.h"
 #include "node/server/events/listeners.h"
 #include "node/server/logging/exit.h"
 #include "node/server/logging/log.h"
-#include "node/server/member/access/access.h"
+#include "node/server/member/settings/settings.h"
 #include "node/settings/memory.h"
 #include "store/base/clock.h"
 #include <assert.h>
@@ -14,7 +13,36 @@
 
 #define RESP_BULK_FLOOR (64u << 10)
 
-int server_open(uv_loop_t *loop, struct node *node, const struct config *config, char error[256], struct server **ret)
+static void apply_settings(void *ctx)
+{
+    struct server *s = ctx;
+    const struct config *config = s->config;
+    size_t request = config->max_request_bytes;
+    s->limits = (struct resp_limits){
+        .inline_bytes_max = config->max_inline_bytes,
+        .args_max = config->max_args,
+        /* Not max_value_bytes: a larger value gets an error with its size, and the connection stays open. */
+        .bulk_bytes_max = request > RESP_BULK_FLOOR ? request : RESP_BULK_FLOOR,
+        .request_bytes_max = request,
+    };
+    tracking_set_limit(&node_listeners(s->node)->tracking, config->max_tracking_bytes);
+    slow_set(&s->slow, config->slowlog_log_slower_than, config->slowlog_max_len, config->latency_monitor_threshold);
+    snprintf(node_listeners(s->node)->pubsub.key_events, KEY_EVENTS_LETTERS_MAX, "%s", config->notify_keyspace_events);
+}
+
+static void fit_clients(struct server *s)
+{
+    unsigned wanted = s->config->max_clients;
+    unsigned most = server_fit_clients(wanted);
+    if (most == wanted)
+        return;
+    log_warning("max_clients was lowered to %u from %u to fit the limit on open files; raise that limit (ulimit "
+                "-n, or LimitNOFILE in systemd)",
+                most, wanted);
+    node_set_machine_settings(s->node, SETTINGS_KEY("max_clients=%u", most), ORIGIN_DEFAULT);
+}
+
+int server_open(uv_loop_t *loop, struct node *node, char error[256], struct server **ret)
 {
     struct server *s = calloc(1, sizeof *s);
     if (s == NULL) {
@@ -23,7 +51,7 @@ int server_open(uv_loop_t *loop, struct node *node, const struct config *config,
     }
     s->loop = loop;
     s->node = node;
-    s->config = *config;
+    s->config = node_config(node);
     s->node_id = node_config(node)->node_id;
     s->next_id = server_first_id(s->node_id);
     TAILQ_INIT(&s->conns);
@@ -32,12 +60,10 @@ int server_open(uv_loop_t *loop, struct node *node, const struct config *config,
     s->wakeup_ms = UINT64_MAX;
     s->started_ms = uv_now(loop);
     s->started_wall_s = clock_wall_ms() / 1000;
-    s->config.max_clients = server_fit_clients(config->max_clients);
-    if (s->config.max_clients < config->max_clients)
-        log_warning("max_clients was lowered to %u from %u to fit the limit on open files; raise that limit (ulimit "
-                    "-n, or LimitNOFILE in systemd)",
-                    s->config.max_clients, config->max_clients);
-    server_apply_limits(s);
+    s->buffer_budget.limit_bytes = memory_limits_of(s->config, memory_available()).client_bytes;
+    fit_clients(s);
+    apply_settings(s);
+    node_on_settings(node, apply_settings, s);
     server_start_loop(s);
     peer_clients_init(&s->peer_clients, s);
     if (server_start_listening(s, error) != 0) {
@@ -65,7 +91,7 @@ void server_close(struct server *s, void (*on_closed)(void *ctx), void *ctx)
     barrier_cancel(&s->tracking_probe);
     peer_clients_release(&s->peer_clients);
     old_logins_release(&s->old_logins);
-    node_follow_settings(s->node, NULL);
+    node_on_settings(s->node, nullptr, nullptr);
     server_stop_loop(s);
 }
 
@@ -98,35 +124,6 @@ void server_request_shutdown(struct server *s)
         s->on_shutdown(s->on_shutdown_ctx);
 }
 
-/* ---- Settings ---- */
-
-void server_apply_limits(struct server *s)
-{
-    const struct config *config = &s->config;
-    size_t request = config->max_request_bytes;
-    s->limits = (struct resp_limits){
-        .inline_bytes_max = config->max_inline_bytes,
-        .args_max = config->max_args,
-        /* Not max_value_bytes: a larger value gets an error with its size, and the connection stays open. */
-        .bulk_bytes_max = request > RESP_BULK_FLOOR ? request : RESP_BULK_FLOOR,
-        .request_bytes_max = request,
-    };
-    s->buffer_budget.limit_bytes = memory_limits_of(config, memory_available()).client_bytes;
-    tracking_set_limit(&node_listeners(s->node)->tracking, config->max_tracking_bytes);
-    slow_set(&s->slow, config->slowlog_log_slower_than, config->slowlog_max_len, config->latency_monitor_threshold);
-    snprintf(node_listeners(s->node)->pubsub.key_events, KEY_EVENTS_LETTERS_MAX, "%s", config->notify_keyspace_events);
-    snprintf(s->password_hash, sizeof s->password_hash, "%s", config->requirepass_hash);
-    if (config->requirepass[0] != '\0' && !password_hash(bytes_of_text(config->requirepass), s->password_hash))
-        s->password_hash[0] = '?'; /* No password has this hash. */
-    node_set_access(s->node, &s->config, s->password_hash);
-}
-
-const char *server_password_hash(const struct server *s)
-{
-    const char *inherited = node_inherited_password(s->node);
-    return inherited == NULL ? s->password_hash : *inherited != '\0' ? inherited : "?";
-}
-
 /* ---- Parts ---- */
 
 struct node *server_node(const struct server *s)
@@ -139,9 +136,14 @@ uv_loop_t *server_loop(const struct server *s)
     return s->loop;
 }
 
-struct config *server_config(struct server *s)
+const struct config *server_config(struct server *s)
 {
-    return &s->config;
+    return s->config;
+}
+
+const char *server_password_hash(const struct server *s)
+{
+    return s->config->requirepass_hash;
 }
 
 struct server_stats *server_stats(struct server *s)

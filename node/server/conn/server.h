@@ -41,7 +41,7 @@ struct server_stats {
 
 /* Listen on config->listen (port 0: any) and serve. config is copied: CONFIG SET changes the copy.
  * Failure: an error sentence, and NODE_EXIT_LISTEN or NODE_EXIT_INTERNAL. */
-int server_open(uv_loop_t *loop, struct node *node, const struct config *config, char error[256], struct server **ret);
+int server_open(uv_loop_t *loop, struct node *node, char error[256], struct server **ret);
 /* So many of the wanted clients have file descriptors, beside what the node needs for its own files. Without one of
  * those it could not go on. Raises the limit of this process. */
 unsigned server_fit_clients(unsigned wanted);
@@ -58,8 +58,8 @@ void server_close(struct server *s, void (*on_closed)(void *ctx), void *ctx);
 
 struct node *server_node(const struct server *s);
 uv_loop_t *server_loop(const struct server *s);
-/* The settings as CONFIG SET left them. */
-struct config *server_config(struct server *s);
+/* node_config() */
+const struct config *server_config(struct server *s);
 struct server_stats *server_stats(struct server *s);
 /* The census that INFO and the metrics read (node/server/monitor/job_census.h); NULL: there is none. The caller owns it. */
 void server_set_census(struct server *s, struct job_census *census);
@@ -93,12 +93,10 @@ void server_unpause(struct server *s);
 /* SHUTDOWN. */
 void server_request_shutdown(struct server *s);
 
-/* The resp_limits and the slow log follow from the settings: call after changing one. */
-void server_apply_limits(struct server *s);
 struct slow;
 struct slow *server_slow(struct server *s);
 struct denials *server_denials(struct server *s);
 struct isolation *server_isolation(struct server *s);
-/* Of the setting requirepass; "": there is none. */
+/* Of the cluster's setting requirepass; "": there is none. */
 const char *server_password_hash(const struct server *s);
 void server_count_error(struct server *s, const char *reply, size_t len);

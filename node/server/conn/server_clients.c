@@ -73,7 +73,7 @@ bool server_has_newcomer(const struct server *s)
 
 static bool has_room_for_polls(const struct server *s)
 {
-    return s->n_conns * 100 <= (size_t)s->config.max_clients * POLLS_UP_TO_PERCENT;
+    return s->n_conns * 100 <= (size_t)s->config->max_clients * POLLS_UP_TO_PERCENT;
 }
 
 bool server_keep_poll(struct server *s, struct conn *c)

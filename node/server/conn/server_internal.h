@@ -26,9 +26,8 @@ struct server {
     /* server.c: opening, closing and the settings */
     uv_loop_t *loop;
     struct node *node;
-    struct config config;
+    const struct config *config; /* The node's. */
     struct resp_limits limits;
-    char password_hash[USER_HASH_CHARS + 1];
     uint64_t node_id, started_ms;
     int64_t started_wall_s;
     unsigned n_handles; /* The open libuv handles of the server and of its connections. */

@@ -2,6 +2,7 @@
 #include "node/server/conn/server_internal.h"
 #include "node/server/logging/log.h"
 #include "node/server/tls/exposure.h"
+#include "node/server/tls/trust.h"
 #include "raft/net/resolver.h"
 #include <stdio.h>
 #include <sys/resource.h>
@@ -45,7 +46,8 @@ static void on_connection(uv_stream_t *listener, int status)
     struct server *s = listener->data;
     size_t which = (size_t)((uv_tcp_t *)listener - s->listeners);
     if (status == 0)
-        status = conn_accept(s, listener, which == LISTENER_TLS || s->config.tls_only);
+        status =
+            conn_accept(s, listener, which == LISTENER_TLS || (s->config->tls_only && trust_for_clients() != nullptr));
     if (status == 0)
         return;
     if (status == UV_ENOMEM)
@@ -72,12 +74,12 @@ static int listen_at(struct server *s, size_t which, const char *address, char e
     }
     rc = uv_tcp_bind(&s->listeners[which], &at.any, 0);
     if (rc == 0)
-        rc = uv_listen((uv_stream_t *)&s->listeners[which], (int)s->config.tcp_backlog, on_connection);
+        rc = uv_listen((uv_stream_t *)&s->listeners[which], (int)s->config->tcp_backlog, on_connection);
     if (rc != 0) {
         snprintf(error, 256, "cannot listen for clients on %.100s: %s", address, uv_strerror(rc));
         return -1;
     }
-    bool needs_certificate = s->config.tls_client_certs && (s->config.tls_only || which == LISTENER_TLS);
+    bool needs_certificate = s->config->tls_client_certs && (s->config->tls_only || which == LISTENER_TLS);
     s->is_reachable |= !endpoint_is_loopback(&at) && !needs_certificate;
     return 0;
 }
@@ -89,13 +91,13 @@ int server_start_listening(struct server *s, char error[256])
         s->listeners[i].data = s;
         s->n_handles++;
     }
-    s->has_open_peer_port = !s->config.protected_mode && exposure_has_open_peer_port(s->config.peer_listen);
-    if (listen_at(s, LISTENER_MAIN, s->config.listen, error) != 0)
+    s->has_open_peer_port = !s->config->protected_mode && exposure_has_open_peer_port(s->config->peer_listen);
+    if (listen_at(s, LISTENER_MAIN, s->config->listen, error) != 0)
         return -1;
     union endpoint bound = {0};
     uv_tcp_getsockname(&s->listeners[LISTENER_MAIN], &bound.any, &(int){sizeof bound});
     s->port = ntohs(bound.any.sa_family == AF_INET6 ? bound.v6.sin6_port : bound.v4.sin_port);
-    return s->config.tls_listen[0] != '\0' ? listen_at(s, LISTENER_TLS, s->config.tls_listen, error) : 0;
+    return s->config->tls_listen[0] != '\0' ? listen_at(s, LISTENER_TLS, s->config->tls_listen, error) : 0;
 }
 
 void server_stop_listening(struct server *s)

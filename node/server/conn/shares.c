@@ -85,7 +85,7 @@ static size_t n_assigned(const struct server *s)
 
 struct conn *shares_surplus(const struct server *s)
 {
-    bool is_full = s->n_conns > s->config.max_clients && s->shares.n_unassigned > SHARES_UNASSIGNED_MIN;
+    bool is_full = s->n_conns > s->config->max_clients && s->shares.n_unassigned > SHARES_UNASSIGNED_MIN;
     return is_full ? TAILQ_FIRST(&s->shares.unassigned) : NULL;
 }
 
@@ -108,7 +108,7 @@ static void reject_user(struct conn *c, size_t held)
     snprintf(
         why, sizeof why,
         "user '%s' has %zu of this node's %zu connections; max_clients is %u, and the rest is kept for other users",
-        login_user(c), held, n_assigned(s), s->config.max_clients);
+        login_user(c), held, n_assigned(s), s->config->max_clients);
     s->stats.rejected_connections++;
     shares_reject(c);
     resp_errorf(&c->out, c->owner != NULL ? "OVERLOADED %s" : REPLY_MAXCLIENTS " (%s)", why);
@@ -127,7 +127,7 @@ bool shares_admit(struct conn *c)
     c->pipeline.user_slot = hash_of(bytes_of_text(login_user(c))) % REQUEST_USER_SLOTS;
     struct user_share *user = find_user(&s->shares, login_user(c));
     size_t held = user != NULL ? user->n_conns : 0;
-    bool fits = !node_has_several_users(c->node) || share_allows(held, n_assigned(s), s->config.max_clients);
+    bool fits = !node_has_several_users(c->node) || share_allows(held, n_assigned(s), s->config->max_clients);
     if (!fits && !login_is_administrator(c)) {
         reject_user(c, held);
         return false;

@@ -13,7 +13,7 @@
 uint64_t conn_timeout_ms(const struct conn *c)
 {
     unsigned own = c->facts.deadline_ms;
-    return own != 0 ? own : c->server->config.request_timeout_ms;
+    return own != 0 ? own : c->server->config->request_timeout_ms;
 }
 
 static bool needs_log(const struct conn *c, const struct encoding *e)
@@ -87,7 +87,7 @@ struct bytes conn_sessions(const struct conn *c)
 void conn_note_session(struct conn *c, int64_t session)
 {
     uint8_t id[sizeof session];
-    if (!c->server->config.manual_clock_runs)
+    if (!c->server->config->manual_clock_runs)
         return;
     little_put_u64(id, (uint64_t)session);
     for (size_t at = 0; at < c->sessions.len; at += sizeof id)
@@ -114,4 +114,12 @@ void conn_submit(struct conn *c, const struct encoding *e, bool may_be_stale)
     if ((op_answers_values(e->op, e->flags) && c->pipeline.n * c->reply_guess >= REPLY_BYTES_MAX) ||
         pipeline_is_near_quota(&c->pipeline))
         c->input.hold = HOLD_REPLIES;
+}
+
+void conn_submit_settings(struct conn *c, const struct encoding *e, struct buf *machine_settings)
+{
+    buf_release(&c->machine_settings);
+    c->machine_settings = *machine_settings;
+    *machine_settings = (struct buf){0};
+    conn_submit(c, e, false);
 }

@@ -41,7 +41,7 @@ void conn_wait(struct conn *c, struct conn_wait w, uint64_t timeout_ms)
     if (w.kind == WAIT_FOR_PEERS)
         timeout_ms = conn_timeout_ms(c);
     if (w.kind == WAIT_WOKEN && timeout_ms != 0 && node_manual_clock(c->node) != NULL &&
-        !c->server->config.manual_clock_runs)
+        !c->server->config->manual_clock_runs)
         w.manual_until_ms = node_clock_ms(c->node) + timeout_ms;
     w.since_ms = conn_now_ms(c);
     w.until_ms = timeout_ms == 0 || w.manual_until_ms != 0 ? UINT64_MAX : w.since_ms + timeout_ms;

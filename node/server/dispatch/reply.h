@@ -296,7 +296,8 @@ void reply_unknown_command(char *text, size_t cap, const struct bytes *args, siz
 #define REPLY_NOPERM_ALL_KEYS "NOPERM this command requires permission to access all keys"
 #define REPLY_SCRIPT_MAY_NOT "ERR The user executing the script can't "
 #define REPLY_USERS_UNKNOWN "LOADING this node has not received the cluster's users yet; nothing was done"
-#define REPLY_PASSWORD_UNKNOWN "LOADING this node lacks the cluster's password: set requirepass on it; nothing was done"
+#define REPLY_PASSWORD_EDITED                                                                                          \
+    "LOADING the cluster has not applied the password in this node's settings yet; nothing was done"
 #define REPLY_USER_MODIFIER "ERR Error in ACL SETUSER modifier '%.*s': %s"
 #define REPLY_USER_NAME "ERR Usernames can't contain spaces or null characters"
 #define REPLY_USER_NAME_LENGTH "ERR a user name must be 1 to %d bytes long"

@@ -187,8 +187,8 @@ int encode_user(struct encoding *e, struct bytes name, const struct bytes *rules
     words.len = 0;
     bool has_node_password = bytes_equal(name, bytes_of_text(USER_DEFAULT)) && e->node_password != NULL;
     if (has_node_password && asks_for_open_login(rules, n))
-        return encode_refuse(e, "ERR nopass would have no effect while the settings have requirepass: remove that "
-                                "setting from all nodes first");
+        return encode_refuse(e, "ERR nopass would have no effect while the cluster has the setting requirepass: use "
+                                "CONFIG UNSET requirepass");
     if (has_node_password && edits_passwords(rules, n))
         put_node_password(&words, e);
     for (size_t i = 0; i < n; i++) {

@@ -87,7 +87,8 @@ enum command_view {
     VIEW_MESSAGES, /* On a subscribed connection, its reply follows the messages that were published before it. */
     VIEW_HISTORY,
     VIEW_TRACKING, /* Writes that were acknowledged before it cause no invalidations. */
-    VIEW_USERS,
+    VIEW_USERS,    /* It reads the users or the settings. */
+    VIEW_SETTINGS, /* It changes settings, which belong to one node below feature level 7. */
     VIEW_LOCKS,
     VIEW_HELLO, /* As VIEW_USERS, if it logs in. */
 };

@@ -61,11 +61,6 @@ static uint64_t take_number(struct history_cursor *c)
     }
 }
 
-void history_init(struct history *h, size_t bytes_max, uint64_t revision)
-{
-    *h = (struct history){.bytes_max = bytes_max, .floor = revision, .revision = revision, .values.floor = revision};
-}
-
 void history_release(struct history *h)
 {
     history_watchers_wake_all(&h->watchers, h->revision + 1);

@@ -14,7 +14,7 @@
 
 struct history_chunk;
 
-/* Zero: nothing is kept. */
+/* Zero: nothing is kept. The owner sets bytes_max, about as much as is kept, and calls history_reset(). */
 struct history {
     struct history_chunk *first, *last;
     size_t bytes, bytes_max;
@@ -39,8 +39,6 @@ struct history_page {
 
 enum history_err { HISTORY_ECOMPACTED = -1 }; /* Changes from there on are not kept any more, or never were. */
 
-/* Keep about bytes_max of changes after this revision; 0: none. */
-void history_init(struct history *h, size_t bytes_max, uint64_t revision);
 void history_release(struct history *h);
 bool history_on(const struct history *h);
 /* FEED_CHANGE or FEED_CLEARED, in the order of the log; without memory the history begins anew behind it. */

@@ -33,8 +33,13 @@ void listeners_init(struct listeners *l, struct store *store, const struct conn_
 
 void listeners_keep(struct listeners *l, size_t bytes, size_t value_bytes)
 {
-    history_init(&l->history, bytes, store_revision(l->store));
-    l->history.values.bytes_max = value_bytes;
+    struct history *h = &l->history;
+    if (bytes < h->bytes_max || (!history_on(h) && bytes > 0))
+        history_reset(h, store_revision(l->store));
+    if (value_bytes < h->values.bytes_max || (h->values.bytes_max == 0 && value_bytes > 0))
+        history_values_reset(&h->values, store_revision(l->store));
+    h->bytes_max = bytes;
+    h->values.bytes_max = value_bytes;
     l->feed.wants_values = bytes > 0 && value_bytes > 0;
 }
 

@@ -7,9 +7,9 @@
 #include "node/server/logging/log.h"
 #include "node/server/guards/damage.h"
 #include "node/server/guards/exit_now.h"
-#include "node/server/joining/protection.h"
 #include "node/server/guards/restore_files.h"
-#include "node/settings/policy.h"
+#include "node/settings/cluster/copy_file.h"
+#include "node/settings/config.h"
 #include "raft/log/meta.h"
 #include "raft/log/watermark.h"
 #include "raft/peer_dirs.h"
@@ -32,8 +32,7 @@ static const char *const raft_files[] = {META_NAME, PEER_DIRS_NAME, IO_UV_LOCK_N
 /* Restored in this order, so that the state file never lacks its WAL. */
 static const char *const state_files[] = {STORE_FILE "-wal", STORE_FILE "-shm", STORE_FILE, NULL};
 /* The node creates and rewrites these without notice, but never deletes them. */
-static const char *const rewritten_files[] = {
-    JOIN_FILE, USERS_MARK_FILE, PROTECTION_FILE, POLICY_FILE, INHERITED_FILE, DAMAGE_FILE, NULL};
+static const char *const rewritten_files[] = {JOIN_FILE, USERS_MARK_FILE, SETTINGS_COPY_FILE, DAMAGE_FILE, NULL};
 
 struct kept_files {
     struct thread thread; /* Its lock guards `set`. */

@@ -6,6 +6,8 @@
 #pragma once
 #include "raft/io_uv.h"
 
+#define USERS_MARK_FILE "has-users" /* node/server/member/settings/users_mark.c */
+
 struct kept_files;
 
 /* Call it with the directory locked. `restart` executes the program again with one more environment variable, and

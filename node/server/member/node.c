@@ -108,19 +108,6 @@ void node_set_isolated(struct node *n, bool is_isolated)
     n->is_isolated = is_isolated;
 }
 
-void node_take_settings(struct node *n, const struct config *changed)
-{
-    levels_limit(&n->cluster.levels, changed->feature_level_max);
-    priority_set(&n->cluster.priority, changed->leader_priority);
-    n->cluster.for_requests.value_bytes_max = changed->max_value_bytes;
-    requests_set_quota(n->cluster.requests, changed->data_quota_bytes);
-}
-
-void node_end_orphaned_hold(struct node *n)
-{
-    levels_end_orphan(&n->cluster.levels);
-}
-
 void node_on_script_query(struct node *n,
                           void (*ask)(void *ctx, struct bytes rights, const struct bytes *args, size_t n,
                                       struct outcome_buf *out),

@@ -4,7 +4,7 @@
  * directory and the subdirectories before it:
  *
  *     identity/    which node of which cluster this is, and its peer address
- *     access/      what it requires of clients: the password, TLS and the policy that it inherits
+ *     settings/    the cluster's settings, and what the node's own settings give to them
  *     backup/      snapshots, backups and exports
  *     peers/       the links to the other nodes, and the frames that are not Raft's
  *     status/      what it reports about itself
@@ -32,6 +32,7 @@ struct cluster *node_cluster(struct node *n);
 struct listeners *node_listeners(struct node *n);
 struct member_changes *node_member_changes(const struct node *n);
 bool node_caches_all(const struct node *n); /* store_caches_all() */
+/* The running settings. Only settings/settings.h changes them while the node runs. */
 const struct config *node_config(const struct node *n);
 /* The loop's monotonic clock, as of this iteration. */
 uint64_t node_now_ms(const struct node *n);
@@ -46,10 +47,6 @@ unsigned node_level(const struct node *n);
 unsigned node_request_level(const struct node *n);
 /* store_keeps_versions(), as far as this node has applied the log. */
 bool node_keeps_versions(const struct node *n, unsigned database, const struct bytes *key);
-/* Applies feature_level_max, leader_priority, max_value_bytes and data_quota_bytes. */
-void node_take_settings(struct node *n, const struct config *changed);
-/* Ends the hold on the feature level that a removed node has left behind, on all members. */
-void node_end_orphaned_hold(struct node *n);
 /* The users as far as this node has applied the log: store_user(), store_each_user(). */
 bool node_user(const struct node *n, struct bytes name, struct user *ret);
 /* The user of the machine that has this node's certificate. It is an administrator while that node is a member, may

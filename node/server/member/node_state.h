@@ -29,7 +29,8 @@ struct node {
     uv_loop_t *loop;
     uint64_t woke_ms; /* When the loop last had something to read. */
     struct iteration iteration;
-    struct config config;
+    struct config config;  /* The running settings. */
+    uint64_t memory_bytes; /* memory_available() at startup. */
     struct io *io;
     struct links *links;
     struct cluster cluster;
@@ -44,7 +45,7 @@ struct node {
 
     /* The subdirectories define these structs, so the modules below them cannot use that state. */
     struct predecessors *predecessors; /* identity/predecessors.h */
-    struct node_access *access;        /* access/access_state.h */
+    struct node_settings *settings;    /* settings/settings_state.h */
     struct node_backups *backups;      /* backup/backup.h */
     struct node_peers *peers;          /* peers/peers.h */
     struct node_progress *progress;    /* status/progress.h */

@@ -9,7 +9,7 @@
 #include "node/server/conn/server.h"
 #include "node/server/dispatch/rules.h"
 #include "node/server/logging/exit.h"
-#include "node/server/member/access/access.h"
+#include "node/server/tls/trust.h"
 #include "node/server/member/status/status.h"
 #include "node/server/monitor/http_port.h"
 #include "node/server/monitor/http_post.h"
@@ -155,7 +155,7 @@ static bool has_body(struct MHD_Connection *c)
 
 static bool lacks_https(struct http *h)
 {
-    return h->server != NULL && (node_inherited(h->node) & PROTECT_METRICS_TLS) != 0;
+    return h->server != NULL && server_config(h->server)->metrics_tls && !http_port_has_tls(h->port);
 }
 
 static bool is_api_call(struct http *h, const char *url, const char *method)
@@ -194,7 +194,7 @@ static enum MHD_Result on_request(void *ctx, struct MHD_Connection *c, const cha
     if (strcmp(url, "/livez") == 0)
         return answer_line(c, MHD_HTTP_OK, "alive"); /* The loop turns, or nobody would say so. */
     if (lacks_https(h))
-        return answer_line(c, MHD_HTTP_FORBIDDEN, "this cluster requires HTTPS: set metrics_tls on this node");
+        return answer_line(c, MHD_HTTP_FORBIDDEN, "this cluster requires HTTPS: set tls_cert_file on this node");
     return strcmp(url, "/metrics") == 0 ? answer_metrics(h, c) : answer_site(h, c, url);
 }
 
@@ -231,6 +231,7 @@ static int run_port(struct http *h)
 
 static void turn(struct http *h)
 {
+    http_port_use_tls(h->port, server_config(h->server)->metrics_tls && trust_for_clients() != nullptr);
     int wait_ms = run_port(h);
     if (wait_ms >= 0)
         uv_timer_start(&h->timer, on_timer, (uint64_t)wait_ms, 0);

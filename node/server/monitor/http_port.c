@@ -37,6 +37,8 @@ struct slot {
 
 struct http_port {
     struct MHD_Daemon *daemon;
+    struct http_port_calls calls;
+    bool has_tls;
     int listen_fd, epoll_fd;
     uint64_t counter;
     unsigned n_open;
@@ -208,6 +210,37 @@ static struct MHD_Daemon *start_daemon(struct http_port *p, bool tls, const stru
         MHD_OPTION_ARRAY, tls ? https_options : none, MHD_OPTION_END);
 }
 
+/* Replaces the library's server. Its descriptor leaves the epoll set when it is closed. */
+static bool restart_daemon(struct http_port *p, bool tls)
+{
+    struct MHD_Daemon *next = start_daemon(p, tls, &p->calls);
+    bool is_started = next != nullptr &&
+                      watch(p, EPOLL_CTL_ADD, MHD_get_daemon_info(next, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd, EPOLLIN);
+    struct MHD_Daemon *unused = is_started ? p->daemon : next;
+    if (unused != nullptr)
+        MHD_stop_daemon(unused);
+    if (is_started) {
+        p->daemon = next;
+        p->has_tls = tls;
+    }
+    return is_started;
+}
+
+void http_port_use_tls(struct http_port *p, bool tls)
+{
+    if (tls == p->has_tls || p->has_resumed)
+        return;
+    for (const struct slot *s = p->slots; s < p->slots + SLOTS; s++)
+        if (s->state != SLOT_FREE && s->is_suspended)
+            return;
+    restart_daemon(p, tls);
+}
+
+bool http_port_has_tls(const struct http_port *p)
+{
+    return p->has_tls;
+}
+
 struct http_port *http_port_open(int listen_fd, bool tls, const struct http_port_calls *calls)
 {
     struct http_port *p = calloc(1, sizeof *p);
@@ -217,9 +250,8 @@ struct http_port *http_port_open(int listen_fd, bool tls, const struct http_port
     }
     p->listen_fd = listen_fd;
     p->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
-    p->daemon = start_daemon(p, tls, calls);
-    if (p->epoll_fd >= 0 && p->daemon != NULL && watch(p, EPOLL_CTL_ADD, listen_fd, EPOLLIN) &&
-        watch(p, EPOLL_CTL_ADD, MHD_get_daemon_info(p->daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd, EPOLLIN))
+    p->calls = *calls;
+    if (p->epoll_fd >= 0 && watch(p, EPOLL_CTL_ADD, listen_fd, EPOLLIN) && restart_daemon(p, tls))
         return p;
     http_port_close(p);
     return NULL;

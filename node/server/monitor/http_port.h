@@ -19,6 +19,9 @@ struct http_port_calls {
 struct http_port *http_port_open(int listen_fd, bool tls, const struct http_port_calls *calls);
 /* Closes all connections, none of which may be suspended. Accepts NULL. */
 void http_port_close(struct http_port *p);
+/* Changes the protocol, which closes all connections. Does nothing while a connection is suspended, or on failure. */
+void http_port_use_tls(struct http_port *p, bool tls);
+bool http_port_has_tls(const struct http_port *p);
 /* A descriptor that is readable while http_port_run() has work. */
 int http_port_fd(const struct http_port *p);
 /* Accepts and serves without blocking, and keeps at most `limit` connections (HTTP_CONNECTIONS_MIN to _MAX).

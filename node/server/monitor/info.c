@@ -11,10 +11,9 @@
 #include "node/server/conn/slow.h"
 #include "node/server/dispatch/table.h"
 #include "node/server/logging/log.h"
-#include "node/server/member/access/access.h"
+#include "node/server/member/settings/settings.h"
 #include "node/server/member/backup/backup.h"
 #include "node/server/member/node.h"
-#include "node/server/joining/protection.h"
 #include "node/server/member/peers/refused_peers.h"
 #include "node/server/member/backup/saver.h"
 #include "node/server/member/status/status.h"
@@ -511,26 +510,44 @@ static void put_healing(struct facts *f)
 
 static const char *client_tls(const struct facts *f)
 {
-    if (f->config->tls_only || (node_inherited(server_node(f->server)) & PROTECT_TLS_ONLY) != 0)
+    if (f->config->tls_only)
         return "required";
     return trust_for_clients() != NULL ? "optional" : "off";
 }
 
-/** Policy */
-static void put_policy(struct facts *f)
+static void say_edits(struct facts *f, const char *field, enum edit_state state)
 {
-    const struct config_setting *setting;
-    const char *unenforced = node_unenforced_policy(server_node(f->server), f->config);
-    char value[POLICY_VALUE_MAX];
-    /** An inherited setting that this node cannot enforce: `audit_file` or `tls_client_certs`; otherwise empty. */
+    struct buf names = {0};
+    node_list_edits(server_node(f->server), state, &names);
+    say(f, "%s:%.*s", field, (int)names.len, names.len > 0 ? names.text : "");
+    buf_release(&names);
+}
+
+/** Settings */
+static void put_settings(struct facts *f)
+{
+    struct node *n = server_node(f->server);
+    const char *unenforced = node_unenforced_setting(n);
+    char value[CONFIG_VALUE_BYTES];
+    /** A setting of the cluster that this node cannot enforce, such as `audit_file`; otherwise empty. */
     say(f, "unenforced_policy:%s", unenforced != NULL ? unenforced : "");
-    for (size_t i = 0; (setting = policy_setting_at(i)) != NULL; i++) {
-        bool is_inherited = node_policy_value(server_node(f->server), f->config, setting, value);
-        if (strcmp(config_setting_name(setting), "audit_file") == 0) /* Each machine may have its own path. */
+    /** settings_differing: The settings to which this node's file gives another value than the cluster has. */
+    say_edits(f, "settings_differing", EDIT_DIFFERS);
+    /** settings_removed: The settings that the cluster keeps although this node's file no longer has them. */
+    say_edits(f, "settings_removed", EDIT_REMOVED);
+    /** settings_deferred: The requirements that only this node enforces, because another node cannot. */
+    say_edits(f, "settings_deferred", EDIT_WAITS);
+    /** The settings that were edited and reloaded, and need a restart. */
+    say(f, "settings_need_restart:%s", node_reload_outcome(n)->needs_restart);
+    /** 1 if the last reload has failed. The node's log has the reason. */
+    say(f, "settings_reload_failed:%d", node_reload_outcome(n)->has_failed);
+    for (const struct config_setting *s = nullptr; (s = cluster_setting_next(s)) != nullptr;) {
+        config_format(f->config, s, value, sizeof value);
+        if (config_setting_is_path(s) || config_setting_is_secret(s) || s == config_setting_named("metrics_token_hash"))
             strcpy(value, value[0] != '\0' ? "set" : "unset");
-        /** policy_<name>: A setting that new nodes inherit, with `,inherited` if this node did. `audit_file` is `set`
-         * or `unset`. */
-        say(f, "policy_%s:%s%s", config_setting_name(setting), value, is_inherited ? ",inherited" : "");
+        /** policy_<name>: The value that this node enforces for a setting of the cluster. Paths and hashes are `set` or
+         * `unset`. */
+        say(f, "policy_%s:%s", config_setting_name(s), value);
     }
 }
 
@@ -784,7 +801,7 @@ static void put_holdfast(struct facts *f)
     put_log(f);
     put_data(f);
     put_limits(f);
-    put_policy(f);
+    put_settings(f);
     put_storage(f);
     put_times(f);
     put_slow(f);

@@ -30,11 +30,12 @@ enum peer_kind {
     PEER_WALL = 57,           /* The same two numbers, and u64 Unix ms. */
     PEER_INFO_WANTED = 58,    /* u64 ticket (node/server/web/survey.c). */
     PEER_INFO = 59,           /* The ticket, and the text of INFO. */
-    PEER_PROTECTION = 60,     /* u32 own, u32 required, u64 as in PEER_USERS, the password's hash (protection.h). */
+    PEER_PROTECTION = 60,     /* u32 own, u32 required, u64 as in PEER_USERS, the password's hash: for version 0.6. */
     PEER_INDEX_WANTED = 61,   /* u64 id, u64 the sender's term or 0: a request for a read index. */
     PEER_INDEX = 62,          /* u64 id, u64 read index (0: rejected), u64 replicated clock. */
     PEER_SCRIPT = 63,         /* u64 1 while a script runs, u64 the leader's term or 0, SHA-1 (script_guard.h). */
     PEER_PRIORITY = 64,       /* u64 leader_priority, u64 ms of health, u64 term of a manual transfer (priority.h). */
+    PEER_SETTINGS = 65, /* The cluster's settings, and the sender's own (node/server/member/settings/reports.c). */
 };
 
 /* PEER_NO_SPACE is followed by u64 admits_scripts, data_bytes and quota_bytes (admission.h). */

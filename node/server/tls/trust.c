@@ -200,13 +200,17 @@ void trust_reread(void)
         log_warning("cannot reload certificates and secrets; the previous ones stay in use: %s", why);
 }
 
-bool trust_ask_clients(bool asks)
+bool trust_can_ask_clients(void)
 {
-    if (path_of(FILE_CA) == NULL || path_of(FILE_CERT) == NULL)
-        return false;
+    return path_of(FILE_CA) != nullptr && path_of(FILE_CERT) != nullptr;
+}
+
+void trust_ask_clients(bool asks)
+{
+    if (asks == trust.asks_clients || !trust_can_ask_clients())
+        return;
     trust.asks_clients = asks;
     trust_reread();
-    return asks && trust.retry_ticks == 0;
 }
 
 void trust_tick(void)

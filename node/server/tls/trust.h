@@ -29,5 +29,6 @@ uint64_t trust_node(void);
 /* The first certificate to expire among those that connections depend on, and its kind as in INFO. */
 const struct tls_expiry *trust_expiry(void);
 const char *trust_expiring(void);
-/* Override tls_client_certs for new connections. Returns true if they must now show a certificate. */
-bool trust_ask_clients(bool asks);
+/* Follows tls_client_certs for new connections, if the node has the files for that. */
+void trust_ask_clients(bool asks);
+bool trust_can_ask_clients(void);

@@ -2,7 +2,6 @@
  * ends at this node. The header Origin, which a page cannot forge, shows the hop that begins at the browser. */
 #include "node/server/web/access.h"
 #include "node/server/conn/login.h"
-#include "node/server/member/access/access.h"
 #include <arpa/inet.h>
 #include <string.h>
 #include <strings.h>
@@ -76,12 +75,11 @@ static bool is_private(const struct http_post *request)
 const char *access_check_transport(struct server *s, const struct http_post *request)
 {
     const struct config *config = server_config(s);
-    bool needs_certificate = config->tls_client_certs || (node_inherited(server_node(s)) & PROTECT_CLIENT_CERTS) != 0;
     if (!config->web_login)
-        return "DISABLED the login is turned off on this node (web_login = no)";
+        return "DISABLED the login is turned off (web_login = no)";
     if (!config->web_login_without_tls && !is_private(request))
         return "NEEDTLS a login needs HTTPS or loopback: set metrics_tls, or web_login_without_tls";
-    if (needs_certificate && !http_post_has_client_certificate(request))
+    if (config->tls_client_certs && !http_post_has_client_certificate(request))
         return "NEEDCERT this cluster has tls_client_certs: a login needs HTTPS and a valid client certificate";
     return NULL;
 }

@@ -55,7 +55,8 @@ TEST(changes_come_by_revision_and_prefix)
 {
     struct history h;
     struct history_page page;
-    history_init(&h, BYTES_MAX, 10);
+    h = (struct history){.bytes_max = BYTES_MAX};
+    history_reset(&h, 10);
     reads(&h, "", 11, 5, "", 11);
     add(&h, 11, "set", "a:1");
     add(&h, 12, "set", "b:1");
@@ -76,7 +77,7 @@ TEST(a_cleared_state_belongs_to_every_prefix)
 {
     const struct feed_item cleared = {.kind = FEED_CLEARED, .revision = 2};
     struct history h;
-    history_init(&h, BYTES_MAX, 0);
+    h = (struct history){.bytes_max = BYTES_MAX};
     add(&h, 1, "set", "a");
     history_add(&h, &cleared);
     history_told(&h, 2);

@@ -195,10 +195,10 @@ static bool start_thread(struct saver *s, void *(*run)(void *ctx))
     return has_started;
 }
 
-void saver_copy(struct saver *s, const char *policy, uint64_t highest_id)
+void saver_copy(struct saver *s, struct bytes policy, uint64_t highest_id)
 {
     s->highest_id = highest_id;
-    snprintf(s->policy, sizeof s->policy, "%s", policy);
+    snprintf(s->policy, sizeof s->policy, "%.*s", (int)policy.len, policy.len > 0 ? (const char *)policy.base : "");
     if (!start_thread(s, copy))
         saver_fail(s, "cannot start a thread");
 }

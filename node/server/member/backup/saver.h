@@ -16,8 +16,8 @@
  *
  * node_tick_saver() takes the steps that need the cluster. */
 #pragma once
+#include "node/settings/config.h"
 #include "node/server/requests/barriers.h"
-#include "node/settings/policy.h"
 #include "store/dump/scope.h"
 #include "store/files/snapshot.h"
 #include "store/base/thread.h"
@@ -41,7 +41,7 @@ struct saver {
     int fd;                      /* READY */
     uint64_t bytes;
     char error[256]; /* Why the last one failed, or ""; the thread's while COPYING. */
-    char policy[POLICY_TEXT_MAX];
+    char policy[2 * CONFIG_VALUE_BYTES];
     uint64_t highest_id;
     struct thread thread;
     atomic_bool stop, done;
@@ -63,7 +63,7 @@ void saver_init(struct saver *s, const struct config *config, uint64_t start);
 /* False: one is under way. */
 bool saver_begin(struct saver *s, enum saver_kind kind, uint64_t now_ms);
 /* From FLUSHING to COPYING. A backup records the policy text and the highest node ID, for a recovery. */
-void saver_copy(struct saver *s, const char *policy, uint64_t highest_id);
+void saver_copy(struct saver *s, struct bytes policy, uint64_t highest_id);
 void saver_fail(struct saver *s, const char *why);
 void saver_tick(struct saver *s, uint64_t now_ms);
 /* Give up what is under way. waits: for the thread, as the node ends. One that was only zeroed is fine. */

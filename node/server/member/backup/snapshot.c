@@ -1,7 +1,7 @@
 /* snapshot.c - snapshots, made and judged on libuv's threads, one after another: a large one takes minutes.
  * And the moment at which a backup is copied. */
 #include "node/server/logging/log.h"
-#include "node/server/member/access/access_state.h"
+#include "node/server/member/settings/settings.h"
 #include "node/server/member/backup/backup.h"
 #include "node/server/member/node_state.h"
 #include <string.h>
@@ -144,11 +144,21 @@ static void confirm(struct node *n, struct saver *s, uint64_t now_ms)
     }
 }
 
+/* Below feature level 7, the state has no settings, so the backup gets those of this node. */
+static void begin_copy(struct node *n, struct saver *s)
+{
+    struct buf policy = {0};
+    if (node_level(n) < LEVEL_SEVENTH)
+        cluster_values_format_policy(node_settings_map(n), &policy);
+    saver_copy(s, buf_bytes(&policy), replica_highest_id(n->cluster.replica));
+    buf_release(&policy);
+}
+
 static void flush_for_backup(struct node *n, struct saver *s)
 {
     struct store *store = n->cluster.store;
     if (store_durable(store) >= s->awaited)
-        saver_copy(s, n->access->policy.enforced, replica_highest_id(n->cluster.replica));
+        begin_copy(n, s);
     else if (store_lacks_space(store))
         saver_fail(s, "the disk is full");
     else

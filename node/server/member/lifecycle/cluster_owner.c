@@ -1,7 +1,7 @@
 /* cluster_owner.c - opens the node's struct cluster: derives its options from the settings, and provides the
  * callbacks by which it reaches the real machine. The simulator has its own version of both. */
 #include "node/server/logging/log.h"
-#include "node/server/member/access/access_state.h"
+#include "node/server/member/settings/settings_state.h"
 #include "node/server/member/backup/backup.h"
 #include "node/server/member/lifecycle/steps.h"
 #include "node/server/member/zone_files.h"
@@ -108,7 +108,7 @@ int node_open_cluster(struct node *n, const struct node_clients *clients, char e
 {
     struct replica_member members[CONFIG_MEMBERS_MAX];
     warn_about_host(&n->config);
-    const struct memory_limits limits = memory_limits_of(&n->config, memory_available());
+    const struct memory_limits limits = memory_limits_of(&n->config, n->memory_bytes);
     struct cluster_options o = {
         .io = n->io,
         .conns = clients->conns,

@@ -10,7 +10,7 @@
  * To flush is to hand the requests that have arrived to Raft or to the leader. libuv runs the handles of one kind in
  * the reverse order of their start, so the links must open before the node's handles start. */
 #include "node/server/logging/log.h"
-#include "node/server/member/access/access_state.h"
+#include "node/server/member/settings/settings_state.h"
 #include "node/server/member/backup/backup.h"
 #include "node/server/member/identity/identity.h"
 #include "node/server/member/identity/predecessors.h"
@@ -50,6 +50,7 @@ static void flush(struct node *n)
 static void on_prepare(uv_prepare_t *h)
 {
     struct node *n = h->data;
+    node_follow_settings(n);
     flush(n);
     node_report_long_iteration(n);
     if (replica_awaits_followers(n->cluster.replica))
@@ -61,6 +62,7 @@ static void on_check(uv_check_t *h)
     struct node *n = h->data;
     n->woke_ms = uv_now(n->loop);
     cluster_apply(&n->cluster);
+    node_follow_settings(n);
     node_watch_readiness(n);
     flush(n);
 }
@@ -106,9 +108,7 @@ static void on_housekeeping(uv_timer_t *h)
     heap_trim_tick(&n->heap_trim, store_is_busy(n->cluster.store));
     node_watch_disk_space(n);
     node_keep_users_mark(n);
-    node_keep_protection(n);
-    if (n->access->policy.store_failed)
-        node_keep_policy(n);
+    node_keep_settings(n);
     round_trips_ask(n);
     node_ask_backup_time(n);
     if (n->cluster.promotion.done)

@@ -5,6 +5,7 @@
 #include "node/server/member/backup/backup.h"
 #include "node/server/member/identity/predecessors.h"
 #include "node/server/member/lifecycle/steps.h"
+#include "node/server/member/settings/settings_state.h"
 #include "store/base/clock.h"
 #include <stdlib.h>
 
@@ -54,7 +55,8 @@ void node_close(struct node *n)
     if (n->serves)
         node_stop_loop(n);
     predecessors_close(n);
-    while (n->links != NULL || n->backups->working != WORK_NONE || (replica != NULL && replica_busy(replica)))
+    while (n->links != NULL || n->backups->working != WORK_NONE || settings_are_being_stored(n) ||
+           (replica != NULL && replica_busy(replica)))
         uv_run(n->loop, UV_RUN_ONCE);
     bool damaged = n->cluster.damaged;
     if (n->serves && !damaged && !replica_awaits_state(replica))
@@ -71,5 +73,6 @@ void node_close(struct node *n)
     uv_close((uv_handle_t *)&n->store_ready, on_last_handle_closed);
     while (n->store_ready.data != NULL)
         uv_run(n->loop, UV_RUN_ONCE);
+    node_close_settings(n);
     free(n);
 }

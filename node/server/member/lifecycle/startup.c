@@ -4,13 +4,14 @@
 #include "node/server/guards/exit_now.h"
 #include "node/server/joining/bootstrap.h"
 #include "node/server/logging/log.h"
-#include "node/server/member/access/access_state.h"
+#include "node/server/member/settings/settings_state.h"
 #include "node/server/member/backup/backup.h"
 #include "node/server/member/identity/identity.h"
 #include "node/server/member/identity/predecessors.h"
 #include "node/server/member/lifecycle/steps.h"
 #include "node/server/member/peers/peers.h"
 #include "node/server/member/status/progress.h"
+#include "node/settings/memory.h"
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -74,7 +75,7 @@ static struct node *allocate_node(void)
     struct {
         struct node node;
         struct predecessors predecessors;
-        struct node_access access;
+        struct node_settings settings;
         struct node_backups backups;
         struct node_peers peers;
         struct node_progress progress;
@@ -82,7 +83,7 @@ static struct node *allocate_node(void)
     if (block == NULL)
         return NULL;
     block->node.predecessors = &block->predecessors;
-    block->node.access = &block->access;
+    block->node.settings = &block->settings;
     block->node.backups = &block->backups;
     block->node.peers = &block->peers;
     block->node.progress = &block->progress;
@@ -98,6 +99,7 @@ int node_open(uv_loop_t *loop, const struct config *config, const struct node_cl
         return NODE_EXIT_INTERNAL;
     n->loop = loop;
     n->config = *config;
+    n->memory_bytes = memory_available();
     uv_async_init(loop, &n->store_ready, on_store_ready);
     n->store_ready.data = n;
     int rc = open_io(n, clients, error); /* A node without a usable directory must not join. */
@@ -114,9 +116,7 @@ int node_open(uv_loop_t *loop, const struct config *config, const struct node_cl
     if (rc == 0)
         rc = node_open_clock(n, error);
     if (rc == 0)
-        rc = node_load_protection(n, error);
-    if (rc == 0)
-        rc = node_load_policy(n, error);
+        rc = node_open_settings(n, error);
     if (rc == 0)
         rc = open_apply_watch(n, clients, error);
     if (rc == 0) {
@@ -131,6 +131,7 @@ int node_open(uv_loop_t *loop, const struct config *config, const struct node_cl
         return rc;
     }
     io_uv_set_links(n->io, n->links);
+    settings_enforce_on_links(n);
     history_load(&n->cluster.listeners.history, n->config.data_dir, store_hash(n->cluster.store));
     n->serves = true;
     n->began_ms = n->woke_ms = n->progress->watch.lost_ms = uv_now(loop);

@@ -1,7 +1,7 @@
 /* peer_events.c - opens the links to the other nodes and handles their events: handshakes, frames and lost
  * connections. Frames go to the replica, except those of the side channels in this directory. */
 #include "node/server/logging/log.h"
-#include "node/server/member/access/access_state.h"
+#include "node/server/member/settings/settings_state.h"
 #include "node/server/member/identity/identity.h"
 #include "node/server/member/identity/predecessors.h"
 #include "node/server/member/node_state.h"
@@ -22,8 +22,8 @@ static void on_frame(void *ctx, uint64_t peer, uint8_t kind, const uint8_t *payl
         node_receive_query(n, peer, kind, bytes_at(payload, len));
     else if (kind == PEER_CLIENTS_QUERY || kind == PEER_CLIENTS)
         node_receive_client_frame(n, peer, kind, bytes_at(payload, len));
-    else if (kind == PEER_PROTECTION)
-        node_hear_protection(n, peer, bytes_at(payload, len));
+    else if (kind == PEER_SETTINGS || kind == PEER_PROTECTION)
+        node_hear_settings(n, peer, kind, bytes_at(payload, len));
     else if (kind != FRAME_VOTE || !node_awaits_first_dials(n))
         replica_receive(n->cluster.replica, peer, kind, payload, len);
 }
@@ -41,7 +41,7 @@ static void on_up(void *ctx, uint64_t peer)
     round_trips_pad(n, peer);
     if (peer > n->newest_peer)
         n->newest_peer = peer;
-    node_report_protection(n, peer);
+    node_settings_link_up(n, peer);
     replica_link(n->cluster.replica, peer, true);
 }
 
@@ -49,7 +49,6 @@ static void on_down(void *ctx, uint64_t peer, const char *why)
 {
     struct node *n = ctx;
     (void)why; /* The links have logged the reason with the peer's address. */
-    protection_forget(&n->access->protection, peer);
     if (n->peers->client_frames.down != NULL)
         n->peers->client_frames.down(n->peers->client_frames.ctx, peer);
     replica_link(n->cluster.replica, peer, false);
@@ -58,6 +57,7 @@ static void on_down(void *ctx, uint64_t peer, const char *why)
 static void on_lost(void *ctx, uint64_t peer)
 {
     struct node *n = ctx;
+    node_settings_peer_lost(n, peer);
     replica_lost(n->cluster.replica, peer);
 }
 

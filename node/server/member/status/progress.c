@@ -3,6 +3,7 @@
 #include "node/server/member/status/progress.h"
 #include "node/server/logging/log.h"
 #include "node/server/member/node_state.h"
+#include "node/server/member/settings/settings.h"
 
 #define SPACE_REPORT_MS 2000       /* The shortest time between two log lines about free space. */
 #define SILENT_VOTER_WAIT_MS 60000 /* Twice the time for which name servers in Kubernetes cache an address. */
@@ -11,7 +12,7 @@
 static void note_catching_up(struct node *n)
 {
     struct replica_status s;
-    if (n->caught_up || apply_watch_failure(n->apply_watch)->n > 0)
+    if (n->caught_up || node_awaits_password(n) || apply_watch_failure(n->apply_watch)->n > 0)
         return;
     replica_status(n->cluster.replica, &s);
     n->caught_up =

@@ -1,5 +1,5 @@
 /* status.c - collects what a node knows about itself and the other members, for INFO, the metrics and the web UI. */
-#include "node/server/member/access/access.h"
+#include "node/server/member/settings/settings.h"
 #include "node/server/member/identity/identity.h"
 #include "node/server/member/node_state.h"
 #include "node/server/member/peers/peers.h"

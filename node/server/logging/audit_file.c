@@ -1,6 +1,6 @@
 /* audit_file.c - the file is opened for each line, so it may be moved away at any time. A line that it does not take
  * goes to the node's log. A spool writes the lines, and holds each as the file's path, a NUL and the line. */
-#include "node/server/conn/audit_file.h"
+#include "node/server/logging/audit_file.h"
 #include "node/server/logging/log.h"
 #include "node/server/logging/spool.h"
 #include "store/base/buf.h"

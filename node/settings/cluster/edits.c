@@ -1,0 +1,166 @@
+/* edits.c - see edits.h. */
+#include "node/settings/cluster/edits.h"
+#include "node/settings/config_internal.h"
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+/* One setting of one node. */
+struct line {
+    const struct config_setting *setting;
+    bool is_given, was_given, was_missing;
+    char value[CONFIG_VALUE_BYTES], last[CONFIG_VALUE_BYTES];
+    struct settings_key last_key, missing_key;
+};
+
+static void read_line(const struct edits *e, struct bytes map, const struct config_setting *setting, struct line *ret)
+{
+    ret->setting = setting;
+    ret->last_key = settings_key("node.%" PRIu64 ".%s", e->node, setting->name);
+    ret->missing_key = settings_key("node.%" PRIu64 ".missing.%s", e->node, setting->name);
+    ret->is_given = cluster_map_text(e->given, bytes_of_text(setting->name), ret->value);
+    ret->was_given = cluster_map_text(map, bytes_of_text(ret->last_key.text), ret->last);
+    ret->was_missing = settings_map_find(map, bytes_of_text(ret->missing_key.text), nullptr);
+}
+
+static bool is_password(const struct config_setting *setting)
+{
+    return strcmp(setting->name, SETTINGS_PASSWORD) == 0;
+}
+
+static void put_value(const struct edits *e, struct buf *map, const struct line *l)
+{
+    char now[CONFIG_VALUE_BYTES];
+    if (!cluster_value(buf_bytes(map), l->setting, now) || strcmp(now, l->value) != 0)
+        cluster_value_put(map, l->setting, l->value, settings_key(SOURCE_NODE "%" PRIu64, e->node).text);
+}
+
+/* ---- The password ---- */
+
+bool edits_password_is_valid(struct bytes map, const struct user *default_user, const char *hash)
+{
+    char standing[CONFIG_VALUE_BYTES];
+    if (strlen(hash) != USER_HASH_CHARS)
+        return false;
+    if (!default_user->nopass)
+        return user_has_hash(default_user, bytes_of_text(hash));
+    return cluster_map_text(map, bytes_of_text("value." SETTINGS_PASSWORD), standing) && strcmp(standing, hash) == 0;
+}
+
+static struct settings_key revoked_key(const char *hash)
+{
+    return settings_key(SETTINGS_REVOKED "%.*s", SETTINGS_REVOKED_CHARS, hash);
+}
+
+/* A file that missed a change of the password may get an older one late. A file that has the valid password is not
+ * late, so its operator can return to an earlier one. */
+static bool is_outdated(const struct edits *e, struct bytes map, const struct line *l, const char *standing)
+{
+    bool is_open = e->default_user->nopass && standing[0] == '\0';
+    bool was_revoked =
+        strcmp(l->value, standing) == 0 || settings_map_find(map, bytes_of_text(revoked_key(l->value).text), nullptr);
+    return was_revoked && !is_open && !edits_password_is_valid(map, e->default_user, l->last);
+}
+
+static void take_password(struct edits *e, struct buf *map, const struct line *l, bool is_edit)
+{
+    char standing[CONFIG_VALUE_BYTES];
+    cluster_value(buf_bytes(map), l->setting, standing);
+    is_edit = is_edit && strcmp(l->last, EDITS_UNKNOWN_PASSWORD) != 0;
+    if (is_edit && !edits_password_is_valid(buf_bytes(map), e->default_user, l->value)) {
+        bool is_stored = !e->default_user->nopass;
+        if (is_outdated(e, buf_bytes(map), l, standing) || (is_stored && e->mode == EDITS_LOCAL)) {
+            settings_map_put(map, SETTINGS_KEY("node.%" PRIu64 ".refused", e->node), bytes_of_text(l->value));
+            return;
+        }
+        if (is_stored)
+            memcpy(e->new_password, l->value, sizeof e->new_password);
+    }
+    if (standing[0] != '\0' && strcmp(standing, l->value) != 0)
+        settings_map_put(map, bytes_of_text(revoked_key(standing).text), bytes_of_text(""));
+    put_value(e, map, l);
+}
+
+/* ---- Taking edits ---- */
+
+/* A file that was damaged and then restored has not been edited. But its line applies again if it was unset. */
+static bool is_edited(struct bytes map, const struct line *l)
+{
+    char now[CONFIG_VALUE_BYTES];
+    return !l->was_given || strcmp(l->value, l->last) != 0 || (l->was_missing && !cluster_value(map, l->setting, now));
+}
+
+static void take_line(struct edits *e, struct buf *map, const struct line *l, bool is_known)
+{
+    if (!l->is_given) {
+        if (l->was_given)
+            settings_map_put(map, bytes_of_text(l->missing_key.text), bytes_of_text(""));
+        return;
+    }
+    bool applies = is_known ? is_edited(buf_bytes(map), l) : cluster_source(buf_bytes(map), l->setting).len == 0;
+    if (applies && e->mode == EDITS_SHARED && cluster_value_blocker(buf_bytes(map), l->setting, l->value) != 0)
+        return;
+    if (applies && is_password(l->setting))
+        take_password(e, map, l, is_known);
+    else if (applies)
+        put_value(e, map, l);
+    settings_map_put(map, bytes_of_text(l->last_key.text), bytes_of_text(l->value));
+    settings_map_remove(map, bytes_of_text(l->missing_key.text));
+}
+
+static void take_lack(const struct edits *e, struct buf *map, const struct config_setting *setting)
+{
+    struct settings_key key = settings_key("node.%" PRIu64 ".lacks.%s", e->node, setting->name);
+    if (settings_map_find(e->given, SETTINGS_KEY("lacks.%s", setting->name), nullptr))
+        settings_map_put(map, bytes_of_text(key.text), bytes_of_text(""));
+    else
+        settings_map_remove(map, bytes_of_text(key.text));
+}
+
+void edits_take(struct edits *e, struct buf *map)
+{
+    struct line l;
+    char count[CONFIG_VALUE_BYTES];
+    struct buf before = {0};
+    struct settings_key count_key = settings_key("node.%" PRIu64, e->node);
+    bool is_known = cluster_map_text(buf_bytes(map), bytes_of_text(count_key.text), count);
+    buf_append(&before, map->base, map->len);
+    for (const struct config_setting *s = nullptr; (s = cluster_setting_next(s)) != nullptr;) {
+        take_lack(e, map, s);
+        read_line(e, buf_bytes(map), s, &l);
+        take_line(e, map, &l, is_known);
+    }
+    if (!is_known || !bytes_equal(buf_bytes(&before), buf_bytes(map)))
+        settings_map_put(map, bytes_of_text(count_key.text), SETTINGS_KEY("%llu", strtoull(count, nullptr, 10) + 1));
+    map->failed |= before.failed;
+    buf_release(&before);
+}
+
+/* ---- Reporting ---- */
+
+/* After a rotation, the files need not follow. So a password differs only if it was refused, or never had a turn. */
+static bool password_differs(const struct edits *e, struct bytes map, const struct line *l)
+{
+    char refused[CONFIG_VALUE_BYTES];
+    cluster_map_text(map, SETTINGS_KEY("node.%" PRIu64 ".refused", e->node), refused);
+    return !edits_password_is_valid(map, e->default_user, l->value) &&
+           (e->default_user->nopass || strcmp(refused, l->value) == 0);
+}
+
+enum edit_state edits_compare(const struct edits *e, struct bytes map, const struct config_setting *setting)
+{
+    struct line l;
+    char now[CONFIG_VALUE_BYTES];
+    read_line(e, map, setting, &l);
+    bool is_set = cluster_value(map, setting, now);
+    if (!l.is_given) {
+        bool is_kept =
+            l.was_given && is_set && strcmp(l.last, now) == 0 && (!is_password(setting) || e->default_user->nopass);
+        return is_kept && bytes_begin(cluster_source(map, setting), SOURCE_NODE) ? EDIT_REMOVED : EDIT_AGREES;
+    }
+    if (is_password(setting))
+        return password_differs(e, map, &l) ? EDIT_DIFFERS : EDIT_AGREES;
+    if (strcmp(l.value, now) == 0 || (setting->type == SETTING_PATH && l.value[0] != '\0'))
+        return EDIT_AGREES;
+    return is_edited(map, &l) && cluster_value_blocker(map, setting, l.value) != 0 ? EDIT_WAITS : EDIT_DIFFERS;
+}
