@@ -145,7 +145,7 @@ static struct change *open_change(struct call *call, const char *verb)
     c->call = call;
     c->config = *server_config(call->server);
     c->password_rule = "";
-    snprintf(c->source, sizeof c->source, "%s by %s at %s", verb, login_user(call->conn),
+    snprintf(c->source, sizeof c->source, "%s by user %s at %s", verb, login_user(call->conn),
              time_text_utc(TIME_TEXT_ISO, clock_wall_ms()).text);
     return c;
 }

@@ -76,6 +76,8 @@ static void take_password(struct edits *e, struct buf *map, const struct line *l
         if (is_stored)
             memcpy(e->new_password, l->value, sizeof e->new_password);
     }
+    if (is_edit && l->was_given && strcmp(l->last, l->value) != 0)
+        settings_map_put(map, SETTINGS_KEY("node.%" PRIu64 ".previous", e->node), bytes_of_text(l->last));
     if (standing[0] != '\0' && strcmp(standing, l->value) != 0)
         settings_map_put(map, bytes_of_text(revoked_key(standing).text), bytes_of_text(""));
     put_value(e, map, l);
@@ -139,12 +141,15 @@ void edits_take(struct edits *e, struct buf *map)
 /* ---- Reporting ---- */
 
 /* After a rotation, the files need not follow. So a password differs only if it was refused, or never had a turn. */
-static bool password_differs(const struct edits *e, struct bytes map, const struct line *l)
+static enum edit_state compare_password(const struct edits *e, struct bytes map, const struct line *l)
 {
-    char refused[CONFIG_VALUE_BYTES];
-    cluster_map_text(map, SETTINGS_KEY("node.%" PRIu64 ".refused", e->node), refused);
-    return !edits_password_is_valid(map, e->default_user, l->value) &&
-           (e->default_user->nopass || strcmp(refused, l->value) == 0);
+    char other[CONFIG_VALUE_BYTES];
+    bool is_valid = edits_password_is_valid(map, e->default_user, l->value);
+    cluster_map_text(map, SETTINGS_KEY("node.%" PRIu64 ".%s", e->node, is_valid ? "previous" : "refused"), other);
+    if (is_valid)
+        return strcmp(other, l->value) != 0 && edits_password_is_valid(map, e->default_user, other) ? EDIT_PARTIAL
+                                                                                                    : EDIT_AGREES;
+    return e->default_user->nopass || strcmp(other, l->value) == 0 ? EDIT_DIFFERS : EDIT_AGREES;
 }
 
 enum edit_state edits_compare(const struct edits *e, struct bytes map, const struct config_setting *setting)
@@ -159,7 +164,7 @@ enum edit_state edits_compare(const struct edits *e, struct bytes map, const str
         return is_kept && bytes_begin(cluster_source(map, setting), SOURCE_NODE) ? EDIT_REMOVED : EDIT_AGREES;
     }
     if (is_password(setting))
-        return password_differs(e, map, &l) ? EDIT_DIFFERS : EDIT_AGREES;
+        return compare_password(e, map, &l);
     if (strcmp(l.value, now) == 0 || (setting->type == SETTING_PATH && l.value[0] != '\0'))
         return EDIT_AGREES;
     return is_edited(map, &l) && cluster_value_blocker(map, setting, l.value) != 0 ? EDIT_WAITS : EDIT_DIFFERS;

@@ -34,6 +34,7 @@ enum edit_state {
     EDIT_DIFFERS, /* The node gives another value than the cluster has. */
     EDIT_REMOVED, /* The node no longer gives the value, which the cluster keeps. */
     EDIT_WAITS,   /* Only this node enforces the value, because another one cannot. */
+    EDIT_PARTIAL, /* The user default had the node's new password already, and so has kept the previous one. */
 };
 
 /* Compares what a node gives with a map that has taken it. */

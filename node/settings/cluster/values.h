@@ -7,6 +7,7 @@
  *     node.ID.missing.NAME    they no longer give it
  *     node.ID.lacks.NAME      the node cannot enforce this requirement
  *     node.ID.refused         the hash of a password that its settings gave without effect
+ *     node.ID.previous        the hash of the password that they gave before the last one
  *     revoked.HASH            a former password
  *
  * The password is the value of requirepass_hash. It applies while the user default has no password of its own. */

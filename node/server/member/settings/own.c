@@ -101,9 +101,9 @@ void node_list_edits(struct node *n, enum edit_state state, struct buf *ret)
 static void log_password(const struct node *n)
 {
     log_warning("the password in this node's settings (requirepass) has no effect, because the user default has "
-                "another one. To make it the cluster's password, %s",
-                node_settings_are_shared(n) ? "run 'holdfast config set requirepass', or edit it to a new one"
-                                            : "run 'holdfast user rotate default --now --password-file FILE'");
+                "another one. To change the cluster's password, %s",
+                node_settings_are_shared(n) ? "edit the setting to a password that the cluster has never had"
+                                            : "run 'holdfast user rotate default'");
 }
 
 static void log_edit(const struct node *n, const struct config_setting *setting, enum edit_state state)
@@ -118,6 +118,9 @@ static void log_edit(const struct node *n, const struct config_setting *setting,
                     name, name);
     else if (state == EDIT_WAITS)
         log_warning("only this node enforces %s, until all nodes have the certificates or secrets for it", name);
+    else if (state == EDIT_PARTIAL)
+        log_warning("the previous password in this node's settings (requirepass) still works, because the user default "
+                    "has several: if it has leaked, run 'holdfast user rotate default --now'");
     else if (config_setting_is_secret(setting))
         log_password(n);
     else
