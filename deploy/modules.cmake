@@ -106,7 +106,7 @@ module(node/settings/cluster store/codec node/settings lib_xxhash)
 module(node/client raft/net raft/tls node/resp node/settings lib_ssl lib_sockets)
 
 # finding problems in the `INFO` of all nodes, for `holdfast status` and the web UI
-module(node/health store/codec node/client)
+module(node/health store/codec node/settings node/settings/cluster node/client)
 
 # log lines, the audit file and exit statuses
 module(node/server/logging node/settings lib_jansson lib_sockets)
@@ -227,9 +227,9 @@ module(node/cli/base store/codec store/rows store/files node/resp node/settings 
 # running a child process, and stopping it and its descendants
 module(node/cli/process node/client node/cli/spawn node/cli/bridge node/cli/base lib_sockets)
 
-# `status`, `check`, `member`, `drain` and `rolling-restart`
-module(node/cli/cluster store/text store/codec raft/tls node/resp node/client node/health node/cli/base node/cli/process
-  lib_jansson lib_sockets)
+# `status`, `check`, `config`, `member`, `drain` and `rolling-restart`
+module(node/cli/cluster store/text store/codec raft/tls node/resp node/settings node/client node/health node/cli/base
+  node/cli/process lib_jansson lib_sockets)
 
 # `setup` and `cert`: certificates, bundles and the client profile
 module(node/cli/setup store/codec raft/io raft/tls node/resp node/settings node/client node/cli/transfer

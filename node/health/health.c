@@ -2,6 +2,7 @@
  * leader, or else from any node that responds. */
 #include "node/health/health.h"
 #include "node/client/fields.h"
+#include "store/base/minmax.h"
 #include <assert.h>
 #include <inttypes.h>
 #include <stdarg.h>
@@ -204,6 +205,38 @@ const struct report_node *report_node_by_id(const struct report *r, int64_t id)
         if (r->nodes[i].id == id)
             return &r->nodes[i];
     return NULL;
+}
+
+static bool is_member(const struct report *r, const struct report_node *node)
+{
+    struct report_member seen;
+    if (r->leader < 0)
+        return node->up;
+    const struct report_node *leader = &r->nodes[r->leader];
+    return node->up && report_seen(leader, node->id, &seen) && report_same_cluster(leader, node);
+}
+
+/* The client may list a member under two names. */
+size_t report_members_up(const struct report *r, const struct report_node *ret[CLIENT_NODES_MAX])
+{
+    for (size_t n = 0;; n++) {
+        const struct report_node *next = nullptr;
+        for (const struct report_node *node = r->nodes; node < r->nodes + r->n_nodes; node++)
+            if ((n == 0 || node->id > ret[n - 1]->id) && (next == nullptr || node->id < next->id) && is_member(r, node))
+                next = node;
+        if (next == nullptr)
+            return n;
+        ret[n] = next;
+    }
+}
+
+int64_t report_level(const struct report *r)
+{
+    const struct report_node *members[CLIENT_NODES_MAX];
+    int64_t level = 0;
+    for (size_t i = 0, n = report_members_up(r, members); i < n; i++)
+        level = MAX(level, report_number(members[i], "feature_level"));
+    return level;
 }
 
 static bool leads(const struct report_node *node)

@@ -24,7 +24,8 @@ struct report_node {
     int64_t wall_us, round_trip_us; /* How far its wall clock is ahead of ours, half a round trip more or less. */
     int64_t heard_ms;               /* The leader heard from it so long ago; -1: there is none, or it never did. */
     bool voter, ready, short_of_disk, draining, installing, wants_vote;
-    struct resp_value *info; /* All that it said. */
+    struct resp_value *info;     /* All that it said. */
+    struct resp_value *settings; /* Its reply to CONFIG GET *, or nullptr. See upgrade.h. */
 };
 
 /* A member as the cluster itself lists it. */
@@ -69,7 +70,7 @@ struct report {
     bool is_denied;                       /* A node runs, and will not tell this user. */
     bool is_undetermined;                 /* It may serve through the nodes that have an obstacle. */
     bool has_near_limit;                  /* Some limit of near_limits.h is nearly reached. */
-    bool policies_differ;                 /* A note of policies.h says how. */
+    bool settings_differ;                 /* The members enforce different values. A note says which. */
     struct finding findings[REPORT_FINDINGS_MAX];
     int n_findings;
 };
@@ -102,6 +103,10 @@ bool report_same_cluster(const struct report_node *a, const struct report_node *
 const struct report_node *report_node_by_id(const struct report *r, int64_t id);
 /* How node `by` sees member `id`. False: not at all. */
 bool report_seen(const struct report_node *by, int64_t id, struct report_member *ret);
+/* Returns the number of members that have responded, and lists them in the order of their IDs. */
+size_t report_members_up(const struct report *r, const struct report_node *ret[CLIENT_NODES_MAX]);
+/* The highest feature level that one of those members has applied, or 0. */
+int64_t report_level(const struct report *r);
 /* The node is running, but this client cannot log in, or cannot log in yet. */
 bool report_rejects_client(const struct report_node *node);
 /* A field of what the node said; 0 when there is none. */

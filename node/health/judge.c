@@ -7,9 +7,10 @@
 #include "node/health/health.h"
 #include "node/health/moved.h"
 #include "node/health/near_limits.h"
-#include "node/health/policies.h"
 #include "node/health/readiness.h"
+#include "node/health/settings.h"
 #include "node/health/two_clusters.h"
+#include "node/health/upgrade.h"
 #include "store/codec/level.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -828,7 +829,6 @@ void report_judge(struct report *r)
     judge_versions(r);
     judge_priorities(r);
     judge_protection(r);
-    policies_judge(r);
     judge_clocks(r);
     expiry_judge(r);
     near_limits_judge(r);
@@ -837,4 +837,6 @@ void report_judge(struct report *r)
     backups_judge(r);
     judge_other_clusters(r);
     two_clusters_judge(r);
+    settings_judge(r); /* Last, because these findings can be many. */
+    upgrade_judge(r);
 }

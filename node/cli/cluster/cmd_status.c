@@ -105,10 +105,10 @@ static void print_summary(const struct report *r)
 {
     char summary[REPORT_SUMMARY_MAX];
     enum ctl_exit status = report_status(r);
-    const char *verdict = r->policies_differ ? ": serving, but the members' policies differ" : ": healthy";
+    const char *verdict = r->settings_differ ? ": serving, but the members' settings differ" : ": healthy";
     report_summary(r, summary);
     printf("%s%s%s%s\n",
-           screen_color(status == CTL_OK && !r->policies_differ ? SCREEN_GOOD
+           screen_color(status == CTL_OK && !r->settings_differ ? SCREEN_GOOD
                         : r->serves                             ? SCREEN_WARN
                                                                 : SCREEN_BAD),
            summary, status == CTL_OK ? verdict : "", screen_color(SCREEN_PLAIN));
@@ -288,8 +288,9 @@ const struct ctl_command status_command = {
         .summary = "Show the state of every node and any problems",
         .details = "Queries the nodes in --nodes and all other members in parallel, and works without a leader. The "
                    "output has a summary, problems (marked '!'), notes (marked '-'), a table of nodes, and advice. "
-                   "Notes do not affect the exit status. They include missing backups, members whose policy differs, "
-                   "and the jobs, workflows and schedules that need attention and that your user may read. If a limit is nearly reached, a note "
+                   "Notes do not affect the exit status. They include missing backups, files that differ from the "
+                   "cluster's settings, the settings that an upgrade will change, and the jobs, workflows and "
+                   "schedules that need attention and that your user may read. If a limit is nearly reached, a note "
                    "names the user who holds most of it, provided that you may list users or are that user.\n"
                    "The table includes these columns:\n"
                    "ID\tThe node ID, which is not a host name.\n"

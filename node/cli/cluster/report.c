@@ -5,6 +5,7 @@
 #include "node/client/channel.h"
 #include "node/cli/base/progress.h"
 #include "node/health/expiry.h"
+#include "node/health/upgrade.h"
 #include "raft/tls/context.h"
 #include <stdio.h>
 #include <string.h>
@@ -79,11 +80,8 @@ static int ask_the_others(const struct ctl *ctl, struct report *r)
     return rc;
 }
 
-/* Who answered, once more. Who does not now has said what he said. */
-static int ask_again(const struct ctl *ctl, struct report *r)
+static size_t address_those_up(struct report *r, struct ask *asks, struct report_node **nodes)
 {
-    struct ask asks[CLIENT_NODES_MAX] = {{0}};
-    struct report_node *nodes[CLIENT_NODES_MAX];
     size_t n = 0;
     for (int i = 0; i < r->n_nodes; i++) {
         if (!r->nodes[i].up)
@@ -91,6 +89,15 @@ static int ask_again(const struct ctl *ctl, struct report *r)
         nodes[n] = &r->nodes[i];
         asks[n++].address = r->nodes[i].address;
     }
+    return n;
+}
+
+/* Who answered, once more. Who does not now has said what he said. */
+static int ask_again(const struct ctl *ctl, struct report *r)
+{
+    struct ask asks[CLIENT_NODES_MAX] = {{0}};
+    struct report_node *nodes[CLIENT_NODES_MAX];
+    size_t n = address_those_up(r, asks, nodes);
     int rc = ask_all(ctl, asks, n, 4, argv);
     for (size_t i = 0; rc == 0 && i < n; i++) {
         if (asks[i].reply == NULL || asks[i].reply->type != nodes[i]->info->type)
@@ -99,6 +106,22 @@ static int ask_again(const struct ctl *ctl, struct report *r)
         nodes[i]->info = NULL;
         r->n_up--;
         read_reply(r, nodes[i], &asks[i]);
+    }
+    ask_release(asks, n);
+    return rc;
+}
+
+static int ask_settings(const struct ctl *ctl, struct report *r)
+{
+    struct ask asks[CLIENT_NODES_MAX] = {};
+    struct report_node *nodes[CLIENT_NODES_MAX];
+    size_t n = address_those_up(r, asks, nodes);
+    int rc = ask_all(ctl, asks, n, 3, (const char *const[]){"CONFIG", "GET", "*"});
+    for (size_t i = 0; i < n; i++) {
+        if (asks[i].reply != nullptr && asks[i].reply->type == RESP_ARRAY) {
+            nodes[i]->settings = asks[i].reply;
+            asks[i].reply = nullptr;
+        }
     }
     ask_release(asks, n);
     return rc;
@@ -201,6 +224,8 @@ int report_gather(const struct ctl *ctl, struct report *ret)
         rc = ask_the_others(ctl, ret);
     if (rc == 0 && channel_now_ms() >= began_ms + OLD_MS)
         rc = ask_again(ctl, ret);
+    if (rc == 0 && upgrade_is_ahead(ret))
+        rc = ask_settings(ctl, ret);
     if (rc != 0)
         return rc;
     report_identify_silent(ret);
@@ -221,8 +246,10 @@ int report_gather(const struct ctl *ctl, struct report *ret)
 
 void report_release(struct report *r)
 {
-    for (int i = 0; i < CLIENT_NODES_MAX; i++)
+    for (int i = 0; i < CLIENT_NODES_MAX; i++) {
         resp_value_free(r->nodes[i].info);
+        resp_value_free(r->nodes[i].settings);
+    }
 }
 
 enum ctl_exit report_status(const struct report *r)

@@ -7,7 +7,7 @@
 #include "node/cli/full/admission.h"
 #include "node/cli/full/loaded.h"
 #include "node/cli/setup/credentials.h"
-#include "node/health/policies.h"
+#include "node/health/settings.h"
 #include "store/base/clock.h"
 #include <inttypes.h>
 #include <poll.h>
@@ -155,11 +155,11 @@ static void print_silent(const struct startup *s)
            "firewall.\n");
 }
 
-/* A failure would stop a script that replaces or recovers several nodes. `holdfast status` reports the policy later. */
+/* A failure would stop a script that replaces or recovers several nodes. `holdfast status` reports the setting later. */
 static void report_unenforced(const struct startup *s)
 {
-    struct path text = path_format("the node has inherited %s from the cluster, but cannot enforce it; %s",
-                                   s->unenforced, policies_advice(s->unenforced));
+    struct path text = path_format("the cluster has %s, but this node cannot enforce it; %s",
+                                   s->unenforced, settings_advice(s->unenforced));
     if (s->wish.goal == STARTUP_VOTER && !bundle_is_repair(s->bundle, nullptr))
         loss_report(CTL_INPUT, "%s", text.text);
     else
