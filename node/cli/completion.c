@@ -1,5 +1,6 @@
 /* completion.c - prints the completion script for bash and zsh from the tables of commands and options. */
 #include "node/cli/commands.h"
+#include "node/settings/config.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -10,6 +11,15 @@ static void print_options(const struct command_line *line, const struct ctl_comm
     for (size_t i = 0, n = 0; i < line->n_slots; i++)
         if (ctl_accepts(command, NULL, line->slots[i].name))
             printf("%s--%s", n++ > 0 ? " " : "", line->slots[i].name);
+}
+
+static void print_settings(void)
+{
+    const struct config_setting *setting;
+    fputs("; [ \"$COMP_CWORD\" -le $((at + 1)) ] || words+='", stdout);
+    for (size_t i = 0; (setting = config_setting_at(i)) != nullptr; i++)
+        printf(" %s", config_setting_name(setting));
+    putchar('\'');
 }
 
 static void print_words_of(const struct command_line *line, const struct ctl_command *command)
@@ -24,6 +34,8 @@ static void print_words_of(const struct command_line *line, const struct ctl_com
             printf(" %s", v->name);
         printf("%s%s'", command->choices != NULL ? " " : "", command->choices != NULL ? command->choices : "");
     }
+    if (strcmp(command->name, "config") == 0)
+        print_settings();
     puts(" ;;");
 }
 

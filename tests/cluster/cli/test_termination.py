@@ -29,7 +29,7 @@ BRIEF = [
     "set k v", "get k", "incr n", "keys", "del k", "versions list k", "revert k", "session list", "schedule list",
     "resume",
     "status", "status --watch 1h", "check", "ping", "slow",
-    "member list", "leader transfer 1", "drain 1", "user list",
+    "config show", "config set max_args 99", "member list", "leader transfer 1", "drain 1", "user list",
     "backup backup.db", "export keys.jsonl", "sql 'select 1'", "rolling-restart -- true",
 ]
 # These need files or nodes of their own, or contact no cluster.
