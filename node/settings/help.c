@@ -3,6 +3,7 @@
  * on the layout: a heading ends in a colon, an entry is indented by two spaces, and its description by eight. */
 #include "node/settings/config_internal.h"
 #include "node/settings/help_format.h"
+#include <stddef.h>
 #include <stdio.h>
 
 #define HELP_INDENT 8
@@ -58,6 +59,7 @@ static const char introduction[] = "holdfastd " HOLDFAST_VERSION " - one node of
                                    "A DURATION is a number of milliseconds, or has units, as in 30s or 1h30m.\n"
                                    "A setting marked \"cluster\" has one value on all nodes: see 'holdfast config'.\n"
                                    "Editing it on one node changes it on all, and removing it changes nothing.\n"
+                                   "If nodes of version 0.6 disagree, the value after \"upgrade\" wins.\n"
                                    "A setting marked \"machine\" belongs to this node. If it is \"live\", SIGHUP or\n"
                                    "CONFIG SET can change it. Otherwise a change needs a restart.\n"
                                    "\n"
@@ -99,6 +101,26 @@ static const char *default_of(const struct config_setting *s)
     return s->if_unset != NULL ? s->if_unset : "none";
 }
 
+static const char *owner_of(const struct config_setting *s)
+{
+    bool is_switch = s->type == SETTING_SWITCH;
+    switch (s->owner) {
+    case MACHINE:
+        return "machine";
+    case MACHINE_LIVE:
+        return "machine, live";
+    case CLUSTER_LOWEST:
+        return is_switch ? "cluster; upgrade: no" : "cluster; upgrade: lowest";
+    case CLUSTER_LOWEST_NONZERO:
+        return "cluster; upgrade: lowest above 0";
+    case CLUSTER_HIGHEST:
+        return is_switch ? "cluster; upgrade: yes" : "cluster; upgrade: highest";
+    case CLUSTER_COMMONEST:
+        return "cluster; upgrade: most common";
+    }
+    unreachable();
+}
+
 static void print_setting(const struct config_setting *s)
 {
     char range[CONFIG_RANGE_MAX] = "", facts[256];
@@ -109,10 +131,8 @@ static void print_setting(const struct config_setting *s)
     help_paragraph(s->help, HELP_INDENT);
     if (types[s->type].has_range)
         config_format_range(s, range);
-    snprintf(facts, sizeof facts, "(default: %s%s%s%s)", default_of(s), range[0] != '\0' ? "; range: " : "", range,
-             config_setting_is_shared(s) ? "; cluster"
-             : config_setting_is_live(s) ? "; machine, live"
-                                         : "; machine");
+    snprintf(facts, sizeof facts, "(default: %s%s%s; %s)", default_of(s), range[0] != '\0' ? "; range: " : "", range,
+             owner_of(s));
     help_paragraph(facts, HELP_INDENT);
 }
 

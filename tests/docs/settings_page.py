@@ -10,13 +10,23 @@ from cluster import HOLDFASTD
 from layout import list_item, wrap
 
 ENTRY = re.compile(r"^  --([a-z0-9-]+) (\S+)\n((?: {8}.*\n)*)", re.M)
-FACTS = re.compile(r"(.+\.) \(default: (.+?)(?:; range: (.+?))?(; live)?\)")
+FACTS = re.compile(r"(.+\.) \(default: (.+?)(?:; range: (.+?))?; (machine(?:, live)?|cluster; .+)\)")
 TYPES = {
     "TEXT": "text", "SECRET": "secret", "HASH": "SHA-256",
     "PATH": "path", "HOST:PORT": "address", "HOST:PORT,...": "list of addresses",
     "ID=HOST:PORT,...": "list of `id=host:port`", "LEVEL": "text", "LETTERS": "text",
     "[yes|no]": "boolean", "ID": "number",
     "NUMBER": "number", "SIZE": "size", "DURATION": "duration", "SECONDS": "seconds", "MICROSECONDS": "microseconds",
+}
+OWNERS = {
+    "machine": "the machine; a change needs a restart",
+    "machine, live": "the machine; live",
+    "cluster; upgrade: no": "the cluster; at the upgrade, `no` wins",
+    "cluster; upgrade: yes": "the cluster; at the upgrade, `yes` wins",
+    "cluster; upgrade: lowest": "the cluster; at the upgrade, the lowest value wins",
+    "cluster; upgrade: lowest above 0": "the cluster; at the upgrade, the lowest value above 0 wins",
+    "cluster; upgrade: highest": "the cluster; at the upgrade, the highest value wins",
+    "cluster; upgrade: most common": "the cluster; at the upgrade, the most common value that is not empty wins",
 }
 # The Redis parameters that are derived from a setting in another way than by copying its value.
 DERIVED = {
@@ -33,7 +43,7 @@ class Setting:
     description: str
     default: str
     range: str | None
-    is_live: bool
+    owner: str
 
 
 def parse_setting(flag: str, placeholder: str, text: str) -> Setting:
@@ -41,7 +51,7 @@ def parse_setting(flag: str, placeholder: str, text: str) -> Setting:
     facts = FACTS.fullmatch(" ".join(text.split()))
     if facts is None:
         raise SystemExit(f"the setting {name} needs a description in full sentences in node/settings/config.c")
-    return Setting(name, TYPES[placeholder], facts[1], facts[2], facts[3], facts[4] is not None)
+    return Setting(name, TYPES[placeholder], facts[1], facts[2], facts[3], OWNERS[facts[4]])
 
 
 def read_groups() -> dict[str, list[Setting]]:
@@ -71,8 +81,7 @@ def markdown(text: str) -> str:
 def render_setting(s: Setting) -> str:
     default = markdown(s.default) if " " in s.default or s.default == "none" else f"`{s.default}`"
     limits = ", from `{}` to `{}`".format(*s.range.split(" to ")) if s.range else ""
-    change = "live" if s.is_live else "needs a restart"
-    facts = f"- Type: {s.type}{limits}\n- Default: {default}\n- Change: {change}"
+    facts = f"- Type: {s.type}{limits}\n- Default: {default}\n- Belongs to: {s.owner}"
     return f"### `{s.name}`\n\n{wrap(markdown(s.description))}\n\n{facts}"
 
 
@@ -84,7 +93,7 @@ def render_index(groups: dict[str, list[Setting]]) -> str:
 
 def render_parameters() -> tuple[str, str]:
     """Return the table rows of the Redis parameters that follow a setting, and of those that have a fixed value."""
-    source = (generate.TOP / "node" / "server" / "commands" / "config.c").read_text(encoding="utf-8")
+    source = (generate.TOP / "node" / "server" / "commands" / "config_parameters.c").read_text(encoding="utf-8")
     aliases, fixed = [], []
     for name, kind, value in re.findall(r'\{"([\w-]+)", (FROM_\w+),\s+(.+?)\},', source):
         if value == "SAVER_FILE":
