@@ -2,65 +2,42 @@
  * frame PEER_PROTECTION of version 0.6. The files stay until the level has risen, so that the node can return. */
 #include "node/server/member/node_state.h"
 #include "node/server/member/settings/settings_state.h"
+#include "node/settings/cluster/protection.h"
 #include "store/base/hex.h"
 #include "store/base/little.h"
 #include "store/base/minmax.h"
-#include "store/base/text_file.h"
-#include <errno.h>
 #include <stdcountof.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <unistd.h>
 
-/* Each has the flag 1 << i in the file `protection` and in the frame. */
-static const char *const requirements[] = {SETTINGS_PASSWORD, "tls_only", "tls_client_certs", "metrics_tls",
-                                           "peer_auth_required"};
 enum { AT_OWN = 0, AT_REQUIRED = 4, AT_USERS = 8, AT_HASH = 16, AT_POLICY = AT_HASH + USER_HASH_CHARS };
-constexpr size_t POLICY_BYTES = 8192;
 
-/* If the hash of a required password is not known, the node takes one that no password has. */
-static void inherit_protection(struct buf *map, unsigned long flags, const char *hash, const char *policy)
+static void inherit_all(struct buf *map, struct bytes from)
 {
-    char password[USER_HASH_CHARS + 1];
-    snprintf(password, sizeof password, "%s", hash);
-    if (strspn(password, HEX_DIGITS) != USER_HASH_CHARS)
-        memset(password, '0', USER_HASH_CHARS);
-    password[USER_HASH_CHARS] = '\0';
-    for (size_t i = 0; i < countof(requirements); i++)
-        if ((flags & 1u << i) != 0)
-            cluster_value_inherit(map, config_setting_named(requirements[i]), i == 0 ? password : "yes");
-    cluster_values_inherit_policy(map, policy);
+    char value[CONFIG_VALUE_BYTES];
+    for (const struct config_setting *s = nullptr; (s = cluster_setting_next(s)) != nullptr;)
+        if (cluster_value(from, s, value))
+            cluster_value_inherit(map, s, value);
 }
 
 /* ---- Files ---- */
 
-static bool read_old_file(const struct node *n, const char *name, char ret[POLICY_BYTES])
-{
-    char path[NODE_PATH_BYTES];
-    node_path_in(n, name, path);
-    return text_file_read_state(path, ret, POLICY_BYTES) || errno == ENOENT;
-}
-
 int settings_import_old_files(struct node *n, char error[256])
 {
-    char protection[POLICY_BYTES];
-    char inherited[POLICY_BYTES];
-    char *hash = protection;
     struct user user;
-    bool is_read = read_old_file(n, "protection", protection) && read_old_file(n, "inherited", inherited);
-    unsigned long flags = strtoul(protection, &hash, 10);
-    if (!is_read || (protection[0] != '\0' && *hash != ' ')) {
+    struct buf old = {0};
+    bool is_read = protection_inherit_files(&old, n->config.data_dir) && !old.failed;
+    if (!is_read) {
         snprintf(error, 256,
                  "cannot read the file 'protection' or 'inherited'; give this node the password and the TLS, "
                  "quota, audit and web settings of the other members, then delete both files");
-        return NODE_EXIT_DATA_DIR;
+    } else if (old.len > 0) {
+        struct edits own = settings_own_edits(n, &user);
+        edits_take(&own, &n->settings->map);
+        inherit_all(&n->settings->map, buf_bytes(&old));
     }
-    if (flags == 0 && inherited[0] == '\0')
-        return 0;
-    struct edits own = settings_own_edits(n, &user);
-    edits_take(&own, &n->settings->map);
-    inherit_protection(&n->settings->map, flags, hash + (*hash == ' '), inherited);
-    return 0;
+    buf_release(&old);
+    return is_read ? 0 : NODE_EXIT_DATA_DIR;
 }
 
 void settings_remove_old_files(struct node *n)
@@ -85,8 +62,8 @@ void settings_report_protection(struct node *n, uint64_t peer)
     uint32_t flags = n->config.requirepass_hash[0] != '\0';
     if (node_settings_are_shared(n))
         return;
-    for (size_t i = 1; i < countof(requirements); i++)
-        if (cluster_value(node_settings_map(n), config_setting_named(requirements[i]), value) &&
+    for (size_t i = 1; i < PROTECTIONS; i++)
+        if (cluster_value(node_settings_map(n), config_setting_named(protection_settings[i]), value) &&
             strcmp(value, "yes") == 0)
             flags |= 1u << i;
     bool inherits_password =
@@ -112,7 +89,8 @@ bool settings_read_protection(struct node *n, struct bytes frame, struct setting
     snprintf(policy, sizeof policy, "%.*s", (int)(frame.len - AT_POLICY), frame.base + AT_POLICY);
     buf_release(&p->map);
     buf_release(&p->given);
-    inherit_protection(&p->map, little_u32(frame.base + AT_REQUIRED), hash, policy);
+    protection_inherit(&p->map, little_u32(frame.base + AT_REQUIRED), hash);
+    cluster_values_inherit_policy(&p->map, policy);
     if ((little_u32(frame.base + AT_OWN) & 1) != 0 && strspn(hash, HEX_DIGITS) == USER_HASH_CHARS)
         settings_map_put(&p->given, bytes_of_text(SETTINGS_PASSWORD), bytes_of_text(hash));
     n->cluster.users_heard = MAX(n->cluster.users_heard, little_u64(frame.base + AT_USERS));
@@ -148,9 +126,7 @@ static void follow_password(struct node *n, struct buf *map)
 
 void settings_inherit(struct node *n, const struct settings_peer *p, struct buf *map)
 {
-    char value[CONFIG_VALUE_BYTES];
-    for (const struct config_setting *s = nullptr; n->settings->is_new && (s = cluster_setting_next(s)) != nullptr;)
-        if (cluster_value(buf_bytes(&p->map), s, value))
-            cluster_value_inherit(map, s, value);
+    if (n->settings->is_new)
+        inherit_all(map, buf_bytes(&p->map));
     follow_password(n, map);
 }
