@@ -206,7 +206,7 @@ module(node/cli/spawn)
 module(node/cli/bridge node/resp node/client node/cli/spawn lib_sockets)
 
 # downloading backups, atomic file creation, progress of long jobs, cleanup after signals
-module(node/cli/transfer store/files node/resp node/client lib_sockets)
+module(node/cli/transfer store/files store/dump node/resp node/settings node/settings/cluster node/client lib_sockets)
 
 # the enclosing locks of a command, and the `GUARD` that they put around its writes
 module(node/cli/fences node/resp node/client)
@@ -218,7 +218,8 @@ module(node/cli/recover store/text store/codec store/rows store/files store/dump
 
 # import and export of keys and jobs: backups, JSON, Redis, etcd, Consul and Sloth Runner
 module(node/cli/import store/text store/codec store/dump node/resp node/values node/settings node/client
-  node/cli/spawn node/cli/transfer node/cli/fences lib_sqlite lib_xxhash lib_ssl lib_jansson lib_sockets)
+  node/cli/spawn node/cli/transfer node/cli/fences node/settings/cluster lib_sqlite lib_xxhash lib_ssl lib_jansson
+  lib_sockets)
 
 # what all CLI commands share: options, errors, tables, JSON output and prompts
 module(node/cli/base store/codec store/rows store/files node/resp node/settings node/client node/cli/fences
@@ -246,7 +247,7 @@ module(node/cli/sql store/text store/codec store/dump node/cli/transfer node/cli
 # `backup`, `restore`, `export`, `import` and `sql`; the options of `recover`
 module(node/cli/backup store/text store/codec store/rows store/files node/settings node/client node/health
   node/cli/transfer node/cli/import node/cli/base node/cli/cluster node/cli/setup node/cli/sql store/dump
-  lib_sqlite lib_sockets)
+  node/settings/cluster lib_sqlite lib_sockets)
 
 # `queue`, `workflow` and `schedule`
 module(node/cli/jobs store/text store/codec node/resp node/values node/client node/cli/bridge node/cli/import
@@ -274,8 +275,8 @@ module(node/cli node/settings node/client node/cli/bridge node/cli/base node/cli
 # `main()` of the full `holdfast`; installing and starting this machine's node; `recover`
 module(node/cli/full store/codec store/rows store/files store/salvage store raft/io raft/log raft/net raft node/resp
   node/settings node/client node/health node/server/joining node/server/guards node/server/member/identity
-  node/cli/spawn node/cli/recover node/cli/base node/cli/cluster node/cli/setup node/cli/backup node/cli lib_uv
-  lib_jansson lib_sockets)
+  node/cli/spawn node/cli/recover node/cli/base node/cli/cluster node/cli/setup node/cli/backup node/cli
+  node/cli/transfer node/settings/cluster lib_uv lib_jansson lib_sockets)
 
 # `state.core`, the C part of the Lua client
 module(lua/native node/resp node/client lib_lua lib_jansson lib_sockets)

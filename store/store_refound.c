@@ -4,7 +4,9 @@
 #include "store/old_holds.h"
 #include "store/store_internal.h"
 #include "store/base/little.h"
+#include "store/codec/settings_map.h"
 #include "store/coordination/lock_recovery.h"
+#include "store/coordination/settings_row.h"
 #include "store/coordination/users.h"
 #include "store/schedules/schedule_user.h"
 #include "store/workflows/workflow_job.h"
@@ -145,7 +147,26 @@ static int take_over(struct store *s, const struct old_holds *old, struct refoun
     return store_check_run(s, &unused);
 }
 
-/* ---- Users ---- */
+/* ---- Users and settings ---- */
+
+/* Only a state with a higher index is flushed. */
+static int finish_change(struct store *s, struct outcome_buf *outcomes)
+{
+    int rc = store_check_run(s, outcomes);
+    return rc != 0 ? rc : store_configure(s, s->applied + 1, s->applied_term, s->conf, s->conf_len);
+}
+
+int store_refound_settings(struct store *s, struct bytes map)
+{
+    struct outcome_buf unused = {0};
+    struct op_context cx = store_context(s, &unused, s->clock_ms);
+    struct buf patch = {0};
+    settings_map_diff(settings_row_get(s->rows), map, &patch);
+    unused.failed = patch.failed;
+    settings_row_patch(&cx, buf_bytes(&patch));
+    buf_release(&patch);
+    return finish_change(s, &unused);
+}
 
 int store_refound_user(struct store *s, struct bytes name, const struct bytes *text)
 {
@@ -162,8 +183,7 @@ int store_refound_user(struct store *s, struct bytes name, const struct bytes *t
     } else {
         rows_delete_in(s->rows, SPACE_USERS, name.base, name.len);
     }
-    int rc = store_check_run(s, &unused); /* Only a state with a higher index is flushed. */
-    return rc != 0 ? rc : store_configure(s, s->applied + 1, s->applied_term, s->conf, s->conf_len);
+    return finish_change(s, &unused);
 }
 
 static int forget_users(struct store *s)

@@ -26,3 +26,5 @@ struct refound_holds {
 int store_refound(struct store *s, const struct refound *r, struct refound_holds *ret);
 /* Afterward, before any node has run: gives a user this text (store/codec/user.h), or deletes it if that is NULL. */
 int store_refound_user(struct store *s, struct bytes name, const struct bytes *text);
+/* The same for the cluster's settings (store/codec/settings_map.h), all of which this map replaces. */
+int store_refound_settings(struct store *s, struct bytes map);

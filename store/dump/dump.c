@@ -5,6 +5,7 @@
 #include "store/coordination/lock_rows.h"
 #include "store/coordination/rotation.h"
 #include "store/coordination/session.h"
+#include "store/coordination/settings_row.h"
 #include "store/coordination/users.h"
 #include "store/dump/extract.h"
 #include "store/files/copy.h"
@@ -35,6 +36,7 @@ struct dump {
     const char *path;
     int64_t time_ms;          /* The Unix time of the state. */
     uint64_t n_jobs, n_users; /* Of dump_count(). */
+    struct buf *settings;     /* Of dump_settings(). */
 };
 
 static void dump_list(struct dump *d, struct bytes key, const struct row *row)
@@ -367,6 +369,12 @@ static int count_all(struct dump *d)
     return d->out.failed ? STORE_ENOMEM : rows_error(cx->rows);
 }
 
+static int copy_settings(struct dump *d)
+{
+    struct bytes map = settings_row_get(d->context.rows);
+    return buf_append(d->settings, map.base, map.len) ? rows_error(d->context.rows) : STORE_ENOMEM;
+}
+
 static int visit_rows(struct dump *d, struct meta *m, int (*visit)(struct dump *d))
 {
     static const struct op_hooks hooks = {.job_owner = &job_owners}; /* An export reads the run of a job. */
@@ -419,4 +427,9 @@ int dump_count(const char *path, char error[256], uint64_t *ret_jobs, uint64_t *
         *ret_users = d.n_users;
     }
     return rc;
+}
+
+int dump_settings(const char *path, char error[256], struct buf *ret)
+{
+    return visit_file(&(struct dump){.settings = ret}, path, copy_settings, error);
 }

@@ -82,3 +82,5 @@ bool dump_offer_key(const struct dump_calls *calls, const struct dump_key *key);
 int dump_file(const char *path, const struct dump_calls *calls, char error[256]);
 /* Counts the jobs of all queues, and the users apart from `default`. Errors: the same. */
 int dump_count(const char *path, char error[256], uint64_t *ret_jobs, uint64_t *ret_users);
+/* Appends the cluster's settings (store/codec/settings_map.h), which no other dump has. Errors: the same. */
+int dump_settings(const char *path, char error[256], struct buf *ret);

@@ -34,16 +34,14 @@ static bool find_directory(const char *path, char ret[PATH_MAX])
     return true;
 }
 
+/* Every recovery writes this file (node/cli/recover/handoff.h). */
 bool bare_state_is_recovered(const char *path)
 {
-    char dir[PATH_MAX], inherited[PATH_MAX + sizeof "inherited"];
+    char dir[PATH_MAX], handoff[PATH_MAX + sizeof "recovered"];
     if (!find_directory(path, dir))
         return false;
-    snprintf(inherited, sizeof inherited,
-             "%s"
-             "inherited",
-             dir);
-    return access(inherited, F_OK) == 0;
+    snprintf(handoff, sizeof handoff, "%srecovered", dir);
+    return access(handoff, F_OK) == 0;
 }
 
 bool bare_state_is_in_place(const char *path)

@@ -53,7 +53,8 @@ static const struct ctl_verb apply_verb = {
                  "new cluster at a member's address)."},
         {"clone",
          .help = "Create an unrelated cluster, for a rehearsal or for staging. A clone never stops the nodes of the "
-                 "original, and clients do not prefer it. This is the default for --until without --members."},
+                 "original, and clients do not prefer it. It has neither the password of the settings nor audit_file, "
+                 "and requires no TLS or peer authentication. This is the default for --until without --members."},
         OPTIONS_OF_LOSS,
         {"reject-loss", .only_one = ONE_LOSS, .help = "Has no effect. A loss is rejected by default."},
         OPTION_PAUSED),
@@ -67,6 +68,8 @@ static const struct ctl_verb apply_verb = {
                    "active, the cluster also begins with a grace period of about one session TTL, in which it grants no "
                    "lock. If you have stopped the old clients, 'holdfast lock break holdfast:recovery' ends the grace "
                    "period and frees those locks.\n"
+                   "The cluster keeps the latest settings that any COPY has, also with --until. A setting of the first "
+                   "node overrides them, unless the old node had the same line.\n"
                    "Users from a backup or from --until are disabled. Unless the user default has all permissions and "
                    "uses the password of the node's settings, it gets all permissions and a new password, which is "
                    "written to DIR/default.password. The next 100 node IDs are skipped.\n"

@@ -165,8 +165,8 @@ enum ctl_exit data_dir_set_aside(const struct layout *l)
 /* The file `join` marks recovered data as complete, so it comes last. */
 enum ctl_exit data_dir_adopt(const struct layout *l, const char *draft)
 {
-    static const char *const names[] = {STORE_FILE,  PREDECESSORS_FILE,       HANDOFF_FILE,
-                                        "inherited", OLD_USERS_PASSWORD_FILE, JOIN_FILE};
+    static const char *const names[] = {STORE_FILE, PREDECESSORS_FILE, HANDOFF_FILE, OLD_USERS_PASSWORD_FILE,
+                                        JOIN_FILE};
     const size_t n = countof(names);
     bool ok = act_as_user(l);
     for (size_t i = 0; ok && i < n; i++) {

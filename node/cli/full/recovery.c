@@ -247,7 +247,10 @@ static enum ctl_exit prepare(struct recovery *v)
     b->highest_id = highest_id(v);
     b->copies = v->all;
     b->n_copies = v->n;
-    rebuild_read_policy(b);
+    b->settings.is_clone = b->successor == SUCCESSOR_CLONE;
+    b->settings.forgets_users = b->forgets_users;
+    b->settings.is_row_lost = losses_include(&v->salvaged.losses, SPACE_SETTINGS, bytes_of_text(""));
+    carried_settings_read(&b->settings, v->all, v->n, &v->plan);
     return recovery_losses_foresee(v);
 }
 
@@ -319,6 +322,7 @@ static enum ctl_exit recover(struct ctl *ctl, struct apply_mark *mark)
     free(v.all);
     salvaged_release(&v.salvaged);
     handoff_release(&v.rebuild.handoff);
+    buf_release(&v.rebuild.settings.map);
     return status;
 }
 

@@ -95,10 +95,10 @@ enum ctl_exit recovery_losses_foresee(struct recovery *v)
     judge_divergence(&verdict, v->all, v->n);
     judge_until(&verdict, v);
     judge_omissions(&verdict, &v->rebuild.skips, &v->plan);
-    if (v->rebuild.policy_trouble[0] != '\0')
+    if (v->rebuild.settings.trouble[0] != '\0')
         foresee(&verdict,
-                "the old policy is unreadable (%s), so the new cluster has only the quota, audit, web and TLS "
-                "settings of its own nodes",
-                v->rebuild.policy_trouble);
+                "the old settings cannot be read (%s), so the new cluster may lack some, such as the password or the "
+                "quota. Another node's data directory may have them",
+                v->rebuild.settings.trouble);
     return verdict.status;
 }

@@ -7,6 +7,8 @@
 #include "node/cli/full/install_recovery.h"
 #include "node/cli/full/salvage_report.h"
 #include "node/cli/setup/file.h"
+#include "node/cli/transfer/backup_settings.h"
+#include "node/settings/cluster/protection.h"
 #include "store/base/escape.h"
 #include "store/base/minmax.h"
 #include "store/codec/level.h"
@@ -181,8 +183,37 @@ static void print_contents(const struct rebuild *b)
     if (b->old_level < LEVEL_NEWEST)
         printf("The feature level has risen from %u to %u, so all nodes need version " HOLDFAST_VERSION " or later.\n",
                b->old_level, (unsigned)LEVEL_NEWEST);
-    if (b->policy[0] != '\0')
-        printf("The new cluster inherits these settings, unless its nodes set them:\n%s", b->policy);
+}
+
+static void print_settings(struct bytes map)
+{
+    char value[CONFIG_VALUE_BYTES];
+    size_t n = 0;
+    for (const struct config_setting *s = nullptr; (s = cluster_setting_next(s)) != nullptr;) {
+        if (!backup_settings_show(map, s, value))
+            continue;
+        if (n++ == 0)
+            puts("The new cluster has the latest settings of the copies, unless this node's settings change them:");
+        printf("  %s = ", backup_settings_name(s));
+        escape_print(stdout, bytes_of_text(value), ESCAPE_LINE);
+        putchar('\n');
+    }
+}
+
+static void print_requirements(struct bytes map)
+{
+    char value[CONFIG_VALUE_BYTES];
+    size_t n = 0;
+    for (size_t i = 0; i < PROTECTIONS; i++) {
+        if (!cluster_value(map, config_setting_named(protection_settings[i]), value) || strcmp(value, "yes") != 0)
+            continue;
+        if (n++ == 0)
+            fputs("The nodes need the cluster's certificates or peer secret. To do without, start this node with:\n ",
+                  stdout);
+        printf(" --%s=no", protection_settings[i]);
+    }
+    if (n > 0)
+        putchar('\n');
 }
 
 static void print_holds(const struct refound_holds *h)
@@ -274,12 +305,14 @@ void recovery_print_result(const struct recovery *v)
                path_quote(b->into).text);
     }
     print_contents(b);
+    print_settings(buf_bytes(&b->settings.map));
     print_holds(&b->holds);
     fflush(stdout);
     if (has_paused(b))
         paused_advise_resume();
     if (is_run_by_install(b))
         return;
+    print_requirements(buf_bytes(&b->settings.map));
     print_login(b);
     print_disabled_users(b);
     if (!recovery_is_for_keys(v))
@@ -331,6 +364,16 @@ static json_t *json_disabled_users(const struct rebuild *b)
     return names;
 }
 
+static json_t *json_settings(struct bytes map)
+{
+    char value[CONFIG_VALUE_BYTES];
+    json_t *values = json_object();
+    for (const struct config_setting *s = nullptr; (s = cluster_setting_next(s)) != nullptr;)
+        if (backup_settings_show(map, s, value))
+            json_object_set_new(values, backup_settings_name(s), report_json_text(value));
+    return values;
+}
+
 static json_t *json_made(const struct rebuild *b)
 {
     const struct refound_holds *h = &b->holds;
@@ -344,6 +387,7 @@ static json_t *json_made(const struct rebuild *b)
                                            "resume_command", has_paused(b) ? "holdfast resume" : nullptr));
     json_object_update_new(made, json_pack("{s:o, s:o, s:I}", "disabled_users", json_disabled_users(b), "password_file",
                                            password_file, "next_id", (json_int_t)next_id(b)));
+    json_object_set_new(made, "settings", json_settings(buf_bytes(&b->settings.map)));
     return made;
 }
 

@@ -11,7 +11,6 @@
 #include "store/base/file.h"
 #include "store/base/minmax.h"
 #include "store/base/minmax.h"
-#include "store/base/text_file.h"
 #include "store/codec/revision.h"
 #include "store/dump/clean_copy.h"
 #include <dirent.h>
@@ -32,7 +31,7 @@ constexpr uint64_t SKIPPED_IDS = 100;
 
 /* What a rebuild writes. Each may have a draft, whose name ends with ".new". */
 static const char *const made_files[] = {
-    STORE_FILE, JOIN_FILE, PREDECESSORS_FILE, HANDOFF_FILE, "inherited", OLD_USERS_PASSWORD_FILE, NULL};
+    STORE_FILE, JOIN_FILE, PREDECESSORS_FILE, HANDOFF_FILE, OLD_USERS_PASSWORD_FILE, NULL};
 
 static bool failed(struct rebuild *b, const char *what, const char *path)
 {
@@ -245,6 +244,7 @@ static bool refound(struct rebuild *b, struct store *s)
         return false;
     b->sessions = store_sessions(s);
     b->old_level = store_level(s);
+    carried_settings_choose(&b->settings, s);
     const struct remains *source = plan_source(b->plan);
     int64_t made_ms = copy_made_ms(source->has_state ? source->state_path : source->path, &source->copy);
     struct later_entries later = {b};
@@ -274,6 +274,13 @@ static bool revoke_old_logins(struct rebuild *b, struct store *s)
            old_users_disable(s, buf_bytes(&b->handoff.users), b->error, b->password);
 }
 
+static bool write_settings(struct rebuild *b, struct store *s)
+{
+    snprintf(b->error, sizeof b->error, "out of memory");
+    return carried_settings_adapt(&b->settings, s, b->join.node_id, plan_source(b->plan)->node_id) &&
+           store_ok(b, s, store_refound_settings(s, buf_bytes(&b->settings.map)));
+}
+
 static bool make_state(struct rebuild *b, const char *work)
 {
     const struct store_options o = {.dir = work,
@@ -283,23 +290,9 @@ static bool make_state(struct rebuild *b, const char *work)
                                     .script_host = &scripts_host};
     struct store *s = NULL;
     bool ok = copy_state(b) && store_open(&o, b->error, &s) == 0 && replay(b, s) && refound(b, s) &&
-              revoke_old_logins(b, s) && store_ok(b, s, store_flush_now(s));
+              revoke_old_logins(b, s) && write_settings(b, s) && store_ok(b, s, store_flush_now(s));
     store_abandon(s);
     return ok;
-}
-
-/* A clone has no policy, so that a rehearsal does not write to the audit file of the real cluster. */
-void rebuild_read_policy(struct rebuild *b)
-{
-    char path[PATH_BYTES];
-    const struct remains *source = plan_source(b->plan);
-    if (b->successor == SUCCESSOR_CLONE)
-        return;
-    if (!source->is_directory)
-        copy_policy(source->path, b->policy_trouble, b->policy, sizeof b->policy);
-    else if (!text_file_read_state(path_in(source->path, "policy", path), b->policy, sizeof b->policy) &&
-             errno != ENOENT)
-        snprintf(b->policy_trouble, sizeof b->policy_trouble, "%.160s: %s", path, strerror(errno));
 }
 
 static bool write_password(struct rebuild *b)
@@ -330,8 +323,6 @@ static bool put_in_place(struct rebuild *b)
         return failed(b, "cannot write", path);
     if (!handoff_write(b->into, &b->handoff))
         return failed(b, "cannot write", path_in(b->into, HANDOFF_FILE, path));
-    if (!file_replace(path_in(b->into, "inherited", path), bytes_of_text(b->policy), 0600))
-        return failed(b, "cannot write", path);
     return write_password(b) && join_store(b->into, &b->join, b->error) == 0 && each_name(b, b->into, give_to_owner);
 }
 

@@ -1,6 +1,7 @@
 /* rebuild.h - carry out a plan: the data directory of the first node of a new cluster. */
 #pragma once
 #include "node/server/joining/join.h"
+#include "node/cli/recover/carried_settings.h"
 #include "node/cli/recover/handoff.h"
 #include "node/cli/recover/old_users.h"
 #include "node/cli/recover/plan.h"
@@ -19,7 +20,8 @@ struct rebuild {
     struct skips skips;
     struct apply_mark *mark; /* For the store. */
     bool forgets_users;
-    struct handoff handoff; /* The caller sets has_old_users, and releases it. */
+    struct handoff handoff;           /* The caller sets has_old_users, and releases it. */
+    struct carried_settings settings; /* The caller reads them, and releases the map. */
     void (*progress)(void *ctx, uint64_t index);
     void *ctx;
 
@@ -28,13 +30,9 @@ struct rebuild {
     struct copy_jobs jobs;
     unsigned old_level;
     char password[OLD_USERS_PASSWORD_CHARS + 1]; /* The new one of the user default, or "". */
-    char policy[8192];                           /* What the node inherits, */
-    char policy_trouble[256];                    /* or why that could not be read. */
     char error[256];
     char disk_failure[256]; /* The first sync or read that failed, or "". */
 };
 
-/* Fills in the policy, or its trouble. Call it before rebuild_run(). It writes nothing. */
-void rebuild_read_policy(struct rebuild *b);
 /* False, with a sentence: nothing of it is left in the directory. */
 bool rebuild_run(struct rebuild *b);

@@ -305,7 +305,7 @@ def test_new_machines_enforce_the_policy() -> None:
     def expect_policy(host: str) -> None:
         said = m.run(ADMIN + f"--nodes {host}:7401 call INFO holdfast")
         for line in "data_quota_bytes:1g", "audit_file:set", "web_actions:no", "tls_client_certs:yes":
-            expect(f"policy_{line},inherited" in said, "%s lacks %s: %s", host, line, said)
+            expect(f"policy_{line}" in said.split(), "%s lacks %s: %s", host, line, said)
 
     with Machines("n1", "n2", "n3") as m:
         start_cluster(m, "n1")
@@ -316,7 +316,7 @@ def test_new_machines_enforce_the_policy() -> None:
             'audit_file = /root/audit/events' 'tls_client_certs = yes' >>/root/node/holdfast.conf
             holdfast setup restart {INTO}""")
         m.run("holdfast setup add cluster n2")
-        install(m, "n2", status=8, says="has inherited audit_file from the cluster, but cannot enforce it")
+        install(m, "n2", status=8, says="audit_file, but this node cannot enforce it")
         m.on("n2", "mkdir /root/audit")
         m.on("n3", "mkdir /root/audit")
         m.run("holdfast setup replace cluster n1 n3")

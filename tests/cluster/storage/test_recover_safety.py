@@ -128,17 +128,6 @@ def test_the_operator_can_always_log_in() -> None:
             expect(logs_in(node, "ops", "ops"), "the user is still disabled")
 
 
-def test_an_unreadable_policy_is_a_loss() -> None:
-    with Cluster(1, data_quota_bytes="1g") as c:
-        node = c.nodes[0]
-        node.kill(signal.SIGTERM)
-        Path(node.dir, "policy").write_bytes(b"\xff\0")
-        for verb in ("plan",), ("apply", "--into", "new"):
-            holdfast(c, "recover", *verb, node.dir, status=EXIT_REFUSED, says="policy is unreadable")
-        expect(not Path(c.dir, "new").exists(), "the directory was created")
-        holdfast(c, "recover", "apply", node.dir, "--into", "new", "--accept-loss", says="policy is unreadable")
-
-
 def test_a_node_that_holds_the_level_starts_on_the_recovered_state() -> None:
     with Cluster(1, feature_level_max=NEWEST_LEVEL - 1) as c:
         wait_level(c, NEWEST_LEVEL - 1).call("SET", "k", "v")

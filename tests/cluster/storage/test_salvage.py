@@ -146,6 +146,15 @@ def test_forget_users_accepts_the_loss_of_a_user() -> None:
         holdfast(c, "recover", "apply", only, "--into", "new", "--reject-loss", "--forget-users")
 
 
+def test_a_lost_settings_row_is_a_loss() -> None:
+    with Cluster(1, segment_bytes="64k", data_quota_bytes="1g") as c:
+        only = copies_of_three_times(c)[0][2]
+        corrupt_row(only, "more_keys", "key = ?", b"settings")
+        holdfast(c, "recover", "plan", only, "--forget-users", status=EXIT_REFUSED, says="settings row")
+        (node,), _ = recovered(c, only, "--accept-loss")
+        expect(node.info()["policy_data_quota_bytes"] == "1g", "the node's copy of the settings was not used")
+
+
 def test_a_single_copy_survives_wrong_bits_and_lost_roots() -> None:
     with Cluster(1, segment_bytes="64k") as c:
         copies, data = copies_of_three_times(c)
