@@ -3,6 +3,7 @@
 #include "node/cli/backup/errand.h"
 #include "node/cli/backup/job_summary.h"
 #include "node/cli/backup/paused.h"
+#include "node/cli/backup/settings_summary.h"
 #include "node/cli/backup/summary.h"
 #include "node/cli/base/operator.h"
 #include "node/cli/import/key_preview.h"
@@ -94,6 +95,8 @@ static bool restore(struct carry *c, struct loader *l)
         l->revision = revision_after_partial_restore(e->info.state.revision, made_ms, clock_wall_ms());
     if (!is_partial)
         loader_want_scripts(l);
+    if (!is_partial && !loader_settings_plan(l, path, e->info.level))
+        return false;
     if ((wants_users(o) && !want_users(c, l, clock_wall_ms() - made_ms)) || !source_read_backup(path, &c->sink))
         return false;
     if (!l->is_dry)
@@ -150,6 +153,9 @@ static enum ctl_exit load(struct ctl *ctl, bool (*how)(struct carry *c, struct l
     status = end(&c);
     if (ok)
         status = summary_print_loaded(ctl, &l, &c.preview.existing);
+    else
+        settings_summary_print_rest(&l);
+    buf_release(&l.settings.map);
     summary_print_disabled_users(&l);
     buf_release(&l.users.disabled);
     job_summary_end(&l.jobs);
@@ -213,6 +219,9 @@ const struct ctl_command restore_command = {
         .details = "A full restore requires a cluster without keys. It is atomic. "
                    "After any restore, fencing "
                    "tokens, version numbers and job IDs are higher than those that the backup's cluster has issued.\n"
+                   "A full restore also writes the backup's settings that the cluster has never set. It lists, but never "
+                   "writes, the password, audit_file, the TLS and peer requirements, and settings that permit more "
+                   "access.\n"
                    "With --prefix, --match or --database, the selected keys are added to any cluster. Each key is "
                    "written atomically, and existing keys are kept unless you use --replace.\n"
                    "Keys get the TTL that remained when the backup was made, counted from the start of the restore. "

@@ -1,6 +1,7 @@
 /* summary.c - see summary.h. */
 #include "node/cli/backup/summary.h"
 #include "node/cli/backup/job_summary.h"
+#include "node/cli/backup/settings_summary.h"
 #include "node/cli/base/json.h"
 #include "node/cli/base/text.h"
 #include "node/cli/import/json_out.h"
@@ -122,6 +123,7 @@ static json_t *loaded_json(const struct loader *l, uint64_t n_existing)
         json_object_set_new(json, "dry_run", dry_run_json(l, n_existing));
     if (l->sink->put_user != NULL)
         json_object_set_new(json, "disabled_users", disabled_users_json(l));
+    settings_summary_add_json(l, json);
     if (json_array_size(left_out) > 0)
         json_object_set(json, "left_out", left_out);
     for (size_t i = 0; i < l->sink->n_codes; i++)
@@ -150,6 +152,7 @@ static void print_loaded(const struct loader *l, const struct omission_row *exis
     if (l->users.n_replaced > 0)
         printf("existing users %sreplaced: %" PRIu64 "\n", l->is_dry ? "that would be " : "", l->users.n_replaced);
     job_summary_print(l);
+    settings_summary_print(l);
     summary_print_omissions(stdout, l->is_dry ? "would leave out:\n" : "left out:\n", &l->sink->omissions);
     if (l->is_dry)
         puts("dry run: nothing was written");

@@ -4,6 +4,22 @@
 #include "node/cli/import/loader_jobs.h"
 #include "node/cli/import/sink.h"
 #include "node/cli/transfer/draft.h"
+#include "node/settings/config.h"
+
+enum setting_fate : uint8_t {
+    SETTING_SAME, /* Or the backup has no value. */
+    SETTING_BEFORE_DATA,
+    SETTING_AFTER_DATA,
+    SETTING_WRITTEN,
+    SETTING_KEPT,
+    SETTING_CONCERNS_ACCESS,
+    SETTING_NEEDS_LEVEL,
+};
+
+struct loader_settings {
+    struct buf map;                               /* The backup's. The caller releases it. */
+    enum setting_fate fates[CONFIG_SETTINGS_MAX]; /* By config_setting_index(). */
+};
 
 struct loader_users {
     /* Does the cluster's directory have exactly this user? Set it before the source is read. It gets the loader's ctx. */
@@ -76,6 +92,7 @@ struct loader {
     const char *retry_options; /* What a second run needs in addition, with a leading blank, or "". */
     struct loader_jobs jobs;
     struct loader_users users;
+    struct loader_settings settings;
     struct loader_versions versions;
 
     struct sink *sink;
@@ -99,6 +116,8 @@ bool loader_open(struct loader *l, struct sink *sink);
 /* Call these before the source is read, to take its scripts or its users too. */
 void loader_want_scripts(struct loader *l);
 bool loader_users_open(struct loader *l, int64_t backup_age_ms);
+/* The same for the settings of the backup at this path, which loader_fill() writes. */
+bool loader_settings_plan(struct loader *l, const char *path, uint64_t backup_level);
 /* The records that were not written because their keys exist. */
 uint64_t loader_count_kept(const struct loader *l);
 /* Add them to what the cluster has. Broken off, some keys are there, and doing it again brings the rest. */

@@ -184,6 +184,8 @@ bool loader_fill(struct loader *l)
         return false;
     if (l->is_dry)
         return true;
+    if (!loader_settings_write(l, SETTING_BEFORE_DATA))
+        return false;
     l->is_staging = true;
     cleanup_set_message("the restore is partial: its keys are staged, but not in place; run it again with --replace");
     l->has_filled = loader_reset_staged(l, l->revision) && stage(l) && has_staged_at_most(l, l->n_written) && adopt(l);
@@ -194,5 +196,6 @@ bool loader_fill(struct loader *l)
         return false;
     }
     l->retry_options = " with --prefix ''";
-    return loader_versions_write_rules(l) && loader_jobs_write(l, true) && loader_versions_write(l);
+    return loader_versions_write_rules(l) && loader_jobs_write(l, true) && loader_versions_write(l) &&
+           loader_settings_write(l, SETTING_AFTER_DATA);
 }

@@ -81,6 +81,11 @@ bool loader_versions_write_rules(struct loader *l);
 bool loader_versions_write(struct loader *l);
 void loader_versions_close(struct loader *l);
 
+/* ---- loader_settings.c ---- */
+
+/* Writes the settings that have this fate, atomically. */
+bool loader_settings_write(struct loader *l, enum setting_fate when);
+
 /* ---- loader_users.c ---- */
 
 void loader_users_close(struct loader *l);
