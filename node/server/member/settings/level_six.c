@@ -3,6 +3,7 @@
 #include "node/server/member/node_state.h"
 #include "node/server/member/settings/settings_state.h"
 #include "node/settings/cluster/protection.h"
+#include "store/base/file.h"
 #include "store/base/hex.h"
 #include "store/base/little.h"
 #include "store/base/minmax.h"
@@ -18,6 +19,17 @@ static void inherit_all(struct buf *map, struct bytes from)
     for (const struct config_setting *s = nullptr; (s = cluster_setting_next(s)) != nullptr;)
         if (cluster_value(from, s, value))
             cluster_value_inherit(map, s, value);
+}
+
+static uint32_t flags_of(struct bytes map, char ret_hash[CONFIG_VALUE_BYTES])
+{
+    char value[CONFIG_VALUE_BYTES];
+    cluster_value(map, config_setting_named(SETTINGS_PASSWORD), ret_hash);
+    uint32_t flags = ret_hash[0] != '\0';
+    for (size_t i = 1; i < PROTECTIONS; i++)
+        if (cluster_value(map, config_setting_named(protection_settings[i]), value) && strcmp(value, "yes") == 0)
+            flags |= 1u << i;
+    return flags;
 }
 
 /* ---- Files ---- */
@@ -40,6 +52,35 @@ int settings_import_old_files(struct node *n, char error[256])
     return is_read ? 0 : NODE_EXIT_DATA_DIR;
 }
 
+static bool write_old_file(const struct node *n, const char *name, struct bytes text)
+{
+    char path[NODE_PATH_BYTES];
+    node_path_in(n, name, path);
+    return file_replace(path, text, 0600);
+}
+
+static bool has_inherited(struct bytes map)
+{
+    for (struct settings_entry e; settings_map_next(&map, &e);)
+        if (bytes_is_word(e.value, SOURCE_INHERITED))
+            return true;
+    return false;
+}
+
+bool settings_write_old_files(const struct node *n, struct bytes map)
+{
+    char hash[CONFIG_VALUE_BYTES];
+    struct buf policy = {0};
+    if (!has_inherited(map))
+        return true;
+    unsigned flags = flags_of(map, hash);
+    cluster_values_format_policy(map, &policy);
+    bool is_written = !policy.failed && write_old_file(n, "protection", SETTINGS_KEY("%u %s\n", flags, hash)) &&
+                      write_old_file(n, "inherited", buf_bytes(&policy));
+    buf_release(&policy);
+    return is_written;
+}
+
 void settings_remove_old_files(struct node *n)
 {
     static const char *const names[] = {"protection", "inherited", "policy"};
@@ -57,21 +98,17 @@ void settings_remove_old_files(struct node *n)
 void settings_report_protection(struct node *n, uint64_t peer)
 {
     struct buf frame = {0};
-    char value[CONFIG_VALUE_BYTES];
+    char hash[CONFIG_VALUE_BYTES];
     uint8_t head[AT_POLICY] = {0};
-    uint32_t flags = n->config.requirepass_hash[0] != '\0';
     if (node_settings_are_shared(n))
         return;
-    for (size_t i = 1; i < PROTECTIONS; i++)
-        if (cluster_value(node_settings_map(n), config_setting_named(protection_settings[i]), value) &&
-            strcmp(value, "yes") == 0)
-            flags |= 1u << i;
+    uint32_t flags = flags_of(node_settings_map(n), hash);
     bool inherits_password =
         !settings_map_find(buf_bytes(&n->settings->given), bytes_of_text(SETTINGS_PASSWORD), nullptr);
     little_put_u32(head + AT_OWN, inherits_password ? flags & ~1u : flags);
     little_put_u32(head + AT_REQUIRED, flags);
     little_put_u64(head + AT_USERS, store_users_version(n->cluster.store));
-    memcpy(head + AT_HASH, n->config.requirepass_hash, strlen(n->config.requirepass_hash));
+    memcpy(head + AT_HASH, hash, strlen(hash));
     buf_append(&frame, head, sizeof head);
     cluster_values_format_policy(node_settings_map(n), &frame);
     if (!frame.failed)

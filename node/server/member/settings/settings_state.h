@@ -99,6 +99,8 @@ bool settings_add_first(void *node, struct buf *batch);
 
 /* level_six.c */
 int settings_import_old_files(struct node *n, char error[256]);
+/* Lets version 0.6 enforce what the node has inherited, after a rollback. Any thread. Sets errno on failure. */
+[[nodiscard]] bool settings_write_old_files(const struct node *n, struct bytes map);
 void settings_remove_old_files(struct node *n);
 void settings_report_protection(struct node *n, uint64_t peer);
 bool settings_read_protection(struct node *n, struct bytes frame, struct settings_peer *p);

@@ -46,7 +46,8 @@ static void write_copy(uv_work_t *work)
     struct node *n = work->data;
     struct stored_copy *stored = &n->settings->stored;
     errno = ENOMEM;
-    bool is_written = !stored->copy.map.failed && settings_copy_write(n->config.data_dir, &stored->copy);
+    bool is_written = !stored->copy.map.failed && settings_copy_write(n->config.data_dir, &stored->copy) &&
+                      (stored->copy.index != 0 || settings_write_old_files(n, buf_bytes(&stored->copy.map)));
     stored->error = is_written ? 0 : errno;
 }
 
