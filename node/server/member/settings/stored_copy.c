@@ -63,12 +63,13 @@ static void on_written(uv_work_t *work, int)
 }
 
 /* What a new node has learned from its peers must be durable before its first log entry: after a restart, the node
- * would not wait for them again. Any other change can be learned again, and must not stall the loop. */
+ * would not wait for them again. For the same reason, it has no file until a peer has reported. Any other change can be
+ * learned again, and must not stall the loop. */
 void settings_store_copy(struct node *n)
 {
     struct node_settings *s = n->settings;
     struct stored_copy *stored = &s->stored;
-    if (stored->state == COPY_WRITING || n->closing || is_current(s))
+    if (stored->state == COPY_WRITING || n->closing || s->awaits_cluster || is_current(s))
         return;
     bool is_urgent = !n->serves || (s->is_new && (s->index == 0 || stored->copy.map.len == 0));
     buf_release(&stored->copy.map);
