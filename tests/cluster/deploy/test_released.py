@@ -130,7 +130,7 @@ for release in LEVELS:
 def expect_inherited_policy(c):
     info = c.start().nodes[0].info()
     found = {name: info["policy_" + name] for name in POLICY}
-    expect(found == {name: "%s,inherited" % value for name, value in POLICY.items()}, "the policy is %s", found)
+    expect(found == POLICY, "the policy is %s", found)
 
 
 def test_an_inherited_policy_still_applies():
