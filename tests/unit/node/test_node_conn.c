@@ -13,10 +13,9 @@
 static struct server *server; /* Of the node that started last. */
 
 WRAPPED(server_open);
-int __wrap_server_open(uv_loop_t *loop, struct node *node, const struct config *config, char error[256],
-                       struct server **ret)
+int __wrap_server_open(uv_loop_t *loop, struct node *node, char error[256], struct server **ret)
 {
-    int rc = __real_server_open(loop, node, config, error, ret);
+    int rc = __real_server_open(loop, node, error, ret);
     server = *ret;
     return rc;
 }

@@ -17,6 +17,12 @@ static const struct history_wish *wish(const char *prefix)
     return &w;
 }
 
+static void begin(struct history *h, uint64_t revision)
+{
+    *h = (struct history){.bytes_max = BYTES_MAX};
+    history_reset(h, revision);
+}
+
 static void add(struct history *h, uint64_t revision, const char *event, const char *key)
 {
     const struct feed_item item = {
@@ -89,7 +95,7 @@ TEST(databases_have_their_own)
 {
     struct history h;
     struct feed_item item = {.kind = FEED_CHANGE, .event = "set", .key = bytes_of_text("a")};
-    history_init(&h, BYTES_MAX, 0);
+    begin(&h, 0);
     for (item.revision = 1; item.revision <= 3; item.revision++) {
         item.database = item.revision == 2 ? 7 : 0;
         history_add(&h, &item);
@@ -108,7 +114,7 @@ TEST(large_revisions_and_long_keys_are_kept)
     struct history h;
     char key[200] = "", want[512];
     memset(key, 'k', sizeof key - 1);
-    history_init(&h, BYTES_MAX, 0);
+    begin(&h, 0);
     add(&h, 127, "set", "");
     add(&h, 255, "del", key);
     add(&h, INT64_MAX, "set", "a");
@@ -125,7 +131,7 @@ TEST(the_oldest_go_first)
     struct feed_item item;
     char key[64];
     uint64_t revision = 0, want;
-    history_init(&h, BYTES_MAX, 0);
+    begin(&h, 0);
     for (; revision < 100000; revision++) {
         snprintf(key, sizeof key, "key:%llu", (unsigned long long)revision + 1);
         add(&h, revision + 1, "set", key);
@@ -149,7 +155,7 @@ TEST(it_begins_anew_behind_a_jump)
 {
     struct history h;
     struct history_page page;
-    history_init(&h, BYTES_MAX, 0);
+    begin(&h, 0);
     add(&h, 1, "set", "a");
     history_reset(&h, 50);
     assert_int_equal(history_read(&h, wish(""), 50, 9, &page), HISTORY_ECOMPACTED);
@@ -166,7 +172,7 @@ TEST(a_restart_in_order_keeps_it)
     struct history h, again;
     assert_non_null(mkdtemp(dir));
     snprintf(path, sizeof path, "%s/history", dir);
-    history_init(&h, BYTES_MAX, 11);
+    begin(&h, 11);
     add(&h, 12, "set", "a");
     add(&h, 13, "del", "");
     history_add(&h, &(struct feed_item){.kind = FEED_CLEARED, .revision = 13});
@@ -180,7 +186,7 @@ TEST(a_restart_in_order_keeps_it)
             fputc('x', file);
             fclose(file);
         }
-        history_init(&again, BYTES_MAX, revision);
+        begin(&again, revision);
         history_load(&again, dir, hash);
         assert_int_equal(access(path, F_OK), -1);
         if (round == 0 || round == 4)
