@@ -8,6 +8,7 @@
  * PROOF is the start of the hash of the password that the host has. A host with the PROOF "-" has no recorded
  * installation, and is listed only for the current rotation. */
 #include "store/coordination/rotation.h"
+#include "store/coordination/settings_row.h"
 #include "store/coordination/users.h"
 #include "store/text/number.h"
 
@@ -276,8 +277,9 @@ static void add_expected(const struct rotation *r, struct bytes names, struct bu
 static void rotation_begin(struct op_context *cx, const struct command *c)
 {
     struct rotation r;
-    struct user_draft before, added, after;
+    struct user_draft before, added, after, updated;
     struct buf hosts = {0};
+    struct bytes rules = settings_row_update_rules(cx, c->args[1], &updated);
     struct bytes hash = last_word(c->args[1]);
     int64_t grace_ms = c->nums[0];
     if (!demand(cx, c->args[0], &r))
@@ -291,7 +293,7 @@ static void rotation_begin(struct op_context *cx, const struct command *c)
         return;
     }
     retire(&r, &before);
-    const char *why = user_change(r.user.text, c->args[1], &added);
+    const char *why = user_change(r.user.text, rules, &added);
     if (why != NULL) {
         refuse(cx, why);
         return;

@@ -63,3 +63,33 @@ void settings_row_revoke(struct op_context *cx, struct bytes text_before, const 
     settings_row_patch(cx, buf_bytes(&patch));
     buf_release(&patch);
 }
+
+/* ---- The password ---- */
+
+static bool find_password(struct bytes map, struct bytes *ret_hash)
+{
+    return settings_map_find(map, bytes_of_text("value.requirepass_hash"), ret_hash) &&
+           ret_hash->len == USER_HASH_CHARS;
+}
+
+/* This runs for each command, and memmem() is faster than a walk over the keys. */
+bool settings_row_has_replaced(struct rows *rows, struct bytes proof)
+{
+    char key[sizeof SETTINGS_REVOKED - 1 + USER_PROOF_CHARS];
+    struct bytes hash;
+    struct bytes map = settings_row_get(rows);
+    memcpy(mempcpy(key, SETTINGS_REVOKED, strlen(SETTINGS_REVOKED)), proof.base, USER_PROOF_CHARS);
+    return memmem(map.base, map.len, key, sizeof key) != nullptr && find_password(map, &hash) &&
+           memcmp(hash.base, proof.base, USER_PROOF_CHARS) != 0;
+}
+
+struct bytes settings_row_update_rules(struct op_context *cx, struct bytes rules, struct user_draft *buffer)
+{
+    struct bytes hash;
+    if (cx->level < LEVEL_SEVENTH || rules.len < 2 + USER_HASH_CHARS || rules.len > sizeof buffer->text ||
+        rules.base[0] != USER_RULE_IF_NOPASS || !find_password(settings_row_get(cx->rows), &hash))
+        return rules;
+    memcpy(buffer->text, rules.base, rules.len);
+    memcpy(buffer->text + 2, hash.base, hash.len);
+    return bytes_at(buffer->text, rules.len);
+}

@@ -91,10 +91,20 @@ bool users_stamp_is_of_machine(const struct op_context *cx, struct bytes stamp)
     return cx->level >= LEVEL_SEVENTH && user_stamp_node(stamp) != 0;
 }
 
+/* While the user default has no password, the setting requirepass stands in. */
+static bool has_replaced_password(struct op_context *cx, struct bytes stamp, struct user *u)
+{
+    if (cx->level < LEVEL_SEVENTH || !u->nopass || !is_default(user_stamp_name(stamp)))
+        return false;
+    bool is_replaced = settings_row_has_replaced(cx->rows, bytes_at(stamp.base + 8, USER_PROOF_CHARS));
+    return !users_find(cx->rows, user_stamp_name(stamp), u) || is_replaced; /* The lookup has invalidated `u`. */
+}
+
 static bool stamp_holds(struct op_context *cx, struct bytes stamp, struct user *ret, enum refusal *ret_why)
 {
     *ret_why = REFUSAL_LOGGED_OUT;
-    if (!users_find(cx->rows, user_stamp_name(stamp), ret) || !is_logged_in(ret, stamp, cx->level))
+    if (!users_find(cx->rows, user_stamp_name(stamp), ret) || !is_logged_in(ret, stamp, cx->level) ||
+        has_replaced_password(cx, stamp, ret))
         return false;
     *ret_why = REFUSAL_RIGHTS_CHANGED;
     return little_u64(stamp.base) >= ret->narrowed;
@@ -231,13 +241,14 @@ static struct bytes usable_rights(struct user u)
 static void users_set(struct op_context *cx, const struct command *c)
 {
     struct user u = {0};
-    struct user_draft draft;
+    struct user_draft draft, updated;
     if (cx->level < LEVEL_DATABASES || c->args[0].len > USER_NAME_BYTES_MAX) {
         op_refuse(cx, REFUSAL_UNKNOWN_COMMAND);
         return;
     }
+    struct bytes rules = settings_row_update_rules(cx, c->args[1], &updated);
     bool is_new = !users_find(cx->rows, c->args[0], &u);
-    const char *why = user_change_metered(is_new ? bytes_of_text(USER_TEXT_NEW) : u.text, c->args[1],
+    const char *why = user_change_metered(is_new ? bytes_of_text(USER_TEXT_NEW) : u.text, rules,
                                           &(struct glob_meter){charge_rules, cx}, &draft);
     static_assert(USERS_MAX == 10000, "as is said here");
     if (is_new && rows_total(cx->rows, SPACE_USERS).count >= USERS_MAX)
