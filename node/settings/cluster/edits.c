@@ -52,14 +52,14 @@ static struct settings_key revoked_key(const char *hash)
     return settings_key(SETTINGS_REVOKED "%.*s", SETTINGS_REVOKED_CHARS, hash);
 }
 
-/* A file that missed a change of the password may get an older one late. A file that has the valid password is not
- * late, so its operator can return to an earlier one. */
+/* A password that a user has lost never returns through a file. While only files give the password, a file that has the
+ * current one may return to an earlier one, but a file that missed a change may not get an older one late. */
 static bool is_outdated(const struct edits *e, struct bytes map, const struct line *l, const char *standing)
 {
-    bool is_open = e->default_user->nopass && standing[0] == '\0';
     bool was_revoked =
         strcmp(l->value, standing) == 0 || settings_map_find(map, bytes_of_text(revoked_key(l->value).text), nullptr);
-    return was_revoked && !is_open && !edits_password_is_valid(map, e->default_user, l->last);
+    bool may_return = e->default_user->nopass && (standing[0] == '\0' || strcmp(l->last, standing) == 0);
+    return was_revoked && !may_return;
 }
 
 static void take_password(struct edits *e, struct buf *map, const struct line *l, bool is_edit)
@@ -152,17 +152,24 @@ static enum edit_state compare_password(const struct edits *e, struct bytes map,
     return e->default_user->nopass || strcmp(other, l->value) == 0 ? EDIT_DIFFERS : EDIT_AGREES;
 }
 
+/* Does the cluster have a value only because a line that is now missing gave it? */
+static bool is_kept(const struct edits *e, struct bytes map, const struct line *l, const char *now)
+{
+    char fallback[CONFIG_VALUE_BYTES];
+    if (!l->was_given || strcmp(l->last, now) != 0 || (is_password(l->setting) && !e->default_user->nopass))
+        return false;
+    cluster_value(bytes_of_text(""), l->setting, fallback);
+    return strcmp(now, fallback) != 0 && bytes_begin(cluster_source(map, l->setting), SOURCE_NODE);
+}
+
 enum edit_state edits_compare(const struct edits *e, struct bytes map, const struct config_setting *setting)
 {
     struct line l;
     char now[CONFIG_VALUE_BYTES];
     read_line(e, map, setting, &l);
-    bool is_set = cluster_value(map, setting, now);
-    if (!l.is_given) {
-        bool is_kept =
-            l.was_given && is_set && strcmp(l.last, now) == 0 && (!is_password(setting) || e->default_user->nopass);
-        return is_kept && bytes_begin(cluster_source(map, setting), SOURCE_NODE) ? EDIT_REMOVED : EDIT_AGREES;
-    }
+    cluster_value(map, setting, now);
+    if (!l.is_given)
+        return is_kept(e, map, &l, now) ? EDIT_REMOVED : EDIT_AGREES;
     if (is_password(setting))
         return compare_password(e, map, &l);
     if (strcmp(l.value, now) == 0 || (setting->type == SETTING_PATH && l.value[0] != '\0'))

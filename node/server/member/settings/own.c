@@ -112,7 +112,10 @@ static void log_edit(const struct node *n, const struct config_setting *setting,
     const char *name = shown_name(setting);
     struct bytes source = cluster_source(node_settings_map(n), setting);
     cluster_value(node_settings_map(n), setting, value);
-    if (state == EDIT_REMOVED)
+    if (state == EDIT_REMOVED && config_setting_is_path(setting))
+        log_warning("this node's settings no longer have %s, but a missing line changes nothing: to turn it off, give "
+                    "it an empty value", name);
+    else if (state == EDIT_REMOVED)
         log_warning("this node's settings no longer have %s, but a missing line changes nothing: give the setting "
                     "another value, or run 'holdfast config unset %s'",
                     name, name);
@@ -142,6 +145,12 @@ static enum edit_state state_to_log(const struct node *n, const struct edits *ow
     return edits_compare(own, enforced, setting);
 }
 
+/* A peer's map can be ahead of the users in this node's state. */
+static bool awaits_state(const struct node *n)
+{
+    return store_applied(n->cluster.store) < n->settings->index;
+}
+
 /* Logs each finding once. */
 void settings_log_edits(struct node *n)
 {
@@ -149,7 +158,7 @@ void settings_log_edits(struct node *n)
     struct user user;
     struct buf findings = {0};
     char given[CONFIG_VALUE_BYTES];
-    if (!n->caught_up || s->logged_changes == s->n_changes)
+    if (!n->caught_up || awaits_state(n) || s->logged_changes == s->n_changes)
         return;
     s->logged_changes = s->n_changes;
     const struct edits own = settings_own_edits(n, &user);
