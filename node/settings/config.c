@@ -155,7 +155,8 @@ static const struct config_setting settings[] = {
      "How long followers wait for a silent leader before they elect a new leader. Raise it, and heartbeat_ms, if the "
      "nodes are far apart or if your largest value takes longer than this to transfer."},
     {"heartbeat_ms", GROUP_TIMING, SETTING_MS, CLUSTER_HIGHEST, FIELD(heartbeat_ms), 5, 10000, "60ms",
-     "The interval between the leader's heartbeats. It must be at most a fifth of election_timeout_ms."},
+     "The interval between the leader's heartbeats. It must be at most a fifth of election_timeout_ms, whose default "
+     "grows with it."},
     {"request_timeout_ms", GROUP_TIMING, SETTING_MS, CLUSTER_HIGHEST, FIELD(request_timeout_ms), 10, 600000, "1500ms",
      "How long a command may wait for the cluster. After that, the node returns an error that says whether the command "
      "may have been applied. Keep it below the clients' own timeouts, so that they receive this error."},
@@ -184,7 +185,7 @@ static const struct config_setting settings[] = {
     {"max_request_bytes", GROUP_LIMITS, SETTING_BYTES, CLUSTER_HIGHEST, FIELD(max_request_bytes), 64 * KIB, 1 * GIB,
      "16m",
      "The maximum size of a request with all its arguments, and of a transaction. It must be at least max_key_bytes "
-     "plus max_value_bytes."},
+     "plus max_value_bytes, and its default grows with them."},
     {"max_args", GROUP_LIMITS, SETTING_SIZE, CLUSTER_HIGHEST, FIELD(max_args), 16, 1024 * KIB, "65536",
      "The maximum number of arguments in a request."},
     {"max_inline_bytes", GROUP_LIMITS, SETTING_BYTES, CLUSTER_HIGHEST, FIELD(max_inline_bytes), 64, 1 * MIB, "64k",

@@ -21,7 +21,14 @@ struct config_member {
 enum config_step { STEP_UNKNOWN = -1, STEP_NO, STEP_ACCEPT, STEP_SEND, STEP_REQUIRE };
 enum config_step config_step_named(const char *name);
 
-enum config_origin : uint8_t { ORIGIN_DEFAULT, ORIGIN_FILE, ORIGIN_VARIABLE, ORIGIN_FLAG, ORIGIN_COMMAND };
+enum config_origin : uint8_t {
+    ORIGIN_DEFAULT,
+    ORIGIN_FILE,
+    ORIGIN_VARIABLE,
+    ORIGIN_FLAG,
+    ORIGIN_COMMAND,
+    ORIGIN_CLUSTER
+};
 
 struct config {
     char file[4096];          /* What it was read from; "": no file. */
@@ -157,7 +164,9 @@ bool config_normalize(const struct config_setting *setting, char value[CONFIG_VA
 bool config_same(const struct config *a, const struct config *b, const struct config_setting *setting);
 /* Of a live setting. */
 void config_copy(struct config *to, const struct config *from, const struct config_setting *setting);
-/* The part of config_cross_check() that concerns live settings. */
+/* Raises the limits that must be large enough for other ones. */
+void config_raise_limits(struct config *config);
+/* Fails if one of those limits was given, and is too small. */
 int config_check_limits(const struct config *config, char error[CONFIG_ERROR_MAX]);
 /* What must hold between settings: 0, or -1 with a sentence. Fills in defaults that depend on others. */
 int config_cross_check(struct config *config, char error[CONFIG_ERROR_MAX]);

@@ -3,8 +3,6 @@
 #pragma once
 #include "node/settings/config.h"
 
-#define CONFIG_HEARTBEATS_PER_ELECTION 5u
-
 enum setting_type {
     SETTING_TEXT,
     SETTING_SECRET, /* A text that is not shown. */

@@ -1,6 +1,7 @@
 /* cross_check.c - checks the rules that involve several settings, and fills in defaults that depend on others. */
 #include "node/settings/config_internal.h"
 #include "node/settings/memory.h"
+#include "store/base/minmax.h"
 #include <inttypes.h>
 #include <stdcountof.h>
 #include <stdio.h>
@@ -12,6 +13,7 @@
 #define LOG_KEEP_BYTES (256u << 20)
 #define CACHE_PART_OF_MEMORY 4
 #define DEFAULT_PEER_ADDRESS "127.0.0.1:7501"
+#define HEARTBEATS_PER_ELECTION 5u
 
 static const struct config_member *own_member(const struct config *config)
 {
@@ -188,19 +190,32 @@ static void size_cache(struct config *config)
     config->cache_bytes = (size_t)(mib > 0 ? mib : 1) << 20;
 }
 
+static bool is_given(const struct config *config, const char *name)
+{
+    return config->sources.origins[config_setting_index(config_setting_named(name))] != ORIGIN_DEFAULT;
+}
+
+void config_raise_limits(struct config *config)
+{
+    config->max_request_bytes = MAX(config->max_request_bytes, config->max_key_bytes + config->max_value_bytes);
+    config->max_queue_bytes = MAX(config->max_queue_bytes, config->max_request_bytes);
+    config->election_timeout_ms = MAX(config->election_timeout_ms, config->heartbeat_ms * HEARTBEATS_PER_ELECTION);
+}
+
 int config_check_limits(const struct config *config, char error[CONFIG_ERROR_MAX])
 {
-    if ((uint64_t)config->heartbeat_ms * CONFIG_HEARTBEATS_PER_ELECTION > config->election_timeout_ms)
+    if (is_given(config, "election_timeout_ms") &&
+        config->heartbeat_ms * HEARTBEATS_PER_ELECTION > config->election_timeout_ms)
         return config_fail(error,
                            "heartbeat_ms (%u) must be at most a fifth of election_timeout_ms (%u): lower heartbeat_ms "
                            "or raise election_timeout_ms",
                            config->heartbeat_ms, config->election_timeout_ms);
-    if (config->max_request_bytes < config->max_value_bytes ||
-        config->max_request_bytes - config->max_value_bytes < config->max_key_bytes)
+    if (is_given(config, "max_request_bytes") &&
+        config->max_request_bytes < config->max_key_bytes + config->max_value_bytes)
         return config_fail(error,
                            "max_request_bytes (%zu) must be at least max_value_bytes (%zu) plus max_key_bytes (%zu)",
                            config->max_request_bytes, config->max_value_bytes, config->max_key_bytes);
-    if (config->max_queue_bytes < config->max_request_bytes)
+    if (is_given(config, "max_queue_bytes") && config->max_queue_bytes < config->max_request_bytes)
         return config_fail(error, "max_queue_bytes (%zu) must be at least max_request_bytes (%zu)",
                            config->max_queue_bytes, config->max_request_bytes);
     return 0;
@@ -229,5 +244,8 @@ int config_cross_check(struct config *config, char error[CONFIG_ERROR_MAX])
         config->allow_bootstrap = has_only_loopback_addresses(config) && !is_from_setup(config);
     if (strcmp(config->listen, config->peer_listen) == 0)
         return config_fail(error, "listen and peer_listen are both %.200s: use different ports", config->listen);
-    return config_check_limits(config, error);
+    if (config_check_limits(config, error) != 0)
+        return -1;
+    config_raise_limits(config);
+    return 0;
 }

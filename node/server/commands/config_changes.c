@@ -85,6 +85,7 @@ static bool set_one(struct change *c, const struct config_setting *setting, cons
         return is_value(&c->config, setting, text) || refuse(c, obstacle);
     if (config_set(&c->config, setting, text, c->why) != 0)
         return false;
+    c->config.sources.origins[config_setting_index(setting)] = ORIGIN_COMMAND;
     config_format(&c->config, setting, value, sizeof value);
     if (!config_setting_is_shared(setting)) {
         settings_map_put(&c->machine_settings, bytes_of_text(config_setting_name(setting)), bytes_of_text(value));
@@ -130,6 +131,7 @@ static bool unset_one(struct change *c, const struct config_setting *setting)
         return unset_password(c);
     cluster_value(bytes_of_text(""), setting, fallback);
     put_unset(c, setting);
+    c->config.sources.origins[config_setting_index(setting)] = ORIGIN_DEFAULT;
     return config_set(&c->config, setting, fallback, c->why) == 0;
 }
 

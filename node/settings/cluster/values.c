@@ -1,7 +1,6 @@
 /* values.c - see values.h. */
 #include "node/settings/cluster/values.h"
 #include "node/settings/config_internal.h"
-#include "store/base/minmax.h"
 #include "store/base/text_file.h"
 #include <inttypes.h>
 #include <stdarg.h>
@@ -70,12 +69,10 @@ void cluster_values_apply(struct bytes map, struct config *ret)
     char value[CONFIG_VALUE_BYTES];
     char ignored[CONFIG_ERROR_MAX];
     for (const struct config_setting *s = nullptr; (s = cluster_setting_next(s)) != nullptr;) {
-        cluster_value(map, s, value);
+        ret->sources.origins[config_setting_index(s)] = cluster_value(map, s, value) ? ORIGIN_CLUSTER : ORIGIN_DEFAULT;
         config_set(ret, s, value, ignored);
     }
-    ret->max_request_bytes = MAX(ret->max_request_bytes, ret->max_key_bytes + ret->max_value_bytes);
-    ret->max_queue_bytes = MAX(ret->max_queue_bytes, ret->max_request_bytes);
-    ret->election_timeout_ms = MAX(ret->election_timeout_ms, ret->heartbeat_ms * CONFIG_HEARTBEATS_PER_ELECTION);
+    config_raise_limits(ret);
 }
 
 uint64_t cluster_value_blocker(struct bytes map, const struct config_setting *setting, const char *value)

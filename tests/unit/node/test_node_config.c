@@ -180,10 +180,11 @@ TEST(mistakes_are_told_with_their_place)
         {"max_clients\n", "F:1: invalid line: expected name = value"},
         {"node_id = 4\nmembers = 1=a:1\n", "node_id 4 is not in members: correct node_id, or add this node to members"},
         {"members = 2=a:1,3=b:1\n", "node_id is missing: members names 2 nodes; set node_id to the id of this node"},
-        {"heartbeat_ms = 200\n", "heartbeat_ms (200) must be at most a fifth of election_timeout_ms (600): lower "
-                                 "heartbeat_ms or raise election_timeout_ms"},
+        {"heartbeat_ms = 200\nelection_timeout_ms = 600\n",
+         "heartbeat_ms (200) must be at most a fifth of election_timeout_ms (600): lower "
+         "heartbeat_ms or raise election_timeout_ms"},
         {"listen = 127.0.0.1:7501\n", "listen and peer_listen are both 127.0.0.1:7501: use different ports"},
-        {"max_value_bytes = 16m\n",
+        {"max_value_bytes = 16m\nmax_request_bytes = 16m\n",
          "max_request_bytes (16777216) must be at least max_value_bytes (16777216) plus max_key_bytes (65536)"},
     };
     for (size_t i = 0; i < countof(rows); i++) {

@@ -114,7 +114,8 @@ static void log_edit(const struct node *n, const struct config_setting *setting,
     cluster_value(node_settings_map(n), setting, value);
     if (state == EDIT_REMOVED && config_setting_is_path(setting))
         log_warning("this node's settings no longer have %s, but a missing line changes nothing: to turn it off, give "
-                    "it an empty value", name);
+                    "it an empty value",
+                    name);
     else if (state == EDIT_REMOVED)
         log_warning("this node's settings no longer have %s, but a missing line changes nothing: give the setting "
                     "another value, or run 'holdfast config unset %s'",
