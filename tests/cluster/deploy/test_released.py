@@ -141,10 +141,13 @@ def test_an_inherited_policy_still_applies():
 
 def test_a_recovery_inherits_the_policy_of_a_release():
     for version in releases_from(6):
-        with recorded_cluster(version, "policy", 1) as c:
-            c.nodes[0].dir = c.dir + "/recovered"
-            holdfast(c, "recover", "apply", "own", "--into", "recovered", "--members", c.members())
-            expect_inherited_policy(c)
+        for source in "own", "n1":
+            with recorded_cluster(version, "policy", 1) as c:
+                c.nodes[0].dir = c.dir + "/recovered"
+                holdfast(c, "recover", "apply", source, "--into", "recovered", "--members", c.members(),
+                         says="data_quota_bytes = 1g")
+                info = c.start().nodes[0].info()
+                expect({name: info["policy_" + name] for name in POLICY} == POLICY, "%s", info)
 
 
 def test_the_names_in_the_manual_of_the_last_release_still_exist():

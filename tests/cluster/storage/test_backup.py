@@ -62,9 +62,9 @@ def test_save_saves():
 def test_not_from_a_node_that_is_cut_off():
     with Cluster() as c:
         c.nodes[0].call("INCR", "counter")
+        c.nodes[0].call("CONFIG", "SET", "request_timeout_ms", 500)
         c.wait_same_state()
         c.kill_all_but(c.nodes[0])
-        c.nodes[0].call("CONFIG", "SET", "request_timeout_ms", 500)
         holdfast(c, "backup", "b.db", status=3, says="cannot confirm that this node has every committed write")
         expect(answer(c, "backup", "b.db", "--force")["keys"] == 1, "what it has")
         expect(c.nodes[0].info()["last_backup_time"] == "0", "that one silences no alert")

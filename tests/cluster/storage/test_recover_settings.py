@@ -10,6 +10,7 @@ from cluster import Cluster, Node, expect, wait_for
 from levels import NEWEST_LEVEL, wait_level
 from logins import PASSWORD, LockedCluster, says, stranger
 from recovery import kill_all, recovered, restart
+from releases import LAST, release_prefix
 from state_file import stop
 
 EXIT_REFUSED = 5
@@ -122,6 +123,22 @@ def test_the_safer_value_wins_below_level_7() -> None:
         node.kill()
         (node,), said = recovered(c, "b.db", ids=(8,))
         expect(said["made"]["settings"]["data_quota_bytes"] in ("1g", "2g"), "%s", said)
+
+
+def test_the_password_of_the_last_release_is_migrated_slow() -> None:
+    with LockedCluster(1, web_login="no") as c:
+        node = c.nodes[0]
+        node.kill()
+        node.dir += ".old"
+        node.prefix = release_prefix(LAST)
+        c.start()
+        holdfast(c, "backup", "b.db", env=ADMIN)
+        node.prefix = []
+        recover(c, node.dir, requirepass=None, web_login=None)
+        says(stranger(node), "GET k", "NOAUTH")
+        expect_settings(node, web_login="no")
+        recover(c, "b.db", web_login=None)
+        expect_settings(node, web_login="no")
 
 
 def test_unreadable_settings_are_a_loss() -> None:
