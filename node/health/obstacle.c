@@ -27,8 +27,8 @@ static const struct {
       "grant the permission with 'holdfast user change', or log in as another user: " SET_LOGIN}},
     {CAUSE_NO_PASSWORD_SET,
      {true, "this client sent a password to a node that has no password",
-      "set requirepass on the node that has no password, or unset HOLDFAST_PASSWORD, HOLDFAST_PASSWORD_FILE and "
-      "password_file in the client profile"}},
+      "unset HOLDFAST_PASSWORD, HOLDFAST_PASSWORD_FILE and password_file in the client profile, or set requirepass if "
+      "the node has no password by mistake"}},
     {CAUSE_TLS_REQUIRED, {true, "this client does not use TLS, which is required", SET_CA}},
     {CAUSE_TLS_UNTRUSTED, {true, "this client does not trust the CA of the node's certificate", SET_CA}},
     {CAUSE_TLS_WRONG_HOST,

@@ -51,9 +51,8 @@ static void find_ignored_password(struct report *r, const struct node_list *node
                 "the password in the settings of %s has no effect, because the user default has another one",
                 nodes->text);
     report_advise(r,
-                  "put the current password into the settings of %s, for example by installing the current bundle, "
-                  "and reload; or make that password the cluster's with 'holdfast user rotate default --now "
-                  "--password-file FILE'",
+                  "put the current password into the settings of %s, for example by installing a renewed bundle, "
+                  "and reload; to change the cluster's password, run 'holdfast user rotate default'",
                   nodes->text);
 }
 
@@ -65,7 +64,11 @@ static void note_differing(struct report *r, const struct config_setting *settin
         return;
     }
     report_find(r, FINDING_NOTE, "the cluster's %s overrides another value in the settings of %s", name, nodes->text);
-    report_advise(r, "compare them with 'holdfast config show %s', then correct or remove the line, and reload", name);
+    if (strcmp(name, "peer_auth_required") == 0)
+        report_advise(r, "give all nodes the same mode in peer_tls or peer_secret_use, and restart them");
+    else
+        report_advise(r, "compare them with 'holdfast config show %s', then correct or remove the line, and reload",
+                      name);
 }
 
 static void note_removed(struct report *r, const struct config_setting *setting, const struct node_list *nodes)

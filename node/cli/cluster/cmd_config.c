@@ -160,7 +160,8 @@ static void confirm(struct change *c)
     else
         note_files(c, &r);
     if (r.n_up == 0 && report_obstacle(&r) != nullptr)
-        ctl_note("from now on, %s; %s", report_obstacle(&r)->summary, report_obstacle(&r)->advice);
+        ctl_note("after this change, no node accepts this client: %s; %s", report_obstacle(&r)->summary,
+                 report_obstacle(&r)->advice);
     report_release(&r);
 }
 
@@ -237,6 +238,5 @@ const struct ctl_command config_command = {
                    "quotas, are replicated, and are in backups. A machine's settings, such as addresses, paths and "
                    "memory, come from the node's file, variables and flags. 'holdfastd --help' describes all "
                    "settings.",
-        .examples = "holdfast config show",
         .exits = "0\tThe subcommand succeeded."}};
 // clang-format on

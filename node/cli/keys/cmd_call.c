@@ -220,7 +220,7 @@ const struct ctl_command call_command = {
                    "COMMAND. The arguments are sent unchanged, so give keys and names with their namespace. "
                    "Commands without them, such as 'SCAN' and 'FLUSHDB', see the whole database.\n"
                    "A read is retried on other nodes. A write or a script is retried too, and is applied exactly "
-                   "once. An administrative command such as 'CONFIG SET' runs on one node, which --nodes can select, "
+                   "once. An administrative command such as 'CLIENT KILL' runs on one node, which --nodes can select, "
                    "and is never retried once it was sent. The same holds for every command of a user who may not "
                    "run 'COMMAND INFO'. Commands that need a connection to stay open, such as 'MULTI' and "
                    "'SUBSCRIBE', are rejected.\n"

@@ -9,15 +9,15 @@ const paragraph = (...text) => html("p", {}, text);
 
 /** The title and the explanation for each error code of node/server/web/access.c. */
 const REFUSALS = {
-  DISABLED: () => ["The login is turned off", paragraph("To see names, findings, jobs, keys, locks and sessions on this node, set ", code("web_login = yes"), ".")],
+  DISABLED: () => ["The login is turned off", paragraph("To see names, findings, jobs, keys, locks and sessions, run ", code("holdfast config set web_login yes"), ".")],
   NEEDTLS: () => ["The login needs HTTPS",
-    paragraph("Your password would cross the network unencrypted. Set ", code("metrics_tls = yes"), " on this node, or open the web UI through an SSH tunnel."),
-    note("On a network that you trust, ", code("web_login_without_tls = yes"), " allows logins over plain HTTP.")],
+    paragraph("Your password would cross the network unencrypted. Run ", code("holdfast config set metrics_tls yes"), ", or open the web UI through an SSH tunnel."),
+    note("On a network that you trust, ", code("holdfast config set web_login_without_tls yes"), " allows logins over plain HTTP.")],
   NEEDCERT: () => ["The login needs a client certificate",
     paragraph("This cluster has ", code("tls_client_certs"), ". Import a client certificate into your browser, restart the browser, and open the web UI over HTTPS.")],
   NEEDPASSWORD: () => ["The login is closed for jobs and keys",
-    paragraph("This cluster has no password, so a login would protect nothing. Set ", code("requirepass_file"), " on every node, and then log in here."),
-    paragraph("To let everyone log in here, run ", code("CONFIG SET web_login_without_password yes"), " on this node.")],
+    paragraph("This cluster has no password, so a login would protect nothing. Set ", code("requirepass_file"), " in the nodes' settings, and then log in here."),
+    paragraph("To let everyone log in here, run ", code("holdfast config set web_login_without_password yes"), ".")],
   NEEDADDRESS: () => ["The login is closed",
     paragraph("Without a password, it opens only over HTTPS, or with an IP address instead of a host name in the URL.")],
 };
