@@ -88,6 +88,24 @@ def site() -> Iterator[Site]:
                 s.control("stop", int(into.name[1]), status=None)
 
 
+def test_an_old_copy_of_the_directory_does_not_undo_a_rotation() -> None:
+    with site() as s:
+        s.start(1)
+        old = s.top / "old"
+        shutil.copytree(s.dir, old)
+        s.tool("user", "rotate", "default", "--now", "--dir", s.dir)
+        s.install(0)
+        for _ in range(3):  # Its serial is then the higher one.
+            s.tool("setup", "renew", old, "--offline")
+        s.install(0, old / s.bundle(0).name)
+        s.control("restart", 0)
+        s.tool("status", status=1, says="has no effect")
+        for _ in range(4):
+            s.setup("renew")
+        s.install(0)
+        s.tool("status", "--wait", "20s", says=": healthy")
+
+
 def test_a_mistaken_replacement_is_taken_back() -> None:
     with site() as s:
         s.start(3)
