@@ -3,9 +3,11 @@
  * A load only moves forward, so a setting that the cluster has ever set stays. A setting that could open the cluster or
  * lock out its clients is never written. The quota and lower limits follow the data, which may exceed them. */
 #include "node/cli/import/loader_internal.h"
+#include "node/cli/fences/fenced_call.h"
 #include "node/cli/transfer/backup_settings.h"
 #include "node/settings/cluster/protection.h"
 #include "node/settings/config_internal.h"
+#include "store/base/minmax.h"
 #include "store/codec/level.h"
 
 /* ---- Planning ---- */
@@ -99,6 +101,14 @@ static const struct config_setting *next_with(const struct loader *l, enum setti
     return setting;
 }
 
+/* The cluster raises max_request_bytes by itself. */
+static void fit_request_limit(struct loader *l)
+{
+    int64_t n_fence_args, fence_bytes;
+    fenced_call_overhead(&n_fence_args, &fence_bytes);
+    l->bytes_max = MAX(l->bytes_max, l->key_max + l->value_max - fence_bytes);
+}
+
 /* In a backup from below feature level 7, the settings are one node's, so the cluster loses nothing without them. */
 bool loader_settings_plan(struct loader *l, const char *path, uint64_t backup_level)
 {
@@ -108,6 +118,7 @@ bool loader_settings_plan(struct loader *l, const char *path, uint64_t backup_le
     for (const struct config_setting *s = nullptr; (s = cluster_setting_next(s)) != nullptr;)
         if (!plan_setting(l, s))
             return false;
+    fit_request_limit(l);
     const struct config_setting *lost = next_with(l, SETTING_NEEDS_LEVEL, nullptr);
     return lost == nullptr || backup_level < LEVEL_SEVENTH ||
            sink_foresee_loss(l->sink, JOB_REFUSED, "accept-loss", "settings_not_restored",

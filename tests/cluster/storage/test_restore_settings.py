@@ -39,6 +39,15 @@ def test_higher_limits_precede_the_data_and_the_quota_follows_it() -> None:
         expect(found == ["10m", "0", "1k", "", "", "no", "own"] and node.call("GET", "k") == LARGE, "%s", found)
 
 
+def test_the_request_limit_grows_with_the_value_limit_slow() -> None:
+    with Cluster(1, max_value_bytes="32m") as old, Cluster(1) as c:
+        wait_level(old).call("HSET", "h", "field", LARGE * 2)
+        holdfast(old, "backup", "b.db")
+        node = wait_level(c)
+        holdfast(c, "restore", old.dir + "/b.db")
+        expect(node.call("HSTRLEN", "h", "field") == 2 * len(LARGE), "the value")
+
+
 def test_only_a_full_restore_writes_settings() -> None:
     with Cluster(1) as old, Cluster(1) as c:
         backup = backup_of(old, b"v" * 5000, "sentinel_name", "old", "max_value_bytes", "4k")
