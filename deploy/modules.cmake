@@ -106,7 +106,7 @@ module(node/settings/cluster store/codec node/settings lib_xxhash)
 module(node/client raft/net raft/tls node/resp node/settings lib_ssl lib_sockets)
 
 # finding problems in the `INFO` of all nodes, for `holdfast status` and the web UI
-module(node/health store/codec node/settings node/settings/cluster node/client)
+module(node/health store/codec node/resp node/settings node/settings/cluster node/client)
 
 # log lines, the audit file and exit statuses
 module(node/server/logging node/settings lib_jansson lib_sockets)

@@ -298,7 +298,7 @@ static void measure_lag(struct report *r)
     }
 }
 
-void report_conclude(struct report *r)
+void report_assemble(struct report *r)
 {
     report_name_nodes(r);
     find_leader(r);
@@ -308,5 +308,4 @@ void report_conclude(struct report *r)
     for (int i = 0; i < r->n_nodes; i++)
         r->n_unknown += r->nodes[i].obstacle != NULL;
     measure_lag(r);
-    report_judge(r);
 }

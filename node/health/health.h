@@ -89,8 +89,8 @@ void report_summary(const struct report *r, char ret[REPORT_SUMMARY_MAX]);
 bool report_is_healthy(const struct report *r);
 /* What to do next, each step once and the most urgent first. Returns the number of steps. */
 size_t report_steps(const struct report *r, const char *ret[REPORT_FINDINGS_MAX]);
-/* judge.c: fills in the findings, what serves and who is reachable. */
-void report_judge(struct report *r);
+/* The first step of report_conclude(): names the nodes, finds the leader and measures lag. */
+void report_assemble(struct report *r);
 [[gnu::format(printf, 3, 4)]] void report_find(struct report *r, enum finding_weight weight, const char *format, ...);
 /* What to do about the last finding. The advice for a note becomes part of its text, because a healthy cluster has no
  * steps to take. */

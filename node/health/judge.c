@@ -811,8 +811,9 @@ static void judge_nodes(struct report *r)
     }
 }
 
-void report_judge(struct report *r)
+void report_conclude(struct report *r)
 {
+    report_assemble(r);
     failed_entry_judge(r);
     judge_conflict(r);
     for (int i = 0; i < r->n_nodes; i++)

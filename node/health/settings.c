@@ -3,8 +3,11 @@
 #include "node/health/settings.h"
 #include "node/client/fields.h"
 #include "store/codec/level.h"
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
+
+constexpr size_t LIST_BYTES = 2048;
 
 struct node_list {
     char text[600];
@@ -12,7 +15,7 @@ struct node_list {
 
 static bool lists(const struct report_node *node, const char *field, const char *word)
 {
-    char list[2048];
+    char list[LIST_BYTES];
     char *rest = list;
     fields_copy(node->info->bytes, field, list, sizeof list);
     for (const char *item; (item = strsep(&rest, ", ")) != nullptr;)
@@ -114,6 +117,22 @@ static void judge_setting(struct report *r, const struct config_setting *setting
     settings_judge_files(r, setting);
 }
 
+/* The web UI judges on a node's loop, so it must not search every INFO for every setting. */
+static void mark_mentioned(const struct report_node *node, bool is_mentioned[CONFIG_SETTINGS_MAX])
+{
+    static const char *const fields[] = {"settings_differing", "settings_removed", "settings_deferred",
+                                         "settings_need_restart", "unenforced_policy"};
+    char list[LIST_BYTES];
+    for (size_t i = 0; i < countof(fields); i++) {
+        fields_copy(node->info->bytes, fields[i], list, sizeof list);
+        for (char *rest = list, *name; (name = strsep(&rest, ", ")) != nullptr;) {
+            const struct config_setting *setting = config_setting_find(name, strlen(name));
+            if (setting != nullptr)
+                is_mentioned[config_setting_index(setting)] = true;
+        }
+    }
+}
+
 void settings_judge(struct report *r)
 {
     struct node_list nodes;
@@ -122,7 +141,11 @@ void settings_judge(struct report *r)
                     nodes.text);
         report_advise(r, "read the reason in the log of %s, correct the settings, and reload", nodes.text);
     }
-    const struct config_setting *setting;
-    for (size_t i = 0; (setting = config_setting_at(i)) != nullptr; i++)
-        judge_setting(r, setting);
+    bool is_mentioned[CONFIG_SETTINGS_MAX] = {};
+    for (int i = 0; i < r->n_nodes; i++)
+        if (r->nodes[i].up)
+            mark_mentioned(&r->nodes[i], is_mentioned);
+    for (size_t i = 0; i < CONFIG_SETTINGS_MAX; i++)
+        if (is_mentioned[i])
+            judge_setting(r, config_setting_at(i));
 }
