@@ -157,7 +157,7 @@ def test_nobody_logs_in_from_another_machine_without_a_credential() -> None:
         expect(logins() == ["OK", "WRONGPASS", "WRONGPASS"], "in protected mode: %s", logins())
         restart(tls_client_certs="yes")
         expect(logins() == ["OK", "WRONGPASS", "OK"], "with client certificates: %s", logins())
-        restart(protected_mode="no")
+        restart(protected_mode="no", tls_client_certs="no")
         expect(logins() == ["OK"] * 3, "without protected mode: %s", logins())
 
 
