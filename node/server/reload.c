@@ -17,6 +17,7 @@ struct draft {
     struct config read, said, running;
     struct buf machine_settings;
     char taken[NAMES_BYTES], left[NAMES_BYTES];
+    char changed[NAMES_BYTES], shared[NAMES_BYTES]; /* Those of `taken` that are the machine's, and the cluster's. */
 };
 
 static void add_name(char names[NAMES_BYTES], const struct config_setting *setting)
@@ -48,6 +49,7 @@ static void take_edit(struct draft *d, const struct config_setting *setting)
 {
     char value[CONFIG_VALUE_BYTES];
     add_name(d->taken, setting);
+    add_name(config_setting_is_shared(setting) ? d->shared : d->changed, setting);
     config_copy(&d->said, &d->read, setting);
     if (config_setting_is_shared(setting))
         return;
@@ -96,9 +98,11 @@ static void report(const struct draft *d, struct node *node)
         audit_file_write(node_config(node), "reload", json_pack("{ss}", "settings", d->taken));
     if (d->left[0] != '\0')
         log_warning("reload: a restart is required to change %s", d->left);
-    if (d->taken[0] != '\0')
-        log_write(LOG_AUDIT, "reload: read new values of %s", d->taken);
-    else
+    if (d->changed[0] != '\0')
+        log_write(LOG_AUDIT, "reload: changed %s", d->changed);
+    if (d->shared[0] != '\0')
+        log_write(LOG_AUDIT, "reload: read new values of %s", d->shared);
+    if (d->taken[0] == '\0')
         log_info("reload: no setting has changed");
 }
 

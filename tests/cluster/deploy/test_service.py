@@ -60,9 +60,9 @@ def test_a_reload_takes_edits_whole_or_not_at_all() -> None:
         for says in ("read new values of max_args\n", "no setting has changed"):
             expect("a restart is required to change join_token, cache_bytes\n" in reload(node, good, says), "what is left is named")
         reload(node, "max_args = 300\nnonsense\n", ".conf:2: invalid line")
-        reload(node, "max_args = 300\nmax_request_bytes = 512m\n", "must be at least max_request_bytes")
+        reload(node, "max_args = 300\nmax_request_bytes = 512m\nmax_queue_bytes = 256m\n", "must be at least max_request_bytes")
         expect(values() == b"200 256m 7 8000" and "sesame" not in node.log_text(), "it runs with %s", values())
-        reload(node, "log_level = error\n", "audit   reload: read new values of max_args, log_level")
+        reload(node, "log_level = error\n", "audit   reload: changed log_level")
         expect(values() == b"200 256m 7 8000", "the cluster has lost the value of a removed line: %s", values())
         reload(node, "requirepass = sesame\n", "setting requirepass changed")
         reload(node, "", "no longer have requirepass")
