@@ -91,11 +91,12 @@ void store_set_quota(struct store *s, uint64_t bytes)
 
 /* ---- Questions ---- */
 
+/* The settings are no data, and their size depends on the nodes' files. */
 uint64_t store_data_bytes(const struct store *s)
 {
     uint64_t bytes = 0;
     for (size_t i = 0; s->wants_size && s->usage.ledger != NULL && i < SPACE_N; i++)
-        bytes += s->usage.ledger->space_bytes[i];
+        bytes += i != SPACE_SETTINGS ? s->usage.ledger->space_bytes[i] : 0;
     return bytes;
 }
 
