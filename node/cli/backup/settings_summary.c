@@ -3,7 +3,6 @@
 #include "node/cli/import/json_out.h"
 #include "node/cli/transfer/backup_settings.h"
 #include "store/base/escape.h"
-#include <stdcountof.h>
 
 static const struct {
     const char *code, *heading;
@@ -34,7 +33,7 @@ static void print_list(FILE *to, const struct loader *l, enum setting_fate fate,
 
 void settings_summary_print(const struct loader *l)
 {
-    for (enum setting_fate fate = SETTING_BEFORE_DATA; fate < countof(fates); fate++)
+    for (enum setting_fate fate = SETTING_BEFORE_DATA; fate <= SETTING_NEEDS_LEVEL; fate++)
         print_list(stdout, l, fate, fates[fate].heading);
 }
 
