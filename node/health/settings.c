@@ -141,6 +141,12 @@ void settings_judge(struct report *r)
                     nodes.text);
         report_advise(r, "read the reason in the log of %s, correct the settings, and reload", nodes.text);
     }
+    if (find_members(r, "settings_partial", "requirepass", &nodes)) {
+        report_find(r, FINDING_NOTE, "the password that was replaced in the settings of %s still works", nodes.text);
+        report_advise(
+            r,
+            "the user default has several passwords; if that one has leaked, run 'holdfast user rotate default --now'");
+    }
     bool is_mentioned[CONFIG_SETTINGS_MAX] = {};
     for (int i = 0; i < r->n_nodes; i++)
         if (r->nodes[i].up)

@@ -183,6 +183,8 @@ static void commit(struct change *c)
         encode_arg(&e, bytes_of_text(c->password_rule));
         encode_op(&e, OP_SETTINGS);
         conn_submit_settings(call->conn, &e, &c->machine_settings);
+    } else if (c->patch.len > 0 && node_may_have_missed_rise(call->node)) {
+        resp_error(call->out, REPLY_ISOLATED);
     } else {
         node_set_machine_settings(call->node, buf_bytes(&c->machine_settings), ORIGIN_COMMAND);
         if (c->patch.len > 0)

@@ -3,6 +3,7 @@
 #include "node/server/conn/login.h"
 #include "node/server/dispatch/reply.h"
 #include "node/server/member/node.h"
+#include "node/server/member/settings/settings.h"
 #include "node/server/member/status/status.h"
 #include <stdio.h>
 
@@ -13,8 +14,12 @@ static void explain_level(struct node *node, const char *command, unsigned level
     if (command != NULL)
         snprintf(subject, sizeof subject, "the command '%s'", command);
     unsigned long long holder = node_level_holder(node);
+    const char *setting;
+    unsigned long long blocker = node_settings_blocker(node, &setting);
     if (holder != 0)
         snprintf(error, ENCODING_ERROR_MAX, REPLY_LEVEL_HELD, subject, level, node_level(node), holder);
+    else if (blocker != 0)
+        snprintf(error, ENCODING_ERROR_MAX, REPLY_LEVEL_BLOCKED, subject, level, node_level(node), blocker, setting);
     else
         snprintf(error, ENCODING_ERROR_MAX, REPLY_LEVEL_UNKNOWN, subject, level);
 }

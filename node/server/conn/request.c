@@ -81,7 +81,8 @@ static bool awaits_users(const struct conn *c)
 static bool awaits_level(struct conn *c, const struct parsed *r)
 {
     bool sets_settings = r->row != nullptr && r->row->view == VIEW_SETTINGS && !node_settings_are_shared(c->node);
-    if ((r->encoding.lacks_level == 0 && !sets_settings) || node_level_holder(c->node) != 0)
+    if ((r->encoding.lacks_level == 0 && !sets_settings) || node_level_holder(c->node) != 0 ||
+        node_settings_blocker(c->node, &(const char *){nullptr}) != 0)
         return false;
     if (c->input.level_until_ms == 0)
         c->input.level_until_ms = conn_now_ms(c) + conn_timeout_ms(c);

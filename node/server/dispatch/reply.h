@@ -72,6 +72,8 @@
 #define REPLY_LEVEL_HELD                                                                                               \
     "ERR %s needs feature level %u, and the cluster stays at %u until node %llu is up, runs this version "             \
     "and is not held back by feature_level_max"
+#define REPLY_LEVEL_BLOCKED                                                                                            \
+    "ERR %s needs feature level %u, and the cluster stays at %u until node %llu can enforce %s; see holdfast status"
 #define REPLY_LEVEL_UNKNOWN "LOADING %s needs feature level %u, which this node has not reached yet; nothing was done"
 #define REPLY_LCS_BOTH "ERR If you want both the length and indexes, please just use IDX."
 #define REPLY_ARITY "ERR wrong number of arguments for '%s' command"
@@ -154,7 +156,7 @@
     "FUTUREREV revision %llu is ahead of this cluster, which is at revision %llu. It may be from another cluster: "    \
     "read the keys again, and watch from 0"
 #define REPLY_VLIST_COUNT "ERR invalid COUNT %lld: expected 1 to %d"
-#define REPLY_HISTORY_OFF "ERR history is disabled on this node; set history_bytes to enable it"
+#define REPLY_HISTORY_OFF "ERR history is disabled; set history_bytes to enable it"
 #define REPLY_HISTORY_FROM "ERR FROM must be a revision, or 0 to start at the present"
 #define REPLY_HISTORY_OPTION                                                                                           \
     "ERR the options of HISTORY are COUNT (1 to 10000), BLOCK (0 or more milliseconds) and WITHVALUES"

@@ -115,7 +115,7 @@ const char *access_check_passwordless(struct server *s, const struct http_post *
 const char *access_check_actions(struct server *s, const struct http_post *request, bool has_password)
 {
     if (!server_config(s)->web_actions)
-        return "READONLY the web UI of this node is read-only (web_actions = no)";
+        return "READONLY the web UI is read-only (web_actions = no)";
     if (!has_password && !is_local(request))
         return "READONLY a login without a password can change something only through a loopback address";
     return NULL;

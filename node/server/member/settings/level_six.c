@@ -167,3 +167,29 @@ void settings_inherit(struct node *n, const struct settings_peer *p, struct buf 
         inherit_all(map, buf_bytes(&p->map));
     follow_password(n, map);
 }
+
+/* ---- The rise ---- */
+
+uint64_t node_settings_blocker(const struct node *n, const char **ret_setting)
+{
+    char value[CONFIG_VALUE_BYTES];
+    for (size_t i = 1; i < PROTECTIONS && !node_settings_are_shared(n); i++) {
+        const struct config_setting *setting = config_setting_named(protection_settings[i]);
+        bool is_required = false;
+        uint64_t blocker = 0;
+        for (size_t k = 0; k <= REPLICA_MEMBERS_MAX; k++) {
+            struct bytes map = k < REPLICA_MEMBERS_MAX ? buf_bytes(&n->settings->peers[k].map) : node_settings_map(n);
+            is_required |= map.len > 0 && cluster_value(map, setting, value) && strcmp(value, "yes") == 0;
+            blocker = MAX(blocker, cluster_value_blocker(map, setting, "yes"));
+        }
+        *ret_setting = protection_settings[i];
+        if (is_required && blocker != 0)
+            return blocker;
+    }
+    return 0;
+}
+
+bool node_may_have_missed_rise(const struct node *n)
+{
+    return n->cluster.levels.own >= LEVEL_SEVENTH && replica_leader(n->cluster.replica) == 0;
+}

@@ -34,6 +34,11 @@ void node_patch_settings(struct node *n, struct bytes patch);
 /* `changed` is called whenever the running settings may have changed. It may be nullptr. */
 void node_on_settings(struct node *n, void (*changed)(void *ctx), void *ctx);
 
+/* Below feature level 7: a node that cannot enforce another's requirement, which keeps the level from rising; or 0. */
+uint64_t node_settings_blocker(const struct node *n, const char **ret_setting);
+/* Below feature level 7: could the level have risen without this node's knowledge? Its own map would then be lost. */
+bool node_may_have_missed_rise(const struct node *n);
+
 /* A setting of the cluster that this node cannot enforce, or nullptr. */
 const char *node_unenforced_setting(struct node *n);
 /* The setting without which this node cannot meet the cluster's requirements, and serves no client; or nullptr. */
