@@ -179,6 +179,8 @@ static void on_idle(struct process *p)
         store_checkpoint_soon(n->cluster->store); /* No setting makes a node flush and compact so early. */
     checks_node(p->host);
     deleted_files_check(n);
+    if (options.on_idle != nullptr)
+        options.on_idle(p->host);
 }
 
 static void await_reader(const struct sim_node *n)

@@ -13,8 +13,9 @@ struct daemons_options {
     const char *const *flags; /* For all nodes, up to a NULL. Borrowed. */
     /* A node has ended by itself. Called on one of its threads. */
     void (*on_exit)(struct sim_node *n, int status, const char *why);
-    bool uses_names;  /* The peer address of node N is nodeN:7501. */
-    bool holds_level; /* At that of the last release, until daemons_lift_level(). */
+    bool uses_names;           /* The peer address of node N is nodeN:7501. */
+    bool holds_level;          /* At that of the last release, until daemons_lift_level(). */
+    void (*on_idle)(int node); /* After each iteration of a node's loop. May be nullptr. */
 };
 /* Call this before nodes_begin(). The first profile.n_nodes nodes bootstrap the cluster. */
 void daemons_begin(const struct daemons_options *options);

@@ -284,7 +284,7 @@ void testbed_begin(const struct testbed_options *o)
     wall_begin(0);
     checks_begin();
     net_begin();
-    daemons_begin(&(struct daemons_options){.flags = o->flags, .on_exit = on_exit_of});
+    daemons_begin(&(struct daemons_options){.flags = o->flags, .on_exit = on_exit_of, .on_idle = o->on_idle});
     nodes_begin();
     for (int i = 0; i < n_nodes; i++)
         nodes[i].stays_down = true;

@@ -12,6 +12,7 @@ struct testbed_options {
     int n_nodes;
     const char *const *flags; /* Of all nodes, up to a NULL; or NULL. Borrowed. */
     void (*on_exit)(struct sim_node *n, int status, const char *why); /* NULL: any status but 0 is a failure. */
+    void (*on_idle)(int node);                                        /* As in struct daemons_options. */
 };
 /* Returns when node 0 leads, and all nodes are linked and ready; or when all nodes have exited. */
 void testbed_begin(const struct testbed_options *options);

@@ -39,6 +39,8 @@ sweep_program(replica replica_fixture simulator)
 target_sources(sweep_replica PRIVATE failing_raft.o)
 target_link_options(sweep_replica PRIVATE LINKER:--wrap=replica_open)
 
+sweep_program(settings simulator)
+
 sweep(conn simulator)
 target_compile_definitions(sweep_conn PRIVATE FAILING_IN_ALL_THREADS)
 set(bounds conn_accept conn_tick conn_cron batch_answer uv_read_start requests_flush listeners_end
