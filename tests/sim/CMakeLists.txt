@@ -67,12 +67,13 @@ sim_test(sim_whole_twice 1 1 7 --twice --whole)
 sim_test(sim_neighbors 8 4 60 --neighbors)
 sim_test(sim_workflows 2 1 12 --program workflows)
 sim_test(sim_quotas 1 1 6 --program quotas)
+sim_test(sim_settings 8 3 60 --program settings)
 add_test(NAME sim_seeds COMMAND sim --seeds ${CMAKE_CURRENT_SOURCE_DIR}/seeds.txt)
 add_test(NAME sim_fresh COMMAND sim fresh 10)
 set_tests_properties(sim_seeds sim_fresh PROPERTIES LABELS full)
 add_test(NAME sim_campaign COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/campaign_test.sh)
-set_tests_properties(sim sim_anything sim_campaign sim_jobs sim_operators sim_types sim_versions sim_whole sim_workflows
-  PROPERTIES LABELS costly)
+set_tests_properties(sim sim_anything sim_campaign sim_jobs sim_operators sim_settings sim_types sim_versions sim_whole
+  sim_workflows PROPERTIES LABELS costly)
 
 # The program NAME has the bugs of the file PLANTS, and is not part of `all`. The test TEST checks that the replacements
 # still apply, and `deploy/test planted` runs them.

@@ -54,6 +54,7 @@ static struct {
     uint64_t commit, commit_term, commit_seen_in; /* The highest known, its entry's term, and its reporter's. */
     uint64_t applied_before;
     bool is_suspended;
+    void (*follow)(struct store *s);
 } all;
 
 static struct {
@@ -386,8 +387,15 @@ int __wrap_store_apply(struct store *s, uint64_t index, uint64_t term, const uin
     compare(&all.digests[index].work, last_work + 1, i, "counts the work of", index);
     if (history_on(&l->history))
         compare(&all.digests[index].changes, digest_of(&l->feed), i, "tells of", index);
+    if (all.follow != nullptr && index > all.answered)
+        all.follow(s);
     all.answered = index > all.answered ? index : all.answered;
     return rc;
+}
+
+void checks_follow_entries(void (*follow)(struct store *s))
+{
+    all.follow = follow;
 }
 
 uint64_t checks_last_batch(void)
@@ -480,10 +488,15 @@ uint64_t checks_entries_behind(void)
 
 void checks_all_caught_up(void)
 {
-    for (int i = 0; i < n_nodes; i++)
-        if (!nodes[i].gone && members_count(i) && store_applied(nodes[i].cluster->store) < all.applied_before)
+    for (int i = 0; i < n_nodes; i++) {
+        if (nodes[i].gone || !members_count(i))
+            continue;
+        if (nodes[i].cluster->store == nullptr)
+            fail("n%d does not run in the end", i + 1);
+        if (!checks_caught_up(i))
             fail("n%d has applied up to %llu only; long ago others were at %llu", i + 1,
                  (unsigned long long)store_applied(nodes[i].cluster->store), (unsigned long long)all.applied_before);
+    }
 }
 
 void checks_describe(void)

@@ -3,6 +3,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+struct store;
+
 void checks_begin(void);
 void checks_end(void);
 /* After an event of node i. */
@@ -19,6 +21,8 @@ uint64_t checks_entries_behind(void);
 void checks_all_caught_up(void);
 /* The index of the last batch of commands that any node has applied. */
 uint64_t checks_last_batch(void);
+/* From now on, calls `follow` once for each batch, with the first state that has applied it. */
+void checks_follow_entries(void (*follow)(struct store *s));
 /* The highest feature level that a node has reached. Every request that is sent from now on meets at least this level. */
 unsigned checks_feature_level(void);
 /* How each node stands, for the reader of a failing seed. */

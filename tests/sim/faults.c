@@ -702,6 +702,11 @@ void faults_begin(const struct fault_options *o)
             world_in(schedule[i].at_us, -1, happen)->a = i;
 }
 
+bool faults_forbid_crashes(void)
+{
+    return n_faults > 0 && schedule[0].kind == FAULT_DELETE_FILES;
+}
+
 size_t faults_n(void)
 {
     return n_faults;

@@ -16,6 +16,8 @@ void faults_begin(const struct fault_options *o);
 void faults_at_change(int node);
 /* This leader has named what is due, and nobody has heard of it yet. */
 void faults_at_expiry(int node);
+/* Does the schedule delete files under running nodes? A crash at that time would lose data. */
+bool faults_forbid_crashes(void);
 /* How many there are, and all of them in words. */
 size_t faults_n(void);
 void faults_print(const bool *skip);

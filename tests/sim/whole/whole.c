@@ -29,9 +29,10 @@
 #define STALE_NAMES_EVERY_SEEDS 4
 #define RUN_SECONDS_MAX 600
 
-static const struct program *const programs[] = {
-    &program_sessions,      &program_pipelines, &program_logins, &program_transactions, &program_blocking,
-    &program_subscriptions, &program_tracking,  &program_locks,  &program_workflows,    &program_quotas};
+static const struct program *const programs[] = {&program_sessions,     &program_pipelines, &program_logins,
+                                                 &program_transactions, &program_blocking,  &program_subscriptions,
+                                                 &program_tracking,     &program_locks,     &program_workflows,
+                                                 &program_quotas,       &program_settings};
 #define N_PROGRAMS countof(programs)
 #define N_MIXED_PROGRAMS 8 /* The others run only by name, so that the seeds of seeds.txt keep their runs. */
 
@@ -54,6 +55,11 @@ bool program_goes_on(void)
     process_sleep_us(1 +
                      below(CHANCE_CLIENTS, phase == PHASE_HEALING ? HEAL_THINK_US : THINK_US_MIN + profile.think_us));
     return phase != PHASE_ENDING;
+}
+
+bool program_has_faults(void)
+{
+    return phase == PHASE_FAULTS;
 }
 
 bool program_is_calm(void)
@@ -117,6 +123,7 @@ static void choose_programs(const char *name)
     n_chosen = name != NULL || chosen[1] == chosen[0] ? 1 : 2;
     has_password = percent(CHANCE_WORKLOADS, PASSWORD_PERCENT) || chosen[0]->needs_password ||
                    chosen[n_chosen - 1]->needs_password;
+    has_password = has_password && chosen[0]->begin == nullptr;
 }
 
 static void *run_client(void *ctx)
@@ -197,10 +204,12 @@ static void begin(uint64_t seed, const struct run_options *o)
     choose_programs(o->program);
     enum cluster_age age = n_chosen == 1 && chosen[0]->knows_any_level ? nodes_cluster_age() : CLUSTER_IS_NEW;
     daemons_begin(&(struct daemons_options){draw_flags(), on_exit_of, .uses_names = seed % STALE_NAMES_EVERY_SEEDS == 0,
-                                            .holds_level = age != CLUSTER_IS_NEW});
+                                            .holds_level = age != CLUSTER_IS_NEW, .on_idle = chosen[0]->check_node});
     if (age == CLUSTER_RISES)
         world_in(1 + below(CHANCE_FILES, o->fault_ms * 1000 + 1), -1, lift_level);
     nodes_begin();
+    if (chosen[0]->begin != nullptr)
+        chosen[0]->begin();
     nodes[seed / STALE_NAMES_EVERY_SEEDS % (uint64_t)n_nodes].has_stale_names = true;
     start_clients(0, PROGRAM_CLIENTS - 1);
     faults_begin(&(struct fault_options){o->fault_ms * 1000, o->skip});
