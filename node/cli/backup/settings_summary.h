@@ -1,7 +1,7 @@
 /* settings_summary.h - what a full restore has done with the settings of its backup. */
 #pragma once
+#include "node/cli/base/json.h"
 #include "node/cli/import/loader.h"
-#include <jansson.h>
 
 void settings_summary_print(const struct loader *l);
 /* Adds the field "settings", unless the cluster had all of them. */
