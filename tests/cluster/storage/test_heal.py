@@ -189,6 +189,8 @@ def make_wrong(node):
         packed += meta["databases"] + struct.pack("<Q", meta["feature_level"])
     if "cluster_identity" in meta:
         packed += struct.pack("<QQ", int(meta["cluster_identity"], 16), meta["cluster_identity_index"])
+    if meta.get("settings"):
+        packed += struct.pack("<Qq", meta["settings"], meta["settings_hash"])
     db.execute("UPDATE meta SET value = ? WHERE name = 'meta_digest'", ("%016x" % digest(packed, len(packed)),))
     db.commit()
     db.close()
