@@ -275,6 +275,16 @@ void io_uv_calls(const struct io *io, uint64_t *ret_begun, uint64_t *ret_ended)
     *ret_begun = atomic_load(&u->calls_begun);
 }
 
+void io_uv_call_begins(struct io *io)
+{
+    call_begins(io_uv_of(io));
+}
+
+void io_uv_call_ends(struct io *io)
+{
+    call_ends(io_uv_of(io));
+}
+
 static int file_size(struct io_file *f, uint64_t *ret)
 {
     struct stat st;

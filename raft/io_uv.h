@@ -44,6 +44,9 @@ void io_uv_set_links(struct io *io, struct links *links);
 void io_uv_defer_wakeup(struct io *io);
 /* How many writes and syncs have begun, and how many of them have ended, so or so. Any thread. */
 void io_uv_calls(const struct io *io, uint64_t *ret_begun, uint64_t *ret_ended);
+/* Counts a write of the owner in the same directory among those calls. Any thread. */
+void io_uv_call_begins(struct io *io);
+void io_uv_call_ends(struct io *io);
 /* Run the jobs that are still queued, call their done(), then close the libuv handles; the memory is freed by
  * the loop, which must run once more. Close whatever uses io before. NULL is fine. */
 void io_uv_close(struct io *io);

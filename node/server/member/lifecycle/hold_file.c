@@ -40,7 +40,9 @@ static bool store_holder(const struct node *n, uint64_t id)
         return unlink(path) == 0 || errno == ENOENT;
     snprintf(text, sizeof text, "%" PRIu64, id);
     disk_sync_bans--; /* The holder changes only a few times in an upgrade. */
+    io_uv_call_begins(n->io);
     bool is_stored = file_replace(path, bytes_of_text(text), 0600);
+    io_uv_call_ends(n->io);
     disk_sync_bans++;
     return is_stored;
 }

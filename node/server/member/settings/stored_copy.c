@@ -2,6 +2,7 @@
 #include "node/server/logging/log.h"
 #include "node/server/member/node_state.h"
 #include "node/server/member/settings/settings_state.h"
+#include "raft/io_uv.h"
 #include <errno.h>
 #include <stdio.h>
 
@@ -40,15 +41,17 @@ static bool is_current(const struct node_settings *s)
            (copy->index != 0) == (s->index != 0);
 }
 
-/* Runs on any thread. */
+/* Runs on any thread. A hung fsync of the directory can block the loop too, so the disk's watchdog must see it. */
 static void write_copy(uv_work_t *work)
 {
     struct node *n = work->data;
     struct stored_copy *stored = &n->settings->stored;
+    io_uv_call_begins(n->io);
     errno = ENOMEM;
     bool is_written = !stored->copy.map.failed && settings_copy_write(n->config.data_dir, &stored->copy) &&
                       (stored->copy.index != 0 || settings_write_old_files(n, buf_bytes(&stored->copy.map)));
     stored->error = is_written ? 0 : errno;
+    io_uv_call_ends(n->io);
 }
 
 /* If the write has failed, for example on a full disk, the next housekeeping writes a new file. */
