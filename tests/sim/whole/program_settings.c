@@ -54,14 +54,13 @@ static void change_password(struct connection *c)
         settings_model_refuse(SETTING_PASSWORD, number);
 }
 
-/* In some runs only files change the password, so the user default never gets one of its own. */
 static void administer(struct connection *c, enum setting s)
 {
     if (!log_in(c, settings_model_password()) || !program_has_faults())
         return;
     if (s != SETTING_PASSWORD)
         change_setting(c, s);
-    else if (settings_model_has_risen() && world.seed % 4 != 0)
+    else if (settings_model_has_risen() && !settings_operator_owns_password())
         change_password(c);
     connection_close(c);
     process_sleep_us(below(CHANCE_CLIENTS, change_us_max[s]));
@@ -72,6 +71,8 @@ static void probe(struct connection *c)
     int password = percent(CHANCE_CLIENTS, 60)
                        ? settings_model_password()
                        : (int)between(CHANCE_CLIENTS, 1, (uint64_t)settings_model_n_passwords());
+    if (settings_operator_owns_password() && password > 1 && percent(CHANCE_CLIENTS, 50))
+        password--;
     connection_check(c, connection_call(c, "PING") != RESULT_DONE, "a request is served without a login");
     if (!log_in(c, password))
         return;

@@ -110,6 +110,26 @@ static void edit_unnoticed(int node)
     world_in(CUT_US, -1, heal);
 }
 
+bool settings_operator_owns_password(void)
+{
+    return world.seed % 4 == 0;
+}
+
+/* Another node is cut off meanwhile, and its clients wait with the former password. */
+static void replace_password(int node)
+{
+    int other = (node + 1) % n_nodes;
+    for (int k = 0; k < n_nodes; k++) {
+        net_cut(other, k);
+        net_cut(k, other);
+    }
+    node_stop(node, NODE_KILLED, 1000);
+    files[node].numbers[SETTING_PASSWORD] = settings_model_add(SETTING_PASSWORD, node);
+    files[node].is_missing[SETTING_PASSWORD] = false;
+    write_file(node);
+    world_in(CUT_US, -1, heal);
+}
+
 /* ---- Lost states ---- */
 
 static void find_state_file(void *ret, const char *name)
@@ -178,6 +198,8 @@ static void act(struct event *e)
         lose_state();
     else if (what < 50)
         edit_unnoticed(node);
+    else if (what < 85 && settings_operator_owns_password() && settings_model_has_risen())
+        replace_password(node);
     else
         edit(node, what < 75 ? NODE_KILLED : NODE_LOST_POWER);
     world_in(between(CHANCE_OPERATORS, e->a / 4, e->a), -1, act)->a = e->a;

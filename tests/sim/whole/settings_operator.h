@@ -2,5 +2,8 @@
  * deletes states, and adds nodes. The flags stand for a configuration file. */
 #pragma once
 
+/* In some runs only files change the password, so the user default never gets one of its own. */
+bool settings_operator_owns_password(void);
+
 /* Call this before the nodes run. */
 void settings_operator_begin(void);
