@@ -135,7 +135,8 @@ static const struct config_setting settings[] = {
      "Require TLS clients to present a certificate that was issued by a CA in tls_ca_file. Requires tls_only or "
      "tls_listen."},
     {"metrics_tls", GROUP_TLS, SETTING_SWITCH, CLUSTER_HIGHEST, FIELD(metrics_tls), 0, 1, "no",
-     "Serve HTTPS instead of HTTP on metrics_listen. Requires tls_cert_file."},
+     "Require HTTPS on metrics_listen, except for /livez and /readyz. A node with tls_cert_file always accepts HTTPS "
+     "there. Requires tls_cert_file."},
     {"peer_tls", GROUP_TLS, SETTING_TEXT, MACHINE, FIELD(peer_tls), 0, 15, "no",
      "Mutual TLS between nodes: 'no', 'accept', 'send' or 'require'. With 'accept', the node accepts TLS and plaintext "
      "connections. With 'send', it also connects with TLS. With 'require', it also rejects plaintext connections. Take "

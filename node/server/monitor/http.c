@@ -37,6 +37,7 @@ struct http {
     struct http_port *port;
     struct http_posts posts;
     unsigned max_clients;  /* As configured; the server has the current value. */
+    bool metrics_tls;      /* Likewise. */
     struct buf metrics[2]; /* Without and with names. Rendered at most once per loop iteration, however many ask. */
     struct thread thread;  /* Until http_serve(). */
     uv_poll_t poll;
@@ -153,9 +154,15 @@ static bool has_body(struct MHD_Connection *c)
            MHD_lookup_connection_value(c, MHD_HEADER_KIND, MHD_HTTP_HEADER_TRANSFER_ENCODING) != NULL;
 }
 
-static bool lacks_https(struct http *h)
+static bool requires_https(struct http *h)
 {
-    return h->server != NULL && server_config(h->server)->metrics_tls && !http_port_has_tls(h->port);
+    return h->server != nullptr ? server_config(h->server)->metrics_tls : h->metrics_tls;
+}
+
+/* Probes still work over plain HTTP, so that metrics_tls can change while they run. */
+static bool lacks_https(struct http *h, struct MHD_Connection *c)
+{
+    return requires_https(h) && MHD_get_connection_info(c, MHD_CONNECTION_INFO_GNUTLS_SESSION) == nullptr;
 }
 
 static bool is_api_call(struct http *h, const char *url, const char *method)
@@ -180,7 +187,7 @@ static enum MHD_Result on_request(void *ctx, struct MHD_Connection *c, const cha
     (void)version;
     if (*request != NULL && *request != h)
         return http_post_continue(*request, upload, upload_len);
-    if (is_api_call(h, url, method) && !lacks_https(h))
+    if (is_api_call(h, url, method) && !lacks_https(h, c))
         return http_post_open(&h->posts, c, url, request);
     if (strcmp(method, MHD_HTTP_METHOD_GET) != 0 && strcmp(method, MHD_HTTP_METHOD_HEAD) != 0)
         return answer_line(c, MHD_HTTP_METHOD_NOT_ALLOWED, "method not allowed: use GET or HEAD");
@@ -193,8 +200,11 @@ static enum MHD_Result on_request(void *ctx, struct MHD_Connection *c, const cha
         return answer_ready(h, c);
     if (strcmp(url, "/livez") == 0)
         return answer_line(c, MHD_HTTP_OK, "alive"); /* The loop turns, or nobody would say so. */
-    if (lacks_https(h))
-        return answer_line(c, MHD_HTTP_FORBIDDEN, "this cluster requires HTTPS: set tls_cert_file on this node");
+    if (lacks_https(h, c))
+        return answer_line(c, MHD_HTTP_FORBIDDEN,
+                           trust_for_clients() != nullptr
+                               ? "this cluster requires HTTPS (metrics_tls): use https://"
+                               : "this cluster requires HTTPS: set tls_cert_file on this node");
     return strcmp(url, "/metrics") == 0 ? answer_metrics(h, c) : answer_site(h, c, url);
 }
 
@@ -223,7 +233,8 @@ static int run_port(struct http *h)
 {
     unsigned max_clients = h->server != NULL ? server_config(h->server)->max_clients : h->max_clients;
     unsigned limit = HTTP_CONNECTIONS_MIN + server_spare_descriptors(max_clients);
-    int wait_ms = http_port_run(h->port, limit < HTTP_CONNECTIONS_MAX ? limit : HTTP_CONNECTIONS_MAX);
+    int wait_ms =
+        http_port_run(h->port, limit < HTTP_CONNECTIONS_MAX ? limit : HTTP_CONNECTIONS_MAX, requires_https(h));
     buf_release(&h->metrics[false]);
     buf_release(&h->metrics[true]);
     return wait_ms;
@@ -231,7 +242,6 @@ static int run_port(struct http *h)
 
 static void turn(struct http *h)
 {
-    http_port_use_tls(h->port, server_config(h->server)->metrics_tls && trust_for_clients() != nullptr);
     int wait_ms = run_port(h);
     if (wait_ms >= 0)
         uv_timer_start(&h->timer, on_timer, (uint64_t)wait_ms, 0);
@@ -303,7 +313,8 @@ int http_open(const struct config *config, char error[256], struct http **ret)
         return NODE_EXIT_LISTEN;
     struct http *h = calloc(1, sizeof *h);
     if (h != NULL)
-        h->port = http_port_open(fd, config->metrics_tls, &(struct http_port_calls){on_request, on_completed, h});
+        h->port =
+            http_port_open(fd, trust_for_clients() != nullptr, &(struct http_port_calls){on_request, on_completed, h});
     else
         close(fd);
     if (h == NULL || h->port == NULL) {
@@ -311,6 +322,7 @@ int http_open(const struct config *config, char error[256], struct http **ret)
         free(h);
         return NODE_EXIT_INTERNAL;
     }
+    h->metrics_tls = config->metrics_tls;
     h->max_clients = server_fit_clients(config->max_clients);
     thread_init(&h->thread);
     thread_start(&h->thread, answer_meanwhile, h); /* Without one nobody answers until the loop does. */

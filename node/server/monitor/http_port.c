@@ -3,13 +3,20 @@
  * The library does not get the listening socket: at its connection limit it stops accepting, and it can forget to
  * resume. One epoll descriptor covers both the listening socket and the library's own epoll descriptor.
  *
+ * With a certificate, the port has a second server of the library for HTTPS. The kernel then defers each connection until
+ * its first byte has arrived, and that byte selects the server.
+ *
  * A full port evicts a connection of the host that has the most, and of these the one that has gone longest without a
  * complete request. Sending a request byte by byte therefore does not keep a connection. Eviction shuts the socket
  * down; the library then closes it in the same call of http_port_run(). */
 #include "node/server/monitor/http_port.h"
 #include "node/server/monitor/https.h"
+#include "raft/tls/stream.h"
+#include "store/base/minmax.h"
 #include <errno.h>
+#include <limits.h>
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
@@ -20,6 +27,7 @@
 #define ACCEPTS_PER_RUN 8u /* Bounds the work of one loop iteration, and the evicted sockets that are still open. */
 #define SLOTS (HTTP_CONNECTIONS_MAX + ACCEPTS_PER_RUN)
 #define REQUEST_BYTES ((size_t)16 << 10)
+#define FIRST_BYTE_S 1
 #define FIRST_REQUEST_S 10u
 #define NEXT_REQUEST_S 65u /* Longer than most scrape intervals. */
 #define ACCEPT_RETRY_MS 50 /* After accept() failed for lack of file descriptors or memory. */
@@ -36,9 +44,7 @@ struct slot {
 };
 
 struct http_port {
-    struct MHD_Daemon *daemon;
-    struct http_port_calls calls;
-    bool has_tls;
+    struct MHD_Daemon *plain, *secure; /* The second may be nullptr. */
     int listen_fd, epoll_fd;
     uint64_t counter;
     unsigned n_open;
@@ -75,7 +81,7 @@ static struct in6_addr host_of(const struct sockaddr *address)
     return host;
 }
 
-/* The library's connection limit is SLOTS, so a slot is free. */
+/* http_port_run() keeps at most SLOTS connections, so a slot is free. */
 static struct slot *take_slot(struct http_port *p, struct MHD_Connection *c)
 {
     struct slot *s = p->slots;
@@ -150,8 +156,17 @@ static bool watch(const struct http_port *p, int operation, int fd, uint32_t eve
     return epoll_ctl(p->epoll_fd, operation, fd, &(struct epoll_event){.events = events}) == 0;
 }
 
+static struct MHD_Daemon *daemon_for(const struct http_port *p, int fd, bool expects_tls)
+{
+    char first;
+    if (p->secure == nullptr)
+        return p->plain;
+    bool is_tls = recv(fd, &first, 1, MSG_PEEK) == 1 ? first == TLS_FIRST_BYTE : expects_tls;
+    return is_tls ? p->secure : p->plain;
+}
+
 /* False: the process is out of file descriptors or memory. */
-static bool accept_some(struct http_port *p)
+static bool accept_some(struct http_port *p, bool expects_tls)
 {
     for (unsigned i = 0; i < ACCEPTS_PER_RUN; i++) {
         struct sockaddr_storage address;
@@ -159,7 +174,8 @@ static bool accept_some(struct http_port *p)
         int fd = accept4(p->listen_fd, (struct sockaddr *)&address, &len, SOCK_NONBLOCK | SOCK_CLOEXEC);
         if (fd < 0)
             return errno != EMFILE && errno != ENFILE && errno != ENOBUFS && errno != ENOMEM;
-        MHD_add_connection(p->daemon, fd, (struct sockaddr *)&address, len); /* Closes fd on failure. */
+        /* Closes fd on failure. */
+        MHD_add_connection(daemon_for(p, fd, expects_tls), fd, (struct sockaddr *)&address, len);
     }
     return true;
 }
@@ -170,11 +186,20 @@ static bool has_pending(const struct http_port *p)
     return poll(&(struct pollfd){.fd = p->listen_fd, .events = POLLIN}, 1, 0) > 0;
 }
 
-int http_port_run(struct http_port *p, unsigned limit)
+/* Returns the milliseconds until it must run again, or INT_MAX. */
+static int run_daemon(struct MHD_Daemon *daemon)
 {
     MHD_UNSIGNED_LONG_LONG wait_ms;
+    if (daemon == nullptr)
+        return INT_MAX;
+    MHD_run(daemon);
+    return MHD_get_timeout(daemon, &wait_ms) == MHD_YES ? (int)wait_ms : INT_MAX;
+}
+
+int http_port_run(struct http_port *p, unsigned limit, bool expects_tls)
+{
     unsigned n_before = p->n_open;
-    bool is_short = !accept_some(p) && p->n_open == n_before && has_pending(p);
+    bool is_short = !accept_some(p, expects_tls) && p->n_open == n_before && has_pending(p);
     bool must_pause = is_short && p->n_open == 0;
     if (is_short)
         evict_one(p);
@@ -182,14 +207,15 @@ int http_port_run(struct http_port *p, unsigned limit)
         evict_one(p);
     https_begin_run();
     p->has_resumed = false;
-    MHD_run(p->daemon);
+    int wait_ms = run_daemon(p->plain);
+    wait_ms = MIN(wait_ms, run_daemon(p->secure));
     /* A connection that cannot be accepted keeps the socket readable, and the caller would spin. */
     watch(p, EPOLL_CTL_MOD, p->listen_fd, must_pause ? 0 : EPOLLIN);
     if (p->has_resumed)
         return 0;
     if (must_pause)
         return ACCEPT_RETRY_MS;
-    return MHD_get_timeout(p->daemon, &wait_ms) == MHD_YES ? (int)wait_ms : -1;
+    return wait_ms < INT_MAX ? wait_ms : -1;
 }
 
 int http_port_fd(const struct http_port *p)
@@ -210,35 +236,10 @@ static struct MHD_Daemon *start_daemon(struct http_port *p, bool tls, const stru
         MHD_OPTION_ARRAY, tls ? https_options : none, MHD_OPTION_END);
 }
 
-/* Replaces the library's server. Its descriptor leaves the epoll set when it is closed. */
-static bool restart_daemon(struct http_port *p, bool tls)
+static bool watch_daemon(const struct http_port *p, struct MHD_Daemon *daemon)
 {
-    struct MHD_Daemon *next = start_daemon(p, tls, &p->calls);
-    bool is_started = next != nullptr &&
-                      watch(p, EPOLL_CTL_ADD, MHD_get_daemon_info(next, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd, EPOLLIN);
-    struct MHD_Daemon *unused = is_started ? p->daemon : next;
-    if (unused != nullptr)
-        MHD_stop_daemon(unused);
-    if (is_started) {
-        p->daemon = next;
-        p->has_tls = tls;
-    }
-    return is_started;
-}
-
-void http_port_use_tls(struct http_port *p, bool tls)
-{
-    if (tls == p->has_tls || p->has_resumed)
-        return;
-    for (const struct slot *s = p->slots; s < p->slots + SLOTS; s++)
-        if (s->state != SLOT_FREE && s->is_suspended)
-            return;
-    restart_daemon(p, tls);
-}
-
-bool http_port_has_tls(const struct http_port *p)
-{
-    return p->has_tls;
+    return daemon != nullptr &&
+           watch(p, EPOLL_CTL_ADD, MHD_get_daemon_info(daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd, EPOLLIN);
 }
 
 struct http_port *http_port_open(int listen_fd, bool tls, const struct http_port_calls *calls)
@@ -250,8 +251,13 @@ struct http_port *http_port_open(int listen_fd, bool tls, const struct http_port
     }
     p->listen_fd = listen_fd;
     p->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
-    p->calls = *calls;
-    if (p->epoll_fd >= 0 && watch(p, EPOLL_CTL_ADD, listen_fd, EPOLLIN) && restart_daemon(p, tls))
+    p->plain = start_daemon(p, false, calls);
+    if (tls) {
+        p->secure = start_daemon(p, true, calls);
+        setsockopt(listen_fd, IPPROTO_TCP, TCP_DEFER_ACCEPT, &(int){FIRST_BYTE_S}, sizeof(int));
+    }
+    if (p->epoll_fd >= 0 && watch(p, EPOLL_CTL_ADD, listen_fd, EPOLLIN) && watch_daemon(p, p->plain) &&
+        (!tls || watch_daemon(p, p->secure)))
         return p;
     http_port_close(p);
     return NULL;
@@ -261,8 +267,10 @@ void http_port_close(struct http_port *p)
 {
     if (p == NULL)
         return;
-    if (p->daemon != NULL)
-        MHD_stop_daemon(p->daemon);
+    if (p->plain != NULL)
+        MHD_stop_daemon(p->plain);
+    if (p->secure != NULL)
+        MHD_stop_daemon(p->secure);
     if (p->epoll_fd >= 0)
         close(p->epoll_fd);
     close(p->listen_fd);

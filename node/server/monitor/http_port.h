@@ -15,18 +15,17 @@ struct http_port_calls {
     void *ctx;
 };
 
-/* Takes over listen_fd, a non-blocking listening socket, even on failure. NULL: out of memory or file descriptors. */
+/* Takes over listen_fd, a non-blocking listening socket, even on failure. With `tls`, the port serves HTTPS too.
+ * NULL: out of memory or file descriptors. */
 struct http_port *http_port_open(int listen_fd, bool tls, const struct http_port_calls *calls);
 /* Closes all connections, none of which may be suspended. Accepts NULL. */
 void http_port_close(struct http_port *p);
-/* Changes the protocol, which closes all connections. Does nothing while a connection is suspended, or on failure. */
-void http_port_use_tls(struct http_port *p, bool tls);
-bool http_port_has_tls(const struct http_port *p);
 /* A descriptor that is readable while http_port_run() has work. */
 int http_port_fd(const struct http_port *p);
 /* Accepts and serves without blocking, and keeps at most `limit` connections (HTTP_CONNECTIONS_MIN to _MAX).
- * Returns the milliseconds until it must be called again, or -1 for no deadline. */
-int http_port_run(struct http_port *p, unsigned limit);
+ * Returns the milliseconds until it must be called again, or -1 for no deadline. expects_tls selects the protocol of a
+ * client that is silent at first. */
+int http_port_run(struct http_port *p, unsigned limit, bool expects_tls);
 /* For on_request: a complete request has arrived, so this connection is now the last to be replaced. */
 void http_port_keep(struct http_port *p, struct MHD_Connection *c);
 /* For on_request: the response comes later. Fewer than HTTP_CONNECTIONS_MIN connections may be suspended at a time. */

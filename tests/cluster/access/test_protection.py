@@ -100,6 +100,7 @@ def test_the_requirements_change_without_a_restart() -> None:
         c.holdfast("config", "set", "tls_client_certs=yes", "metrics_tls=yes")
         expect(not any(is_served(node.port, anonymous) for node in c.nodes), "a node demands no certificate")
         wait_for(lambda: serves_https(c, port), 20, "HTTPS")
+        expect([get(port, path)[0] for path in ("/metrics", "/livez")] == [403, 200], "plain HTTP has only the probes")
 
         c.holdfast("config", "unset", "tls_only", status=REFUSED, says="needs tls_only")
         c.holdfast("config", "unset", "tls_only", "tls_client_certs", "metrics_tls")
