@@ -6,6 +6,7 @@
 #include "node/server/conn/login.h"
 #include "node/server/dispatch/rules.h"
 #include "node/server/member/settings/settings.h"
+#include "node/server/member/status/status.h"
 #include "store/base/clock.h"
 #include "store/base/minmax.h"
 #include "store/base/time_text.h"
@@ -101,16 +102,9 @@ static void put_unset(struct change *c, const struct config_setting *setting)
     settings_map_put(&c->patch, SETTINGS_KEY("source.%s", config_setting_name(setting)), bytes_of_text(c->source));
 }
 
-static void note_password(void *ctx, const struct edits *e)
-{
-    if (settings_map_find(e->given, bytes_of_text(SETTINGS_PASSWORD), nullptr))
-        *(uint64_t *)ctx = e->node;
-}
-
 static bool unset_password(struct change *c)
 {
-    uint64_t node = 0;
-    node_each_settings(c->call->node, note_password, &node);
+    uint64_t node = node_giving_password(c->call->node);
     snprintf(c->why, sizeof c->why,
              "cannot remove the password while the settings of node %" PRIu64 " have one: "
              "remove requirepass from all nodes first",
@@ -203,7 +197,15 @@ static void submit_password_rules(struct call *call, const char *rule)
         resp_error(call->out, REPLY_NO_MEMORY);
 }
 
-/* Below feature level 7, the node's own map and the users change separately. */
+static bool has_leader(const struct node *node)
+{
+    struct node_status status;
+    node_status(node, &status);
+    return status.leader != 0;
+}
+
+/* Below feature level 7, the node's own map and the users change separately. A node that is cut off cannot know
+ * whether the settings of its peers still have a password. */
 static void remove_password(struct call *call)
 {
     struct change *c = open_change(call, "unset");
@@ -213,6 +215,8 @@ static void remove_password(struct call *call)
         resp_errorf(call->out, "ERR %s", c->why);
     } else if (node_settings_are_shared(call->node)) {
         commit(c);
+    } else if (!has_leader(call->node)) {
+        resp_error(call->out, REPLY_ISOLATED);
     } else {
         submit_password_rules(call, "nopass");
         node_patch_settings(call->node, buf_bytes(&c->patch));

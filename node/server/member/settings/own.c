@@ -4,6 +4,7 @@
 #include "node/server/member/settings/settings_state.h"
 #include "node/server/tls/trust.h"
 #include "store/base/hex.h"
+#include "store/base/minmax.h"
 #include <openssl/sha.h>
 
 static bool is_given(const struct config *own, const char *name)
@@ -77,6 +78,20 @@ void node_each_settings(struct node *n, void (*each)(void *ctx, const struct edi
         if (p->has_reported && p->is_shared && links_linked(n->links, p->id))
             each(ctx, &e);
     }
+}
+
+static bool gives_password(const struct buf *given)
+{
+    return settings_map_find(buf_bytes(given), bytes_of_text(SETTINGS_PASSWORD), nullptr);
+}
+
+uint64_t node_giving_password(const struct node *n)
+{
+    uint64_t id = gives_password(&n->settings->given) ? n->cluster.id : 0;
+    for (const struct settings_peer *p = n->settings->peers; p < n->settings->peers + REPLICA_MEMBERS_MAX; p++)
+        if (gives_password(&p->given) && links_linked(n->links, p->id))
+            id = MAX(id, p->id);
+    return id;
 }
 
 /* ---- Values that the cluster does not have ---- */

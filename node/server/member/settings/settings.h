@@ -22,6 +22,8 @@ bool node_settings_are_shared(const struct node *n);
 struct bytes node_settings_enforced(const struct node *n);
 /* Calls `each` for this node and for the connected peers, with what their own settings give. */
 void node_each_settings(struct node *n, void (*each)(void *ctx, const struct edits *e), void *ctx);
+/* This node or a connected peer whose own settings have a password, or 0. */
+uint64_t node_giving_password(const struct node *n);
 /* Appends the names of the settings that are in this state on this node, separated by commas. */
 void node_list_edits(struct node *n, enum edit_state state, struct buf *ret);
 
