@@ -47,12 +47,14 @@ static bool refuse(struct change *c, const char *why)
     return false;
 }
 
-/* Does the text say what the setting is already? 64m is 67108864. */
-static bool is_value(const struct config *config, const struct config_setting *setting, const char *text)
+/* Is the text the current value? 64m is 67108864. The cluster may have replaced the password in the node's settings. */
+static bool is_value(const struct change *c, const struct config_setting *setting, const char *text)
 {
     char now[CONFIG_VALUE_MAX];
     uint64_t a, b;
-    config_format(config, setting, now, sizeof now);
+    if (config_setting_is_secret(setting) && config_setting_is_shared(setting))
+        return text[0] == '\0' && login_is_needless(c->call->server);
+    config_format(&c->config, setting, now, sizeof now);
     return strcmp(now, text) == 0 || (config_bytes_from_text(now, &a) && config_bytes_from_text(text, &b) && a == b);
 }
 
@@ -83,7 +85,7 @@ static bool set_one(struct change *c, const struct config_setting *setting, cons
     char value[CONFIG_VALUE_BYTES];
     const char *obstacle = obstacle_to(c->call, setting);
     if (obstacle != nullptr)
-        return is_value(&c->config, setting, text) || refuse(c, obstacle);
+        return is_value(c, setting, text) || refuse(c, obstacle);
     if (config_set(&c->config, setting, text, c->why) != 0)
         return false;
     c->config.sources.origins[config_setting_index(setting)] = ORIGIN_COMMAND;
