@@ -11,16 +11,16 @@ static void copy_records(const struct merge_member *m, struct buf *ret)
 }
 
 /* The member that has given the value itself names the best source. */
-static struct settings_key source_of(const struct config_setting *setting, const char *value,
-                                     const struct merge_member *members, size_t n)
+static struct bytes source_of(const struct config_setting *setting, const char *value,
+                              const struct merge_member *members, size_t n)
 {
     char own[CONFIG_VALUE_BYTES];
     for (const struct merge_member *m = members; m < members + n; m++) {
         struct bytes source = cluster_source(m->map, setting);
         if (cluster_value(m->map, setting, own) && strcmp(own, value) == 0 && !bytes_is_word(source, SOURCE_INHERITED))
-            return settings_key("%.*s", (int)source.len, source.base);
+            return source;
     }
-    return settings_key(SOURCE_UPGRADE);
+    return bytes_of_text(SOURCE_UPGRADE);
 }
 
 static bool merge_setting(const struct config_setting *setting, const struct merge_member *members, size_t n,
@@ -39,7 +39,9 @@ static bool merge_setting(const struct config_setting *setting, const struct mer
     if (!is_set_anywhere)
         return true;
     const char *value = values[cluster_value_choose(setting, values, n_values)];
-    cluster_value_put(ret, setting, value, source_of(setting, value, members, n).text);
+    settings_map_put(ret, SETTINGS_KEY("value.%s", config_setting_name(setting)), bytes_of_text(value));
+    settings_map_put(ret, SETTINGS_KEY("source.%s", config_setting_name(setting)),
+                     source_of(setting, value, members, n));
     return cluster_value_blocker(buf_bytes(ret), setting, value) == 0;
 }
 
