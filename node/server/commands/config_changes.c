@@ -74,8 +74,8 @@ static bool can_all_enforce(struct change *c, const struct config_setting *setti
 {
     uint64_t node = cluster_value_blocker(node_settings_map(c->call->node), setting, value);
     snprintf(c->why, sizeof c->why,
-             "node %" PRIu64 " cannot enforce it: first give every node the certificates or "
-             "secrets that it needs, and restart it",
+             "node %" PRIu64 " cannot enforce it: first give every node the certificates or secrets that it needs, "
+             "and restart it",
              node);
     return node == 0;
 }
@@ -245,13 +245,19 @@ static int shown_len(const struct bytes *name)
     return (int)(name->len < 128 ? name->len : 128);
 }
 
+/* The name may be that of a Redis parameter. */
+static const struct config_setting *find_setting(const struct bytes *name)
+{
+    const struct parameter *p = parameter_find(name);
+    return p != nullptr ? parameter_setting(p) : config_setting_find((const char *)name->base, name->len);
+}
+
 /* One name and value. False: the error is written. */
 static bool set_pair(struct change *c, const struct bytes *name)
 {
     const struct bytes *arg = name + 1;
     const struct parameter *p = parameter_find(name);
-    const struct config_setting *setting =
-        p != nullptr ? parameter_setting(p) : config_setting_find((const char *)name->base, name->len);
+    const struct config_setting *setting = find_setting(name);
     char value[CONFIG_VALUE_MAX];
     if (p == nullptr && setting == nullptr) {
         resp_errorf(c->call->out, REPLY_CONFIG_UNKNOWN, shown_len(name), name->base);
@@ -292,9 +298,7 @@ void run_config_set(struct call *call)
 
 static bool unset_name(struct change *c, const struct bytes *name)
 {
-    const struct parameter *p = parameter_find(name);
-    const struct config_setting *setting =
-        p != nullptr ? parameter_setting(p) : config_setting_find((const char *)name->base, name->len);
+    const struct config_setting *setting = find_setting(name);
     bool ok = setting != nullptr ? unset_one(c, setting) : refuse(c, "there is no such setting");
     if (!ok)
         resp_errorf(c->call->out, "ERR cannot unset '%.*s': %s", shown_len(name), name->base, c->why);

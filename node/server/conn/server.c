@@ -52,7 +52,7 @@ int server_open(uv_loop_t *loop, struct node *node, char error[256], struct serv
     s->loop = loop;
     s->node = node;
     s->config = node_config(node);
-    s->node_id = node_config(node)->node_id;
+    s->node_id = s->config->node_id;
     s->next_id = server_first_id(s->node_id);
     TAILQ_INIT(&s->conns);
     TAILQ_INIT(&s->handshakes);

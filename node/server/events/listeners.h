@@ -26,7 +26,7 @@ struct listeners {
 };
 
 void listeners_init(struct listeners *l, struct store *store, const struct conn_calls *conns);
-/* Keep so many bytes of changes, and of their values, for HISTORY, from now on; none at first. A lower limit drops what is kept. */
+/* Sets how many bytes of changes, and of their values, HISTORY keeps: none at first. A lower limit drops all of them. */
 void listeners_keep(struct listeners *l, size_t bytes, size_t value_bytes);
 /* No connection is left. */
 void listeners_release(struct listeners *l);

@@ -104,6 +104,7 @@ static struct replica_options replica_options_of(const struct node *n, const str
     return o;
 }
 
+/* node_open_settings() applies the live settings afterward. */
 int node_open_cluster(struct node *n, const struct node_clients *clients, char error[256])
 {
     struct replica_member members[CONFIG_MEMBERS_MAX];
@@ -128,16 +129,7 @@ int node_open_cluster(struct node *n, const struct node_clients *clients, char e
         .replica = replica_options_of(n, &limits, members),
         .wants_vote = n->joined && n->join.wants_vote,
         .replaces = n->joined ? n->join.replaces : 0,
-        .value_bytes_max = n->config.max_value_bytes,
         .change_bytes_max = limits.change_bytes,
-        .queue_bytes_max = limits.queue_bytes,
-        .quota_bytes = n->config.data_quota_bytes,
-        .reads_by_lease = n->config.read_lease,
-        .script_timeout_ms = n->config.script_timeout_ms,
-        .leader_priority = n->config.leader_priority,
-        .level_max = n->config.feature_level_max,
-        .history_bytes = n->config.history_bytes,
-        .history_value_bytes = n->config.history_value_bytes,
         .dirty_bytes_max = limits.unmerged_soft_bytes,
         .owner = {n, on_now, on_log, node_die, node_condemn_state, node_make_snapshot, node_check_snapshot,
                   on_find_zone, on_cpu_time, on_flush_links},

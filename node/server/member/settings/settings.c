@@ -1,5 +1,4 @@
 /* settings.c - decides which map applies. Every change passes through take_map(). */
-#include "node/server/logging/log.h"
 #include "node/server/member/node_state.h"
 #include "node/server/member/settings/settings_state.h"
 
@@ -161,7 +160,7 @@ void node_patch_settings(struct node *n, struct bytes patch)
     take_map(n, &next);
 }
 
-/* ---- Life ---- */
+/* ---- Opening, housekeeping and closing ---- */
 
 int node_open_settings(struct node *n, char error[256])
 {

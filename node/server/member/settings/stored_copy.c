@@ -12,10 +12,8 @@ int settings_load_copy(struct node *n, char error[256])
     struct settings_copy *copy = &s->stored.copy;
     if (!settings_copy_read(n->config.data_dir, copy) && errno != ENOENT) {
         snprintf(error, 256,
-                 "cannot read the file " SETTINGS_COPY_FILE
-                 ": %s; delete it, and check 'holdfast config show' when the "
-                 "node runs",
-                 errno == EILSEQ ? "it is corrupt" : strerror(errno));
+                 "cannot read the file %s: %s; delete it, and check 'holdfast config show' when the node runs",
+                 SETTINGS_COPY_FILE, errno == EILSEQ ? "it is corrupt" : strerror(errno));
         return NODE_EXIT_DATA_DIR;
     }
     buf_append(&s->map, copy->map.base, copy->map.len);
