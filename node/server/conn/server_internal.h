@@ -39,7 +39,7 @@ struct server {
     uv_tcp_t listeners[LISTENERS_N];
     uv_tcp_t rejected; /* Open while is_rejecting. */
     bool is_rejecting, awaits_rejection[LISTENERS_N], has_stopped_listening;
-    bool is_reachable; /* Other machines can connect without a certificate. */
+    bool is_reachable[LISTENERS_N]; /* From other machines. */
     bool has_open_peer_port;
     unsigned port;
     uint64_t accept_warned_ms;

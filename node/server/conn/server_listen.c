@@ -79,8 +79,7 @@ static int listen_at(struct server *s, size_t which, const char *address, char e
         snprintf(error, 256, "cannot listen for clients on %.100s: %s", address, uv_strerror(rc));
         return -1;
     }
-    bool needs_certificate = s->config->tls_client_certs && (s->config->tls_only || which == LISTENER_TLS);
-    s->is_reachable |= !endpoint_is_loopback(&at) && !needs_certificate;
+    s->is_reachable[which] = !endpoint_is_loopback(&at);
     return 0;
 }
 
@@ -111,7 +110,10 @@ void server_stop_listening(struct server *s)
 
 bool server_is_unprotected(struct server *s)
 {
-    return s->has_open_peer_port || (s->is_reachable && login_is_needless(s));
+    const struct config *c = s->config;
+    bool needs_no_certificate = (s->is_reachable[LISTENER_MAIN] && !(c->tls_client_certs && c->tls_only)) ||
+                                (s->is_reachable[LISTENER_TLS] && !c->tls_client_certs);
+    return s->has_open_peer_port || (!c->protected_mode && needs_no_certificate && login_is_needless(s));
 }
 
 unsigned server_fit_clients(unsigned wanted)

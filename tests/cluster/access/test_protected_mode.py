@@ -166,3 +166,14 @@ def test_status_notes_an_open_peer_port() -> None:
         c.nodes[0].start(peer_listen=f"0.0.0.0:{c.nodes[0].peer_port}", protected_mode="no")
         c.wait_ready()
         holdfast(c, "status", says="open to other machines")
+
+
+def test_info_follows_a_change_of_the_required_credentials() -> None:
+    with stopped_cluster() as c:
+        node, authority = c.nodes[0], Authority(c.dir + "/certs")
+        node.start(**authority.settings(authority.node(1)), tls_listen=f"{OTHER}:{TLS_PORT}", tls_client_certs="yes",
+                   protected_mode="no")
+        c.wait_ready()
+        expect(b"unprotected:0" in node.call("INFO", "holdfast"), "the port needs a certificate")
+        node.call("CONFIG", "SET", "tls_client_certs", "no")
+        expect(b"unprotected:1" in node.call("INFO", "holdfast"), "the port is open")
