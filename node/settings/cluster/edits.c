@@ -52,14 +52,48 @@ static struct settings_key revoked_key(const char *hash)
     return settings_key(SETTINGS_REVOKED "%.*s", SETTINGS_REVOKED_CHARS, hash);
 }
 
-/* A password that a user has lost never returns through a file. While only files give the password, a file that has the
- * current one may return to an earlier one, but a file that missed a change may not get an older one late. */
+static bool is_revoked(struct bytes map, const char *hash)
+{
+    return settings_map_find(map, bytes_of_text(revoked_key(hash).text), nullptr);
+}
+
+static bool is_given_by_another(const struct edits *e, struct bytes map, const char *hash)
+{
+    for (struct settings_entry entry; settings_map_next(&map, &entry);) {
+        uint64_t node = cluster_map_node_of(entry.key);
+        if (node != e->node && bytes_equal(entry.key, SETTINGS_KEY("node.%" PRIu64 "." SETTINGS_PASSWORD, node)) &&
+            bytes_equal(entry.value, bytes_of_text(hash)))
+            return true;
+    }
+    return false;
+}
+
+/* Only a file that has the current password can return to a former one. If the user default has passwords of its own,
+ * that is limited to undoing the node's last edit before another node has followed, as after a half-written file. */
+static bool may_return(const struct edits *e, struct bytes map, const struct line *l, const char *standing)
+{
+    char replaced[CONFIG_VALUE_BYTES];
+    if (e->default_user->nopass)
+        return standing[0] == '\0' || strcmp(l->last, standing) == 0;
+    cluster_map_text(map, SETTINGS_KEY("node.%" PRIu64 ".previous", e->node), replaced);
+    return strcmp(replaced, l->value) == 0 && edits_password_is_valid(map, e->default_user, l->last) &&
+           settings_map_find(map, SETTINGS_KEY("node.%" PRIu64 ".replaced", e->node), nullptr) &&
+           !is_given_by_another(e, map, l->last);
+}
+
 static bool is_outdated(const struct edits *e, struct bytes map, const struct line *l, const char *standing)
 {
-    bool was_revoked =
-        strcmp(l->value, standing) == 0 || settings_map_find(map, bytes_of_text(revoked_key(l->value).text), nullptr);
-    bool may_return = e->default_user->nopass && (standing[0] == '\0' || strcmp(l->last, standing) == 0);
-    return was_revoked && !may_return;
+    return (strcmp(l->value, standing) == 0 || is_revoked(map, l->value)) && !may_return(e, map, l, standing);
+}
+
+static void note_previous(const struct edits *e, struct buf *map, const struct line *l)
+{
+    struct settings_key replaced = settings_key("node.%" PRIu64 ".replaced", e->node);
+    if (e->new_password[0] != '\0' && edits_password_is_valid(buf_bytes(map), e->default_user, l->last))
+        settings_map_put(map, bytes_of_text(replaced.text), bytes_of_text(""));
+    else
+        settings_map_remove(map, bytes_of_text(replaced.text));
+    settings_map_put(map, SETTINGS_KEY("node.%" PRIu64 ".previous", e->node), bytes_of_text(l->last));
 }
 
 static void take_password(struct edits *e, struct buf *map, const struct line *l, bool is_edit)
@@ -77,7 +111,7 @@ static void take_password(struct edits *e, struct buf *map, const struct line *l
             memcpy(e->new_password, l->value, sizeof e->new_password);
     }
     if (is_edit && l->was_given && strcmp(l->last, l->value) != 0)
-        settings_map_put(map, SETTINGS_KEY("node.%" PRIu64 ".previous", e->node), bytes_of_text(l->last));
+        note_previous(e, map, l);
     if (standing[0] != '\0' && strcmp(standing, l->value) != 0)
         settings_map_put(map, bytes_of_text(revoked_key(standing).text), bytes_of_text(""));
     put_value(e, map, l);

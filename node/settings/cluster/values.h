@@ -8,6 +8,7 @@
  *     node.ID.lacks.NAME      the node cannot enforce this requirement
  *     node.ID.refused         the hash of a password that its settings gave without effect
  *     node.ID.previous        the hash of the password that they gave before the last one
+ *     node.ID.replaced        that password was valid until their edit
  *     revoked.HASH            a former password
  *
  * The password is the value of requirepass_hash. It applies while the user default has no password of its own. */
