@@ -48,14 +48,13 @@ const char *settings_advice(const char *name)
                                                  : "set tls_cert_file, and restart the node";
 }
 
-static void find_ignored_password(struct report *r, const struct node_list *nodes)
+static void find_ignored_password(struct report *r, enum finding_weight weight, const struct node_list *nodes)
 {
-    report_find(r, FINDING_WRONG,
-                "the password in the settings of %s has no effect, because the user default has another one",
+    report_find(r, weight, "the password in the settings of %s has no effect, because the user default has another one",
                 nodes->text);
     report_advise(r,
-                  "put the current password into the settings of %s, for example by installing a renewed bundle, "
-                  "and reload; to change the cluster's password, run 'holdfast user rotate default'",
+                  "if it is to replace the cluster's password, run 'holdfast user rotate default --now --password-file "
+                  "FILE'; if it is outdated, give %s the current one, for example in a renewed bundle, and reload",
                   nodes->text);
 }
 
@@ -63,7 +62,7 @@ static void note_differing(struct report *r, const struct config_setting *settin
 {
     const char *name = config_setting_name(setting);
     if (config_setting_is_secret(setting)) {
-        find_ignored_password(r, nodes);
+        find_ignored_password(r, FINDING_WRONG, nodes);
         return;
     }
     report_find(r, FINDING_NOTE, "the cluster's %s overrides another value in the settings of %s", name, nodes->text);
@@ -146,6 +145,10 @@ void settings_judge(struct report *r)
         report_advise(
             r,
             "the user default has several passwords; if that one has leaked, run 'holdfast user rotate default --now'");
+    }
+    if (find_members(r, "settings_unknown", "requirepass", &nodes)) {
+        r->settings_differ = true;
+        find_ignored_password(r, FINDING_NOTE, &nodes);
     }
     bool is_mentioned[CONFIG_SETTINGS_MAX] = {};
     for (int i = 0; i < r->n_nodes; i++)

@@ -49,27 +49,36 @@ void settings_row_patch(struct op_context *cx, struct bytes patch)
     buf_release(&map);
 }
 
-void settings_row_revoke(struct op_context *cx, struct bytes text_before, const struct user *after)
-{
-    struct buf patch = {0};
-    for (struct bytes word; user_next_word(&text_before, &word) && user_word_kind(word) <= WORD_HASH;) {
-        if (user_word_kind(word) != WORD_HASH || user_has_hash(after, bytes_at(word.base + 1, word.len - 1)))
-            continue;
-        buf_append(&patch, SETTINGS_REVOKED, strlen(SETTINGS_REVOKED));
-        buf_append(&patch, word.base + 1, SETTINGS_REVOKED_CHARS);
-        buf_append(&patch, "=\n", 2);
-    }
-    cx->out->failed |= patch.failed;
-    settings_row_patch(cx, buf_bytes(&patch));
-    buf_release(&patch);
-}
-
 /* ---- The password ---- */
 
 static bool find_password(struct bytes map, struct bytes *ret_hash)
 {
     return settings_map_find(map, bytes_of_text("value.requirepass_hash"), ret_hash) &&
            ret_hash->len == USER_HASH_CHARS;
+}
+
+static void revoke_if_lost(struct buf *patch, struct bytes hash, const struct user *after)
+{
+    if (user_has_hash(after, hash))
+        return;
+    buf_append(patch, SETTINGS_REVOKED, strlen(SETTINGS_REVOKED));
+    buf_append(patch, hash.base, SETTINGS_REVOKED_CHARS);
+    buf_append(patch, "=\n", 2);
+}
+
+void settings_row_revoke(struct op_context *cx, const struct user *before, const struct user *after)
+{
+    struct buf patch = {0};
+    struct bytes text = before->text;
+    struct bytes hash;
+    for (struct bytes word; user_next_word(&text, &word) && user_word_kind(word) <= WORD_HASH;)
+        if (user_word_kind(word) == WORD_HASH)
+            revoke_if_lost(&patch, bytes_at(word.base + 1, word.len - 1), after);
+    if (before->nopass && !after->nopass && find_password(settings_row_get(cx->rows), &hash))
+        revoke_if_lost(&patch, hash, after);
+    cx->out->failed |= patch.failed;
+    settings_row_patch(cx, buf_bytes(&patch));
+    buf_release(&patch);
 }
 
 /* This runs for each command, and memmem() is faster than a walk over the keys. */

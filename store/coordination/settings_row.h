@@ -12,7 +12,7 @@ struct bytes settings_row_get(struct rows *rows);
 void settings_row_patch(struct op_context *cx, struct bytes patch);
 /* Records the passwords that the user default loses, so that an outdated file cannot bring them back. Invalidates
  * borrowed rows. */
-void settings_row_revoke(struct op_context *cx, struct bytes text_before, const struct user *after);
+void settings_row_revoke(struct op_context *cx, const struct user *before, const struct user *after);
 /* Has another value of the setting requirepass replaced the one with this proof (store/codec/user.h)? Invalidates
  * borrowed rows. */
 bool settings_row_has_replaced(struct rows *rows, struct bytes proof);

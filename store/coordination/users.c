@@ -219,7 +219,7 @@ void users_put(struct op_context *cx, struct bytes name, const struct user *u)
     user_to_value(u, &value);
     if (cx->level >= LEVEL_SEVENTH && is_default(name) && !value.failed && users_find(cx->rows, name, &before)) {
         const struct user after = user_from_value(buf_bytes(&value));
-        settings_row_revoke(cx, before.text, &after);
+        settings_row_revoke(cx, &before, &after);
     }
     note_change(cx);
     put(cx, name, &value, u->narrowed);

@@ -539,6 +539,8 @@ static void put_settings(struct facts *f)
     say_edits(f, "settings_deferred", EDIT_WAITS);
     /** settings_partial: `requirepass` if the password that this node's file had before its last edit still works. */
     say_edits(f, "settings_partial", EDIT_PARTIAL);
+    /** settings_unknown: `requirepass` if this node's file has a password that the cluster is not known to have had. */
+    say_edits(f, "settings_unknown", EDIT_UNKNOWN);
     /** The settings that were edited and reloaded, and need a restart. */
     say(f, "settings_need_restart:%s", node_reload_outcome(n)->needs_restart);
     /** 1 if the last reload has failed. The node's log has the reason. */

@@ -174,7 +174,7 @@ void edits_take(struct edits *e, struct buf *map)
 
 /* ---- Reporting ---- */
 
-/* After a rotation, the files need not follow. So a password differs only if it was refused, or never had a turn. */
+/* After a rotation, the files need not follow, so a password that is known to be a former one agrees. */
 static enum edit_state compare_password(const struct edits *e, struct bytes map, const struct line *l)
 {
     char other[CONFIG_VALUE_BYTES];
@@ -183,7 +183,9 @@ static enum edit_state compare_password(const struct edits *e, struct bytes map,
     if (is_valid)
         return strcmp(other, l->value) != 0 && edits_password_is_valid(map, e->default_user, other) ? EDIT_PARTIAL
                                                                                                     : EDIT_AGREES;
-    return e->default_user->nopass || strcmp(other, l->value) == 0 ? EDIT_DIFFERS : EDIT_AGREES;
+    if (e->default_user->nopass || strcmp(other, l->value) == 0)
+        return EDIT_DIFFERS;
+    return is_revoked(map, l->value) ? EDIT_AGREES : EDIT_UNKNOWN;
 }
 
 /* Does the cluster have a value only because a line that is now missing gave it? */

@@ -35,6 +35,7 @@ enum edit_state {
     EDIT_REMOVED, /* The node no longer gives the value, which the cluster keeps. */
     EDIT_WAITS,   /* Only this node enforces the value, because another one cannot. */
     EDIT_PARTIAL, /* The user default had the node's new password already, and so has kept the previous one. */
+    EDIT_UNKNOWN, /* The password has no effect. It is a former one from before level 7, or an edit from that time. */
 };
 
 /* Compares what a node gives with a map that has taken it. */

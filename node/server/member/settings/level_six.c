@@ -7,6 +7,7 @@
 #include "store/base/hex.h"
 #include "store/base/little.h"
 #include "store/base/minmax.h"
+#include <inttypes.h>
 #include <stdcountof.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -34,6 +35,20 @@ static uint32_t flags_of(struct bytes map, char ret_hash[CONFIG_VALUE_BYTES])
 
 /* ---- Files ---- */
 
+/* A password that is edited during the upgrade then counts as an edit. */
+static void note_last_password(struct node *n, struct bytes old)
+{
+    char hash[CONFIG_VALUE_BYTES];
+    char own[CONFIG_VALUE_BYTES];
+    if (!cluster_value(old, config_setting_named(SETTINGS_PASSWORD), hash) ||
+        !cluster_map_text(buf_bytes(&n->settings->given), bytes_of_text(SETTINGS_PASSWORD), own) ||
+        strcmp(own, hash) == 0)
+        return;
+    settings_map_put(&n->settings->map, SETTINGS_KEY("node.%" PRIu64, n->cluster.id), bytes_of_text("1"));
+    settings_map_put(&n->settings->map, SETTINGS_KEY("node.%" PRIu64 "." SETTINGS_PASSWORD, n->cluster.id),
+                     bytes_of_text(hash));
+}
+
 int settings_import_old_files(struct node *n, char error[256])
 {
     struct user user;
@@ -45,6 +60,7 @@ int settings_import_old_files(struct node *n, char error[256])
                  "quota, audit and web settings of the other members, then delete both files");
     } else if (old.len > 0) {
         struct edits own = settings_own_edits(n, &user);
+        note_last_password(n, buf_bytes(&old));
         edits_take(&own, &n->settings->map);
         inherit_all(&n->settings->map, buf_bytes(&old));
     }

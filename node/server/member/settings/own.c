@@ -118,7 +118,7 @@ static void log_password(const struct node *n)
     log_warning("the password in this node's settings (requirepass) has no effect, because the user default has "
                 "another one. To change the cluster's password, %s",
                 node_settings_are_shared(n) ? "edit the setting to a password that the cluster has never had"
-                                            : "run 'holdfast user rotate default'");
+                                            : "run 'holdfast user rotate default --now --password-file FILE'");
 }
 
 static void log_edit(const struct node *n, const struct config_setting *setting, enum edit_state state)
