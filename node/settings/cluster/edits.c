@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <xxhash.h>
 
 /* One setting of one node. */
 struct line {
@@ -126,6 +127,35 @@ static bool is_edited(struct bytes map, const struct line *l)
     return !l->was_given || strcmp(l->value, l->last) != 0 || (l->was_missing && !cluster_value(map, l->setting, now));
 }
 
+static struct settings_key missed_key(uint64_t node, const struct config_setting *setting, const char *value)
+{
+    return settings_key("node.%" PRIu64 ".missed.%s.%08" PRIx32, node, setting->name,
+                        (uint32_t)XXH3_64bits(value, strlen(value)));
+}
+
+void edits_note_missed(uint64_t node, struct bytes before, struct buf *after)
+{
+    char old[CONFIG_VALUE_BYTES];
+    char now[CONFIG_VALUE_BYTES];
+    if (!settings_map_find(before, SETTINGS_KEY("node.%" PRIu64, node), nullptr) ||
+        bytes_equal(before, buf_bytes(after)))
+        return;
+    for (const struct config_setting *s = nullptr; (s = cluster_setting_next(s)) != nullptr;) {
+        cluster_value(before, s, old);
+        cluster_value(buf_bytes(after), s, now);
+        if (strcmp(old, now) != 0 && !is_password(s))
+            settings_map_put(after, bytes_of_text(missed_key(node, s, now).text), bytes_of_text(""));
+    }
+}
+
+static void forget_missed(const struct edits *e, struct bytes before, struct buf *map)
+{
+    struct settings_key prefix = settings_key("node.%" PRIu64 ".missed.", e->node);
+    for (struct settings_entry entry; settings_map_next(&before, &entry);)
+        if (bytes_begin(entry.key, prefix.text))
+            settings_map_remove(map, entry.key);
+}
+
 static void take_line(struct edits *e, struct buf *map, const struct line *l, bool is_known)
 {
     if (!l->is_given) {
@@ -134,6 +164,8 @@ static void take_line(struct edits *e, struct buf *map, const struct line *l, bo
         return;
     }
     bool applies = is_known ? is_edited(buf_bytes(map), l) : cluster_source(buf_bytes(map), l->setting).len == 0;
+    applies = applies && !settings_map_find(buf_bytes(map),
+                                            bytes_of_text(missed_key(e->node, l->setting, l->value).text), nullptr);
     if (applies && e->mode == EDITS_SHARED && cluster_value_blocker(buf_bytes(map), l->setting, l->value) != 0)
         return;
     if (applies && is_password(l->setting))
@@ -166,6 +198,7 @@ void edits_take(struct edits *e, struct buf *map)
         read_line(e, buf_bytes(map), s, &l);
         take_line(e, map, &l, is_known);
     }
+    forget_missed(e, buf_bytes(&before), map);
     if (!is_known || !bytes_equal(buf_bytes(&before), buf_bytes(map)))
         settings_map_put(map, bytes_of_text(count_key.text), SETTINGS_KEY("%llu", strtoull(count, nullptr, 10) + 1));
     map->failed |= before.failed;

@@ -26,6 +26,9 @@ struct edits {
 
 /* Changes the map. A second call with the same arguments changes nothing. */
 void edits_take(struct edits *e, struct buf *map);
+/* For a node that is away. Its file probably gets the same edits as those of the others, and must not repeat them when
+ * it returns, because the cluster may have a later value by then. */
+void edits_note_missed(uint64_t node, struct bytes before, struct buf *after);
 /* Does this hash log in as the user default? */
 bool edits_password_is_valid(struct bytes map, const struct user *default_user, const char *hash);
 

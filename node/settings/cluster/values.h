@@ -5,6 +5,7 @@
  *     node.ID                 how often the keys below have changed
  *     node.ID.NAME            the value that the node's own settings gave last (edits.h)
  *     node.ID.missing.NAME    they no longer give it
+ *     node.ID.missed.NAME.X   another node's edit to the value with the hash X, while this node was away
  *     node.ID.lacks.NAME      the node cannot enforce this requirement
  *     node.ID.refused         the hash of a password that its settings gave without effect
  *     node.ID.previous        the hash of the password that they gave before the last one

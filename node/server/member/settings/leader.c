@@ -83,6 +83,13 @@ static bool is_current(const struct settings_peer *p, struct bytes map)
     return p->has_reported && p->is_shared && bytes_equal(known, recorded);
 }
 
+static bool is_present(struct node *n, uint64_t id)
+{
+    const struct settings_peer *p = settings_find_peer(n, id);
+    return id == n->cluster.id ||
+           (p != nullptr && p->has_reported && (links_linked(n->links, id) || links_half_linked(n->links, id)));
+}
+
 /* The next node's edits are judged by the new password, so they wait for the next entry. */
 static struct edits take_edits(struct node *n, struct user *user, struct buf *next)
 {
@@ -96,9 +103,13 @@ static struct edits take_edits(struct node *n, struct user *user, struct buf *ne
     for (const struct settings_peer *p = n->settings->peers; p < n->settings->peers + REPLICA_MEMBERS_MAX; p++) {
         e.node = p->id;
         e.given = buf_bytes(&p->given);
-        if (e.new_password[0] == '\0' && is_member(&status, p->id) && is_current(p, node_settings_map(n)))
+        if (e.new_password[0] == '\0' && is_member(&status, p->id) && is_present(n, p->id) &&
+            is_current(p, node_settings_map(n)))
             edits_take(&e, next);
     }
+    for (size_t i = 0; i < status.n_members; i++)
+        if (!is_present(n, status.members[i].member.id))
+            edits_note_missed(status.members[i].member.id, node_settings_map(n), next);
     return e;
 }
 
