@@ -113,11 +113,13 @@ static bool check_value(struct settings_file *f, char *value)
 bool settings_next(struct settings_file *f, struct settings_line *ret)
 {
     while (*f->next != '\0') {
+        bool has_line_break = strchr(f->next, '\n') != nullptr;
         char *line = take_line(f), *text = trim(line), *sign = text + strcspn(text, "=:");
         bool has_sign = *sign != '\0' && text[0] != '[' && text[0] != '#' && text[0] != ';';
         *ret = (struct settings_line){.number = f->line, .is_indented = text != line, .all = text};
         if (has_sign) {
             ret->value = trim(sign + 1);
+            ret->is_unfinished = !has_line_break && ret->value[0] == '\0';
             ret->may_be_cut = cut_comment(ret->value);
             ret->value = trim(ret->value);
         } else {

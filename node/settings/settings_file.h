@@ -18,7 +18,8 @@ struct settings_line {
     char *all;      /* Without blanks around it, nor a comment. */
     char name[128]; /* "" and value NULL: it is not of that form. */
     char *value;
-    bool may_be_cut; /* An unquoted value ended at a comment that could be part of it, as in "abc #def". */
+    bool is_unfinished; /* The file ends after the sign, without even a line break. */
+    bool may_be_cut;    /* An unquoted value ended at a comment that could be part of it, as in "abc #def". */
 };
 
 /* Returns false, and sets errno and f->why, if the file cannot be read or is not text. */

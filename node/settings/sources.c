@@ -130,6 +130,9 @@ static int take_line(struct file_reader *r, const struct settings_line *line)
     if (line->may_be_cut && config_setting_is_secret(setting))
         return config_fail(r->error, "%s: %s contains a # or ; that would start a comment: put the value in quotes",
                            where, setting->name);
+    if (line->is_unfinished && config_setting_is_shared(setting))
+        return config_fail(r->error, "%s: the file ends after '%s =': if the empty value is meant, write \"\"", where,
+                           setting->name);
     *set_in = line->number;
     r->last = setting;
     return set_from(r->config, setting, value, where, ORIGIN_FILE, r->error);

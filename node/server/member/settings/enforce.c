@@ -6,6 +6,41 @@
 #include "node/server/tls/trust.h"
 #include "node/settings/memory.h"
 
+/* ---- The audit log ---- */
+
+static void audit_change(const struct node *n, const struct config_setting *setting, const char *old, const char *now,
+                         struct bytes source)
+{
+    bool is_secret = config_setting_is_secret(setting);
+    const char *name = is_secret ? "requirepass" : config_setting_name(setting);
+    old = is_secret && old[0] != '\0' ? "(secret)" : old;
+    now = is_secret && now[0] != '\0' ? "(secret)" : now;
+    log_write(LOG_AUDIT, "setting %s changed from '%s' to '%s' (source: %.*s)", name, old, now, (int)source.len,
+              source.base);
+    if (n->config.audit_file[0] != '\0')
+        audit_file_write(&n->config, "setting",
+                         json_pack("{ss so so so}", "setting", name, "old", audit_file_text(bytes_of_text(old)), "new",
+                                   audit_file_text(bytes_of_text(now)), "source", audit_file_text(source)));
+}
+
+/* A node's first map changes nothing that the node has enforced. */
+void settings_audit(struct node *n, struct bytes next)
+{
+    char old[CONFIG_VALUE_BYTES];
+    char now[CONFIG_VALUE_BYTES];
+    struct bytes map = node_settings_map(n);
+    if (map.len == 0 || bytes_equal(map, next))
+        return;
+    for (const struct config_setting *s = nullptr; (s = cluster_setting_next(s)) != nullptr;) {
+        cluster_value(map, s, old);
+        cluster_value(next, s, now);
+        if (strcmp(old, now) != 0)
+            audit_change(n, s, old, now, cluster_source(next, s));
+    }
+}
+
+/* ---- The running settings ---- */
+
 static bool lacks(const struct node *n, const char *name)
 {
     return settings_map_find(buf_bytes(&n->settings->given), SETTINGS_KEY("lacks.%s", name), nullptr);
@@ -56,11 +91,24 @@ static void choose_audit_file(struct node *n, const char *before)
                   n->config.audit_file, strerror(error));
 }
 
+/* The node's own edit ends its audit file before the cluster's change could be recorded there. */
+static void audit_own_edit(const struct node *n)
+{
+    char next[CONFIG_VALUE_BYTES];
+    char known[CONFIG_VALUE_BYTES];
+    const struct config_setting *setting = config_setting_named("audit_file");
+    cluster_value(node_settings_enforced(n), setting, next);
+    cluster_value(node_settings_map(n), setting, known);
+    if (n->config.audit_file[0] != '\0' && next[0] == '\0' && known[0] != '\0')
+        audit_change(n, setting, n->config.audit_file, next, cluster_source(node_settings_enforced(n), setting));
+}
+
 void settings_enforce(struct node *n)
 {
     char audit_file[sizeof n->config.audit_file];
     const char *was_missing = node_missing_setting(n);
     memcpy(audit_file, n->config.audit_file, sizeof audit_file);
+    audit_own_edit(n);
     cluster_values_apply(node_settings_enforced(n), &n->config);
     choose_audit_file(n, audit_file);
     pass_on(n);
@@ -104,37 +152,4 @@ const char *node_unenforced_setting(struct node *n)
         return "metrics_tls";
     n->settings->lacks_audit_file = n->settings->lacks_audit_file && audit_file_check(c) != 0;
     return n->settings->lacks_audit_file ? "audit_file" : nullptr;
-}
-
-/* ---- The audit log ---- */
-
-static void audit_change(const struct node *n, const struct config_setting *setting, const char *old, const char *now,
-                         struct bytes source)
-{
-    bool is_secret = config_setting_is_secret(setting);
-    const char *name = is_secret ? "requirepass" : config_setting_name(setting);
-    old = is_secret && old[0] != '\0' ? "(secret)" : old;
-    now = is_secret && now[0] != '\0' ? "(secret)" : now;
-    log_write(LOG_AUDIT, "setting %s changed from '%s' to '%s' (source: %.*s)", name, old, now, (int)source.len,
-              source.base);
-    if (n->config.audit_file[0] != '\0')
-        audit_file_write(&n->config, "setting",
-                         json_pack("{ss so so so}", "setting", name, "old", audit_file_text(bytes_of_text(old)), "new",
-                                   audit_file_text(bytes_of_text(now)), "source", audit_file_text(source)));
-}
-
-/* A node's first map changes nothing that the node has enforced. */
-void settings_audit(struct node *n, struct bytes next)
-{
-    char old[CONFIG_VALUE_BYTES];
-    char now[CONFIG_VALUE_BYTES];
-    struct bytes map = node_settings_map(n);
-    if (map.len == 0 || bytes_equal(map, next))
-        return;
-    for (const struct config_setting *s = nullptr; (s = cluster_setting_next(s)) != nullptr;) {
-        cluster_value(map, s, old);
-        cluster_value(next, s, now);
-        if (strcmp(old, now) != 0)
-            audit_change(n, s, old, now, cluster_source(next, s));
-    }
 }
