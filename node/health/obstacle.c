@@ -15,6 +15,11 @@ static const struct obstacle other_ca = {true, "this client trusts the certifica
                                          "give that node a certificate from the cluster's CA, or add its CA to the "
                                          "file in HOLDFAST_CA or the client profile"};
 
+static const struct obstacle no_certificate = {
+    true, "this client can use TLS with some nodes, but not with all",
+    "a node without tls_cert_file rejects all clients while the cluster has tls_only: read that node's log, set "
+    "tls_cert_file, and restart it"};
+
 static const struct {
     enum cause cause;
     struct obstacle obstacle;
@@ -75,6 +80,8 @@ const struct obstacle *obstacle_from_cause(enum cause cause, bool tls_works)
         return NULL;
     if (cause == CAUSE_TLS_UNTRUSTED && tls_works)
         return &other_ca;
+    if (cause == CAUSE_TLS_FAILED && tls_works)
+        return &no_certificate;
     for (size_t i = 0; i < countof(obstacles); i++)
         if (obstacles[i].cause == cause)
             return &obstacles[i].obstacle;

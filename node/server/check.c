@@ -10,6 +10,8 @@
 #include "node/server/joining/join.h"
 #include "node/server/tls/exposure.h"
 #include "node/server/tls/trust.h"
+#include "node/settings/cluster/copy_file.h"
+#include "node/settings/cluster/values.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <grp.h>
@@ -182,10 +184,30 @@ static int check_identity(struct config *c, char error[CONFIG_ERROR_MAX], bool *
     return -1;
 }
 
+/* Without the file for a requirement of its cluster, the node would start and reject every client. */
+static int check_cluster_settings(const struct config *c, char error[CONFIG_ERROR_MAX])
+{
+    struct settings_copy copy = {0};
+    char value[CONFIG_VALUE_BYTES];
+    const struct config_setting *tls_only = config_setting_named("tls_only");
+    bool is_corrupt = !settings_copy_read(c->data_dir, &copy) && errno == EILSEQ;
+    bool lacks_certificate = cluster_value(buf_bytes(&copy.map), tls_only, value) && strcmp(value, "yes") == 0 &&
+                             c->tls_cert_file[0] == '\0' &&
+                             c->sources.origins[config_setting_index(tls_only)] == ORIGIN_DEFAULT;
+    buf_release(&copy.map);
+    if (is_corrupt)
+        snprintf(error, CONFIG_ERROR_MAX, "the file %.300s/" SETTINGS_COPY_FILE " is corrupt: delete it", c->data_dir);
+    else if (lacks_certificate)
+        snprintf(error, CONFIG_ERROR_MAX,
+                 "the cluster has tls_only, which needs tls_cert_file: set it to this node's certificate");
+    return is_corrupt || lacks_certificate ? -1 : 0;
+}
+
 static int check_startup(struct config *c, char error[CONFIG_ERROR_MAX], bool *ret_needs_permit)
 {
     if (secrets_within_reach(error) != 0 || trust_begin(c, error) != 0 || check_outputs(c, error) != 0 ||
-        (c->sources.has_data_dir && check_data_dir(c, error) != 0) || check_identity(c, error, ret_needs_permit) != 0)
+        (c->sources.has_data_dir && (check_data_dir(c, error) != 0 || check_cluster_settings(c, error) != 0)) ||
+        check_identity(c, error, ret_needs_permit) != 0)
         return -1;
     enum address_verdict verdict = check_addresses(c, !has_run_here(c), error);
     return verdict == ADDRESSES_USABLE || (verdict == ADDRESSES_IN_USE && may_be_running(c)) ? 0 : -1;
