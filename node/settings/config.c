@@ -107,7 +107,8 @@ static const struct config_setting settings[] = {
      "The password of the user 'default'. An edit replaces that user's passwords on all nodes at once, also after a "
      "rotation. It has no effect if the user already has the new password."},
     {"requirepass_file", GROUP_AUTHENTICATION, SETTING_PATH, MACHINE, FIELD(requirepass_file), 0, 4000, "",
-     "A file that contains the value of requirepass.", "the systemd credential requirepass, if present"},
+     "A file that contains the value of requirepass. A reload reads it again.",
+     "the systemd credential requirepass, if present"},
     {"requirepass_hash", GROUP_AUTHENTICATION, SETTING_SECRET, CLUSTER_COMMONEST, FIELD(requirepass_hash), 0, 64, "",
      "The SHA-256 hash of the password, in lowercase hexadecimal digits. Set it instead of requirepass, so that the "
      "node's files cannot be used to log in."},

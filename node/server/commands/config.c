@@ -83,6 +83,15 @@ static void note_dissent(void *ctx, const struct edits *e)
     d->n++;
 }
 
+static bool runs_with_shared_value(struct call *call, const struct config_setting *setting)
+{
+    char running[CONFIG_VALUE_BYTES];
+    char shared[CONFIG_VALUE_BYTES];
+    config_format(server_config(call->server), setting, running, sizeof running);
+    cluster_value(node_settings_enforced(call->node), setting, shared);
+    return strcmp(running, shared) == 0;
+}
+
 static struct bytes source_of(struct call *call, const struct config_setting *setting)
 {
     static const char *const origins[] = {[ORIGIN_DEFAULT] = "default",
@@ -95,6 +104,8 @@ static struct bytes source_of(struct call *call, const struct config_setting *se
         return bytes_of_text(origins[server_config(call->server)->sources.origins[config_setting_index(setting)]]);
     if (config_setting_is_secret(setting) && node_user(call->node, bytes_of_text(USER_DEFAULT), &user) && !user.nopass)
         return bytes_of_text("the user default");
+    if (!config_setting_is_secret(setting) && !runs_with_shared_value(call, setting))
+        return bytes_of_text(config_setting_is_path(setting) ? "this node's settings" : "raised to fit other settings");
     struct bytes source = cluster_source(node_settings_enforced(call->node), setting);
     return source.len > 0 ? source : bytes_of_text(origins[ORIGIN_DEFAULT]);
 }

@@ -105,7 +105,7 @@ static void on_reply(struct pipeline *p, const struct request *r, const struct r
     if (r->op == OP_SETTINGS && is_done)
         node_set_machine_settings(c->node, buf_bytes(&c->machine_settings), ORIGIN_COMMAND);
     if (c->login.changes != CHANGES_NOBODY)
-        login_answered(c, is_done);
+        login_answered(c, r->op, is_done);
     if (c->life == CONN_CLOSED)
         return;
     server_mark_dirty(c->server, c);

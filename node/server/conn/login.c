@@ -17,6 +17,7 @@
 #include <stdio.h>
 
 #define LOGIN_WRONG_MS 100 /* What a wrong password costs. */
+#define LOGIN_SETTINGS_MS 50
 #define REPLY_LOCAL_ONLY                                                                                               \
     "WRONGPASS this user has no password, so protected_mode lets it log in only on the node's own machine or with a "  \
     "client certificate: give the user a password"
@@ -305,8 +306,9 @@ void login_changes_users(struct conn *c, const struct encoding *e)
     c->login.changes = is_own && foresee_own_change(c, e->args[1]) ? CHANGES_ITSELF : CHANGES_OTHERS;
 }
 
-/* The other nodes hear with the next heartbeat that a change holds: its client may go to any of them then. */
-void login_answered(struct conn *c, bool is_done)
+/* The other nodes hear with the next heartbeat that a change holds: its client may go to any of them then. A
+ * change of settings reaches them at once. */
+void login_answered(struct conn *c, enum command_op op, bool is_done)
 {
     struct login *l = &c->login;
     if (is_done && l->changes == CHANGES_ITSELF) {
@@ -316,7 +318,7 @@ void login_answered(struct conn *c, bool is_done)
     }
     l->changes = CHANGES_NOBODY;
     if (is_done && c->life != CONN_CLOSED)
-        conn_delay(c, 2 * server_config(c->server)->heartbeat_ms);
+        conn_delay(c, op == OP_SETTINGS ? LOGIN_SETTINGS_MS : 2 * server_config(c->server)->heartbeat_ms);
 }
 
 /* ---- Between requests ---- */

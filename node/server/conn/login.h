@@ -61,7 +61,7 @@ void login_describe_password(struct conn *c, struct encoding *e);
 /* That command changes users, and is on its way. */
 void login_changes_users(struct conn *c, const struct encoding *e);
 /* It has its answer. */
-void login_answered(struct conn *c, bool is_done);
+void login_answered(struct conn *c, enum command_op op, bool is_done);
 /* Do these rights allow subscribing to this channel, or pattern? */
 bool login_rights_hear(struct bytes rights, enum topic_kind kind, struct bytes name);
 /* May it still hear this channel, or pattern? */
