@@ -688,9 +688,11 @@ static void judge_level(struct report *r)
     if (holder == 0 || (removed != 0 && holder == reporter->id))
         return;
     report_find(r, level < LEVEL_SERVED ? FINDING_WRONG : FINDING_NOTE,
-                "the feature level stays at %" PRId64 " of %" PRId64
-                " while %s runs an older version, is down, or is limited by feature_level_max",
-                level, report_number(reporter, "feature_level_known"), report_name(r, holder).text);
+                "the feature level stays at %" PRId64 " of %" PRId64 " while %s %s", level,
+                report_number(reporter, "feature_level_known"), report_name(r, holder).text,
+                report_number(reporter, "feature_level_hold") == holder
+                    ? "is limited by feature_level_max"
+                    : "runs an older version, is down, or is limited by feature_level_max");
     if (level < LEVEL_SERVED)
         report_advise(r, "let the level rise to %d, which the nodes and clients of this version need; see " UPGRADING,
                       LEVEL_SERVED);

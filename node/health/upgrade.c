@@ -166,10 +166,30 @@ static void note_passwords(struct report *r)
     }
 }
 
+/* Version 0.6 cannot keep the hold of a removed node, so an operator must be able to see that none is left. */
+static void note_missing_hold(struct report *r)
+{
+    const struct report_node *members[CLIENT_NODES_MAX];
+    size_t n = report_members_up(r, members);
+    size_t n_upgraded = 0;
+    for (size_t i = 0; i < n; i++) {
+        if (report_number(members[i], "feature_level_hold") > 0)
+            return;
+        n_upgraded += report_number(members[i], "feature_level_known") >= LEVEL_SEVENTH;
+    }
+    if (n_upgraded == 0 || n_upgraded == n)
+        return;
+    report_find(r, FINDING_NOTE,
+                "no upgraded member holds the feature level, so the last upgrade ends the way back to 0.%d",
+                LEVEL_SERVED);
+    report_advise(r, "to keep that way open, set feature_level_max = 1 on an upgraded member first");
+}
+
 void upgrade_judge(struct report *r)
 {
     if (!upgrade_is_ahead(r))
         return;
+    note_missing_hold(r);
     note_unknown(r);
     note_passwords(r);
     for (const struct config_setting *s = nullptr; (s = cluster_setting_next(s)) != nullptr;)

@@ -5,6 +5,8 @@
 #include "node/cli/base/json.h"
 #include "node/cli/base/request.h"
 #include "node/cli/base/view.h"
+#include "node/client/fields.h"
+#include "store/codec/level.h"
 #include <inttypes.h>
 #include <jansson.h>
 #include <stdio.h>
@@ -77,6 +79,29 @@ static enum ctl_exit ask_for_change(struct ctl *ctl, int *place, const struct ct
     return ctl_request_call(r, ret);
 }
 
+/* A member of version 0.6 cannot take over the hold on the feature level from the node that leaves. */
+static void note_lost_hold(struct ctl *ctl, const struct members *list, int64_t leaves)
+{
+    char level[16] = "";
+    char hold[24];
+    for (const struct member *m = list->all; m < list->all + list->n; m++) {
+        struct resp_value *info;
+        if (m->id == leaves || m->linked == 0 || members_place(ctl, m) < 0 ||
+            ctl_call_node(ctl, members_place(ctl, m), 2, (const char *[]){"INFO", "holdfast"}, &info) != 0)
+            continue;
+        fields_copy(info->bytes, "feature_level", level, sizeof level);
+        bool is_held = fields_copy(info->bytes, "feature_level_hold", hold, sizeof hold) && strcmp(hold, "0") != 0;
+        resp_value_free(info);
+        if (is_held || strtol(level, nullptr, 10) != LEVEL_SERVED)
+            return;
+    }
+    if (level[0] != '\0')
+        ctl_note("if node %" PRId64
+                 " held the feature level (feature_level_max), its hold ends with it: to keep the way "
+                 "back to 0.%d, set feature_level_max = 1 on a member of this version",
+                 leaves, LEVEL_SERVED);
+}
+
 /* Adds the options to the request, and sends it. `leaves` is the ID of the member that it removes, or 0. */
 static enum ctl_exit change(struct ctl *ctl, int64_t leaves, struct ctl_request *r)
 {
@@ -105,6 +130,8 @@ static enum ctl_exit change(struct ctl *ctl, int64_t leaves, struct ctl_request 
         after.n = 0;
     }
     status = show(ctl, &before, &after, reply);
+    if (leaves != 0)
+        note_lost_hold(ctl, &before, leaves);
     resp_value_free(reply);
     return status;
 }

@@ -12,12 +12,13 @@
 #include "node/settings/secret_forms.h"
 #include "node/server/tls/trust.h"
 #include "store/base/little.h"
+#include "store/base/minmax.h"
 #include <inttypes.h>
 #include <openssl/crypto.h>
 #include <stdio.h>
 
 #define LOGIN_WRONG_MS 100 /* What a wrong password costs. */
-#define LOGIN_SETTINGS_MS 50
+#define LOGIN_SETTINGS_MS_MAX 1000u
 #define REPLY_LOCAL_ONLY                                                                                               \
     "WRONGPASS this user has no password, so protected_mode lets it log in only on the node's own machine or with a "  \
     "client certificate: give the user a password"
@@ -316,9 +317,10 @@ void login_answered(struct conn *c, enum command_op op, bool is_done)
         l->own.spared_below = l->version + 1; /* This node may not have applied the change yet. */
         l->own.awaits_version = l->own.is_locked_out = l->own.locks_out;
     }
+    unsigned pause_ms = 2 * server_config(c->server)->heartbeat_ms;
     l->changes = CHANGES_NOBODY;
     if (is_done && c->life != CONN_CLOSED)
-        conn_delay(c, op == OP_SETTINGS ? LOGIN_SETTINGS_MS : 2 * server_config(c->server)->heartbeat_ms);
+        conn_delay(c, op == OP_SETTINGS ? MIN(pause_ms, LOGIN_SETTINGS_MS_MAX) : pause_ms);
 }
 
 /* ---- Between requests ---- */

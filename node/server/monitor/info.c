@@ -588,6 +588,8 @@ static void put_identity(struct facts *f)
     say(f, "feature_level_known:%d", LEVEL_NEWEST);
     /** A member that keeps the feature level from rising, or 0. */
     say(f, "feature_level_held_by:%" PRIu64, node_level_holder(server_node(f->server)));
+    /** A node whose `feature_level_max` holds the feature level, as far as this node knows, or 0. */
+    say(f, "feature_level_hold:%" PRIu64, node_level_hold(server_node(f->server)));
     /** A removed node whose `feature_level_max` still holds the feature level, or 0. */
     say(f, "feature_level_held_for:%" PRIu64, node_level_orphan(server_node(f->server)));
     /** The ID of this node. */

@@ -183,7 +183,7 @@ TEST(mistakes_are_told_with_their_place)
         {"heartbeat_ms = 200\nelection_timeout_ms = 600\n",
          "heartbeat_ms (200) must be at most a fifth of election_timeout_ms (600): lower "
          "heartbeat_ms or raise election_timeout_ms"},
-        {"audit_file = ", "the file ends after 'audit_file =': if the empty value is meant, write \"\""},
+        {"audit_file = ", "F:1: the file ends after 'audit_file =': if the empty value is meant, write \"\""},
         {"listen = 127.0.0.1:7501\n", "listen and peer_listen are both 127.0.0.1:7501: use different ports"},
         {"max_value_bytes = 16m\nmax_request_bytes = 16m\n",
          "max_request_bytes (16777216) must be at least max_value_bytes (16777216) plus max_key_bytes (65536)"},

@@ -118,6 +118,13 @@ uint64_t node_level_holder(const struct node *n)
     return levels_holder(&n->cluster.levels, node_level(n), node_now_ms(n));
 }
 
+uint64_t node_level_hold(const struct node *n)
+{
+    if (node_level(n) >= LEVEL_NEWEST)
+        return 0;
+    return n->cluster.levels.own < LEVEL_NEWEST ? n->cluster.id : n->cluster.levels.remembered;
+}
+
 uint64_t node_level_orphan(const struct node *n)
 {
     return node_level_holder(n) != 0 ? levels_orphan(&n->cluster.levels) : 0;

@@ -69,6 +69,8 @@ void node_status(const struct node *n, struct node_status *ret);
 /* A member that keeps the feature level from rising. 0: the level is the newest or is about to rise, or this node
  * does not know yet. */
 uint64_t node_level_holder(const struct node *n);
+/* This node if its feature_level_max holds the level, or else another node that it knows to do so, or 0. */
+uint64_t node_level_hold(const struct node *n);
 /* The removed node whose hold keeps the feature level from rising, or 0. */
 uint64_t node_level_orphan(const struct node *n);
 /* Was the state file deleted or moved while SQLite has it open? This call accesses the disk. */
