@@ -158,8 +158,8 @@ static void print_silent(const struct startup *s)
 /* A failure would stop a script that replaces or recovers several nodes. `holdfast status` reports the setting later. */
 static void report_unenforced(const struct startup *s)
 {
-    struct path text = path_format("the cluster has %s, but this node cannot enforce it; %s",
-                                   s->unenforced, settings_advice(s->unenforced));
+    struct path text = path_format("the cluster has %s, but this node cannot enforce it; %s", s->unenforced,
+                                   settings_advice(s->unenforced));
     if (s->wish.goal == STARTUP_VOTER && !bundle_is_repair(s->bundle, nullptr))
         loss_report(CTL_INPUT, "%s", text.text);
     else

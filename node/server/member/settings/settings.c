@@ -32,7 +32,8 @@ static void take_map(struct node *n, struct buf *next)
         buf_release(next);
         *next = copy_of(buf_bytes(&enforced));
     }
-    s->awaits_password = own.new_password[0] != '\0';
+    if (!replica_replaces_state(n->cluster.replica)) /* Otherwise the users are not known. */
+        s->awaits_password = own.new_password[0] != '\0';
     settings_audit(n, buf_bytes(next));
     replace(n, &s->map, next);
     replace(n, &s->enforced, &enforced);
