@@ -181,3 +181,20 @@ def test_not_even_a_stale_read_runs_below_the_served_level():
             says(w, "VLIST prefix", "CLUSTERDOWN")
             c.nodes[1].start()
             wait_for(lambda: w.call("VLIST", "prefix"), 20, "the listing")
+
+
+def test_a_hold_that_only_the_removed_node_knew_does_not_end_in_silence():
+    with on_release(LAST, Cluster()) as c:
+        holder, first, _ = c.nodes
+        wait_level(c, SERVED)
+        swap(holder, [], feature_level_max=1)
+        c.wait_ready()
+        expect("no upgraded member holds" not in cli.holdfast(c, "status", status=None), "the hold is not seen")
+        holder.kill()
+        c.nodes.remove(holder)
+        c.wait_ready()
+        cli.holdfast(c, "member", "remove", "1", says="its hold ends with it")
+        newcomer = c.newcomer(4)
+        newcomer.prefix = []
+        newcomer.join(first)
+        cli.wait_says(lambda: status(c), 1, "no upgraded member holds the feature level")

@@ -7,6 +7,7 @@ from functools import partial
 from pathlib import Path
 
 from certs import TlsCluster, TlsJoiner, TlsWire
+from cli import holdfast
 from cluster import Cluster, expect, wait_for
 from levels import wait_level
 from logins import PASSWORD, stranger
@@ -222,3 +223,14 @@ def test_the_removed_setting_says_what_to_do():
             done = subprocess.run([*c.nodes[0].arguments(), *flags, "--check"], env=os.environ | variables,
                                   capture_output=True, text=True, check=False)
             expect(done.returncode == 1 and "it was removed" in done.stderr and "delete it" in done.stderr, "%s", done)
+
+
+def test_a_password_that_is_edited_with_the_upgrade_is_reported():
+    with on_release(LAST, Cluster(1)) as c:
+        node = c.nodes[0]
+        swap(node, LAST, requirepass="first")
+        holdfast(c, "call", "CONFIG", "SET", "requirepass", "leaked", env={"HOLDFAST_PASSWORD": "first"})
+        swap(node, requirepass="third")
+        login = {"HOLDFAST_PASSWORD": "leaked"}
+        wait_for(lambda: "has no effect" in holdfast(c, "status", status=None, env=login), 20, "the finding")
+        holdfast(c, "status", status=1, says="rotate default --now", env=login)
