@@ -29,6 +29,7 @@ static bool was_served_when_calm;
 /* A password of 0 stands for a connection that has not logged in. */
 struct login {
     int user, password;
+    uint64_t sent_us;
 };
 
 /* Was the user's state ever such, since that time, that the login had this access (or, if !has, lacked it)? */
@@ -86,6 +87,7 @@ static void log_in(struct connection *c, struct login *login)
     connection_check(c, was_possible(l, ACCESS_READ, true, c->is_calm ? c->sent_us : 0), "u%d logs in with p%d", l.user,
                      l.password);
     *login = l;
+    login->sent_us = c->sent_us;
 }
 
 /* The user may change between the queuing and EXEC. */
@@ -114,7 +116,10 @@ static void work(struct connection *c, struct login l, struct counter *counter)
     enum result r = kind == TRANSACTION ? increment_in_transaction(c, counter->key)
                     : kind == BLOCK     ? connection_call(c, "BLPOP logins:empty 0.5")
                                         : connection_call(c, "%s %s", kind == READ ? "GET" : "INCR", counter->key);
-    check_denial(c, r, l, access, c->sent_us);
+    if (r == RESULT_ERROR && value_is(c->reply, "NOAUTH")) /* A login that has ended once stays ended. */
+        check_denial(c, r, l, ACCESS_READ, l.sent_us);
+    else
+        check_denial(c, r, l, access, c->sent_us);
     counter->most += (kind == WRITE || kind == TRANSACTION) && (r == RESULT_UNKNOWN || r == RESULT_LOST);
     if (r != RESULT_DONE)
         return;
