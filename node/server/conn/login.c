@@ -317,7 +317,7 @@ void login_answered(struct conn *c, enum command_op op, bool is_done)
         l->own.spared_below = l->version + 1; /* This node may not have applied the change yet. */
         l->own.awaits_version = l->own.is_locked_out = l->own.locks_out;
     }
-    unsigned pause_ms = 2 * server_config(c->server)->heartbeat_ms;
+    unsigned pause_ms = 2 * node_config(c->node)->heartbeat_ms;
     l->changes = CHANGES_NOBODY;
     if (is_done && c->life != CONN_CLOSED)
         conn_delay(c, op == OP_SETTINGS ? MIN(pause_ms, LOGIN_SETTINGS_MS_MAX) : pause_ms);
