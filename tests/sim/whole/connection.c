@@ -91,6 +91,7 @@ bool connection_open(struct connection *c)
     if (connection_is_open(c))
         return true;
     c->node = (int)below(CHANCE_CLIENTS, (uint64_t)n_nodes);
+    c->node = nodes[c->node].gone ? 0 : c->node;
     const char *name = program_node(c->node);
     if (!address_parse(name, strlen(name), &to) ||
         channel_connect(&c->channel, &to, channel_now_ms() + SILENCE_MS_MAX) != 0)

@@ -433,6 +433,8 @@ static void finish_member(int node, enum setting s)
 void settings_model_finish(void)
 {
     for (int node = 0; node < n_nodes; node++) {
+        if (nodes[node].gone)
+            continue;
         if (!node_counts(&nodes[node]) || !node_knows_users(node_of(node)))
             fail("settings: n%d does not serve in the end", node + 1);
         for (enum setting s = 0; s < N_SETTINGS; s++)

@@ -166,11 +166,20 @@ static void await_clients(int limit_ms)
 
 /* ---- A run ---- */
 
+/* A leader that was deposed has added the node in an entry that was never committed. */
+static bool has_lost_its_id(const struct sim_node *n, int status)
+{
+    static const char error[] = "IDs are never reused";
+    struct bytes log = daemon_log(n);
+    return status == NODE_EXIT_USAGE && memmem(log.base, log.len, error, strlen(error)) != nullptr;
+}
+
 static void on_exit_of(struct sim_node *n, int status, const char *why)
 {
     bool blames_disk = status == NODE_EXIT_DISK || status == NODE_EXIT_DATA_DIR;
     say("n%d exits with status %d", n->index + 1, status);
-    if (status == DAEMON_RESTARTS && deleted_files_explain_restart(n))
+    n->gone |= has_lost_its_id(n, status);
+    if (n->gone || (status == DAEMON_RESTARTS && deleted_files_explain_restart(n)))
         return;
     if (status != NODE_EXIT_DRAINED && fakedisk_powered(n->disk) && !(blames_disk && n->wounded))
         fail("n%d exits with status %d: %s", n->index + 1, status, why);
