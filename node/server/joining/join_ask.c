@@ -99,7 +99,7 @@ static enum asking judge(const struct resp_value *v, const char *address, struct
     if (v->type == RESP_ERROR) {
         snprintf(why, 256, "%.60s: %.180s", address, v->bytes);
         bool later = strncmp(v->bytes, "CLUSTERDOWN", 11) == 0 || strncmp(v->bytes, "INPROGRESS", 10) == 0 ||
-                     strncmp(v->bytes, "UNKNOWN", 7) == 0;
+                     strncmp(v->bytes, "UNKNOWN", 7) == 0 || strncmp(v->bytes, "LOADING", 7) == 0;
         return later ? ASK_LATER : ASK_REFUSED;
     }
     bool is_text = v->type == RESP_BULK || v->type == RESP_VERBATIM;
