@@ -359,7 +359,11 @@ def test_the_shell_under_execute_is_fenced(node):
 with client.lock("outer"), client.lock("l") as lock:
     lock.execute('"$HOLDFAST_PROGRAM" set k held')
     client.write("LOCK", "BREAK", "outer")
-    os._exit((lock.execute('"$HOLDFAST_PROGRAM" set k late', check=False).status, client.get("k")) != (122, "held"))
+    try:
+        is_fenced = lock.execute('"$HOLDFAST_PROGRAM" set k late', check=False).status == 122
+    except holdfast.Lost:  # The client has learned of the loss first.
+        is_fenced = True
+    os._exit(not is_fenced or client.get("k") != "held")
 """, HOLDFAST_PROGRAM=BUILD + "/holdfast")
 
 
