@@ -120,7 +120,7 @@ def test_a_run_with_a_bug_needs_corrected_code(node):
 
 
 def level_note(holder) -> str:
-    return "the feature level stays at %d of %d while %s runs" % (NEWEST_LEVEL - 1, NEWEST_LEVEL, cli.name(holder))
+    return "the feature level stays at %d of %d while %s " % (NEWEST_LEVEL - 1, NEWEST_LEVEL, cli.name(holder))
 
 
 def wait_reported(c, status: int, *words: str) -> None:
